@@ -10,6 +10,8 @@ enum { LEVELS_MAX = 64, WORD_BITS = 64 };
 
 struct level {
     int64_t slot_ticks;        /* of one slot */
+    int64_t present_slot;      /* that holds now_tick */
+    int64_t first_tick;        /* of slot 0; both are kept, for the next deadline is asked for after every event */
     uint64_t *used;            /* a bit for each slot; that of an empty slot may be set until it is looked for */
     struct stele_list slots[]; /* wheel->slots of them */
 };
@@ -25,6 +27,24 @@ struct stele_timing_wheel {
     struct stele_list due; /* armed for a tick that has passed */
 };
 
+static void find_present(const struct stele_timing_wheel *wheel, struct level *level)
+{
+    int64_t block = wheel->now_tick / level->slot_ticks;
+    level->present_slot = block % wheel->slots;
+    level->first_tick = (block - level->present_slot) * level->slot_ticks;
+}
+
+static void move_present(struct stele_timing_wheel *wheel, int64_t tick)
+{
+    wheel->now_tick = tick;
+    for (int k = 0; k < wheel->level_count; k++) {
+        int64_t before = wheel->levels[k]->first_tick;
+        find_present(wheel, wheel->levels[k]);
+        if (wheel->levels[k]->first_tick == before) /* the same slot of all levels above */
+            break;
+    }
+}
+
 static struct level *level_new(struct stele_timing_wheel *wheel, int64_t slot_ticks)
 {
     size_t words = ((size_t)wheel->slots + WORD_BITS - 1) / WORD_BITS;
@@ -33,6 +53,7 @@ static struct level *level_new(struct stele_timing_wheel *wheel, int64_t slot_ti
     if (level == NULL)
         return NULL;
     level->slot_ticks = slot_ticks;
+    find_present(wheel, level);
     level->used = (uint64_t *)(void *)&level->slots[wheel->slots];
     for (int i = 0; i < wheel->slots; i++)
         stele_list_init(&level->slots[i]);
@@ -99,7 +120,7 @@ static bool shares_block(const struct stele_timing_wheel *wheel, const struct le
     int64_t block_ticks;
     if (__builtin_mul_overflow(level->slot_ticks, (int64_t)wheel->slots, &block_ticks))
         return true;
-    return tick / block_ticks == wheel->now_tick / block_ticks;
+    return tick - level->first_tick < block_ticks;
 }
 
 static enum stele_err add_level(struct stele_timing_wheel *wheel)
@@ -134,7 +155,7 @@ static enum stele_err place(struct stele_timing_wheel *wheel, struct stele_timer
             return STELE_NO_MEMORY;
         struct level *level = wheel->levels[k];
         if (shares_block(wheel, level, tick)) {
-            int64_t slot = tick / level->slot_ticks % wheel->slots;
+            int64_t slot = (tick - level->first_tick) / level->slot_ticks;
             level->used[slot / WORD_BITS] |= UINT64_C(1) << (slot % WORD_BITS);
             stele_list_push(&level->slots[slot], &timer->link);
             return STELE_OK;
@@ -227,23 +248,22 @@ static int64_t next_tick(const struct stele_timing_wheel *wheel)
 {
     for (int k = 0; k < wheel->level_count; k++) {
         struct level *level = wheel->levels[k];
-        int64_t block = wheel->now_tick / level->slot_ticks, present = block % wheel->slots;
-        int64_t slot = slot_in_use(wheel, level, present + 1);
+        int64_t slot = slot_in_use(wheel, level, level->present_slot + 1);
         if (slot < wheel->slots)
-            return (block - present + slot) * level->slot_ticks;
+            return level->first_tick + slot * level->slot_ticks;
     }
     return INT64_MAX;
 }
 
 static void step_to(struct stele_timing_wheel *wheel, int64_t tick)
 {
-    wheel->now_tick = tick;
+    move_present(wheel, tick);
     for (int k = wheel->level_count - 1; k > 0; k--) {
         struct level *level = wheel->levels[k];
-        if (tick % level->slot_ticks == 0)
-            bring_down(wheel, &level->slots[tick / level->slot_ticks % wheel->slots]);
+        if (tick == wheel->levels[k - 1]->first_tick)
+            bring_down(wheel, &level->slots[level->present_slot]);
     }
-    fire_all(wheel, &wheel->levels[0]->slots[tick % wheel->slots]);
+    fire_all(wheel, &wheel->levels[0]->slots[wheel->levels[0]->present_slot]);
 }
 
 void stele_timing_wheel_advance(struct stele_timing_wheel *wheel, int64_t now_ms)
@@ -253,7 +273,7 @@ void stele_timing_wheel_advance(struct stele_timing_wheel *wheel, int64_t now_ms
     for (int64_t tick = next_tick(wheel); tick <= to_tick; tick = next_tick(wheel))
         step_to(wheel, tick);
     if (to_tick > wheel->now_tick)
-        wheel->now_tick = to_tick;
+        move_present(wheel, to_tick);
 }
 
 int64_t stele_timing_wheel_next(const struct stele_timing_wheel *wheel)
