@@ -39,6 +39,7 @@ target_include_directories(stele_flags INTERFACE ${CMAKE_SOURCE_DIR})
 if(STELE_SANITIZE)
     add_compile_options(-fsanitize=${STELE_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer)
     add_link_options(-fsanitize=${STELE_SANITIZE})
+    target_compile_definitions(stele_flags INTERFACE STELE_SANITIZED)
     # Instrumented expressions lose what gcc knows of their ranges; the other builds warn of signs.
     target_compile_options(stele_flags INTERFACE -Wno-sign-conversion)
 endif()

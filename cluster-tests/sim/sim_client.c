@@ -1,3 +1,4 @@
+#undef _FORTIFY_SOURCE /* its longjmp refuses to go to another stack */
 #include "cluster-tests/sim/sim_client.h"
 
 #include "base/check.h"
@@ -10,9 +11,25 @@
 enum { STACK_BYTES = 1 << 20, NEWS_US_MAX = 200 };
 #define CLOCK_MS_MAX (INT64_MAX / 4000)
 
+/* swapcontext asks the kernel for the signal mask every time, so a stack that has run is come back to by a jump; but
+ * not under sanitizers, which follow swapcontext alone. */
+static void switch_stack(struct sim_context *from, struct sim_context *to)
+{
+#ifdef STELE_SANITIZED
+    STELE_ASSERT(swapcontext(&from->context, &to->context) == 0);
+#else
+    from->has_run = true;
+    if (_setjmp(from->jump) != 0)
+        return;
+    if (to->has_run)
+        _longjmp(to->jump, 1);
+    STELE_ASSERT(setcontext(&to->context) == 0);
+#endif
+}
+
 static void yield(struct sim_client *client)
 {
-    STELE_ASSERT(swapcontext(&client->here, &client->there) == 0);
+    switch_stack(&client->here, &client->there);
 }
 
 /* As a loop that waits for events: what comes ends the wait, shortly after, together with what comes then. */
@@ -47,7 +64,7 @@ static void run_wake(struct sim_event *event)
 {
     struct sim_client *client = STELE_CONTAINER_OF(event, struct sim_client, wake);
     client->world->running = &client->env;
-    STELE_ASSERT(swapcontext(&client->there, &client->here) == 0);
+    switch_stack(&client->there, &client->here);
     client->world->running = NULL;
 }
 
@@ -83,12 +100,14 @@ void sim_client_start(struct sim_client *client, struct sim_world *world, const 
     client->stack_bytes = STACK_BYTES;
     client->stack = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
     STELE_ASSERT(client->stack != MAP_FAILED);
-    STELE_ASSERT(getcontext(&client->here) == 0);
-    client->here.uc_stack.ss_sp = client->stack;
-    client->here.uc_stack.ss_size = client->stack_bytes;
-    client->here.uc_link = NULL;
+    client->here.has_run = false;
+    STELE_ASSERT(getcontext(&client->here.context) == 0);
+    client->here.context.uc_stack.ss_sp = client->stack;
+    client->here.context.uc_stack.ss_size = client->stack_bytes;
+    client->here.context.uc_link = NULL;
     uint64_t address = (uint64_t)(uintptr_t)client;
-    makecontext(&client->here, (void (*)(void))(uintptr_t)enter, 2, (unsigned)(address >> 32), (unsigned)address);
+    makecontext(&client->here.context, (void (*)(void))(uintptr_t)enter, 2, (unsigned)(address >> 32),
+                (unsigned)address);
     sim_event_after(world, &client->wake, after_us);
 }
 

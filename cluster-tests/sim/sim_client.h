@@ -6,7 +6,15 @@
 #include "client/client_internal.h"
 #include "cluster-tests/sim/sim_net.h"
 
+#include <setjmp.h>
 #include <ucontext.h>
+
+/* Where a stack goes on. */
+struct sim_context {
+    ucontext_t context;
+    jmp_buf jump;
+    bool has_run;
+};
 
 struct sim_client {
     struct stele_client_driver driver;
@@ -15,7 +23,7 @@ struct sim_client {
     struct sim_env env;
     struct sim_net net;
     struct sim_event wake;
-    ucontext_t here, there; /* the script's, the world's */
+    struct sim_context here, there; /* the script's, the world's */
     void *stack;
     size_t stack_bytes;
     void (*script)(struct sim_client *client);
