@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NAME_DIGITS = 20, BATCHES_MAX = 10000000, BATCH_BYTES_MAX = 1 << 24 };
+enum { NAME_DIGITS = 20, BATCHES_MAX = 10000000 };
 
 /* The segment with the greatest base that is not above an offset, and the next one behind it. */
 struct pick {
@@ -48,6 +48,9 @@ static bool is_sound(struct sim_disk *disk, const char *path, int64_t pos, const
 {
     struct stele_batch_header checked;
     size_t count = (size_t)size_of(header);
+    uint8_t last;
+    if (sim_disk_peek(disk, path, &last, 1, pos + size_of(header) - 1) == 0) /* damage may claim gigabytes */
+        return false;
     uint8_t *bytes = sim_alloc(count);
     bool is_fine =
         sim_disk_peek(disk, path, bytes, count, pos) == count && stele_batch_check(bytes, count, &checked) == STELE_OK;

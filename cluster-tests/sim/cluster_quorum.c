@@ -90,8 +90,9 @@ static void check_commit(struct cluster_node *node, const struct stele_quorum *q
 static void check_voters(struct cluster_node *node, const struct stele_quorum *quorum)
 {
     const struct stele_voters_at *last = &quorum->history[quorum->history_count - 1];
-    bool is_change = quorum->history_count > 1 && !stele_voters_equal(&last->voters, &last[-1].voters);
-    if (quorum->role != STELE_QUORUM_LEADER || !is_change || last->offset <= quorum->epoch_start)
+    if (quorum->role != STELE_QUORUM_LEADER || last->offset <= quorum->epoch_start)
+        return;
+    if (quorum->history_count == 1 || stele_voters_equal(&last->voters, &last[-1].voters))
         return;
     if (quorum->high_watermark <= quorum->epoch_start)
         sim_world_fail(&node->run->world, "K16: %s changes the voters at %lld, and its epoch has committed nothing",

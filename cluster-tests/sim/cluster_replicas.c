@@ -18,7 +18,7 @@ struct look {
     const struct stele_partition *of;
     struct cluster_topic *topic;
     struct cluster_partition *partition;
-    char name[40];
+    const char *name;
 };
 
 static struct cluster_replica *replica_of(struct cluster_node *node, const struct cluster_topic *topic, int32_t number)
@@ -147,8 +147,8 @@ static void commit(struct look *look, int64_t to)
     struct cluster_replica *replica = look->replica;
     struct sim_disk *disk = look->node->server.disk;
     const char *dir = stele_log_dir(look->of->log);
-    int64_t begin = begin_of(look);
-    if (look->partition->was_forced && begin > look->partition->end_offset) {
+    int64_t begin = look->partition->was_forced ? begin_of(look) : 0;
+    if (begin > look->partition->end_offset) {
         /* What force lost it had deleted: it begins behind, and says that so much is committed by that alone. */
         look->partition->end_offset = begin;
         look->partition->start_offset =
@@ -457,6 +457,7 @@ static struct cluster_known *know(struct cluster_node *node, const struct stele_
     struct cluster_known *known = &node->known[node->known_count++];
     *known = (struct cluster_known){
         .of = of, .topic = topic, .number = of->key.number, .replica = replica_of(node, topic, of->key.number)};
+    (void)snprintf(known->name, sizeof(known->name), "%s of n%d", of->name, node->number + 1);
     known->since_epoch = node->partition_epochs[topic - node->run->book.topics][of->key.number];
     return known;
 }
@@ -473,14 +474,13 @@ static void start_at_batch(struct cluster_known *known, int32_t number)
 
 static struct look look_at(struct cluster_node *node, const struct cluster_known *known)
 {
-    struct look look = {.run = node->run,
-                        .node = node,
-                        .replica = known->replica,
-                        .of = known->of,
-                        .topic = known->topic,
-                        .partition = &known->topic->partitions[known->of->key.number]};
-    (void)snprintf(look.name, sizeof(look.name), "%s of n%d", known->of->name, node->number + 1);
-    return look;
+    return (struct look){.run = node->run,
+                         .name = known->name,
+                         .node = node,
+                         .replica = known->replica,
+                         .of = known->of,
+                         .topic = known->topic,
+                         .partition = &known->topic->partitions[known->of->key.number]};
 }
 
 /* S17: what a node has of a partition goes when the metadata log has it that it is no replica any more, or that there

@@ -106,6 +106,7 @@ struct cluster_replica {
 };
 
 struct cluster_known {
+    char name[40]; /* "t0-1 of n2" */
     const struct stele_partition *of;
     struct cluster_topic *topic;
     int number; /* of the partition */
