@@ -29,7 +29,8 @@ enum {
     CLUSTER_PRODUCERS_MAX = 3,       /* of a client at a time; the last is for the end */
     CLUSTER_FAULTS_US = 220000000,   /* faults begin before, */
     CLUSTER_LOAD_US = 270000000,     /* and programs work until then; */
-    CLUSTER_SHORT_LOAD_US = 5000000, /* so long after the faults, where a script says when they end */
+    CLUSTER_RUN_US = 300000000,      /* the cluster is left alone until then */
+    CLUSTER_SHORT_LOAD_US = 5000000, /* programs work so long after the faults, where a script says when they end */
     CLUSTER_MEND_US = 60000000       /* what is left must have mended so long after the last fault */
 };
 

@@ -446,6 +446,10 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     step_until(run, lasts_us > 0 ? run->world.now_us + CLUSTER_SHORT_LOAD_US : CLUSTER_LOAD_US);
     await_clients(run);
     await_agreement(run);
+    if (lasts_us == 0) {
+        step_until(run, CLUSTER_RUN_US);
+        await_agreement(run);
+    }
     cluster_quorum_check_settings(run);
     cluster_replicas_check_all(run);
     cluster_book_end(run);
