@@ -73,7 +73,13 @@ add_test(NAME cluster_seeds_acknowledge COMMAND bash -c ${must_fail} $<TARGET_FI
                                                 "too little is acknowledged")
 set_tests_properties(cluster_seeds_reach cluster_seeds_acknowledge PROPERTIES LABELS sim TIMEOUT 600)
 add_test(NAME sim_config COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/example.conf --seeds 4)
-set_tests_properties(sim_config PROPERTIES LABELS sim TIMEOUT 600)
+# The script of a run in a shape of its own is that run again, and another than the seed's alone.
+set(replays [=[run=$("$0" --seed 3 --config <(echo "$1") --script-out "$1.script") &&
+    [ "$run" = "$("$0" --script "$1.script")" ] && [ "$run" != "$("$0" --seed 3)" ]]=])
+foreach(shape clients partitions)
+    add_test(NAME sim_config_${shape} COMMAND bash -c ${replays} $<TARGET_FILE:sim_cluster> sim.${shape}=1)
+endforeach()
+set_tests_properties(sim_config sim_config_clients sim_config_partitions PROPERTIES LABELS sim TIMEOUT 600)
 
 # The same with guards that can be switched off (replication/guard.h), and what test_mutations.sh finds with each.
 if(TARGET stele_guarded)

@@ -113,7 +113,8 @@ static int other_node(struct maker *maker)
 static int other_host(struct maker *maker)
 {
     bool is_client = maker->plan->node_count < 2 || sim_chance(maker->prng, 1, 3);
-    return is_client ? maker->plan->node_count + (int)draw(maker, 0, maker->plan->client_count - 1) : other_node(maker);
+    return is_client ? maker->plan->node_count + (int)draw(maker, 0, cluster_plan_clients(maker->plan) - 1)
+                     : other_node(maker);
 }
 
 static void draw_partition(struct maker *maker, struct cluster_fault *fault)

@@ -151,4 +151,10 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file);
 bool cluster_plan_read(struct cluster_plan *plan, const char *path,
                        void (*plan_of)(struct cluster_plan *plan, uint64_t seed, int node_count), int *out_line);
 
+/** As the frame says, or else the seed. */
+static inline int cluster_plan_clients(const struct cluster_plan *plan)
+{
+    return plan->frame.client_count > 0 ? plan->frame.client_count : plan->client_count;
+}
+
 #endif

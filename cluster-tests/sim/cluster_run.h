@@ -21,7 +21,6 @@
 #include "node/partition_replica.h"
 
 enum {
-    CLUSTER_CLIENTS_MAX = 4,
     CLUSTER_EPOCHS_MAX = 4096,
     CLUSTER_KNOWN_MAX = 64,
     CLUSTER_OPERATORS = 2,

@@ -417,7 +417,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     plan->lines = NULL;
     plan->count = plan->capacity = 0;
     run->node_count = run->plan.node_count;
-    run->client_count = run->plan.client_count;
+    run->client_count = cluster_plan_clients(&run->plan);
     sim_world_init(&run->world, run->plan.seed);
     run->world.is_verbose = is_verbose;
     run->world.failed = failed;
