@@ -79,7 +79,9 @@ set(replays [=[run=$("$0" --seed 3 --config <(echo "$1") --script-out "$1.script
 foreach(shape clients partitions)
     add_test(NAME sim_config_${shape} COMMAND bash -c ${replays} $<TARGET_FILE:sim_cluster> sim.${shape}=1)
 endforeach()
-set_tests_properties(sim_config sim_config_clients sim_config_partitions PROPERTIES LABELS sim TIMEOUT 600)
+add_test(NAME sim_config_piped COMMAND bash -c [[exec "$0" --seeds 2 --jobs 1 --config <(echo sim.seconds=20)]]
+                                       $<TARGET_FILE:sim_cluster>)
+set_tests_properties(sim_config sim_config_piped sim_config_clients sim_config_partitions PROPERTIES LABELS sim TIMEOUT 600)
 
 # The same with guards that can be switched off (replication/guard.h), and what test_mutations.sh finds with each.
 if(TARGET stele_guarded)

@@ -157,20 +157,21 @@ static bool is_all_reached(const struct sum *sum)
 static int run_many(const struct wish *wish)
 {
     size_t bytes = sizeof(struct sum) + (size_t)wish->seeds * sizeof(int64_t);
+    pid_t pids[JOBS_MAX]; /* a shell may have left it other children: --config <(...) */
     struct sum *all = cluster_shared(bytes);
     struct sum **sums = cluster_shared((size_t)wish->jobs * sizeof(*sums));
     for (int64_t job = 0; job < wish->jobs; job++) {
         sums[job] = cluster_shared(bytes);
         (void)fflush(NULL);
-        pid_t pid = fork();
-        STELE_ASSERT(pid >= 0);
-        if (pid == 0) {
+        pids[job] = fork();
+        STELE_ASSERT(pids[job] >= 0);
+        if (pids[job] == 0) {
             run_share(wish, job, sums[job]);
             exit(0);
         }
     }
     for (int64_t job = 0; job < wish->jobs; job++)
-        STELE_ASSERT(wait(NULL) > 0);
+        STELE_ASSERT(waitpid(pids[job], NULL, 0) == pids[job]);
     for (int64_t job = 0; job < wish->jobs; job++) {
         all->failures += sums[job]->failures;
         all->ended += sums[job]->ended;
