@@ -171,7 +171,7 @@ static void take_result(struct stele_replica_fetcher *fetcher, const struct requ
     if (known == NULL)
         return;
     struct stele_follower_ticket ticket = *known;
-    if (result->err != STELE_OK || result->diverging_epoch >= 0 || result->records_bytes > 0)
+    if (result->err != STELE_OK || result->diverging_epoch >= 0 || result->records_bytes > 0 || partition->is_held)
         line->is_used_up = true;
     struct stele_replica_answer answer = {.answer = answer_of(result), .bytes = bytes, .count = result->records_bytes};
     stele_fetcher_touch(&line->entry);

@@ -70,7 +70,6 @@ void stele_fetch_session_put(struct stele_fetch_session *session, struct stele_l
 {
     STELE_ASSERT(!entry->session);
     entry->session = session;
-    entry->sent_high_watermark = STELE_OFFSET_NONE;
     entry->sent_start_offset = STELE_OFFSET_NONE;
     stele_list_push(&session->entries, &entry->in_session);
     stele_list_push(watchers, &entry->in_watchers);
@@ -81,6 +80,7 @@ void stele_fetch_session_put(struct stele_fetch_session *session, struct stele_l
 void stele_fetch_session_set(struct stele_fetch_session_entry *entry, const struct stele_fetch_line *line)
 {
     entry->line = *line;
+    entry->sent_high_watermark = STELE_OFFSET_NONE;
     make_ready(entry);
 }
 

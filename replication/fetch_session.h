@@ -59,7 +59,8 @@ struct stele_fetch_session_entry *stele_fetch_session_find(const struct stele_fe
 /** Puts an entry that is in no session (its memory zeroed) with its line. It becomes ready. */
 void stele_fetch_session_put(struct stele_fetch_session *session, struct stele_list *watchers,
                              struct stele_fetch_session_entry *entry, const struct stele_fetch_line *line);
-/** A known entry's line came again. It becomes ready. */
+/** A known entry's line came again. It becomes ready, and is in the next answer whatever was said of it before: a
+ * follower drops answers to its earlier lines, and with them the high watermark and the start that they told. */
 void stele_fetch_session_set(struct stele_fetch_session_entry *entry, const struct stele_fetch_line *line);
 /** Takes an entry out of everything: forgotten by the client, the partition goes, the connection closed. */
 void stele_fetch_session_drop(struct stele_fetch_session_entry *entry);

@@ -311,6 +311,35 @@ static void test_forgets_before_it_asks(void **state)
     end();
 }
 
+/* The last high watermark comes in an answer of its own. A follower that cannot take it then, as at the end of a move
+ * between directories, asks again and hears it again, though nothing more is written. */
+static void test_watermark_that_was_not_taken(void **state)
+{
+    (void)state;
+    int missed = 0;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        begin(seed, false);
+        lead_both(1);
+        replica_world_run(&world, SECOND_US);
+        replica_client_stop(&world);
+        replica_world_until(&world, replica_world_is_whole, "all in sync, and equal");
+        for (int i = 0; i < REPLICA_PARTITIONS; i++)
+            replica_node_partition(&world.nodes[1], i)->is_held = true;
+        replica_world_run(&world, 2 * SECOND_US);
+        for (int i = 0; i < REPLICA_PARTITIONS; i++) {
+            struct stele_partition *follower = replica_node_partition(&world.nodes[1], i);
+            missed += stele_log_high_watermark(follower->log) < high_watermark(i);
+            follower->is_held = false;
+        }
+        replica_world_run(&world, 3 * SECOND_US);
+        for (int i = 0; i < REPLICA_PARTITIONS; i++)
+            assert_int_equal(stele_log_high_watermark(replica_node_partition(&world.nodes[1], i)->log),
+                             high_watermark(i));
+        end();
+    }
+    assert_true(missed > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -323,6 +352,7 @@ int main(void)
         cmocka_unit_test(test_hints),
         cmocka_unit_test(test_forgets_before_it_asks),
         cmocka_unit_test(test_rolling),
+        cmocka_unit_test(test_watermark_that_was_not_taken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

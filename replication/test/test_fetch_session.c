@@ -115,6 +115,11 @@ static void test_session_answers_what_changed(void **state)
     assert_int_equal(answer_round(&server, 0, 0, 5),
                      1U << 3); /* its recovery is told though its watermark is as before */
     assert_int_equal(server.entries[3].line.fetch_offset, 8);
+
+    stele_fetch_session_set(&server.entries[3], &line); /* the last answer may have been of no use to it */
+    assert_int_equal(answer_round(&server, 0, 0, 5), 1U << 3);
+    stele_fetch_session_mark(&server.watchers[3]);
+    assert_int_equal(answer_round(&server, 0, 0, 5), 0);
 }
 
 /* Those that had records go behind the others, those for which there was no room stay in front (7.1.5). */
