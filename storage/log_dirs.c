@@ -312,11 +312,12 @@ enum stele_err stele_log_dirs_mark_served(struct stele_log_dirs *dirs, int64_t n
         if (err == STELE_OK) {
             dirs->dirs[dir].served_epoch = node_epoch;
             forget_failed_sync(dirs, dir);
-        } else {
+        } else if (err == STELE_NO_MEMORY || err == STELE_NO_SPACE) {
             result = err;
-        }
-        if (err != STELE_OK && err != STELE_NO_MEMORY && err != STELE_NO_SPACE)
+        } else {
             stele_log_dirs_fail(dirs, dir, STELE_SERVED_EPOCH_FILE " could not be written");
+            result = result == STELE_OK ? err : result;
+        }
     }
     return result;
 }

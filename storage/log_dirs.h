@@ -189,7 +189,7 @@ int64_t stele_log_dirs_served_epoch(const struct stele_log_dirs *dirs, int dir);
  * which ran on, may have dropped what was not synced. */
 bool stele_log_dirs_has_failed_sync(const struct stele_log_dirs *dirs);
 /** Notes durably that the directories that work serve in a life (job). A failure takes its directory offline, but for a
- * full disk or lack of memory. Returns the last error. */
+ * full disk or lack of memory. NO_SPACE, NO_MEMORY: one that works is not marked yet, whatever befell others. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_mark_served(struct stele_log_dirs *dirs, int64_t node_epoch);
 /** False: it is not known, for the directory was never formatted or could not be read. */
 bool stele_log_dirs_id(const struct stele_log_dirs *dirs, int dir, struct stele_uuid *out_directory_id);

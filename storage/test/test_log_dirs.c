@@ -595,6 +595,28 @@ static void test_failed_sync_is_remembered(void **state)
     stele_log_dirs_close(dirs);
 }
 
+/* One directory is full and another fails: in either order the caller hears that it has to try again. */
+static void test_full_directory_is_marked_later(void **state)
+{
+    static const char *const files[] = {"/a/" STELE_SERVED_EPOCH_FILE "*", "/b/c/" STELE_SERVED_EPOCH_FILE "*"};
+    struct fixture *f = *state;
+    format_dirs(f);
+    for (int full = 0; full < 2; full++) {
+        struct stele_log_dirs *dirs = NULL;
+        int64_t epoch = 12 + full;
+        assert_ok(open_dirs(f, &dirs));
+        sim_disk_break(f->disk, files[full], 0, STELE_NO_SPACE, 0);
+        sim_disk_break(f->disk, files[1 - full], 0, STELE_IO, 0);
+        assert_int_equal(stele_log_dirs_mark_served(dirs, epoch), STELE_NO_SPACE);
+        assert_true(stele_log_dirs_is_offline(dirs, 1 - full));
+        sim_disk_mend(f->disk, files[0]);
+        sim_disk_mend(f->disk, files[1]);
+        assert_ok(stele_log_dirs_mark_served(dirs, epoch));
+        assert_int_equal(stele_log_dirs_served_epoch(dirs, full), epoch);
+        stele_log_dirs_close(dirs);
+    }
+}
+
 /* A checkpoint round writes the three files of each live directory, and a clean stop is seen at the next start. */
 static void test_checkpoint(void **state)
 {
@@ -935,6 +957,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_create_crashes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_made_anew_elsewhere, setup, teardown),
         cmocka_unit_test_setup_teardown(test_failed_sync_is_remembered, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_full_directory_is_marked_later, setup, teardown),
         cmocka_unit_test_setup_teardown(test_checkpoint, setup, teardown),
         cmocka_unit_test_setup_teardown(test_clean_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reserve, setup, teardown),
