@@ -439,6 +439,14 @@ static bool has_moved(const struct cluster_replica *replica, const struct stele_
            replica->leader_epoch != of->replica.leader.leader_epoch;
 }
 
+/* Also one that failed while it began anew, lower than before: its start is what the next opening is to go by, its end
+ * is still the old one, and nobody is given anything of it. */
+static bool is_being_cut(const struct cluster_replica *replica, const struct stele_partition *of)
+{
+    return of->replica.cut != STELE_CUT_NONE ||
+           (stele_log_is_failed(of->log) && stele_log_start_offset(of->log) < replica->start_offset);
+}
+
 static struct cluster_known *know(struct cluster_node *node, const struct stele_partition *of, bool is_open)
 {
     for (int i = 0; i < node->known_count; i++) {
@@ -548,7 +556,7 @@ void cluster_replicas_check(struct cluster_node *node)
         known->is_there = true;
         if (is_open)
             note_synced(known->replica, of->log);
-        if (!is_open || of->replica.cut != STELE_CUT_NONE || !has_moved(known->replica, of))
+        if (!is_open || !has_moved(known->replica, of) || is_being_cut(known->replica, of))
             continue;
         bool is_first = known->replica->of != of;
         if (is_first) {
