@@ -329,12 +329,21 @@ static void believe(struct stele_leader *leader, const struct stele_leader_event
     }
 }
 
+/* It has records of other leaders, and they end where this log begins: any epoch fits what is deleted here. The answer
+ * makes it let them go (cannot_compare of follower.c), but may never reach it. */
+static bool cannot_compare(const struct stele_leader *leader, const struct stele_leader_event *fetch)
+{
+    const struct stele_fetch_line *line = &fetch->line;
+    return line->fetch_offset <= fetch->log.start_offset && line->log_start_offset < line->fetch_offset &&
+           line->last_fetched_epoch >= 0 && line->last_fetched_epoch < leader->leader_epoch;
+}
+
 static void take_fetch(struct stele_leader *leader, const struct stele_leader_event *event,
                        struct stele_leader_update *update)
 {
     STELE_ASSERT(event->fetcher_id >= 0);
     update->answer = stele_leader_look(leader, event);
-    if (update->answer.err != STELE_OK) {
+    if (update->answer.err != STELE_OK || cannot_compare(leader, event)) {
         return;
     }
     if (STELE_GUARD(13) && stele_epoch_end_is_known(&update->answer.diverging)) {

@@ -26,6 +26,8 @@
  *  - An idle partition is not in a follower's incremental fetch, so its fetch does not come again to refresh "caught
  * up". A follower that had everything until an append counts as caught up at the time of the append. For the same
  *    reason a follower that may join is looked for after every event, not only after its fetch.
+ *  - Records of earlier epochs that end where the leader's log begins are not believed: there is nothing to validate
+ *    them by, and a replica that joined with them could lead by what was never committed.
  *  - A follower that reports damage is proposed for removal at once, named so that it does not become eligible. */
 #ifndef STELE_REPLICATION_LEADER_H
 #define STELE_REPLICATION_LEADER_H

@@ -433,6 +433,25 @@ static void test_who_may_join(void **state)
     assert_int_equal(fixture.update.isr_change.node_epochs[2], 31);
 }
 
+/* All is deleted here, and a former leader ends at the same offset, perhaps with records that were never committed. It
+ * joins when it has let them go, not before: it might be elected before the answer reaches it. */
+static void test_what_cannot_be_compared_does_not_join(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    begin(&fixture, set_of(A, B, 0), 10);
+    fetch(&fixture, B, 10);
+    fixture.log.start_offset = 10;
+    fetch(&fixture, C, 10);
+    assert_int_equal(fixture.update.answer.err, STELE_OK);
+    assert_int_equal(fixture.update.answer.log_start_offset, 10);
+    assert_false(fixture.update.has_isr_change);
+    struct stele_leader_event event = fetch_of(&fixture, C, 10);
+    event.line.log_start_offset = 10;
+    step(&fixture, event);
+    assert_true(fixture.update.has_isr_change);
+}
+
 /* A replica whose disk failed is out of sync, and its node lives: nothing waits for it as for one that is about to
  * join, until its node has started anew. */
 static void test_failed_replica(void **state)
@@ -960,6 +979,7 @@ int main(void)
         cmocka_unit_test(test_metadata_beside_a_wish),
         cmocka_unit_test(test_nonsense_answers_settle_nothing),
         cmocka_unit_test(test_who_may_join),
+        cmocka_unit_test(test_what_cannot_be_compared_does_not_join),
         cmocka_unit_test(test_failed_replica),
         cmocka_unit_test(test_earlier_life_counts_no_more),
         cmocka_unit_test(test_what_is_kept_over_an_epoch),
