@@ -3,7 +3,7 @@
 
 help:
 	@echo "make demo       build, load a real file into three nodes, kill leaders and all in the middle, compare every replica"
-	@echo "make test       every check that fits into 20 minutes"
+	@echo "make test       every check that fits into 35 minutes"
 	@echo "make test-long  what takes hours: fuzzers, crashes, seeds, valgrind"
 	@echo "make build      release programs at build/bin/steled, build/bin/stele and build/bin/stele-sim"
 	@echo "make install    programs, library, header, manual pages and completion under PREFIX (/usr/local)"
