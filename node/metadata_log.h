@@ -21,7 +21,9 @@
 #include "storage/log.h"
 
 #define STELE_METADATA_TOPIC_NAME "__cluster_metadata"
-enum { STELE_METADATA_LEVEL = 2 }; /* that this version writes, and the highest that it understands */
+/* The highest feature level that this version supports, and the level of a new cluster. Release 0.3 supports level 2.
+ * Gate a feature on the cluster's level (stele_image.level) and a constant of its own, never on this one. */
+enum { STELE_METADATA_LEVEL = 3 };
 
 /** A batch of records on its way; lives in its asker's memory until `done`. */
 struct stele_metadata_change {

@@ -85,12 +85,16 @@ static int add_shared_settings(const struct stele_metadata_log *mlog, struct ste
     return count;
 }
 
+/* The quorum's records need level 2, so a standalone node moves to it automatically. Later levels are left to the
+ * operator, who can return to the previous release until then. */
+enum { LEVEL_QUORUM = 2 };
+
 /* A level never goes back, and who does not know it cannot read on: whoever has others beside it lets a person raise it
  * (node/handle_update_level.c looks whether all know it). */
 static bool raises_level(const struct stele_metadata_log *mlog)
 {
     const struct stele_image *image = &mlog->image;
-    return image->level < STELE_METADATA_LEVEL && image->cluster_id != NULL && image->members == NULL &&
+    return image->level < LEVEL_QUORUM && image->cluster_id != NULL && image->members == NULL &&
            stele_quorum_voters(&mlog->quorum)->count == 1;
 }
 
@@ -115,8 +119,8 @@ static enum stele_err lead(struct stele_metadata_log *mlog)
             .u.format = {.format = "stele", .level = STELE_METADATA_LEVEL, .cluster_id = mlog->new_cluster_id}};
         count += add_shared_settings(mlog, records + count);
     } else if (raises_level(mlog)) {
-        records[count++] = (struct stele_metadata_record){.kind = STELE_METADATA_LEVEL_CHANGE,
-                                                          .u.level = {.level = STELE_METADATA_LEVEL}};
+        records[count++] =
+            (struct stele_metadata_record){.kind = STELE_METADATA_LEVEL_CHANGE, .u.level = {.level = LEVEL_QUORUM}};
     }
     records[count++] = (struct stele_metadata_record){.kind = STELE_METADATA_LEADER_CHANGE,
                                                       .u.leader_change = {.leader_id = mlog->quorum.self.node_id,

@@ -51,7 +51,7 @@ static struct stele_metadata_record node_record(int32_t node_id, bool is_fenced)
                                                      .listeners = listeners,
                                                      .listener_count = 1,
                                                      .level_min = 1,
-                                                     .level_max = 2,
+                                                     .level_max = STELE_METADATA_LEVEL,
                                                      .is_fenced = is_fenced,
                                                      .software_version = ""}};
 }
