@@ -1,5 +1,6 @@
 stele_module(host
     SOURCES
+        cache_id.c
         client_host.c
         clock.c
         conn_limits.c
@@ -19,15 +20,19 @@ stele_module(host
         tcp_listen.c
         tcp_move.c
         tcp_read.c
+        thread.c
         vfs_posix.c
     DEPS stele::node stele::client PkgConfig::EVENT)
 
 add_executable(steled steled.c)
 target_link_libraries(steled PRIVATE stele_flags stele::host)
+stele_test(test/test_cache_id.c DEPS stele::host)
+target_link_options(host_cache_id PRIVATE -Wl,--wrap=statx)
 stele_test(test/test_conn_limits.c DEPS stele::host)
 stele_test(test/test_http_head.c DEPS stele::host)
 stele_test(test/test_jobs.c DEPS stele::host)
 stele_test(test/test_loop.c DEPS stele::host)
 stele_test(test/test_tcp.c DEPS stele::host)
+stele_test(test/test_thread.c DEPS stele::host)
 stele_test(test/test_vfs_posix.c DEPS stele::host)
 stele_fuzz(test/fuzz_http_head.c DEPS stele::host CORPUS test/corpus/http_head)

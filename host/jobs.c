@@ -7,9 +7,9 @@
 #include "host/jobs.h"
 
 #include "base/check.h"
+#include "host/thread.h"
 
 #include <pthread.h>
-#include <signal.h>
 
 struct stele_jobs {
     struct stele_mem *mem;
@@ -89,21 +89,17 @@ static void *work(void *arg)
 
 static bool start_threads(struct stele_jobs *jobs)
 {
-    sigset_t all, before;
     bool is_good = true;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before); /* signals are for the main thread */
     for (int i = 0; is_good && i < jobs->thread_count; i++) {
         struct worker *worker = stele_mem_alloc(jobs->mem, STELE_MEM_HOST, sizeof(*worker));
         if (worker != NULL)
             *worker = (struct worker){.jobs = jobs, .index = i};
-        is_good = worker != NULL && pthread_create(&jobs->threads[i], NULL, work, worker) == 0;
+        is_good = worker != NULL && stele_thread_start(&jobs->threads[i], work, worker);
         if (is_good)
             jobs->started_count++;
         else
             stele_mem_free(jobs->mem, worker);
     }
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
     return is_good;
 }
 

@@ -5,12 +5,12 @@
 #include "host/lookup.h"
 
 #include "base/address.h"
+#include "host/thread.h"
 
 #include <event2/event.h>
 #include <event2/event_struct.h>
 #include <netdb.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -124,11 +124,7 @@ static void *look_up(void *arg)
 static bool start_thread(struct stele_lookup *lookup)
 {
     pthread_t thread;
-    sigset_t all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before); /* signals are for the process's own threads */
-    bool is_good = pthread_create(&thread, NULL, look_up, lookup) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    bool is_good = stele_thread_start(&thread, look_up, lookup);
     if (is_good)
         (void)pthread_detach(thread);
     return is_good;

@@ -5,6 +5,7 @@
 #include "host/server.h"
 
 #include "base/check.h"
+#include "host/cache_id.h"
 #include "host/conn_limits.h"
 #include "host/http.h"
 #include "host/jobs.h"
@@ -12,6 +13,7 @@
 #include "host/loop.h"
 #include "host/process_stats.h"
 #include "host/tcp.h"
+#include "host/thread.h"
 #include "node/node.h"
 
 #include <event2/event.h>
@@ -285,13 +287,27 @@ static bool make_shards(struct server *server)
     return true;
 }
 
+static struct stele_uuid cache_id(struct server *server)
+{
+    struct stele_error error = {.text = ""};
+    char text[STELE_ERROR_TEXT_BYTES + 100];
+    struct stele_uuid id =
+        stele_cache_id(stele_process_boot_id(), stele_settings_text(server->options->settings, "log.dirs"), &error);
+    if (stele_uuid_is_zero(&id)) {
+        (void)snprintf(text, sizeof(text), "%s; an unclean stop will be treated as a loss of unsynced data",
+                       error.text);
+        say(server, STELE_LEVEL_INFO, text);
+    }
+    return id;
+}
+
 static bool make_node(struct server *server)
 {
     struct stele_node_options options = {.envs = server->envs,
                                          .nets = server->nets,
                                          .shard_count = server->shard_count,
                                          .settings = server->options->settings,
-                                         .boot_id = stele_process_boot_id(),
+                                         .boot_id = cache_id(server),
                                          .open = node_open,
                                          .ready = node_ready,
                                          .stopped = node_stopped,
@@ -325,16 +341,12 @@ static bool make_signals(struct server *server)
 
 static bool start_threads(struct server *server)
 {
-    sigset_t all, before;
     bool is_good = true;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before); /* signals are for the calling thread */
     for (int i = STELE_SHARD_DATA; i < server->shard_count && is_good; i++) {
         struct shard_thread *shard = &server->shards[i];
-        shard->is_running = pthread_create(&shard->thread, NULL, shard_main, shard) == 0;
+        shard->is_running = stele_thread_start(&shard->thread, shard_main, shard);
         is_good = shard->is_running;
     }
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
     return is_good;
 }
 
