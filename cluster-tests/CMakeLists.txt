@@ -160,6 +160,7 @@ target_link_libraries(stele_one_partition PRIVATE stele_flags PUBLIC stele_clust
 stele_test(test/test_cluster_forward.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_memory.c DEPS stele_one_partition)
 stele_test(test/test_cluster_metrics.c DEPS stele_one_partition)
+stele_test(test/test_cluster_min_isr.c DEPS stele_one_partition)
 stele_test(test/test_cluster_replicas.c DEPS stele_one_partition)
 stele_test(test/test_cluster_repair.c DEPS stele_one_partition)
 stele_test(test/test_cluster_throttle.c DEPS stele_one_partition)

@@ -4,6 +4,7 @@
 #include "node/active_partitions.h"
 #include "node/controller.h"
 #include "node/node_struct.h"
+#include "node/settings.h"
 #include "replication/guard.h"
 
 #include <stdio.h>
@@ -398,7 +399,7 @@ int32_t stele_active_min_isr(const struct stele_active *active, const struct ste
     const struct stele_image_change *set = stele_image_setting(&topic->settings, "min.insync.replicas");
     int64_t value = 0;
     if (set == NULL || set->value == NULL)
-        return (int32_t)stele_settings_int(active->control->node->settings, "min.insync.replicas");
+        return stele_node_min_isr(active->control->node->settings, active->control->mlog.image.level);
     for (const char *at = set->value; *at >= '0' && *at <= '9' && value < STELE_REPLICAS_MAX; at++) /* it was checked */
         value = value * 10 + (*at - '0');
     return (int32_t)stele_max_i64(1, value);

@@ -89,7 +89,7 @@ STELE_MUST_CHECK enum stele_err stele_active_add_partition(struct stele_active_t
 STELE_MUST_CHECK enum stele_err stele_active_add_node(struct stele_active_turn *turn,
                                                       const struct stele_node_registration *node);
 
-/** min.insync.replicas of a topic, as it was set. */
+/** min.insync.replicas of a topic, as it was set, or STELE_MIN_ISR_DEFAULT. */
 int32_t stele_active_min_isr(const struct stele_active *active, const struct stele_image_topic *topic);
 /** flush.before.ack of a topic: records count only when they are synced. */
 bool stele_active_flushes(const struct stele_active *active, const struct stele_image_topic *topic);

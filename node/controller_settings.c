@@ -69,6 +69,7 @@ enum stele_err stele_controller_topic_config(struct stele_controller *control, c
         control->log_config_of = control->node->settings;
     }
     struct stele_log_config config = control->log_config;
+    config.min_insync_replicas = stele_node_min_isr(control->node->settings, control->mlog.image.level);
     enum stele_err err = stele_node_overlay_log_config(topic->settings.names, topic->settings.values,
                                                        topic->settings.count, &config, &error);
     if (err != STELE_OK) {

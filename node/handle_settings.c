@@ -5,6 +5,8 @@
 #include "node/node_struct.h"
 #include "node/server_call.h"
 #include "node/settings.h"
+#include "replication/min_isr.h"
+#include "replication/placement.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -139,6 +141,25 @@ static const char *warning_of(struct view *view, const struct stele_setting_row 
     return kept == NULL ? "" : kept;
 }
 
+/* For a topic, shows the lowest default of its partitions; otherwise that of the default replication factor. */
+static void view_default_min_isr(struct view *view, struct stele_described_setting *out)
+{
+    const struct stele_image_topic *topic = view->settings->topic;
+    int32_t voters = stele_quorum_voters(&view->settings->control->mlog.quorum)->count;
+    int32_t lowest =
+        stele_default_min_isr(topic != NULL ? STELE_REPLICAS_MAX : stele_default_replication_factor(voters));
+    char number[STELE_SETTING_NUMBER_BYTES];
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++)
+        lowest =
+            (int32_t)stele_min_i64(lowest, stele_partition_min_isr(STELE_MIN_ISR_DEFAULT, &topic->partitions[i].state));
+    (void)snprintf(number, sizeof(number), "%d", (int)lowest);
+    out->default_value = copy(view, number);
+    if (out->origin == STELE_SETTING_OF_DEFAULT) {
+        out->value = out->default_value;
+        out->origin_detail = "2 with 3 or more replicas, else 1";
+    }
+}
+
 static void view_row(struct view *view, const struct stele_setting_row *row, const struct stele_log_config *config)
 {
     struct settings_call *settings = view->settings;
@@ -171,6 +192,8 @@ static void view_row(struct view *view, const struct stele_setting_row *row, con
         out->origin = STELE_SETTING_OF_TOPIC;
         out->origin_detail = "";
     }
+    if (strcmp(row->name, MIN_ISR) == 0 && settings->control->mlog.image.level >= STELE_FEATURE_DEFAULT_MIN_ISR)
+        view_default_min_isr(view, out);
 }
 
 static bool is_wanted(const struct view *view, const struct stele_setting_row *row)
@@ -363,10 +386,10 @@ static enum stele_err try_node(const struct settings_call *settings, struct stel
     return err;
 }
 
-static void take_shared(struct settings_call *settings, const struct stele_log_config *config)
+static void take_shared(struct settings_call *settings, const struct stele_settings *trial)
 {
-    settings->min_isr = config->min_insync_replicas;
-    settings->flushes = config->flush_before_ack;
+    settings->min_isr = stele_node_min_isr(trial, settings->control->mlog.image.level);
+    settings->flushes = stele_settings_bool(trial, FLUSH);
 }
 
 static enum stele_err check_shared(const struct settings_call *settings, struct stele_error *error)
@@ -399,7 +422,7 @@ static enum stele_err check_alter(struct settings_call *settings, struct stele_e
     if (err == STELE_OK)
         err = stele_throttle_check(trial, error);
     if (err == STELE_OK)
-        take_shared(settings, &config);
+        take_shared(settings, trial);
     if (err == STELE_OK)
         err = check_shared(settings, error);
     const struct stele_node_options *options = &settings->control->node->options;

@@ -227,6 +227,7 @@ enum stele_err stele_image__apply_cluster(struct stele_image *image, const struc
         return apply_voters(image, record);
     case STELE_METADATA_LEVEL_CHANGE:
         image->level = record->u.level.level;
+        image->setting_records++; /* defaults depend on the level */
         return STELE_OK;
     case STELE_METADATA_LOST_RANGE:
         return apply_lost(image, record, time_ms);

@@ -1,5 +1,7 @@
 #include "node/settings.h"
 
+#include "replication/min_isr.h"
+
 #include <stddef.h>
 #include <string.h>
 
@@ -48,6 +50,13 @@ const char *stele_node_shared_setting(int at)
 {
     static const char *const names[STELE_SHARED_SETTINGS] = {"min.insync.replicas", "log.flush.before.ack"};
     return at < STELE_SHARED_SETTINGS ? names[at] : NULL;
+}
+
+int32_t stele_node_min_isr(const struct stele_settings *settings, int32_t level)
+{
+    if (level >= STELE_FEATURE_DEFAULT_MIN_ISR && !stele_settings_is_set(settings, "min.insync.replicas"))
+        return STELE_MIN_ISR_DEFAULT;
+    return (int32_t)stele_settings_int(settings, "min.insync.replicas");
 }
 
 static bool list_has(const char *list, const char *word)

@@ -19,6 +19,12 @@ enum { STELE_SHARED_SETTINGS = 2 };
  * alone, and for the cluster that it makes (KIP-966 does so with min.insync.replicas). */
 const char *stele_node_shared_setting(int at);
 
+/** From this feature level on, an unset min.insync.replicas follows the replica count. Below it, it is 1. */
+enum { STELE_FEATURE_DEFAULT_MIN_ISR = 3 };
+
+/** Returns min.insync.replicas of `settings` at feature level `level`: a positive number or STELE_MIN_ISR_DEFAULT. */
+int32_t stele_node_min_isr(const struct stele_settings *settings, int32_t level);
+
 /** A log's configuration from settings in which a topic's values were laid over the node's. */
 void stele_node_log_config(const struct stele_settings *settings, struct stele_log_config *out_config);
 

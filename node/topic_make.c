@@ -4,7 +4,7 @@
 #include "node/partition.h"
 #include "node/settings.h"
 #include "node/topic_ops.h"
-#include "replication/placement.h"
+#include "replication/min_isr.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -183,7 +183,7 @@ static enum stele_err add_setting(struct stele_topic_make *make, const char *nam
             .u.setting = {.scope = STELE_SUBJECT_TOPIC, .subject = make->name, .name = name, .value = value}});
 }
 
-/* Three replicas of which one may miss everything that was acknowledged are not what somebody wants who did not say. */
+/* Nodes of release 0.3 cannot derive the default from the replica count, so it is stored while they may be members. */
 static enum stele_err add_min_isr(struct stele_topic_make *make)
 {
     int32_t min_isr = stele_default_min_isr(make->replication_factor);
@@ -191,7 +191,7 @@ static enum stele_err add_min_isr(struct stele_topic_make *make)
     bool is_said = stele_settings_is_set(make->control->node->settings, MIN_ISR);
     for (size_t i = 0; i < make->setting_count; i++)
         is_said = is_said || strcmp(make->settings[i].name, MIN_ISR) == 0;
-    if (is_said || min_isr < 2)
+    if (is_said || min_isr < 2 || make->control->mlog.image.level >= STELE_FEATURE_DEFAULT_MIN_ISR)
         return STELE_OK;
     value = stele_arena_alloc(&make->turn.arena, 12);
     if (value == NULL)

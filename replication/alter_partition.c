@@ -111,6 +111,6 @@ void stele_alter_partition_answer(const struct stele_partition_state *state, int
         .partition_epoch = state->partition_epoch,
         .isr = state->isr,
         .is_recovering = state->is_recovering,
-        .min_isr = stele_partition_min_isr(min_isr, state->replicas.count),
+        .min_isr = stele_partition_min_isr(min_isr, state),
     };
 }

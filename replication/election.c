@@ -36,11 +36,6 @@ bool stele_partition_view_accepts(const struct stele_partition_view *view, int32
     return node != NULL && node->is_active && !node->is_offline;
 }
 
-int32_t stele_partition_min_isr(int32_t min_isr, int32_t replica_count)
-{
-    return (int32_t)stele_max_i64(1, stele_min_i64(min_isr, replica_count));
-}
-
 /* Adds those of `from` that are in `within` and not in `without`; the result never outgrows `within`. */
 static void set_take(struct stele_node_set *set, const struct stele_node_set *from, const struct stele_node_set *within,
                      const struct stele_node_set *without)
@@ -231,7 +226,7 @@ static void elr_settle(struct work *work)
 {
     struct stele_partition_state *next = &work->next;
     const bool is_unclean = (work->changed & (STELE_CHANGED_UNCLEAN | STELE_CHANGED_SOLE_REPLICA)) != 0;
-    const bool is_large = next->isr.count >= stele_partition_min_isr(work->view->min_isr, next->replicas.count);
+    const bool is_large = next->isr.count >= stele_partition_min_isr(work->view->min_isr, next);
     next->elr.count = next->last_known_elr.count = 0;
     if (is_unclean || (is_large && STELE_GUARD(25))) {
         return;
@@ -290,7 +285,7 @@ static bool loses_copies(const struct work *work)
     const struct stele_partition_state *state = work->state;
     const bool loses_some = !stele_node_set_is_subset(&state->isr, &work->next.replicas) ||
                             !stele_node_set_is_subset(&state->elr, &work->next.replicas);
-    return loses_some && work->eligible.count < stele_partition_min_isr(work->view->min_isr, work->next.replicas.count);
+    return loses_some && work->eligible.count < stele_partition_min_isr(work->view->min_isr, &work->next);
 }
 
 /* 4.9.4: what an operator asked for must not take the leader, the last who may lead, or copies below the minimum from a

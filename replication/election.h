@@ -23,6 +23,7 @@
 #define STELE_REPLICATION_ELECTION_H
 
 #include "base/err.h"
+#include "replication/min_isr.h"
 #include "replication/types.h"
 
 /** What the controller knows of a node, and of its replica of one partition. */
@@ -37,7 +38,7 @@ struct stele_replica_view {
 struct stele_partition_view {
     struct stele_replica_view nodes[2 * STELE_REPLICAS_MAX]; /* replicas and targets; the order does not count */
     int32_t count;
-    int32_t min_isr; /* min.insync.replicas of the topic; the number of replicas bounds it here (4.7.2) */
+    int32_t min_isr; /* min.insync.replicas of the topic, as stele_partition_min_isr takes it (4.7.2) */
 };
 
 enum stele_elect_mode {
@@ -87,9 +88,6 @@ struct stele_partition_outcome {
     struct stele_partition_state next; /* equals the present one when nothing changed */
     uint32_t changed;                  /* 0: no record is to be written (4.6.6) */
 };
-
-/** min.insync.replicas as it counts for a partition of `replica_count` (4.7.2): between 1 and that. */
-int32_t stele_partition_min_isr(int32_t min_isr, int32_t replica_count);
 
 /** Works out a change. `out_outcome->next` holds every invariant of struct stele_partition_state if `state` does, its
  * ISR has only active nodes with the directory online, and its ELR is empty when the ISR is large enough.

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "replication/guard.h"
 #include "replication/leader_isr.h"
+#include "replication/min_isr.h"
 
 static const struct stele_leader_replica REPLICA_UNKNOWN = {
     .status = {.node_id = STELE_NO_NODE, .node_epoch = -1},
@@ -55,7 +56,9 @@ void stele_leader_check(const struct stele_leader *leader)
 
 int32_t stele_leader_min_isr(const struct stele_leader *leader)
 {
-    int64_t wanted = stele_max_i64(leader->settings.min_insync_replicas, leader->min_isr_floor);
+    int32_t configured = leader->settings.min_insync_replicas;
+    int64_t wanted = stele_max_i64(configured == STELE_MIN_ISR_DEFAULT ? leader->default_min_isr : configured,
+                                   leader->min_isr_floor);
     return (int32_t)stele_max_i64(stele_min_i64(wanted, leader->replicas.count), 1);
 }
 
@@ -102,6 +105,7 @@ static void set_replicas(struct stele_leader *leader, const struct stele_leader_
         leader->followers[i] = followers[i];
     }
     leader->replicas = *replicas;
+    leader->default_min_isr = stele_partition_min_isr(STELE_MIN_ISR_DEFAULT, event->state);
 }
 
 /* Rule 2.4.5. Nobody led between two epochs that follow each other, so what followers had of the log they still have;

@@ -44,8 +44,8 @@ struct stele_node_status {
 };
 
 struct stele_leader_settings {
-    int32_t min_insync_replicas;
-    int32_t replica_lag_ms; /* replica.lag.time.max.ms */
+    int32_t min_insync_replicas; /* or STELE_MIN_ISR_DEFAULT */
+    int32_t replica_lag_ms;      /* replica.lag.time.max.ms */
     bool is_flush_before_ack;
 };
 
@@ -155,6 +155,7 @@ struct stele_leader {
     int64_t scan_ms, retry_after_ms; /* the next look for laggards; no new change before */
     int32_t expand_from;             /* index of the replica that is looked at first: no refused one starves others */
     int32_t min_isr_floor;           /* 0: none */
+    int32_t default_min_isr;         /* what STELE_MIN_ISR_DEFAULT means for `replicas` */
     uint64_t last_change_id;
 
     uint64_t reached; /* bits of enum stele_leader_reached, for tests */

@@ -159,8 +159,3 @@ int32_t stele_default_replication_factor(int32_t voter_count)
 {
     return (int32_t)stele_max_i64(1, stele_min_i64(3, voter_count));
 }
-
-int32_t stele_default_min_isr(int32_t replication_factor)
-{
-    return replication_factor >= 3 ? 2 : 1;
-}

@@ -58,7 +58,5 @@ STELE_MUST_CHECK enum stele_err stele_placement_check(const struct stele_placeme
 
 /** What a topic gets that does not say: three replicas, or as many as there are voters. */
 int32_t stele_default_replication_factor(int32_t voter_count);
-/** min.insync.replicas that goes with it: 2 from three replicas on, else 1. */
-int32_t stele_default_min_isr(int32_t replication_factor);
 
 #endif

@@ -107,8 +107,8 @@ void begin_topic(const int *replicas, size_t count, const char *min_isr)
                                     .body.create_topic = {.name = "t",
                                                           .partition_count = 1,
                                                           .replication_factor = -1,
-                                                          .settings = settings,
-                                                          .setting_count = 2,
+                                                          .settings = min_isr != NULL ? settings : settings + 1,
+                                                          .setting_count = min_isr != NULL ? 2 : 1,
                                                           .timeout_ms = 10000,
                                                           .assignments = &assigned,
                                                           .assignment_count = 1}};

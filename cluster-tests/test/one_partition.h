@@ -11,7 +11,8 @@ extern struct cluster_nodes cluster;
 extern struct stele_uuid topic_id;
 extern int32_t controller, others[2]; /* who leads the quorum when a test begins, and who does not */
 
-/** Three nodes and one topic of one partition; `replicas` are places: 0 the controller, 1 and 2 the others. */
+/** Three nodes and one topic of one partition; `replicas` are places: 0 the controller, 1 and 2 the others.
+ * With `min_isr` NULL the topic has no min.insync.replicas of its own. */
 void begin(uint64_t seed, const int *replicas, size_t count, const char *min_isr);
 /** In two halves; with a setting of the nodes, `name` NULL: none. */
 void begin_nodes(uint64_t seed, const char *name, const char *value);

@@ -226,7 +226,7 @@ static void test_placed(void **state)
         }
         for (int i = 1; i <= CLUSTER_NODES; i++)
             assert_int_equal(led[i], 2);
-        assert_string_equal(stele_image_setting(&topic->settings, "min.insync.replicas")->value, "2");
+        assert_null(stele_image_setting(&topic->settings, "min.insync.replicas"));
         for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
             struct stele_request request = {.header.api = STELE_API_METADATA, .body.metadata.all_topics = true};
             const struct stele_metadata_response *metadata = &cluster_nodes_ask(&nodes, id, &request)->body.metadata;

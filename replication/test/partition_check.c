@@ -142,8 +142,7 @@ void pw_check_state(struct pw_world *world, const struct stele_partition_state *
     if (!stele_partition_state_is_sound(state)) {
         pw_fail(world, "D13: the state is not sound");
     }
-    if (state->elr.count > 0 &&
-        state->isr.count >= stele_partition_min_isr(world->config.min_isr, state->replicas.count)) {
+    if (state->elr.count > 0 && state->isr.count >= stele_partition_min_isr(world->config.min_isr, state)) {
         pw_fail(world, "D13: eligible ones beside a full set in sync");
     }
     if (state->partition_epoch < old->partition_epoch || state->leader_epoch < old->leader_epoch) {

@@ -8,7 +8,7 @@
 bool pw_may_lose(const struct pw_world *world, int id)
 {
     int32_t eligible = world->state.isr.count + world->state.elr.count;
-    int32_t holders = stele_partition_min_isr(world->config.min_isr, world->state.replicas.count);
+    int32_t holders = stele_partition_min_isr(world->config.min_isr, &world->state);
     holders = eligible < holders ? eligible : holders;
     for (int i = 0; i < world->config.node_count; i++) {
         const struct pw_node *node = &world->nodes[i];

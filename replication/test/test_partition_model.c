@@ -147,7 +147,7 @@ static bool has_committed(const struct world *w, const struct node *node)
 static void check(struct world *w)
 {
     const struct stele_partition_state *state = state_now(w);
-    const int32_t min_isr = stele_partition_min_isr(w->versions[w->last].min_isr, state->replicas.count);
+    const int32_t min_isr = stele_partition_min_isr(w->versions[w->last].min_isr, state);
     require(w, stele_partition_state_is_sound(state), "D13 sound");
     require(w, state->isr.count < min_isr || state->elr.count == 0, "D13 ELR beside a large ISR");
     require(w, (state->leader_id == STELE_NO_NODE) == (state->isr.count == 0), "a leader where there is an ISR");
@@ -229,10 +229,22 @@ static void realign(struct world *w)
     change(w, &nothing);
 }
 
+static int32_t min_isr_draw(struct world *w)
+{
+    const int32_t drawn = below(w, 4);
+    return drawn == 0 ? STELE_MIN_ISR_DEFAULT : drawn;
+}
+
+static int32_t min_isr_now(struct world *w)
+{
+    const int32_t configured = w->versions[w->last].min_isr;
+    return configured == STELE_MIN_ISR_DEFAULT ? stele_partition_min_isr(configured, state_now(w)) : configured;
+}
+
 static void min_isr_change(struct world *w)
 {
-    version_add(w, state_now(w), 1 + below(w, 3));
-    w->copies = (int32_t)stele_min_i64(w->copies, w->versions[w->last].min_isr);
+    version_add(w, state_now(w), min_isr_draw(w));
+    w->copies = (int32_t)stele_min_i64(w->copies, min_isr_now(w));
     realign(w);
 }
 
@@ -384,7 +396,7 @@ static void high_watermark_move(struct world *w, int32_t id)
 {
     struct node *node = &w->nodes[id];
     const struct stele_partition_state *known = &node->known;
-    int32_t min_isr = stele_partition_min_isr(w->versions[node->seen].min_isr, known->replicas.count);
+    int32_t min_isr = stele_partition_min_isr(w->versions[node->seen].min_isr, known);
     if (w->versions[node->seen].state.partition_epoch < node->answered_epoch) {
         min_isr = (int32_t)stele_max_i64(min_isr, node->answered_min_isr);
     }
@@ -406,7 +418,7 @@ static void high_watermark_move(struct world *w, int32_t id)
     }
     w->counts[DID_COMMIT] += point > w->committed_end;
     if (point > w->committed_end) { /* by a leader that does not know yet who lost memory, or of another minimum */
-        w->copies = (int32_t)stele_min_i64(min_isr, w->versions[w->last].min_isr);
+        w->copies = (int32_t)stele_min_i64(min_isr, min_isr_now(w));
         copies_bound(w);
     }
     w->committed_end = (int32_t)stele_max_i64(w->committed_end, point);
@@ -581,7 +593,7 @@ static void world_init(struct world *w, uint64_t seed)
     while (replicas.count < factor) {
         assert_true(stele_node_set_add(&replicas, 1 + below(w, NODES)));
     }
-    w->versions[0].min_isr = 1 + below(w, 3);
+    w->versions[0].min_isr = min_isr_draw(w);
     const struct stele_partition_view view = view_now(w);
     assert_ok(stele_partition_create(&replicas, &view, &w->versions[0].state));
     for (int32_t id = 1; id <= NODES; id++) {

@@ -1,4 +1,5 @@
 /* Placement: racks first, balance, fenced nodes only where needed (4.10.4). */
+#include "replication/min_isr.h"
 #include "replication/placement.h"
 
 #include "base/test/support.h"
