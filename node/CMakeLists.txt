@@ -38,6 +38,7 @@ stele_module(node
         handle_voters.c
         isr_wish.c
         isr_wishes.c
+        leader_search.c
         life.c
         listeners.c
         log_inquiry.c

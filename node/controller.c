@@ -33,13 +33,17 @@ static void disk_went_back(struct stele_controller *control)
     node->options.fatal(node->options.arg, STELE_EXIT_DIR, &error);
 }
 
-/* What the voters' record says, then the list of peers, then what the node registered with. */
+/* The voters record wins, then the list that formed the cluster, then the node's registration (0.3 could add a voter
+ * without an address). Records count from their append on: after a restart, nothing behind the snapshot is applied to
+ * the image until the voters have reached each other. */
 bool stele_controller_peer_address(struct stele_controller *control, int32_t node_id,
                                    char out_address[STELE_ADDRESS_BYTES])
 {
     const struct stele_image *image = &control->mlog.image;
     const struct stele_peer_list *list = &control->formation.file.peers;
-    const struct stele_listeners *own = &control->node->listeners;
+    const char *name = stele_listeners_peer(&control->node->listeners)->name;
+    if (stele_metadata_tail_address(&control->mlog.tail, node_id, "", out_address))
+        return true;
     for (size_t i = 0; i < image->voter_count; i++) {
         if (image->voters[i].key.node_id == node_id && image->voters[i].host[0] != 0) {
             stele_address_join(image->voters[i].host, image->voters[i].port, out_address);
@@ -50,10 +54,9 @@ bool stele_controller_peer_address(struct stele_controller *control, int32_t nod
         memcpy(out_address, list->addresses[node_id - 1], STELE_ADDRESS_BYTES);
         return true;
     }
+    if (stele_metadata_tail_address(&control->mlog.tail, node_id, name, out_address))
+        return true;
     const struct stele_image_member *member = stele_image_member_of(image, node_id);
-    const char *name = own->count > 0 ? own->items[0].name : "";
-    for (int i = 0; i < own->count; i++)
-        name = own->items[i].is_peer ? own->items[i].name : name;
     for (size_t i = 0; member != NULL && i < member->listener_count; i++) {
         if (strcmp(member->listeners[i].name, name) != 0)
             continue;
@@ -167,6 +170,7 @@ void stele_controller_deinit(struct stele_controller *control)
     stele_forward_end(&control->forward);
     stele_life_end(&control->life);
     stele_active_nodes_end(&control->active_nodes);
+    stele_leader_search_end(&control->search);
     stele_peers_end(&control->peers);
     stele_active_scan_end(&control->scan);
     stele_active_drop(&control->producer_ids.turn);

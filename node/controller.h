@@ -14,6 +14,7 @@
 #include "node/formation.h"
 #include "node/forward.h"
 #include "node/isr_wishes.h"
+#include "node/leader_search.h"
 #include "node/life.h"
 #include "node/metadata_log.h"
 #include "node/moves.h"
@@ -55,6 +56,7 @@ struct stele_controller {
     struct stele_metadata_log mlog;
     struct stele_formation formation;
     struct stele_peers peers;
+    struct stele_leader_search search;
     struct stele_active active;
     struct stele_active_scan scan;
     struct stele_isr_wishes wishes;

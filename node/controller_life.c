@@ -183,6 +183,7 @@ void stele_controller_formed(struct stele_controller *control)
     stele_uuid_text(&file->cluster_id, node->cluster_id);
     node->has_cluster_id = true;
     stele_peers_set_identity(&control->peers, node->cluster_id, &file->directory_id);
+    stele_leader_search_begin(&control->search, &control->peers, &control->formation.configured);
     take_part(control);
 }
 
@@ -248,6 +249,7 @@ void stele_controller_metadata_changed(struct stele_controller *control)
 {
     trace_leader(control);
     stele_peers_look(&control->peers);
+    stele_leader_search_check(&control->search);
     stele_active_look(&control->active);
     stele_active_scan_look(&control->scan);
     stele_isr_wishes_look(&control->wishes);
@@ -460,6 +462,7 @@ void stele_controller_check_stopped(struct stele_controller *control)
     stele_forward_end(&control->forward);
     stele_life_end(&control->life);
     stele_active_nodes_end(&control->active_nodes);
+    stele_leader_search_end(&control->search);
     stele_peers_end(&control->peers);
     if (stele_log_close(control->mlog.log) != STELE_OK)
         control->node->dirs[0].has_failed_log = true;

@@ -10,13 +10,14 @@
 
 enum { ROUND_MS = 100, SILENT_MS = 10000, SILENT_AGAIN_MS = 60000 };
 
-enum trouble { FINE, OTHER_LIST, OTHER_CLUSTER, SAME_NODE, OTHER_NODE, OTHER_DISK, REFUSES };
+enum trouble { FINE, OTHER_LIST, OTHER_CLUSTER, SAME_NODE, ID_IN_USE, OTHER_NODE, OTHER_DISK, REFUSES };
 
 static const char *const troubles[] = {
     [FINE] = "",
     [OTHER_LIST] = "its list of peers is another: start both nodes with the same --peers",
     [OTHER_CLUSTER] = "its disk belongs to another cluster: give it an empty directory, or check --peers",
     [SAME_NODE] = "it has this node's number: check --node and --peers of both",
+    [ID_IN_USE] = "the cluster knows this node id at another address: check --peers, or give an unused id with --node",
     [OTHER_NODE] = "another node serves at its address: check --peers",
     [OTHER_DISK] = "forming began with another disk of it: empty the directories of all nodes, nothing is stored yet",
     [REFUSES] = "it says no",
@@ -46,9 +47,9 @@ static enum stele_err check_disk(const struct stele_formation *formation, const 
                                (int)disk->node_id, (int)node_id);
     stele_peer_list_text(&disk->peers, known);
     stele_peer_list_text(wanted, asked);
-    if (disk->stage != STELE_FORM_EMPTY && wanted->count > 0 && strcmp(known, asked) != 0)
+    if (disk->stage == STELE_FORM_FORMING && wanted->count > 0 && strcmp(known, asked) != 0)
         return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "the cluster of this data directory was formed with --peers %.200s, which is not the "
+                               "the cluster of this data directory is forming with --peers %.200s, which is not the "
                                "list given: give that one, or none",
                                known);
     return STELE_OK;
@@ -73,6 +74,7 @@ enum stele_err stele_formation_load(struct stele_formation *formation, struct st
         return err;
     if (file->stage == STELE_FORM_EMPTY)
         file->peers = wanted;
+    formation->configured = wanted;
     file->node_id = node->node_id;
     error->text[0] = 0;
     return STELE_OK;
@@ -81,6 +83,16 @@ enum stele_err stele_formation_load(struct stele_formation *formation, struct st
 /* Writing. */
 
 static void advance(struct stele_formation *formation);
+
+static void cancel_requests(struct stele_formation *formation)
+{
+    for (int i = 0; i < formation->file.peers.count; i++) {
+        struct stele_peer *peer = stele_peers_find(&formation->control->peers, i + 1);
+        if (formation->heard[i].is_asking && peer != NULL)
+            stele_link_cancel(&peer->control, &formation->heard[i].call);
+        formation->heard[i].is_asking = false;
+    }
+}
 
 static void write_work(struct stele_job *job)
 {
@@ -101,6 +113,10 @@ static void write_done(struct stele_job *job)
     if (formation->job_err != STELE_OK) {
         formation->failed(formation, formation->job_err);
         return;
+    }
+    if (formation->is_list_replaced && !formation->is_ended) {
+        cancel_requests(formation);
+        stele_peers_reset(&control->peers, &formation->next.peers);
     }
     formation->file = formation->next;
     bool has_come = formation->file.stage == STELE_FORM_FORMED && formation->file.voters.count == 0;
@@ -309,6 +325,21 @@ static enum trouble hear(struct stele_formation *formation, const struct said *s
 
 /* Asking. */
 
+/* Invariant 6. */
+static void join_with_original_list(struct stele_formation *formation, const struct stele_form_response *response)
+{
+    struct stele_formation_file *next = &formation->next;
+    if (formation->is_writing || formation->file.stage != STELE_FORM_EMPTY || response->stage != STELE_FORM_FORMED)
+        return;
+    *next = formation->file;
+    next->stage = STELE_FORM_FORMED;
+    if (stele_peer_list_parse(response->peers, &next->peers, NULL) != STELE_OK || next->peers.count == 0 ||
+        stele_uuid_parse(response->cluster_id, strlen(response->cluster_id), &next->cluster_id) != STELE_OK)
+        return;
+    formation->is_list_replaced = true;
+    write_next(formation);
+}
+
 static void form_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
     struct stele_formation_heard *heard = STELE_CONTAINER_OF(call, struct stele_formation_heard, call);
@@ -322,6 +353,10 @@ static void form_done(struct stele_call *call, enum stele_err err, const struct 
     const char *text = response->message[0] != 0 ? response->message : stele_err_text(response->err);
     if (response->err == STELE_BROKER_NOT_AVAILABLE)
         return; /* it only begins */
+    if (response->err == STELE_OK && response->peers != NULL) {
+        join_with_original_list(formation, response);
+        return;
+    }
     if (response->err == STELE_OK) {
         struct said said = {.node_id = response->node_id,
                             .directory_id = &response->directory_id,
@@ -338,6 +373,9 @@ static void ask(struct stele_formation *formation, struct stele_formation_heard 
 {
     char peers[STELE_PEERS_TEXT_BYTES], cluster_id[STELE_UUID_TEXT_BYTES] = "";
     const struct stele_formation_file *file = &formation->file;
+    const struct stele_listener *listener = stele_listeners_peer(&formation->control->node->listeners);
+    char address[STELE_ADDRESS_BYTES];
+    stele_address_join(listener->told_host, listener->told_port, address);
     stele_peer_list_text(&file->peers, peers);
     if (file->stage != STELE_FORM_EMPTY)
         stele_uuid_text(&file->cluster_id, cluster_id);
@@ -346,7 +384,8 @@ static void ask(struct stele_formation *formation, struct stele_formation_heard 
                                                   .directory_id = file->directory_id,
                                                   .peers = peers,
                                                   .stage = file->stage,
-                                                  .cluster_id = cluster_id}};
+                                                  .cluster_id = cluster_id,
+                                                  .address = address}};
     heard->formation = formation;
     heard->call.done = form_done;
     heard->is_asking = stele_peers_call(peer, &heard->call, &request) == STELE_OK;
@@ -413,12 +452,7 @@ void stele_formation_end(struct stele_formation *formation)
     if (!formation->is_begun)
         return;
     stele_timer_cancel(formation->control->shard->wheel, &formation->timer);
-    for (int i = 0; i < formation->file.peers.count; i++) {
-        struct stele_peer *peer = stele_peers_find(&formation->control->peers, i + 1);
-        if (formation->heard[i].is_asking && peer != NULL)
-            stele_link_cancel(&peer->control, &formation->heard[i].call);
-        formation->heard[i].is_asking = false;
-    }
+    cancel_requests(formation);
 }
 
 /* Being asked. */
@@ -427,6 +461,7 @@ struct form_call {
     struct stele_task task;
     struct stele_server_call *call;
     char cluster_id[STELE_UUID_TEXT_BYTES];
+    char peers[STELE_PEERS_TEXT_BYTES];
     char where[STELE_ADDRESS_BYTES];
 };
 
@@ -435,21 +470,30 @@ static void form_home(struct stele_task *task)
     stele_server_call_done(STELE_CONTAINER_OF(task, struct form_call, task)->call);
 }
 
-static enum trouble check_request(struct stele_formation *formation, const struct stele_form_request *request)
+static enum trouble check_request(struct stele_formation *formation, const struct stele_form_request *request,
+                                  const char *peers)
 {
-    char peers[STELE_PEERS_TEXT_BYTES];
+    char known[STELE_ADDRESS_BYTES];
     struct said said = {.node_id = request->node_id,
                         .directory_id = &request->directory_id,
                         .stage = request->stage,
                         .cluster_id = request->cluster_id};
-    stele_peer_list_text(&formation->file.peers, peers);
-    return strcmp(peers, request->peers) != 0 ? OTHER_LIST : hear(formation, &said);
+    if (strcmp(peers, request->peers) == 0)
+        return hear(formation, &said);
+    if (formation->file.stage != STELE_FORM_FORMED || request->stage != STELE_FORM_EMPTY || request->address == NULL)
+        return OTHER_LIST;
+    /* A mistyped list, or an id taken from a position in it, must not replace a node of this cluster. */
+    if (stele_controller_peer_address(formation->control, request->node_id, known) &&
+        strcmp(known, request->address) != 0)
+        return ID_IN_USE;
+    return hear(formation, &said);
 }
 
 static void form_arrived(struct stele_task *task)
 {
     static const enum stele_err errs[] = {[FINE] = STELE_OK,
                                           [OTHER_LIST] = STELE_INVALID_CONFIG,
+                                          [ID_IN_USE] = STELE_INVALID_CONFIG,
                                           [OTHER_CLUSTER] = STELE_INCONSISTENT_CLUSTER_ID,
                                           [SAME_NODE] = STELE_DUPLICATE_BROKER_REGISTRATION};
     struct form_call *form = STELE_CONTAINER_OF(task, struct form_call, task);
@@ -460,12 +504,18 @@ static void form_arrived(struct stele_task *task)
     struct stele_form_response *response = &call->response.body.form;
     *response = (struct stele_form_response){
         .message = "", .node_id = formation->file.node_id, .stage = formation->file.stage, .cluster_id = ""};
-    if (!formation->is_begun || stele_uuid_is_zero(&formation->file.directory_id) ||
+    /* A list of the current nodes may name the sender at any position. */
+    bool is_from_self = stele_uuid_equal(&request->directory_id, &formation->file.directory_id) &&
+                        request->node_id > formation->file.peers.count;
+    if (!formation->is_begun || is_from_self || stele_uuid_is_zero(&formation->file.directory_id) ||
         (formation->is_writing && formation->next.stage == STELE_FORM_EMPTY)) {
         response->err = STELE_BROKER_NOT_AVAILABLE;
         response->message = "the node is alone, or only starts";
     } else {
-        enum trouble trouble = check_request(formation, request);
+        stele_peer_list_text(&formation->file.peers, form->peers);
+        enum trouble trouble = check_request(formation, request, form->peers);
+        if (trouble == FINE && strcmp(form->peers, request->peers) != 0)
+            response->peers = form->peers;
         response->err = errs[trouble];
         response->message = troubles[trouble];
         response->directory_id = formation->file.directory_id;

@@ -11,7 +11,9 @@
  *     says the same of all. So of two ids at most one is ever formed by disks that live.
  *  4. EMPTY -> FORMED(id) without voters when a peer is FORMED(id): the node comes to a cluster that is there, as an
  *     observer. Disks that were wiped never make a second cluster beside the one they were of.
- *  5. FORMING and FORMED are never taken back. */
+ *  5. FORMING and FORMED are never taken back.
+ *  6. The file holds the list that formed the cluster, so a position in it is always a node id. An EMPTY node may join
+ *     with another list, unless the cluster knows its id at another address; it stores the original list. */
 #ifndef STELE_NODE_FORMATION_H
 #define STELE_NODE_FORMATION_H
 
@@ -32,8 +34,10 @@ struct stele_formation_heard {
 
 struct stele_formation {
     struct stele_controller *control;
-    struct stele_formation_file file; /* as it is on the disk; no peers: a node that is alone */
+    struct stele_formation_file file;  /* as it is on the disk; no peers: a node that is alone */
+    struct stele_peer_list configured; /* the `peers` setting */
     bool is_begun;
+    bool is_list_replaced; /* `next` has the list that formed the cluster instead of the configured one */
     struct stele_formation_heard heard[STELE_VOTERS_MAX]; /* of node i + 1 */
     struct stele_timer timer;
     int64_t tell_ms; /* when it is told next whom this node waits for */

@@ -313,7 +313,12 @@ static void prepare(struct stele_metadata_log *mlog, struct stele_quorum_input *
 {
     const struct quorum_call *asked = STELE_CONTAINER_OF(input, struct quorum_call, input);
     struct stele_quorum_event *event = &input->event;
-    if (event->u.request.request.kind != STELE_QUORUM_FETCH)
+    const struct stele_quorum_request *request = &event->u.request.request;
+    if (request->kind == STELE_QUORUM_BEGIN && request->epoch >= mlog->quorum.election.epoch &&
+        stele_uuid_equal(&request->cluster_id, &mlog->quorum.cluster_id))
+        stele_peers_learn_leader(&asked->control->peers, request->from.node_id,
+                                 asked->call->request.body.begin_quorum_epoch.leader_address);
+    if (request->kind != STELE_QUORUM_FETCH)
         return;
     stele_metadata_log_view(mlog, event->u.request.request.u.fetch.last_epoch, &event->u.request.view);
     event->u.request.view.is_parked = asked->was_parked;

@@ -76,8 +76,8 @@ static const char *text_of(enum stele_err err, bool is_written)
         return "";
     case STELE_REQUEST_TIMED_OUT:
         return is_written ? "it was written, but no majority had it in time: it may still be done; look at the quorum"
-                          : "nothing was changed: the node does not have all of the metadata log yet, too few voters "
-                            "are in touch, or another change is under way";
+                          : "nothing was changed: the node has not registered or does not have all of the metadata "
+                            "log yet, too few voters are in touch, or another change is under way";
     case STELE_DUPLICATE_VOTER:
         return "that node votes already, with the disk that it has";
     case STELE_VOTER_NOT_FOUND:
@@ -144,6 +144,11 @@ static void feed(struct stele_voters_call *voters)
         return;
     }
     enum stele_quorum_change_kind kind = kind_of(voters->call->request.body.alter_voters.change);
+    char address[STELE_ADDRESS_BYTES];
+    if (kind == STELE_QUORUM_ADD_VOTER && !stele_controller_peer_address(control, key.node_id, address)) {
+        try_later(voters); /* it fetches before it registers, and the voters record must hold its address */
+        return;
+    }
     voters->input = (struct stele_quorum_input){
         .event = {.kind = STELE_QUORUM_CHANGE, .u.change = {.kind = kind, .key = key}}, .done = fed};
     stele_metadata_log_feed(&control->mlog, &voters->input);

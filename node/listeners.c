@@ -307,3 +307,12 @@ void stele_listeners_of_one(struct stele_listeners *listeners, const char *host,
     listener->is_peer = true;
     stele_listeners_settle(listeners, host);
 }
+
+const struct stele_listener *stele_listeners_peer(const struct stele_listeners *listeners)
+{
+    for (int i = 0; i < listeners->count; i++) {
+        if (listeners->items[i].is_peer)
+            return &listeners->items[i];
+    }
+    return &listeners->items[0];
+}

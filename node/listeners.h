@@ -38,5 +38,7 @@ STELE_MUST_CHECK enum stele_err stele_listeners_read(const struct stele_settings
 void stele_listeners_settle(struct stele_listeners *listeners, const char *machine);
 /** One listener, PLAINTEXT, that serves everybody and is told as it is given. */
 void stele_listeners_of_one(struct stele_listeners *listeners, const char *host, int32_t port);
+/** The listener for other nodes; the first one if none is marked. */
+const struct stele_listener *stele_listeners_peer(const struct stele_listeners *listeners);
 
 #endif

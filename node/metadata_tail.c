@@ -2,8 +2,18 @@
 
 #include "node/metadata_log.h"
 #include "proto/record_batch.h"
+#include "replication/guard.h"
+
+#include <string.h>
 
 enum { UNPACKED_BYTES_MAX = 64 << 20, RECORD_ARENA_BYTES_MAX = 64 << 20 };
+
+struct stele_metadata_endpoint {
+    struct stele_metadata_endpoint *next;
+    int32_t node_id, port;
+    const char *listener; /* stored behind the host; "" in a voters record */
+    char host[];
+};
 
 void stele_metadata_tail_init(struct stele_metadata_tail *tail, struct stele_mem *mem)
 {
@@ -13,6 +23,11 @@ void stele_metadata_tail_init(struct stele_metadata_tail *tail, struct stele_mem
 
 static void drop(struct stele_metadata_tail *tail, struct stele_metadata_batch *batch)
 {
+    while (batch->endpoints != NULL) {
+        struct stele_metadata_endpoint *endpoint = batch->endpoints;
+        batch->endpoints = endpoint->next;
+        stele_mem_free(tail->mem, endpoint);
+    }
     stele_list_remove(&batch->link);
     stele_buf_unref(batch->buf);
     stele_mem_free(tail->mem, batch);
@@ -60,7 +75,60 @@ static enum stele_err take_voters(struct stele_metadata_batch *batch, const stru
     return STELE_OK;
 }
 
-static enum stele_err look_at(struct stele_metadata_batch *batch, const struct stele_record *in,
+static enum stele_err add_endpoint(struct stele_mem *mem, struct stele_metadata_batch *batch, int32_t node_id,
+                                   const struct stele_listener_address *from)
+{
+    size_t host_bytes = strlen(from->host) + 1, name_bytes = strlen(from->name) + 1;
+    if (host_bytes == 1 || host_bytes > STELE_HOST_BYTES)
+        return STELE_OK;
+    struct stele_metadata_endpoint *endpoint =
+        stele_mem_alloc(mem, STELE_MEM_METADATA, sizeof(*endpoint) + host_bytes + name_bytes);
+    if (endpoint == NULL)
+        return STELE_NO_MEMORY;
+    endpoint->node_id = node_id;
+    endpoint->port = from->port;
+    memcpy(endpoint->host, from->host, host_bytes);
+    endpoint->listener = memcpy(endpoint->host + host_bytes, from->name, name_bytes);
+    endpoint->next = batch->endpoints;
+    batch->endpoints = endpoint;
+    return STELE_OK;
+}
+
+static enum stele_err take_endpoints(struct stele_mem *mem, struct stele_metadata_batch *batch,
+                                     const struct stele_metadata_record *record)
+{
+    enum stele_err err = STELE_OK;
+    if (record->kind == STELE_METADATA_VOTERS) {
+        for (size_t i = 0; i < record->u.voters.voter_count && err == STELE_OK; i++) {
+            const struct stele_voter *voter = &record->u.voters.voters[i];
+            struct stele_listener_address address = {.name = "", .host = voter->host, .port = voter->port};
+            err = add_endpoint(mem, batch, voter->node_id, &address);
+        }
+    } else if (record->kind == STELE_METADATA_NODE) {
+        for (size_t i = 0; i < record->u.node.listener_count && err == STELE_OK; i++)
+            err = add_endpoint(mem, batch, record->u.node.node_id, &record->u.node.listeners[i]);
+    }
+    return err;
+}
+
+bool stele_metadata_tail_address(const struct stele_metadata_tail *tail, int32_t node_id, const char *listener,
+                                 char out_address[STELE_ADDRESS_BYTES])
+{
+    if (!STELE_GUARD(28))
+        return false;
+    for (struct stele_list *at = tail->batches.prev; at != &tail->batches; at = at->prev) {
+        const struct stele_metadata_batch *batch = STELE_CONTAINER_OF(at, struct stele_metadata_batch, link);
+        for (const struct stele_metadata_endpoint *it = batch->endpoints; it != NULL; it = it->next) {
+            if (it->node_id == node_id && strcmp(it->listener, listener) == 0) {
+                stele_address_join(it->host, it->port, out_address);
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static enum stele_err look_at(struct stele_mem *mem, struct stele_metadata_batch *batch, const struct stele_record *in,
                               struct stele_arena *arena)
 {
     struct stele_metadata_record record;
@@ -71,6 +139,8 @@ static enum stele_err look_at(struct stele_metadata_batch *batch, const struct s
         err = STELE_UNSUPPORTED_VERSION;
     if (err == STELE_OK && record.kind == STELE_METADATA_VOTERS)
         err = take_voters(batch, &record, in->offset);
+    if (err == STELE_OK)
+        err = take_endpoints(mem, batch, &record);
     stele_arena_reset(arena);
     return err == STELE_MALFORMED ? STELE_CORRUPT : err;
 }
@@ -94,7 +164,7 @@ static enum stele_err look(struct stele_metadata_tail *tail, struct stele_metada
     batch->epoch = header.partition_leader_epoch;
     stele_arena_init(&arena, tail->mem, STELE_MEM_METADATA, RECORD_ARENA_BYTES_MAX);
     while ((err = stele_record_next(&walker, &record)) == STELE_OK) {
-        err = look_at(batch, &record, &arena);
+        err = look_at(tail->mem, batch, &record, &arena);
         if (err != STELE_OK)
             break;
     }
@@ -114,7 +184,7 @@ enum stele_err stele_metadata_tail_put(struct stele_metadata_tail *tail, struct 
     batch->count = count;
     enum stele_err err = look(tail, batch);
     if (err != STELE_OK) {
-        stele_mem_free(tail->mem, batch);
+        drop(tail, batch);
         return err;
     }
     batch->buf = stele_buf_ref(buf);

@@ -3,6 +3,7 @@
 #ifndef STELE_NODE_METADATA_TAIL_H
 #define STELE_NODE_METADATA_TAIL_H
 
+#include "base/address.h"
 #include "base/buf.h"
 #include "base/env.h"
 #include "base/list.h"
@@ -17,6 +18,7 @@ struct stele_metadata_batch {
     int32_t epoch;
     bool has_voters; /* one of its records names the voters */
     struct stele_voters_at voters;
+    struct stele_metadata_endpoint *endpoints; /* addresses in its records, newest first; owned */
 };
 
 struct stele_metadata_tail {
@@ -37,5 +39,9 @@ struct stele_metadata_batch *stele_metadata_tail_first(const struct stele_metada
 void stele_metadata_tail_drop(struct stele_metadata_tail *tail);
 /** Drops batches that end above `offset`. */
 void stele_metadata_tail_cut(struct stele_metadata_tail *tail, int64_t offset);
+/** The newest address that the tail holds for a node: from its registration of the listener named `listener`, or from a
+ * voters record if `listener` is "". False if there is none. */
+bool stele_metadata_tail_address(const struct stele_metadata_tail *tail, int32_t node_id, const char *listener,
+                                 char out_address[STELE_ADDRESS_BYTES]);
 
 #endif

@@ -1,5 +1,6 @@
 /* The setting `peers`: the nodes that form a cluster, HOST:PORT of the peer listener of each, comma separated. The
- * first is node 1. Every node must have the same list. */
+ * first is node 1. Every node must have the same list until the cluster is formed; afterwards the setting may name any
+ * of its nodes in any order (node/leader_search.h). */
 #ifndef STELE_NODE_PEER_LIST_H
 #define STELE_NODE_PEER_LIST_H
 

@@ -30,6 +30,7 @@ struct peer_call {
 
 static void tick(struct stele_timer *timer);
 static void arm(struct stele_peers *peers);
+static void look_at(struct stele_peers *peers, int32_t node_id);
 
 static struct stele_peer *peer_of(struct stele_link *link)
 {
@@ -331,6 +332,7 @@ static enum stele_err ask_peer(struct stele_peers *peers, struct peer_call *ask,
     struct stele_quorum_replica replicas[STELE_VOTERS_MAX];
     struct stele_fetch_partition partition;
     struct stele_link *link = &ask->peer->control;
+    char address[STELE_ADDRESS_BYTES];
     switch (from->kind) {
     case STELE_QUORUM_VOTE:
         out.body.vote = (struct stele_vote_request){.cluster_id = peers->cluster_id,
@@ -344,13 +346,16 @@ static enum stele_err ask_peer(struct stele_peers *peers, struct peer_call *ask,
                                                     .is_pre_vote = from->u.vote.is_pre_vote};
         break;
     case STELE_QUORUM_BEGIN:
+        if (!stele_controller_peer_address(&peers->shard->node->control, from->from.node_id, address))
+            address[0] = 0;
         out.header.api = STELE_API_BEGIN_QUORUM_EPOCH;
         out.body.begin_quorum_epoch =
             (struct stele_begin_quorum_epoch_request){.cluster_id = peers->cluster_id,
                                                       .voter_id = from->to.node_id,
                                                       .voter_directory_id = from->to.directory_id,
                                                       .leader_id = from->from.node_id,
-                                                      .leader_epoch = from->epoch};
+                                                      .leader_epoch = from->epoch,
+                                                      .leader_address = address};
         break;
     case STELE_QUORUM_END:
         fill_end(peers, from, replicas, &out);
@@ -378,8 +383,12 @@ static enum stele_err ask_peer(struct stele_peers *peers, struct peer_call *ask,
 
 void stele_peers_send(struct stele_peers *peers, const struct stele_quorum_request *request)
 {
-    struct stele_peer *peer = peers->shard == NULL ? NULL : stele_peers_find(peers, request->to.node_id);
-    if (peer == NULL || peers->is_ended)
+    if (peers->shard == NULL || peers->is_ended)
+        return;
+    if (stele_peers_find(peers, request->to.node_id) == NULL) /* the first requests precede stele_peers_look */
+        look_at(peers, request->to.node_id);
+    struct stele_peer *peer = stele_peers_find(peers, request->to.node_id);
+    if (peer == NULL)
         return; /* the machine's own time-out stands for the answer */
     struct stele_mem *mem = peers->shard->env->mem;
     struct peer_call *ask = stele_mem_alloc(mem, STELE_MEM_METADATA, sizeof(*ask));
@@ -470,8 +479,18 @@ void stele_peers_init(struct stele_peers *peers, struct stele_shard *shard, stru
     peers->group.backoff_ms = BACKOFF_MS;
     peers->group.backoff_max_ms = BACKOFF_MAX_MS;
     peers->group.in_flight_max = IN_FLIGHT_MAX;
+    stele_peers_reset(peers, list);
+}
+
+void stele_peers_reset(struct stele_peers *peers, const struct stele_peer_list *list)
+{
+    for (int i = 0; i < peers->count; i++) {
+        stele_link_close(&peers->items[i].control);
+        stele_link_close(&peers->items[i].fetch);
+    }
+    peers->count = 0;
     for (int i = 0; i < list->count; i++) {
-        if (i + 1 != shard->node->node_id)
+        if (i + 1 != peers->shard->node->node_id)
             make_peer(peers, &peers->items[peers->count++], i + 1, list->addresses[i]);
     }
 }
@@ -493,11 +512,11 @@ static bool is_at_rest(struct stele_peers *peers, const struct stele_peer *peer)
 }
 
 /* NULL: all are taken by nodes that need theirs as much. */
-static struct stele_peer *place_for(struct stele_peers *peers, int32_t node_id)
+static struct stele_peer *place_for(struct stele_peers *peers, bool is_voter)
 {
     if (peers->count < STELE_VOTERS_MAX)
         return &peers->items[peers->count++];
-    for (int round = 0; round < (votes(peers, node_id) ? 2 : 1); round++) {
+    for (int round = 0; round < (is_voter ? 2 : 1); round++) {
         for (int i = 0; i < peers->count; i++) {
             struct stele_peer *peer = &peers->items[i];
             bool is_member = stele_image_member_of(&peers->mlog->image, peer->node_id) != NULL;
@@ -517,12 +536,14 @@ static void look_at(struct stele_peers *peers, int32_t node_id)
 {
     char address[STELE_ADDRESS_BYTES];
     struct stele_peer *peer = stele_peers_find(peers, node_id);
-    if (node_id == peers->shard->node->node_id ||
+    if (peer != NULL && stele_metadata_log_is_current(peers->mlog))
+        peer->is_learned = false;
+    if (node_id == peers->shard->node->node_id || (peer != NULL && peer->is_learned) ||
         !stele_controller_peer_address(&peers->shard->node->control, node_id, address))
         return;
     if (peer != NULL)
         memcpy(peer->address, address, sizeof(peer->address));
-    else if ((peer = place_for(peers, node_id)) != NULL)
+    else if ((peer = place_for(peers, votes(peers, node_id))) != NULL)
         make_peer(peers, peer, node_id, address);
 }
 
@@ -536,6 +557,24 @@ void stele_peers_look(struct stele_peers *peers)
         look_at(peers, voters->keys[i].node_id);
     for (const struct stele_image_member *member = image->members; member != NULL; member = member->next)
         look_at(peers, member->node_id);
+}
+
+void stele_peers_learn_leader(struct stele_peers *peers, int32_t leader_id, const char *address)
+{
+    char host[STELE_HOST_BYTES];
+    int32_t port;
+    if (peers->shard == NULL || peers->is_ended || leader_id < 0 || leader_id == peers->shard->node->node_id ||
+        address == NULL || stele_address_split(address, host, &port) != STELE_OK || host[0] == 0)
+        return;
+    struct stele_peer *peer = stele_peers_find(peers, leader_id);
+    if (peer == NULL) {
+        peer = place_for(peers, true);
+        if (peer == NULL)
+            return;
+        make_peer(peers, peer, leader_id, "");
+    }
+    stele_address_join(host, port, peer->address);
+    peer->is_learned = true;
 }
 
 void stele_peers_set_identity(struct stele_peers *peers, const char *cluster_id, const struct stele_uuid *directory_id)

@@ -25,6 +25,7 @@ struct stele_peer {
     struct stele_link control, fetch;
     struct stele_quorum_input closed; /* an event under way */
     bool is_closed_queued;
+    bool is_learned;     /* another node gave the address; it holds until the metadata log has caught up */
     bool is_up;          /* the control connection is there, and was greeted */
     bool is_gone;        /* it could not be made when that was tried last */
     bool is_senseless;   /* what it said last was no answer, and that was traced */
@@ -54,6 +55,11 @@ void stele_peers_init(struct stele_peers *peers, struct stele_shard *shard, stru
 /** Makes links to the voters and the registered nodes that the list does not name, and takes up where the voters'
  * record says that nodes are. */
 void stele_peers_look(struct stele_peers *peers);
+/** Replaces all links with links to the nodes of `list`. Only before the quorum runs, with no request in flight. */
+void stele_peers_reset(struct stele_peers *peers, const struct stele_peer_list *list);
+/** Takes a leader's HOST:PORT from another node, because the local metadata log may be too old to hold it. The address
+ * is copied and kept in memory only. A NULL or invalid address is ignored. */
+void stele_peers_learn_leader(struct stele_peers *peers, int32_t leader_id, const char *address);
 /** The cluster is known: every connection from now on names it. */
 void stele_peers_set_identity(struct stele_peers *peers, const char *cluster_id, const struct stele_uuid *directory_id);
 /** Sends a request of the machine; its answer, or CLOSED, is fed to it. Never calls back. */

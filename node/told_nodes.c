@@ -4,21 +4,12 @@
 
 #include <string.h>
 
-static const char *peer_listener(const struct stele_node *node)
-{
-    for (int i = 0; i < node->listeners.count; i++) {
-        if (node->listeners.items[i].is_peer)
-            return node->listeners.items[i].name;
-    }
-    return "";
-}
-
 /* Where it registered to be reached; what --peers says of one that tells no such listener. */
 static void find_address(const struct stele_controller *control, const struct stele_image_member *member,
                          char out_address[STELE_ADDRESS_BYTES])
 {
     const struct stele_peer_list *list = &control->formation.file.peers;
-    const char *name = peer_listener(control->node);
+    const char *name = stele_listeners_peer(&control->node->listeners)->name;
     out_address[0] = 0;
     for (size_t i = 0; i < member->listener_count; i++) {
         if (strcmp(member->listeners[i].name, name) != 0 || strlen(member->listeners[i].host) >= STELE_HOST_BYTES)

@@ -46,6 +46,7 @@ struct stele_begin_quorum_epoch_request {
     struct stele_uuid voter_directory_id;
     int32_t leader_id;
     int32_t leader_epoch;
+    const char *leader_address; /* HOST:PORT of its peer listener; NULL from 0.3 */
 };
 
 struct stele_begin_quorum_epoch_response {
@@ -134,6 +135,7 @@ struct stele_form_request {
     const char *peers; /* the list, as every node must have it */
     enum stele_form_stage stage;
     const char *cluster_id; /* "" when none was drawn */
+    const char *address;    /* advertised HOST:PORT of the sender's peer listener; NULL from 0.3 */
 };
 
 struct stele_form_response {
@@ -143,6 +145,7 @@ struct stele_form_response {
     struct stele_uuid directory_id;
     enum stele_form_stage stage;
     const char *cluster_id;
+    const char *peers; /* the list that formed the cluster, if the sender may join with another list; else NULL */
 };
 
 struct stele_listener_address {

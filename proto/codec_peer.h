@@ -36,7 +36,8 @@ STELE_CODEC_MESSAGE(vote_response, struct stele_vote_response, Stele__Wire__Vote
     F(int, voter_id)                                                                                                   \
     F(uuid, voter_directory_id)                                                                                        \
     F(int, leader_id)                                                                                                  \
-    F(int, leader_epoch)
+    F(int, leader_epoch)                                                                                               \
+    F(text0, leader_address)
 STELE_CODEC_MESSAGE(begin_quorum_epoch_request, struct stele_begin_quorum_epoch_request,
                     Stele__Wire__BeginQuorumEpochRequest, BEGIN_QUORUM_EPOCH_REQUEST)
 
@@ -131,7 +132,8 @@ STELE_CODEC_MESSAGE(alter_voters_response, struct stele_alter_voters_response, S
     F(uuid, directory_id)                                                                                              \
     F(text, peers)                                                                                                     \
     F(choice, stage, STELE_FORM_FORMED)                                                                                \
-    F(text, cluster_id)
+    F(text, cluster_id)                                                                                                \
+    F(text0, address)
 STELE_CODEC_MESSAGE(form_request, struct stele_form_request, Stele__Wire__FormRequest, FORM_REQUEST)
 
 #define FORM_RESPONSE(F)                                                                                               \
@@ -140,7 +142,8 @@ STELE_CODEC_MESSAGE(form_request, struct stele_form_request, Stele__Wire__FormRe
     F(int, node_id)                                                                                                    \
     F(uuid, directory_id)                                                                                              \
     F(choice, stage, STELE_FORM_FORMED)                                                                                \
-    F(text, cluster_id)
+    F(text, cluster_id)                                                                                                \
+    F(text0, peers)
 STELE_CODEC_MESSAGE(form_response, struct stele_form_response, Stele__Wire__FormResponse, FORM_RESPONSE)
 
 #define NODE_LISTENER(F)                                                                                               \
