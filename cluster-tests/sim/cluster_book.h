@@ -82,6 +82,7 @@ struct cluster_topic {
     int64_t seen_at, gone_at; /* metadata offsets of the first images that have it, that have it no more */
     int deletes;              /* asked of the name */
     bool flushes_before_ack;
+    int32_t min_isr;                       /* min.insync.replicas of the topic or the cluster, once seen; 0: not set */
     int64_t retention_ms, retention_bytes; /* -1: no limit */
     char segment_bytes[16];
     int partition_count;

@@ -151,6 +151,7 @@ static int32_t replicas_of(const struct cluster *run)
 bool cluster_topic_make(struct cluster *run, struct sim_client *sim, int number)
 {
     struct cluster_topic *topic = &run->book.topics[number];
+    bool has_default_min_isr = replicas_of(run) < 0 && (run->plan.seed + (uint64_t)number) % 2 == 0;
     char retention_ms[24], retention_bytes[24];
     (void)snprintf(retention_ms, sizeof(retention_ms), "%lld", (long long)topic->retention_ms);
     (void)snprintf(retention_bytes, sizeof(retention_bytes), "%lld", (long long)topic->retention_bytes);
@@ -160,7 +161,7 @@ bool cluster_topic_make(struct cluster *run, struct sim_client *sim, int number)
         {"retention.ms", retention_ms},
         {"retention.bytes", retention_bytes},
         /* one of fewer replicas may be of a node that is gone, and nobody knows it yet */
-        {"min.insync.replicas", run->node_count >= 3 && replicas_of(run) < 0 ? "2" : "1"}};
+        {has_default_min_isr ? NULL : "min.insync.replicas", run->node_count >= 3 && replicas_of(run) < 0 ? "2" : "1"}};
     set_topic(&run->plan.frame, settings);
     if (topic->is_made)
         return true;

@@ -256,7 +256,9 @@ static void check_leader(struct look *look, int64_t high_watermark)
                        (long long)replica->high_watermark, (long long)high_watermark);
     if (high_watermark == replica->high_watermark)
         return;
-    if (leader->isr.count < stele_leader_min_isr(leader))
+    /* A state that still waits to be applied does not bind the leader yet. */
+    int32_t min_isr = look->of->replica.has_state ? 1 : cluster_min_isr(look->topic, &look->of->replica.state);
+    if (leader->isr.count < stele_max_i64(min_isr, stele_leader_min_isr(leader)))
         sim_world_fail(world, "D12: the high watermark of %s moves with %d in sync", look->name,
                        (int)leader->isr.count);
     check_members(look, &leader->isr, high_watermark);

@@ -307,6 +307,8 @@ void cluster_replicas_forget(struct cluster_node *node);
 /* cluster_states.c */
 
 void cluster_states_check(struct cluster_node *node);
+/** The min.insync.replicas that must hold in `state`, computed without the product's code. */
+int32_t cluster_min_isr(const struct cluster_topic *topic, const struct stele_partition_state *state);
 void cluster_states_forget(struct cluster_node *node);
 /** Every partition that is known has a leader. */
 bool cluster_states_are_led(const struct cluster *run);

@@ -6,11 +6,28 @@
 #include "node/partition.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static void fail(struct cluster_node *node, const struct cluster_topic *topic, int number, const char *what)
 {
     sim_world_fail(&node->run->world, "%s: as n%d has it of %s-%d", what, node->number + 1, topic->name, number);
+}
+
+int32_t cluster_min_isr(const struct cluster_topic *topic, const struct stele_partition_state *state)
+{
+    if (topic->min_isr > 0)
+        return (int32_t)stele_min_i64(topic->min_isr, state->replicas.count);
+    return state->replicas.count - state->adding.count < 3 ? 1 : 2;
+}
+
+/* No run changes it after the topic was created. */
+static int32_t configured_min_isr(const struct stele_image *image, const struct stele_image_topic *topic)
+{
+    const struct stele_image_change *set = stele_image_setting(&topic->settings, "min.insync.replicas");
+    if (set == NULL)
+        set = stele_image_setting(&image->cluster, "min.insync.replicas");
+    return set == NULL ? 0 : (int32_t)strtol(set->value, NULL, 10);
 }
 
 /* D13. */
@@ -27,6 +44,8 @@ static void check_sets(struct cluster_node *node, const struct cluster_topic *to
     }
     if (state->leader_id != STELE_NO_NODE && !stele_node_set_has(&state->isr, state->leader_id))
         fail(node, topic, number, "D13: the leader is not in sync");
+    if (state->elr.count > 0 && state->isr.count >= cluster_min_isr(topic, state))
+        fail(node, topic, number, "D13: the ELR is not empty although the ISR has min.insync.replicas members");
 }
 
 static bool is_same(const struct stele_partition_state *a, const struct stele_partition_state *b)
@@ -117,6 +136,8 @@ void cluster_states_check(struct cluster_node *node)
         const struct stele_image_topic *it = stele_image_topic_named(&mlog->image, node->run->book.topics[i].name);
         struct cluster_topic *topic =
             cluster_book_seen(node->run, i, it == NULL ? NULL : &it->topic_id, mlog->applied_offset);
+        if (it != NULL)
+            topic->min_isr = configured_min_isr(&mlog->image, it);
         for (int32_t k = 0; it != NULL && k < it->partition_count && k < CLUSTER_PARTITIONS_MAX; k++) {
             if (it->partitions[k].is_known)
                 check_partition(node, topic, k, &it->partitions[k].state);
