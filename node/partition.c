@@ -154,10 +154,11 @@ static void answer_acks(struct stele_partition *partition, struct stele_list *ac
         struct stele_op *op = op_at(acks->next);
         struct stele_produce_op *produce = produce_of(op);
         struct stele_produce_outcome outcome = stele_leader_produce_outcome(&partition->replica.leader, &produce->wait);
-        if (outcome.is_pending)
+        if (outcome.is_pending || (outcome.err == STELE_OK && produce->acks != 0 &&
+                                   stele_partition__await_flush(partition, produce->wait.required_offset)))
             return;
         leave_acks(produce);
-        if (stele_log_config(log)->flush_before_ack) {
+        if (stele_log_config(log)->flush_before_ack || produce->appended.wants_flush) {
             produce->op.stages.fsync_us = stele_env_mono_us(partition->shard->env) - produce->appended_us;
             STELE_METRIC_OBSERVE(partition->shard->env->metrics, request_fsync, produce->op.stages.fsync_us);
         }
@@ -270,7 +271,7 @@ static void validate_work(struct stele_job *job)
 {
     struct stele_produce_op *produce = STELE_CONTAINER_OF(job, struct stele_produce_op, job);
     produce->validate_err = stele_validate(job->env->mem, &produce->config, produce->bytes, produce->count,
-                                           stele_env_wall_ms(job->env), &produce->validated, &produce->error);
+                                           produce->timestamp_ms, &produce->validated, &produce->error);
 }
 
 static void append(struct stele_partition *partition, struct stele_produce_op *produce)
@@ -307,8 +308,10 @@ static void append(struct stele_partition *partition, struct stele_produce_op *p
     stele_log_dirs_take(partition->shard->node->control.dirs, partition->dir, (int64_t)in.count);
     partition->shard->is_changed = true;
     wait_for_ack(partition, produce);
-    if (!produce->appended.is_duplicate)
+    if (!produce->appended.is_duplicate) {
+        stele_partition__correct_mtime(partition);
         stele_replica__appended(partition, (int64_t)in.count);
+    }
     if (produce->appended.wants_flush)
         stele_partition__flush(partition);
     stele_partition__write_back(partition);
@@ -326,6 +329,10 @@ static enum stele_err admit(struct stele_produce_op *produce)
     if (err == STELE_OK)
         err = stele_replica__check_leads(&produce->op);
     if (err == STELE_OK && partition->truncating != NULL)
+        err = STELE_NOT_LEADER_OR_FOLLOWER;
+    /* A timestamp from a clock that is far behind would make the record expire at once. */
+    if (err == STELE_OK && stele_log_config(partition->log)->log_append_time &&
+        stele_partition__clock(partition).is_pending)
         err = STELE_NOT_LEADER_OR_FOLLOWER;
     return err == STELE_OK ? stele_leader_admits(&partition->replica.leader, produce->acks) : err;
 }
@@ -346,7 +353,7 @@ static void produce_now(struct stele_partition *partition, struct stele_produce_
         produce->error.text[0] = 0;
         produce->validate_err =
             stele_validate(env->mem, stele_log_config(partition->log), produce->bytes, produce->count,
-                           stele_env_wall_ms(env), &produce->validated, &produce->error);
+                           stele_partition__clock(partition).timestamp_ms, &produce->validated, &produce->error);
     }
     if (produce->validate_err != STELE_OK) {
         set_message(produce, produce->error.text);
@@ -439,6 +446,7 @@ void stele_partition_produce(struct stele_op *op)
     stele_list_push(&partition->queue, &op->link);
     if (stele_validate_is_long(produce->bytes, produce->count)) {
         produce->config = *stele_log_config(partition->log);
+        produce->timestamp_ms = stele_partition__clock(partition).timestamp_ms;
         produce->error.text[0] = 0;
         produce->is_validating = true;
         produce->job = (struct stele_job){.work = validate_work, .done = validate_done};

@@ -24,6 +24,7 @@
 #include "node/shard.h"
 #include "node/table.h"
 #include "proto/api.h"
+#include "replication/clock_check.h"
 #include "storage/checkpoint.h"
 #include "storage/explain.h"
 #include "storage/log.h"
@@ -44,6 +45,7 @@ struct stele_produce_op {
     /* the partition's */
     struct stele_job job;
     struct stele_log_config config; /* what a job validates by */
+    int64_t timestamp_ms;           /* the wall time that a job validates by */
     struct stele_validated validated;
     enum stele_err validate_err;
     struct stele_error error;
@@ -182,7 +184,8 @@ struct stele_partition {
     struct stele_job flush_job;
     struct stele_log_flush *flush;
     enum stele_err flush_err;
-    bool wants_flush; /* again, after the one that runs */
+    bool wants_flush;     /* again, after the one that runs */
+    bool wants_retention; /* a retention check came during the flush and is repeated after it */
     struct stele_task flush_task;
     bool is_flush_soon; /* it is on its way */
     struct stele_timer flush_timer;
@@ -353,8 +356,18 @@ void stele_partition__try_later(struct stele_partition *partition, struct stele_
 void stele_partition__flush(struct stele_partition *partition);
 /** The same as a message: what is appended in this turn of the loop shares one sync. */
 void stele_partition__flush_soon(struct stele_partition *partition);
+/** True if flush.messages or more records below `end_offset` are not synced, so that they must not be acknowledged yet.
+ * Then a sync is running or scheduled, and stele_partition__advance follows it. Never calls back. */
+bool stele_partition__await_flush(struct stele_partition *partition, int64_t end_offset);
 /** Starts write-back of what was appended, in a job, when there is enough of it. */
 void stele_partition__write_back(struct stele_partition *partition);
+/** The node's wall clock, checked against the voters' clocks. */
+struct stele_clock_reading stele_partition__clock(const struct stele_partition *partition);
+/** The retention rules that this replica may apply, given its role and the clock. */
+enum stele_retention_scope stele_partition__retention_scope(const struct stele_partition *partition,
+                                                            struct stele_clock_reading clock);
+/** After an append: keeps a wrong clock from ageing a segment that retention judges by its modification time. */
+void stele_partition__correct_mtime(struct stele_partition *partition);
 /** Arms the timer of flush.ms. */
 void stele_partition__arm_flush(struct stele_partition *partition);
 /** Arms the timer of unlinking. */

@@ -150,10 +150,12 @@ static void describe_now(struct stele_op *op)
         describe_closed(partition, describe);
         return;
     }
-    describe->explain = (struct stele_log_explain){.arena = describe->arena,
-                                                   .with_segments = describe->with_segments,
-                                                   .with_stats = describe->with_stats,
-                                                   .out = describe->out};
+    describe->explain = (struct stele_log_explain){
+        .arena = describe->arena,
+        .with_segments = describe->with_segments,
+        .with_stats = describe->with_stats,
+        .scope = stele_partition__retention_scope(partition, stele_partition__clock(partition)),
+        .out = describe->out};
     describe_step(partition, describe);
 }
 

@@ -4,6 +4,7 @@
 #include "node/partition.h"
 #include "node/partition_repair.h"
 #include "node/replica_session.h"
+#include "replication/guard.h"
 
 enum { RETRY_MS = 100 };
 
@@ -30,6 +31,8 @@ static void flush_done(struct stele_job *job)
         stele_partition__try_later(partition, &partition->flush_timer, partition->flush_err);
     } else {
         stele_partition__truncate_go_on(partition);
+        if (partition->wants_retention)
+            stele_partition_retain(partition);
         if (again)
             stele_partition__flush(partition);
         stele_partition__advance(partition);
@@ -105,6 +108,16 @@ void stele_partition__flush_soon(struct stele_partition *partition)
     partition->job_count++; /* it must be there when the message comes */
     partition->flush_task.run = flush_soon_arrived;
     env->ops->post(env, &partition->flush_task);
+}
+
+bool stele_partition__await_flush(struct stele_partition *partition, int64_t end_offset)
+{
+    if (end_offset - stele_replica__view(partition).synced_offset < stele_log_config(partition->log)->flush_messages)
+        return false;
+    stele_partition__name(partition);
+    if (partition->flush == NULL)
+        stele_partition__flush_soon(partition);
+    return true;
 }
 
 static void flush_fired(struct stele_timer *timer)
@@ -234,15 +247,41 @@ void stele_partition__init_timers(struct stele_partition *partition)
 
 /* The rounds. */
 
+struct stele_clock_reading stele_partition__clock(const struct stele_partition *partition)
+{
+    int64_t now_ms = stele_env_wall_ms(partition->shard->env);
+    return (struct stele_clock_reading){.is_trusted = true, .expiry_ms = now_ms, .timestamp_ms = now_ms};
+}
+
+enum stele_retention_scope stele_partition__retention_scope(const struct stele_partition *partition,
+                                                            struct stele_clock_reading clock)
+{
+    if (STELE_GUARD(29) && partition->replica.role != STELE_REPLICA_LEADER)
+        return STELE_RETENTION_FOLLOWER;
+    return clock.is_trusted ? STELE_RETENTION_FULL : STELE_RETENTION_NO_TIME;
+}
+
+void stele_partition__correct_mtime(struct stele_partition *partition)
+{
+    if (!stele_log_ages_by_mtime(partition->log))
+        return;
+    struct stele_clock_reading clock = stele_partition__clock(partition);
+    if (!clock.is_trusted)
+        stele_log_set_mtime(partition->log, clock.timestamp_ms);
+}
+
 void stele_partition_retain(struct stele_partition *partition)
 {
     int deleted = 0;
     bool has_rolled = false;
     if (partition->state != STELE_PARTITION_OPEN || partition->is_held)
         return;
+    partition->wants_retention = partition->flush != NULL;
+    struct stele_clock_reading clock = stele_partition__clock(partition);
     enum stele_err err = stele_log_roll_if_old(partition->log, &has_rolled);
     if (err == STELE_OK)
-        err = stele_log_retain(partition->log, &deleted);
+        err = stele_log_retain_by(partition->log, stele_partition__retention_scope(partition, clock), clock.expiry_ms,
+                                  &deleted);
     if (stele_log_is_failed(partition->log)) {
         stele_partition_fail(partition);
         return;
@@ -345,6 +384,7 @@ void stele_partition_trim(struct stele_op *op)
 
 void stele_partition_expire(struct stele_partition *partition)
 {
-    if (partition->state == STELE_PARTITION_OPEN)
-        (void)stele_log_expire_producers(partition->log);
+    struct stele_clock_reading clock = stele_partition__clock(partition);
+    if (partition->state == STELE_PARTITION_OPEN && clock.is_trusted)
+        (void)stele_log_expire_producers(partition->log, clock.expiry_ms);
 }

@@ -244,6 +244,7 @@ static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, 
             break;
         size_t taken = bytes_of_batches(bytes + at, appended.batches);
         at += taken;
+        stele_partition__correct_mtime(partition);
         stele_log_dirs_take(dirs, partition->dir, (int64_t)taken);
         STELE_METRIC_ADD(partition->shard->env->metrics, replication_received, taken);
         stele_replica__appended(partition, (int64_t)taken);
@@ -299,10 +300,24 @@ static void raise(struct stele_partition *partition, const struct stele_follower
     }
 }
 
+/* A follower that cannot append still takes the leader's log start offset: nothing else frees its full disk. */
+static void raise_start_only(struct stele_partition *partition, const struct stele_follower_update *update)
+{
+    struct stele_follower_update start = {
+        .has_start = update->has_start,
+        .start_offset = stele_min_i64(update->start_offset, stele_log_high_watermark(partition->log))};
+    if (!stele_log_is_failed(partition->log))
+        raise(partition, &start);
+}
+
 bool stele_replica__is_held_back(struct stele_partition *partition)
 {
-    const struct stele_replica *replica = &partition->replica;
+    struct stele_replica *replica = &partition->replica;
     struct stele_shard *shard = partition->shard;
+    /* The fetch offset acknowledges every record below it. */
+    replica->awaits_flush = stele_partition__await_flush(partition, stele_log_end_offset(partition->log));
+    if (replica->awaits_flush)
+        return true;
     bool has_all =
         replica->leader_end_offset >= 0 && replica->leader_end_offset <= stele_log_end_offset(partition->log);
     if (!replica->is_throttled[STELE_THROTTLE_FOLLOWER] || has_all ||
@@ -391,6 +406,7 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
     if (update.append_end_offset >= 0) {
         enum stele_err err = append(partition, answer->bytes, bytes);
         if (err != STELE_OK) {
+            raise_start_only(partition, &update);
             give_up(partition, ticket, err);
             return;
         }
@@ -466,7 +482,7 @@ void stele_replica__follow_synced(struct stele_partition *partition)
     step(partition, &event, &update);
     if (update.wants_sync)
         stele_partition__flush(partition);
-    if (update.wants_report)
+    if (update.wants_report || partition->replica.awaits_flush)
         ask(partition, INT64_MIN);
 }
 

@@ -54,6 +54,7 @@ struct stele_replica {
     int64_t read_ms;                 /* when a consumer last read from here */
     bool is_agreed; /* the leader of this epoch took the log's end for one of its own: below it both are the same */
     bool is_throttled[STELE_THROTTLE_SIDES];
+    bool awaits_flush;         /* flush.messages holds the next fetch back */
     int64_t leader_end_offset; /* as the leader last said it; -1: it said nothing yet */
     int64_t doubted_offset;    /* at which what the leader gave could not be used; -1: none */
 
@@ -124,7 +125,7 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
                              const struct stele_replica_answer *answer);
 void stele_replica__lost(struct stele_partition *partition, const struct stele_follower_ticket *ticket);
 void stele_replica__follow_synced(struct stele_partition *partition);
-/** The throttle holds its fetch back; it becomes due by itself. */
+/** The throttle or flush.messages holds its fetch back; it becomes due by itself. */
 bool stele_replica__is_held_back(struct stele_partition *partition);
 /** A consumer reads from this follower: for a while the leader is asked to tell of its high watermark at once. */
 void stele_replica__read_from(struct stele_partition *partition);

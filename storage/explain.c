@@ -229,7 +229,8 @@ static enum stele_err summarize(struct stele_log *log, struct stele_log_explain 
                                               .log_start_offset = log->log_start_offset,
                                               .log_end_offset = log->log_end_offset,
                                               .high_watermark = log->high_watermark,
-                                              .wall_ms = explain->wall_ms};
+                                              .wall_ms = explain->wall_ms,
+                                              .scope = explain->scope};
     return STELE_OK;
 }
 

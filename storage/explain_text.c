@@ -109,6 +109,13 @@ static int kept_text(const struct stele_log_explain *explain, int at, const stru
         return snprintf(out_text, SENTENCE_BYTES, "cleanup.policy, which does not say delete");
     case STELE_KEPT_BY_LIMITS:
         return limits_text(explain, at, verdict, out_text);
+    case STELE_KEPT_BY_LEADER:
+        return snprintf(out_text, SENTENCE_BYTES, "the leader, which decides retention (log start offset %lld)",
+                        (long long)explain->in.log_start_offset);
+    case STELE_KEPT_BY_CLOCK:
+        return snprintf(
+            out_text, SENTENCE_BYTES,
+            "the clock check: retention.ms is suspended until this node's clock is confirmed (see its log)");
     case STELE_KEPT_BY_OLDER:
         return snprintf(out_text, SENTENCE_BYTES, "the older segment %lld, which stays (here: %s)", (long long)stayer,
                         stele_reason_text(verdict->reason));

@@ -423,9 +423,9 @@ int64_t stele_log_damage_offset(const struct stele_log *log)
     return offset;
 }
 
-int stele_log_expire_producers(struct stele_log *log)
+int stele_log_expire_producers(struct stele_log *log, int64_t wall_ms)
 {
-    return stele_producers_expire(log->producers, stele_env_wall_ms(log->env));
+    return stele_producers_expire(log->producers, wall_ms);
 }
 
 void stele_log_check(const struct stele_log *log)

@@ -17,6 +17,7 @@
 #include "storage/epoch_cache.h"
 #include "storage/history.h"
 #include "storage/producer_state.h"
+#include "storage/retention.h"
 #include "storage/segment.h"
 
 struct stele_log;
@@ -253,11 +254,19 @@ STELE_MUST_CHECK enum stele_err stele_log_set_start_offset(struct stele_log *log
 /** Deletes what retention says. `*out_deleted` segments were renamed; unlink_due says when they are to be unlinked.
  * While a flush is under way nothing is deleted: the next call does it. */
 STELE_MUST_CHECK enum stele_err stele_log_retain(struct stele_log *log, int *out_deleted);
+/** The same with only the rules of `scope`, and with `wall_ms` (Unix time) in place of the local clock. */
+STELE_MUST_CHECK enum stele_err stele_log_retain_by(struct stele_log *log, enum stele_retention_scope scope,
+                                                    int64_t wall_ms, int *out_deleted);
+/** True if no record of the active segment has a timestamp, so that retention uses the file's modification time. */
+bool stele_log_ages_by_mtime(const struct stele_log *log);
+/** Sets the active segment's modification time (Unix time). If the file refuses it, it holds until the log is closed.
+ */
+void stele_log_set_mtime(struct stele_log *log, int64_t wall_ms);
 /** Rolls when the active segment is not empty and older than segment.ms by the wall clock (idle logs roll too). */
 STELE_MUST_CHECK enum stele_err stele_log_roll_if_old(struct stele_log *log, bool *out_rolled);
 STELE_MUST_CHECK enum stele_err stele_log_roll(struct stele_log *log, enum stele_reason reason);
-/** Drops idle producers. */
-int stele_log_expire_producers(struct stele_log *log);
+/** Drops the producers that have expired at `wall_ms` (Unix time). Returns their number. */
+int stele_log_expire_producers(struct stele_log *log, int64_t wall_ms);
 
 /* A copy of a log that is made by appending its batches (node/partition_move.c). */
 

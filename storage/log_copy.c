@@ -31,7 +31,7 @@ enum stele_err stele_log_close_copy(struct stele_log *copy, int64_t start_offset
     stele_log_set_high_watermark(copy, end_offset);
     enum stele_err err = stele_log_set_start_offset(copy, start_offset);
     if (err == STELE_OK)
-        err = stele_producers_load(copy->producers, producers, count, end_offset, INT64_MIN);
+        err = stele_producers_load(copy->producers, producers, count, end_offset);
     return err == STELE_OK ? stele_log_close(copy) : err;
 }
 

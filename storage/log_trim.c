@@ -43,7 +43,7 @@ static enum stele_err load_snapshot(struct stele_log *log, int64_t offset)
         err = stele_vfs_read_whole(log->env->vfs, log->env->mem, STELE_MEM_LOG, path, INT32_MAX, &bytes, &count);
     if (err != STELE_OK)
         return err;
-    err = stele_producers_load(log->producers, bytes, count, offset, stele_env_wall_ms(log->env));
+    err = stele_producers_load(log->producers, bytes, count, offset);
     stele_mem_free(log->env->mem, bytes);
     return err;
 }
@@ -414,7 +414,28 @@ static enum stele_err delete_oldest(struct stele_log *log, int count, const enum
     return err;
 }
 
+bool stele_log_ages_by_mtime(const struct stele_log *log)
+{
+    return stele_log__active(log)->max_timestamp < 0;
+}
+
+void stele_log_set_mtime(struct stele_log *log, int64_t wall_ms)
+{
+    char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
+    struct stele_segment *seg = stele_log__active(log);
+    seg->mtime_ms = wall_ms;
+    stele_segment_name(seg->base_offset, ".log", name);
+    if (stele_path_join(path, log->dir, name) == STELE_OK)
+        (void)log->env->vfs->ops->set_mtime(log->env->vfs, path, wall_ms);
+}
+
 enum stele_err stele_log_retain(struct stele_log *log, int *out_deleted)
+{
+    return stele_log_retain_by(log, STELE_RETENTION_FULL, stele_env_wall_ms(log->env), out_deleted);
+}
+
+enum stele_err stele_log_retain_by(struct stele_log *log, enum stele_retention_scope scope, int64_t wall_ms,
+                                   int *out_deleted)
 {
     enum stele_err err = stele_log__usable(log);
     *out_deleted = 0;
@@ -432,7 +453,8 @@ enum stele_err stele_log_retain(struct stele_log *log, int *out_deleted)
                                         .log_start_offset = log->log_start_offset,
                                         .log_end_offset = log->log_end_offset,
                                         .high_watermark = log->high_watermark,
-                                        .wall_ms = stele_env_wall_ms(log->env)};
+                                        .wall_ms = wall_ms,
+                                        .scope = scope};
         int gone = stele_retention_decide(&in, reasons);
         if (gone > 0)
             err = delete_oldest(log, gone, reasons, out_deleted);

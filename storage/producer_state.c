@@ -522,7 +522,7 @@ static enum stele_err load_entry(struct stele_producers *producers, const struct
 }
 
 enum stele_err stele_producers_load(struct stele_producers *producers, const uint8_t *bytes, size_t count,
-                                    int64_t offset, int64_t wall_ms)
+                                    int64_t offset)
 {
     int entries = 0;
     stele_producers_clear(producers, offset);
@@ -530,9 +530,7 @@ enum stele_err stele_producers_load(struct stele_producers *producers, const uin
     for (int i = 0; i < entries && err == STELE_OK; i++) {
         struct stele_producer_entry entry;
         err = stele_snapshot_entry(bytes, count, i, &entry);
-        bool is_kept = err == STELE_OK && (wall_ms == INT64_MIN ||
-                                           !is_expired(producers, entry.timestamp, entry.txn_first_offset, wall_ms));
-        if (is_kept)
+        if (err == STELE_OK)
             err = load_entry(producers, &entry);
     }
     if (err != STELE_OK)

@@ -86,10 +86,10 @@ enum { STELE_SNAPSHOT_HEADER_BYTES = 10, STELE_SNAPSHOT_ENTRY_BYTES = 46 };
 /** The snapshot's bytes (entries in ascending producer id); caller frees. */
 STELE_MUST_CHECK enum stele_err stele_producers_snapshot(const struct stele_producers *producers, uint8_t **out_bytes,
                                                          size_t *out_count);
-/** Replaces the content by a snapshot taken at `offset`; expired ones are left out (wall_ms; pass INT64_MIN to keep
- * all). Errors: CORRUPT (version, crc, length), NO_MEMORY; the content is then empty. */
+/** Replaces the content by a snapshot taken at `offset`. Expired producers are loaded too, because the clock may
+ * not have been checked yet. Errors: CORRUPT (version, crc, length), NO_MEMORY; the content is then empty. */
 STELE_MUST_CHECK enum stele_err stele_producers_load(struct stele_producers *producers, const uint8_t *bytes,
-                                                     size_t count, int64_t offset, int64_t wall_ms);
+                                                     size_t count, int64_t offset);
 /** Decodes without a map. `out_entry` NULL counts only. Errors: CORRUPT. */
 STELE_MUST_CHECK enum stele_err stele_snapshot_entry(const uint8_t *bytes, size_t count, int index,
                                                      struct stele_producer_entry *out_entry);

@@ -691,7 +691,7 @@ static enum stele_err load_snapshot(struct stele_recovery *rec, struct stele_pro
         if (err == STELE_OK)
             err = stele_vfs_read_whole(rec->env->vfs, mem, STELE_MEM_LOG, path, INT32_MAX, &bytes, &count);
         if (err == STELE_OK) {
-            err = stele_producers_load(producers, bytes, count, offset, stele_env_wall_ms(rec->env));
+            err = stele_producers_load(producers, bytes, count, offset);
             stele_mem_free(mem, bytes);
         }
         if (err != STELE_CORRUPT && err != STELE_TOO_LARGE && err != STELE_NOT_FOUND)

@@ -34,7 +34,9 @@ static void measure(const struct walk *walk, struct stele_retention_verdict *ver
     const struct stele_log_config *config = in->config;
     verdict->due_ms = INT64_MAX;
     verdict->due_bytes = INT64_MAX;
-    if (config->retention_ms >= 0 &&
+    if (in->scope == STELE_RETENTION_FOLLOWER)
+        return;
+    if (in->scope == STELE_RETENTION_FULL && config->retention_ms >= 0 &&
         __builtin_add_overflow(seg->largest_timestamp, config->retention_ms, &verdict->due_ms))
         verdict->due_ms = INT64_MAX;
     if (config->retention_bytes >= 0)
@@ -50,14 +52,27 @@ static enum stele_reason reason_to_go(const struct walk *walk, const struct stel
     int64_t oldest;
     if (walk->at + 1 < in->count && in->segments[walk->at + 1].base_offset <= in->log_start_offset)
         return STELE_REASON_LOG_START;
+    if (in->scope == STELE_RETENTION_FOLLOWER) /* its active segment goes too once the leader has deleted everything */
+        return in->log_end_offset <= in->log_start_offset ? STELE_REASON_LOG_START : STELE_REASON_COUNT;
     if (!config->cleanup_delete)
         return STELE_REASON_COUNT;
     if (verdict->due_bytes == 0)
         return STELE_REASON_RETENTION_SIZE;
-    if (config->retention_ms >= 0 && !__builtin_sub_overflow(in->wall_ms, config->retention_ms, &oldest) &&
+    if (in->scope == STELE_RETENTION_FULL && config->retention_ms >= 0 &&
+        !__builtin_sub_overflow(in->wall_ms, config->retention_ms, &oldest) &&
         in->segments[walk->at].largest_timestamp < oldest)
         return STELE_REASON_RETENTION_TIME;
     return STELE_REASON_COUNT;
+}
+
+static enum stele_keeper keeper_without_reason(const struct stele_retention_in *in)
+{
+    if (!in->config->cleanup_delete)
+        return STELE_KEPT_BY_POLICY;
+    if (in->scope == STELE_RETENTION_FOLLOWER)
+        return STELE_KEPT_BY_LEADER;
+    return in->scope == STELE_RETENTION_NO_TIME && in->config->retention_ms >= 0 ? STELE_KEPT_BY_CLOCK
+                                                                                 : STELE_KEPT_BY_LIMITS;
 }
 
 static struct stele_retention_verdict judge(const struct walk *walk)
@@ -73,7 +88,7 @@ static struct stele_retention_verdict judge(const struct walk *walk)
     else if (in->high_watermark < upper)
         verdict.keeper = STELE_KEPT_BY_WATERMARK;
     else if (verdict.reason == STELE_REASON_COUNT)
-        verdict.keeper = in->config->cleanup_delete ? STELE_KEPT_BY_LIMITS : STELE_KEPT_BY_POLICY;
+        verdict.keeper = keeper_without_reason(in);
     else
         verdict.keeper = walk->is_behind_stayer ? STELE_KEPT_BY_OLDER : STELE_KEPT_BY_NOTHING;
     return verdict;

@@ -11,11 +11,19 @@ struct stele_retention_segment {
     int64_t largest_timestamp; /* or mtime */
 };
 
+/** Which rules may delete a segment. */
+enum stele_retention_scope {
+    STELE_RETENTION_FULL,    /* log start offset, retention.bytes and retention.ms */
+    STELE_RETENTION_NO_TIME, /* a leader whose clock is not trusted: all but retention.ms */
+    STELE_RETENTION_FOLLOWER /* only the log start offset, which comes from the leader */
+};
+
 struct stele_retention_in {
     const struct stele_log_config *config;
     const struct stele_retention_segment *segments; /* ascending */
     int count;
     int64_t log_start_offset, log_end_offset, high_watermark, wall_ms;
+    enum stele_retention_scope scope;
 };
 
 /** What keeps a segment. */
@@ -25,6 +33,8 @@ enum stele_keeper {
     STELE_KEPT_BY_EMPTINESS, /* it is the last one and empty */
     STELE_KEPT_BY_POLICY,    /* cleanup.policy does not say delete */
     STELE_KEPT_BY_LIMITS,    /* neither limit is breached; the verdict says what is left */
+    STELE_KEPT_BY_LEADER,    /* this is a follower, and the log start offset has not passed its end */
+    STELE_KEPT_BY_CLOCK,     /* retention.ms is suspended, and retention.bytes is not breached */
     STELE_KEPT_BY_OLDER      /* it would go, by `reason`, but an older one stays */
 };
 

@@ -127,7 +127,7 @@ static enum stele_err take_snapshot(struct stele_verifying *v, int64_t offset)
         return err == STELE_NOT_FOUND ? STELE_OK : err;
     check_entries(v, path, offset, bytes, count);
     struct stele_producers *loaded = stele_producers_new(v->env->mem, INT64_MAX);
-    err = loaded == NULL ? STELE_NO_MEMORY : stele_producers_load(loaded, bytes, count, offset, INT64_MIN);
+    err = loaded == NULL ? STELE_NO_MEMORY : stele_producers_load(loaded, bytes, count, offset);
     bool is_good = err == STELE_OK;
     if (err == STELE_CORRUPT)
         err = STELE_OK; /* told above, but for a producer that is named twice */

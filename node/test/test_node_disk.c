@@ -439,7 +439,7 @@ static void test_failed_metadata(void **state)
     }
 }
 
-/* flush.messages counts on while a flush is under way. */
+/* flush.messages counts on while a flush is under way. acks=1, acks=all and duplicates wait for the sync. */
 static void test_flush_messages(void **state)
 {
     (void)state;
@@ -455,14 +455,20 @@ static void test_flush_messages(void **state)
         node_world_start(world);
         struct node_conn *conn = node_world_greet(world, 1);
         assert_int_equal(node_conn_create_topic(conn, "t", 1, &topic_id), STELE_OK);
-        for (int i = 0; i < 3; i++) {
-            world->holds_jobs = i > 0;
-            (void)node_conn_put(conn, &topic_id, 0, &(struct node_shape){.acks = 1});
-            node_conn_take(conn, &answer);
-            assert_int_equal(node_world_enter(world, conn, &answer)->err, STELE_OK);
+        assert_int_equal(node_conn_produce(conn, &topic_id, 0)->err, STELE_OK);
+        struct node_conn *conns[] = {conn, node_world_greet(world, 1), node_world_greet(world, 1)};
+        world->holds_jobs = true;
+        for (int i = 0; i < 3; i++) { /* the third repeats the second */
+            struct node_shape shape = {.acks = seed % 2 == 0 ? 1 : -1, .producer_id = 7, .sequence = i > 0};
+            (void)node_conn_put(conns[i], &topic_id, 0, &shape);
+            node_world_run(world);
+            assert_false(node_conn_poll(conns[i], &answer));
         }
         world->holds_jobs = false;
-        node_world_run(world);
+        for (int i = 0; i < 3; i++) {
+            node_conn_take(conns[i], &answer);
+            assert_int_equal(node_world_enter(world, conns[i], &answer)->err, STELE_OK);
+        }
         assert_ok(vfs->ops->stat(vfs, path, &stat));
         assert_true(stat.bytes > 0);
         assert_true(sim_disk_is_durable(world->disk, path, 0, stat.bytes));
@@ -470,6 +476,29 @@ static void test_flush_messages(void **state)
         assert_true(file_has(world, "a/recovery-point-offset-checkpoint", "\nt 0 2\n"));
         node_world_free(world);
     }
+}
+
+/* A log that is flushed all the time must not miss every retention check. */
+static void test_retention_during_flush(void **state)
+{
+    struct stele_uuid topic_id;
+    struct node_world *world = node_world_new(1, 1);
+    (void)state;
+    node_world_set(world, "log.dirs", "a");
+    node_world_set(world, "log.flush.interval.messages", "1");
+    node_world_set(world, "log.retention.bytes", "0");
+    node_world_set(world, "log.retention.check.interval.ms", "1000");
+    node_world_start(world);
+    struct node_conn *conn = node_world_greet(world, 1);
+    assert_int_equal(node_conn_create_topic(conn, "t", 1, &topic_id), STELE_OK);
+    world->holds_jobs = true;
+    (void)node_conn_put(conn, &topic_id, 0, &(struct node_shape){.acks = 1});
+    node_world_pass(world, 1500);
+    assert_true(exists(world, "a/t-0/00000000000000000000.log"));
+    world->holds_jobs = false;
+    node_world_run(world);
+    assert_false(exists(world, "a/t-0/00000000000000000000.log"));
+    node_world_free(world);
 }
 
 /* The names of a new partition: an error takes it offline; a full disk keeps the answers back until there is room, or
@@ -745,6 +774,7 @@ int main(void)
         cmocka_unit_test(test_failed_dir_opening),
         cmocka_unit_test(test_failed_dir_crash),
         cmocka_unit_test(test_flush_messages),
+        cmocka_unit_test(test_retention_during_flush),
         cmocka_unit_test(test_failed_metadata),
         cmocka_unit_test(test_names),
         cmocka_unit_test(test_names_of_many),

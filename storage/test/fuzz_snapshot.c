@@ -32,7 +32,7 @@ static void check_again(struct stele_mem *mem, const struct stele_producers *pro
     STELE_ASSERT(stele_producers_snapshot(producers, &first, &first_bytes) == STELE_OK);
     STELE_ASSERT(stele_snapshot_check(first, first_bytes, &entries) == STELE_OK);
     STELE_ASSERT(entries == stele_producers_count(producers));
-    STELE_ASSERT(stele_producers_load(again, first, first_bytes, OFFSET, INT64_MIN) == STELE_OK);
+    STELE_ASSERT(stele_producers_load(again, first, first_bytes, OFFSET) == STELE_OK);
     STELE_ASSERT(stele_producers_first_unstable(again) == stele_producers_first_unstable(producers));
     STELE_ASSERT(stele_producers_snapshot(again, &second, &second_bytes) == STELE_OK);
     STELE_ASSERT(first_bytes == second_bytes && memcmp(first, second, first_bytes) == 0);
@@ -61,13 +61,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     for (int i = 0; i < entries; i++)
         is_sound = stele_snapshot_entry(copy, count, i, &entry) == STELE_OK && is_sound;
     STELE_ASSERT(stele_snapshot_entry(copy, count, entries, &entry) == STELE_CORRUPT || !is_sound);
-    enum stele_err err = stele_producers_load(producers, copy, count, OFFSET, INT64_MIN);
+    enum stele_err err = stele_producers_load(producers, copy, count, OFFSET);
     STELE_ASSERT(err == STELE_OK || err == STELE_CORRUPT);
     STELE_ASSERT(err != STELE_OK || is_sound);
     STELE_ASSERT(stele_producers_map_end(producers) == OFFSET);
     STELE_ASSERT(stele_producers_count(producers) == (err == STELE_OK ? entries : 0));
     check_again(&memory.mem, producers);
-    (void)stele_producers_load(producers, copy, count, OFFSET, 1700000000000);
+    (void)stele_producers_expire(producers, 1700000000000);
     check_again(&memory.mem, producers);
     stele_producers_free(producers);
     stele_mem_free(&memory.mem, copy);

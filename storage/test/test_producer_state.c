@@ -341,12 +341,12 @@ static void test_golden(void **state)
     assert_int_equal(stele_snapshot_entry(bytes, count, 1, &entry), STELE_CORRUPT);
     assert_int_equal(stele_snapshot_entry(bytes, count, -1, &entry), STELE_CORRUPT);
     stele_producers_clear(f->producers, 0);
-    assert_ok(stele_producers_load(f->producers, bytes, count, 103, INT64_MAX));
+    assert_ok(stele_producers_load(f->producers, bytes, count, 103));
     assert_int_equal(stele_producers_map_end(f->producers), 103);
     assert_int_equal(stele_producers_first_unstable(f->producers), 100);
     assert_snapshot(f, SNAPSHOT_F);
     count = stele_test_hex(SNAPSHOT_F0, bytes, sizeof(bytes));
-    assert_ok(stele_producers_load(f->producers, bytes, count, 7, 0));
+    assert_ok(stele_producers_load(f->producers, bytes, count, 7));
     assert_true(stele_producers_is_empty(f->producers));
 }
 
@@ -365,24 +365,24 @@ static void test_damage(void **state)
     for (size_t i = 0; i < count * 8; i++) {
         memcpy(bytes, good, count);
         bytes[i / 8] ^= (uint8_t)(1 << i % 8);
-        assert_int_equal(stele_producers_load(f->producers, bytes, count, 9, 0), STELE_CORRUPT);
+        assert_int_equal(stele_producers_load(f->producers, bytes, count, 9), STELE_CORRUPT);
         assert_true(stele_producers_is_empty(f->producers));
         assert_int_equal(stele_producers_map_end(f->producers), 9);
     }
     for (size_t cut = 0; cut < count; cut++)
-        assert_int_equal(stele_producers_load(f->producers, good, cut, 9, 0), STELE_CORRUPT);
+        assert_int_equal(stele_producers_load(f->producers, good, cut, 9), STELE_CORRUPT);
     memcpy(bytes, good, sizeof(bytes));
     for (size_t more = count + 1; more < count + 50; more++) {
         bytes[more - 1] = 0;
-        assert_int_equal(stele_producers_load(f->producers, bytes, more, 9, 0), STELE_CORRUPT);
+        assert_int_equal(stele_producers_load(f->producers, bytes, more, 9), STELE_CORRUPT);
         reseal(bytes, more);
-        assert_int_equal(stele_producers_load(f->producers, bytes, more, 9, 0), STELE_CORRUPT);
+        assert_int_equal(stele_producers_load(f->producers, bytes, more, 9), STELE_CORRUPT);
     }
     memcpy(bytes, good, count);
     memcpy(bytes + count, good + 10, 46); /* a producer twice */
     bytes[9] = 2;
     reseal(bytes, count + 46);
-    assert_int_equal(stele_producers_load(f->producers, bytes, count + 46, 9, INT64_MIN), STELE_CORRUPT);
+    assert_int_equal(stele_producers_load(f->producers, bytes, count + 46, 9), STELE_CORRUPT);
     assert_true(stele_producers_is_empty(f->producers));
     static const struct {
         size_t at;
@@ -392,7 +392,7 @@ static void test_damage(void **state)
         memcpy(bytes, good, count);
         bytes[senseless[i].at] = senseless[i].value;
         reseal(bytes, count);
-        assert_int_equal(stele_producers_load(f->producers, bytes, count, 9, INT64_MIN), STELE_CORRUPT);
+        assert_int_equal(stele_producers_load(f->producers, bytes, count, 9), STELE_CORRUPT);
     }
 }
 
@@ -431,7 +431,7 @@ static void test_round_trip(void **state)
         assert_ok(stele_snapshot_entry(bytes, count, i, &entry));
         assert_int_equal(entry.producer_id, before.entries[i].producer_id);
     }
-    assert_ok(stele_producers_load(f->producers, bytes, count, 61, INT64_MIN));
+    assert_ok(stele_producers_load(f->producers, bytes, count, 61));
     stele_producers_each(f->producers, collect, &after);
     assert_int_equal(after.count, before.count);
     for (int i = 0; i < after.count; i++) {
@@ -442,7 +442,7 @@ static void test_round_trip(void **state)
                     a->coordinator_epoch == b->coordinator_epoch && a->txn_first_offset == b->txn_first_offset);
     }
     assert_int_equal(stele_producers_first_unstable(f->producers), unstable);
-    assert_ok(stele_producers_load(f->producers, bytes, count, 61, DAY_MS + 4));
+    assert_true(stele_producers_expire(f->producers, DAY_MS + 4) > 0);
     after.count = 0;
     stele_producers_each(f->producers, collect, &after);
     assert_true(after.count > 5 && after.count < 41);
@@ -662,7 +662,7 @@ static void model_reload(struct fixture *f, struct model *m)
     uint8_t *bytes = NULL;
     size_t count = 0;
     assert_ok(stele_producers_snapshot(f->producers, &bytes, &count));
-    assert_ok(stele_producers_load(f->producers, bytes, count, m->offset, INT64_MIN));
+    assert_ok(stele_producers_load(f->producers, bytes, count, m->offset));
     stele_mem_free(&f->memory.mem, bytes);
     m->events[m->count++] = (struct event){.what = EVENT_RELOAD};
     m->reloads++;
@@ -738,7 +738,7 @@ static void test_failures(void **state)
     assert_ok(stele_producers_snapshot(f->producers, &bytes, &count));
     for (at = 1;; at++) {
         stele_test_mem_fail(&f->memory, at, false);
-        enum stele_err err = stele_producers_load(f->producers, bytes, count, 200, INT64_MIN);
+        enum stele_err err = stele_producers_load(f->producers, bytes, count, 200);
         if (err == STELE_OK)
             break;
         assert_int_equal(err, STELE_NO_MEMORY);
