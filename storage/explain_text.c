@@ -48,21 +48,15 @@ static int64_t grown_at(const struct stele_log_explain *explain, int64_t bytes)
     return ms > 3e15 ? INT64_MAX : saturated_add(explain->wall_ms, (int64_t)ms);
 }
 
-/* The active segment first rolls; while it does not its largest timestamp moves on. */
-static int64_t active_goes_at(const struct stele_log_explain *explain, const struct stele_retention_verdict *verdict)
+/* retention.bytes counts the bytes after a segment, so the active segment has to roll first. */
+static int64_t active_breaches_size_at(const struct stele_log_explain *explain, int64_t due_bytes)
 {
     const struct stele_log_config *config = &explain->config;
     const struct stele_described_segment *active = &explain->segments[explain->segment_count - 1];
-    int64_t size_ms = INT64_MAX, time_ms = verdict->due_ms;
-    int64_t full_bytes = stele_max_i64(config->segment_bytes - active->bytes, 0);
-    if (config->retention_bytes >= 0)
-        size_ms = grown_at(explain, saturated_add(full_bytes, config->retention_bytes));
-    if (explain->out->bytes_appended > 0 && config->retention_ms >= 0) {
-        int64_t first_ms = active->first_timestamp >= 0 ? active->first_timestamp : explain->wall_ms;
-        int64_t roll_ms = stele_min_i64(grown_at(explain, full_bytes), saturated_add(first_ms, config->segment_ms));
-        time_ms = stele_max_i64(time_ms, saturated_add(roll_ms, config->retention_ms));
-    }
-    return stele_min_i64(size_ms, time_ms);
+    int64_t first_ms = active->first_timestamp >= 0 ? active->first_timestamp : explain->wall_ms;
+    int64_t roll_ms = stele_min_i64(grown_at(explain, stele_max_i64(config->segment_bytes - active->bytes, 0)),
+                                    saturated_add(first_ms, config->segment_ms));
+    return saturated_add(grown_at(explain, due_bytes), stele_max_i64(roll_ms - explain->wall_ms, 0));
 }
 
 static int64_t goes_at(const struct stele_log_explain *explain, int at, const struct stele_retention_verdict *verdict)
@@ -71,8 +65,9 @@ static int64_t goes_at(const struct stele_log_explain *explain, int at, const st
         return INT64_MAX;
     if (verdict->reason != STELE_REASON_COUNT)
         return explain->wall_ms;
+    /* retention.ms does not wait for a roll. Only a newer record postpones it. */
     if (at == explain->in.count - 1)
-        return active_goes_at(explain, verdict);
+        return stele_min_i64(verdict->due_ms, active_breaches_size_at(explain, verdict->due_bytes));
     return stele_min_i64(verdict->due_ms, grown_at(explain, verdict->due_bytes));
 }
 

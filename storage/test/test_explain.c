@@ -218,12 +218,12 @@ static void test_agrees_with_retention(void **state)
         for (size_t i = 0; i < told.log.segment_count; i++)
             said += strstr(told.log.segments[i].kept_because, "nothing:") != NULL;
         int64_t due_ms = (size_t)said < told.log.segment_count ? segment(&told, (size_t)said)->delete_at_ms : -1;
-        bool is_timed = (size_t)said + 1 < told.log.segment_count &&
+        bool is_timed = (size_t)said < told.log.segment_count &&
                         strstr(segment(&told, (size_t)said)->kept_because, "retention.ms until") != NULL;
         tell_end(&told);
         assert_ok(stele_log_retain(w->log, &gone));
         assert_int_equal(gone, said);
-        if (is_timed && stele_log_segment_count(w->log) > 1) {
+        if (is_timed) {
             w->test.wall_ms = due_ms;
             assert_ok(stele_log_retain(w->log, &gone));
             assert_int_equal(gone, 0);
@@ -234,6 +234,51 @@ static void test_agrees_with_retention(void **state)
         assert_int_equal(world_tear_down(state), 0);
         assert_int_equal(world_set_up(state), 0);
     }
+}
+
+/* Retention deletes the active segment without waiting for a roll, and only by the rules of the replica's scope. */
+static void test_active_segment(void **state)
+{
+    struct log_world *w = *state;
+    struct told told;
+    int gone = 0;
+    world_fill(w, 1);
+    stele_log_set_high_watermark(w->log, 1);
+    w->test.mono_us += 10000000;
+    w->test.wall_ms = WORLD_TIME;
+    configure(w, -1, 3000, true);
+    tell(w, &told);
+    assert_int_equal(segment(&told, 0)->delete_at_ms, WORLD_TIME + 3000);
+    tell_end(&told);
+    w->test.wall_ms = WORLD_TIME + 3001;
+    for (int is_follower = 0; is_follower < 2; is_follower++) {
+        tell_begin(w, &told, false);
+        told.explain.scope = is_follower ? STELE_RETENTION_FOLLOWER : STELE_RETENTION_NO_TIME;
+        assert_ok(tell_to_end(w, &told));
+        assert_non_null(strstr(segment(&told, 0)->kept_because, is_follower ? "the leader" : "suspended"));
+        assert_int_equal(segment(&told, 0)->delete_at_ms, -1);
+        assert_ok(stele_log_retain_by(w->log, told.explain.scope, w->test.wall_ms, &gone));
+        assert_int_equal(gone, 0);
+        tell_end(&told);
+    }
+    assert_ok(stele_log_retain(w->log, &gone));
+    assert_int_equal(gone, 1);
+}
+
+/* segment.ms rolls the active segment before it is full, and retention.bytes counts from that roll. */
+static void test_active_segment_by_size(void **state)
+{
+    struct log_world *w = *state;
+    struct told told;
+    world_fill(w, 1);
+    stele_log_set_high_watermark(w->log, 1);
+    w->test.mono_us += 10000000; /* one batch in 10 s */
+    w->test.wall_ms = WORLD_TIME;
+    w->open.config.segment_ms = 5000;
+    configure(w, stele_log_bytes(w->log), -1, true);
+    tell(w, &told);
+    assert_int_equal(segment(&told, 0)->delete_at_ms, WORLD_TIME + 5000 + 10000);
+    tell_end(&told);
 }
 
 /* The forecast by size: appended at an even rate, a segment goes when the bytes to go have come. */
@@ -445,6 +490,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_older_stays, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_agrees_with_retention, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_forecast, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_active_segment, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_active_segment_by_size, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_histograms, world_set_up, world_tear_down),
         cmocka_unit_test(test_buckets),
         cmocka_unit_test_setup_teardown(test_damage, world_set_up, world_tear_down),
