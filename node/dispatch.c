@@ -83,6 +83,9 @@ void stele_dispatch(struct stele_server_call *call)
 {
     size_t message_bytes = (size_t)(call->records - call->frame->bytes);
     enum stele_err err = stele_request_decode(&call->arena, call->frame->bytes, message_bytes, &call->request);
+    if (err == STELE_INVALID_REQUEST && call->session->conn != NULL)
+        stele_trace(call->shard->env, STELE_TRACE_CONN_REFUSED, call->shard->net->ops->peer(call->session->conn),
+                    "a string in the request contains a NUL byte", call->session->id, 0, 0);
     if (err != STELE_OK) {
         STELE_METRIC_ADD(call->shard->env->metrics, connections_refused, 1);
         stele_server_call_fail(call, err == STELE_UNSUPPORTED_VERSION

@@ -21,6 +21,7 @@ stele_module(proto
         record_batch.c
         unpack.c
         unpack_lz4.c
+        wire_strings.c
         xxh32.c
     DEPS stele::base proto_messages PkgConfig::ZLIB PkgConfig::LZ4 PkgConfig::ZSTD ${SNAPPY_LIBRARY})
 

@@ -4,6 +4,7 @@
 #include "proto/codec_fields.h"
 #include "proto/codec_peer.h"
 #include "proto/frame.h"
+#include "proto/wire_strings.h"
 #include "stele.pb-c.h"
 
 /* protobuf-c frees piece by piece while it parses; an arena gives all back at once. */
@@ -322,6 +323,8 @@ enum stele_err stele_request_decode(struct stele_arena *arena, const uint8_t *by
         .client_id = message->client_id,
     };
     err = check_version(message->api, out->header.version);
+    if (err == STELE_OK)
+        err = stele_wire_check_strings(&stele__wire__request__descriptor, bytes, count);
     return err == STELE_OK ? request_body_get(arena, message, out) : err;
 }
 

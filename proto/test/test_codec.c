@@ -3,6 +3,7 @@
 #include "proto/frame.h"
 #include "proto/test/samples.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -286,8 +287,12 @@ static const struct bad_case bad_requests[] = {
     {"08001001a206170801"
      "1a130a11"
      "0102030405060708090a0b0c0d0e0f1011",
-     STELE_MALFORMED, 0},                            /* of 17 bytes */
-    {"08d00f1001ca06021806", STELE_MALFORMED, 1000}, /* a role of no name */
+     STELE_MALFORMED, 0},                                             /* of 17 bytes */
+    {"08d00f1001ca06021806", STELE_MALFORMED, 1000},                  /* a role of no name */
+    {"08001001a206002203610062", STELE_INVALID_REQUEST, 0},           /* client id "a\0b" */
+    {"08001001a20600a2808080008300610062", STELE_INVALID_REQUEST, 0}, /* the same with a padded tag and length */
+    {"08001001a206007d000000007900000000000000002203610062", STELE_INVALID_REQUEST, 0}, /* after unknown fixed fields */
+    {"08001001a206007d000000007900000000000000007a03610062", STELE_OK, 0},              /* NUL in an unknown field */
 };
 
 /* Bytes that make no sense are refused; the header is still there when it could be read, so that it can be answered. */
@@ -302,6 +307,43 @@ static void test_bad_requests(void **state)
         if (err != bad_requests[i].err || (int32_t)request.header.api != bad_requests[i].api)
             fail_msg("case %zu: %s, api %d", i, stele_err_name(err), (int)request.header.api);
     }
+}
+
+static enum stele_err reencoded_size(struct world *world, const uint8_t *bytes, size_t count, size_t *out_size)
+{
+    struct stele_request request;
+    struct stele_buf *frame;
+    stele_arena_reset(&world->arena);
+    enum stele_err err = stele_request_decode(&world->arena, bytes, count, &request);
+    if (err != STELE_OK)
+        return err;
+    assert_ok(stele_request_encode(&world->arena, &request, 0, &frame));
+    *out_size = frame->count - STELE_FRAME_HEADER_BYTES;
+    stele_buf_unref(frame);
+    return STELE_OK;
+}
+
+/* Puts a NUL in the middle of every three letters of every sample. Unless the request is refused, nothing may be lost.
+ */
+static void test_nul_in_strings(void **state)
+{
+    int refused = 0;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(sample_requests); i++) {
+        uint8_t bytes[MESSAGE_BYTES_MAX];
+        size_t count = golden_read(sample_requests[i].file, bytes), size = 0;
+        for (size_t at = 1; at + 1 < count; at++) {
+            uint8_t letter = bytes[at];
+            if (!islower(bytes[at - 1]) || !islower(letter) || !islower(bytes[at + 1]))
+                continue;
+            bytes[at] = 0;
+            enum stele_err err = reencoded_size(*state, bytes, count, &size);
+            if (err == STELE_OK && size != count)
+                fail_msg("%s: a NUL at byte %zu truncates a string", sample_requests[i].file, at);
+            refused += err == STELE_INVALID_REQUEST;
+            bytes[at] = letter;
+        }
+    }
+    assert_true(refused > 100);
 }
 
 struct bad_record_case {
@@ -482,6 +524,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_fields, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_local_errors_become_wire_errors, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_bad_requests, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_nul_in_strings, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_bad_records, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unknown_fields_are_skipped, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_absurd_counts_are_bounded, set_up, tear_down),
