@@ -337,6 +337,16 @@ static enum stele_err admit(struct stele_produce_op *produce)
     return err == STELE_OK ? stele_leader_admits(&partition->replica.leader, produce->acks) : err;
 }
 
+/* No coordinator writes the marker that ends a transaction, so it would pin the last stable offset for ever. The
+ * storage layer accepts such batches, because followers and logs imported from Kafka need them. */
+static void refuse_transactional(struct stele_produce_op *produce)
+{
+    stele_buf_unref(produce->validated.rebuilt);
+    produce->validated.rebuilt = NULL;
+    set_message(produce, "transactions are not supported: send the batch without the transactional attribute");
+    stele_op__finish(&produce->op, STELE_INVALID_RECORD);
+}
+
 static void produce_now(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     enum stele_err err = admit(produce);
@@ -360,7 +370,10 @@ static void produce_now(struct stele_partition *partition, struct stele_produce_
         stele_op__finish(&produce->op, produce->validate_err);
         return;
     }
-    append(partition, produce);
+    if ((produce->validated.header.attributes & STELE_BATCH_TRANSACTIONAL) != 0)
+        refuse_transactional(produce);
+    else
+        append(partition, produce);
 }
 
 /* Runs what is at the head of the queue until a produce is met that is still validated. */

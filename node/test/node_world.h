@@ -160,6 +160,7 @@ struct node_shape {
     int64_t producer_id; /* 0: none */
     int32_t sequence;
     int acks;
+    bool is_transactional;
 };
 
 struct stele_buf *node_world_batch(struct node_world *world, const struct node_shape *shape, int64_t value);

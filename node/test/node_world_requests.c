@@ -8,6 +8,7 @@
 struct stele_buf *node_world_batch(struct node_world *world, const struct node_shape *shape, int64_t value)
 {
     struct stele_batch_options options = {.codec = shape->codec,
+                                          .attributes = shape->is_transactional ? STELE_BATCH_TRANSACTIONAL : 0,
                                           .codec_level = STELE_CODEC_LEVEL_DEFAULT,
                                           .partition_leader_epoch = -1,
                                           .producer_id = shape->producer_id > 0 ? shape->producer_id : -1,

@@ -157,6 +157,38 @@ static void test_refusals(void **state)
     }
 }
 
+/* Refused with and without a producer id, and also when a job validates the batch. */
+static void test_transactional_batch(void **state)
+{
+    static const struct node_shape shapes[] = {
+        {.acks = 1, .is_transactional = true, .producer_id = 7},
+        {.acks = 1, .is_transactional = true},
+        {.acks = -1,
+         .is_transactional = true,
+         .producer_id = 8,
+         .codec = STELE_CODEC_LZ4,
+         .count = 30,
+         .value_bytes = 3000},
+    };
+    (void)state;
+    struct node_world *world = node_world_new(1, 2);
+    struct stele_uuid topic_id;
+    struct node_answer answer;
+    node_world_set(world, "compression.type", "gzip"); /* validation builds a new batch, which must be freed */
+    node_world_start(world);
+    struct node_conn *conn = node_world_greet(world, 1);
+    assert_ok(node_conn_create_topic(conn, "t", 1, &topic_id));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(shapes); i++) {
+        (void)node_conn_put(conn, &topic_id, 0, &shapes[i]);
+        node_conn_take(conn, &answer);
+        assert_int_equal(node_world_enter(world, conn, &answer)->err, STELE_INVALID_RECORD);
+        assert_non_null(strstr(answer.response.body.produce.results[0].message, "transactions are not supported"));
+    }
+    assert_int_equal(node_world_check_partition(conn, &topic_id, 0, false), 0);
+    assert_ok(node_world_stop(world));
+    node_world_free(world);
+}
+
 /* With acks 0 there is no answer; a failure closes the connection, after what was asked before it is answered. */
 static void test_acks_0(void **state)
 {
@@ -373,10 +405,11 @@ static void test_write_back(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_mixed_order), cmocka_unit_test(test_read_your_writes),
-        cmocka_unit_test(test_refusals),    cmocka_unit_test(test_acks_0),
-        cmocka_unit_test(test_duplicate),   cmocka_unit_test(test_many_partitions),
-        cmocka_unit_test(test_timeout),     cmocka_unit_test(test_write_back),
+        cmocka_unit_test(test_mixed_order),     cmocka_unit_test(test_read_your_writes),
+        cmocka_unit_test(test_refusals),        cmocka_unit_test(test_transactional_batch),
+        cmocka_unit_test(test_acks_0),          cmocka_unit_test(test_duplicate),
+        cmocka_unit_test(test_many_partitions), cmocka_unit_test(test_timeout),
+        cmocka_unit_test(test_write_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
