@@ -42,6 +42,7 @@ set(sim_cluster_sources
     sim/cluster_operator.c
     sim/cluster_plan.c
     sim/cluster_quorum.c
+    sim/cluster_replace.c
     sim/cluster_replicas.c
     sim/cluster_rot.c
     sim/cluster_script.c
@@ -125,6 +126,7 @@ foreach(scenario
     "s33-left-behind 0 -"
     "s35-uncommitted 21 K7"
     "s42-deaf 0 -"
+    "s43-replaced-voters 28 any.controls"
     "b07-read-in-the-rack 13 D11"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})

@@ -145,7 +145,7 @@ static int32_t replicas_of(const struct cluster *run)
     int32_t there = 0;
     for (int i = 0; i < run->node_count; i++)
         there += !run->nodes[i].is_gone;
-    return there == run->node_count ? -1 : (int32_t)stele_min_i64(there, 3);
+    return there >= cluster_plan_founders(&run->plan) ? -1 : (int32_t)stele_min_i64(there, 3);
 }
 
 bool cluster_topic_make(struct cluster *run, struct sim_client *sim, int number)

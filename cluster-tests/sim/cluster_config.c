@@ -152,5 +152,7 @@ void cluster_config_plan(const struct cluster_config *config, struct cluster_pla
     cluster_plan_of(plan, seed, node_count > 0 ? node_count : config->node_count);
     plan->frame = config->frame;
     plan->no_classes = config->no_classes;
+    if (node_count == 0 && config->node_count == 0)
+        cluster_plan_draw_spares(plan);
     cluster_plan_fill(plan);
 }

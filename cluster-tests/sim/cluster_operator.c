@@ -125,9 +125,8 @@ static void delete_what_rotted(struct cluster_operator *self)
 
 /* Replicas and leaders. */
 
-/* True when it was begun; `replicas` NULL: ends it. */
-static bool reassign(struct cluster_operator *self, const struct cluster_topic *topic, int32_t partition,
-                     const int32_t *replicas, size_t count)
+bool cluster_operator_reassign(struct cluster_operator *self, const struct cluster_topic *topic, int32_t partition,
+                               const int32_t *replicas, size_t count)
 {
     struct cluster *run = self->run;
     struct stele_partition_wish wish = {
@@ -164,7 +163,7 @@ static void move_partition(struct cluster_operator *self, const struct cluster_f
     (void)snprintf(digits, sizeof(digits), "%lld", (long long)fault->arg);
     for (const char *digit = digits; *digit != 0 && count < CLUSTER_NODES_MAX; digit++)
         replicas[count++] = *digit - '0';
-    (void)reassign(self, topic, partition, replicas, count);
+    (void)cluster_operator_reassign(self, topic, partition, replicas, count);
     if (fault->for_us > 0)
         end_later(self, fault);
 }
@@ -296,7 +295,7 @@ static void run_later(struct cluster_operator *self, const struct cluster_fault 
         return;
     }
     struct cluster_topic *topic = cluster_book_last(run, fault->a % run->book.topic_count);
-    (void)reassign(self, topic, (fault->b < 0 ? 0 : fault->b) % topic->partition_count, NULL, 0);
+    (void)cluster_operator_reassign(self, topic, (fault->b < 0 ? 0 : fault->b) % topic->partition_count, NULL, 0);
 }
 
 /* A removal that nobody answered may have come late; and of a readmission that nobody answered half may be done. */
@@ -323,9 +322,9 @@ static void end_moves(struct cluster_operator *self)
     for (int i = 0; i < run->book.life_count * CLUSTER_PARTITIONS_MAX; i++) {
         const struct cluster_topic *topic = &run->book.topics[i / CLUSTER_PARTITIONS_MAX];
         const struct cluster_partition *it = &topic->partitions[i % CLUSTER_PARTITIONS_MAX];
-        if (topic->is_seen && !topic->is_gone && it->has_state &&
+        if (!run->is_replacing && topic->is_seen && !topic->is_gone && it->has_state &&
             (it->state.adding.count > 0 || it->state.removing.count > 0))
-            (void)reassign(self, topic, i % CLUSTER_PARTITIONS_MAX, NULL, 0);
+            (void)cluster_operator_reassign(self, topic, i % CLUSTER_PARTITIONS_MAX, NULL, 0);
     }
     if (run->has_changed_voters)
         add_missing_voters(self);
@@ -352,6 +351,9 @@ static void run_order(struct cluster_operator *self, const struct cluster_fault 
         break;
     case CLUSTER_REMOVE_VOTER:
         remove_voter(self, fault);
+        break;
+    case CLUSTER_REPLACE_VOTERS:
+        cluster_replace_voters(self, fault);
         break;
     case CLUSTER_READMIT:
         readmit(self, fault);
@@ -412,7 +414,7 @@ static void script(struct sim_client *sim)
 
 void cluster_operators_order(struct cluster *run, const struct cluster_fault *fault)
 {
-    bool is_first = cluster_fault_class(fault->kind) == CLUSTER_CLASS_TOPICS;
+    bool is_first = cluster_fault_class(fault->kind) == CLUSTER_CLASS_TOPICS || fault->kind == CLUSTER_REPLACE_VOTERS;
     struct cluster_operator *self = &run->operators[is_first ? 0 : 1];
     if (self->ordered - self->taken == CLUSTER_ORDERS_MAX)
         return;

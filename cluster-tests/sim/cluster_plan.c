@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SECOND_US = 1000000, STREAM_PLAN = 1000 };
+enum { SECOND_US = 1000000, STREAM_SPARES = 990, STREAM_REPLACEMENT, STREAM_PLAN = 1000 };
 
 static const struct {
     const char *text;
@@ -53,13 +53,14 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "voters",
                                                            "disk moves",
                                                            "failed directories",
-                                                           "rotten batches"};
+                                                           "rotten batches",
+                                                           "replaced voters"};
     return names[class];
 }
 
 bool cluster_class_is_call(enum cluster_class class)
 {
-    return class >= CLUSTER_CLASS_TOPICS && class <= CLUSTER_CLASS_DISK_MOVES;
+    return (class >= CLUSTER_CLASS_TOPICS && class <= CLUSTER_CLASS_DISK_MOVES) || class == CLUSTER_CLASS_REPLACEMENT;
 }
 
 bool cluster_fault_is_of_topic(enum cluster_fault_kind kind)
@@ -304,17 +305,44 @@ void cluster_plan_sort(struct cluster_plan *plan)
     }
 }
 
+void cluster_plan_draw_spares(struct cluster_plan *plan)
+{
+    struct stele_prng prng;
+    stele_prng_init(&prng, plan->seed, STREAM_SPARES);
+    if (plan->node_count != 3 || ((plan->no_classes >> CLUSTER_CLASS_REPLACEMENT) & 1) != 0 ||
+        !sim_chance(&prng, 1, 10))
+        return;
+    plan->frame.spare_count = 3;
+    plan->node_count += plan->frame.spare_count;
+}
+
+/* Once, early enough to finish. It turns off the classes that also change the voters or place replicas. */
+static void make_replacement(struct cluster_plan *plan, const struct cluster_plan_frame *frame)
+{
+    struct cluster_fault fault = {.kind = CLUSTER_REPLACE_VOTERS, .a = CLUSTER_NOBODY, .b = CLUSTER_NOBODY};
+    struct stele_prng prng;
+    stele_prng_init(&prng, plan->seed, STREAM_REPLACEMENT);
+    fault.at_us = frame->from_us + stele_prng_range(&prng, 0, frame->to_us / 3);
+    fault.for_us = stele_prng_range(&prng, SECOND_US, 15 * SECOND_US);
+    fault.arg = stele_prng_range(&prng, 0, 8);
+    cluster_plan_add(plan, &fault);
+    plan->no_classes |= UINT64_C(1) << CLUSTER_CLASS_WIPE | UINT64_C(1) << CLUSTER_CLASS_VOTERS |
+                        UINT64_C(1) << CLUSTER_CLASS_MOVES | UINT64_C(1) << CLUSTER_CLASS_TOPICS;
+}
+
 void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_frame *frame)
 {
     struct stele_prng setup;
     stele_prng_init(&setup, plan->seed, STREAM_PLAN);
     bool is_calm = sim_chance(&setup, 1, 16); /* nothing ever happens, but much at the same time */
     int wiped = (int)stele_prng_below(&setup, (uint64_t)plan->node_count);
-    bool has_gone = sim_chance(&setup, 1, 6) && plan->node_count >= 3;
+    bool has_gone = sim_chance(&setup, 1, 6) && plan->node_count >= 3 && plan->frame.spare_count == 0;
+    if (plan->frame.spare_count > 0)
+        make_replacement(plan, frame);
     for (int class = 0; class < CLUSTER_CLASS_COUNT; class ++) {
         bool is_on = sim_chance(&setup, class == CLUSTER_CLASS_WIPE || class == CLUSTER_CLASS_MEMORY ? 1 : 4, 8);
         int64_t mean_us = draw_mean_us(&setup, (enum cluster_class) class);
-        is_on = is_on && ((plan->no_classes >> class) & 1) == 0;
+        is_on = is_on && ((plan->no_classes >> class) & 1) == 0 && class != CLUSTER_CLASS_REPLACEMENT;
         /* Made anew while a node is away, a topic has too few replicas to lose another for good. */
         has_gone = has_gone && !(class == CLUSTER_CLASS_TOPICS && is_on);
         for (int node = 0; node < plan->node_count && is_on && !is_calm; node++) {

@@ -53,6 +53,9 @@
     F(READMIT, "readmit", VOTERS)                /* a may vote with the disk that it has now */                        \
     F(DELETE_RECORDS, "delete-records", RECORDS) /* arg / 1000 of what is committed; 1001: all there is */             \
     F(RELOCATE, "relocate", DISK_MOVES)          /* on node arg / 10 to its log directory arg % 10, from 0 on */       \
+    /* The spares replace all other nodes, then restart. arg % 3: stop, kill, power loss; */                           \
+    /* arg / 3: --peers is then the original list, empty, or the current nodes. */                                     \
+    F(REPLACE_VOTERS, "replace-voters", REPLACEMENT)                                                                   \
     /* Of one log directory of a, by its number, while the others go on. */                                            \
     F(DIR_FAIL, "dir-fail", DIRECTORY) /* every call of arg fails; then the node is started anew */                    \
     F(DIR_FULL, "dir-full", DIRECTORY) /* arg has no room */                                                           \
@@ -90,6 +93,7 @@ enum cluster_class {
     CLUSTER_CLASS_DISK_MOVES,
     CLUSTER_CLASS_DIRECTORY,
     CLUSTER_CLASS_ROT,
+    CLUSTER_CLASS_REPLACEMENT,
     CLUSTER_CLASS_COUNT
 };
 
@@ -127,6 +131,8 @@ struct cluster_plan_frame {
     int64_t from_us, to_us; /* faults begin in between */
 };
 
+/** In some seeds of three nodes, adds three spare nodes for replace-voters. Call it before cluster_plan_make. */
+void cluster_plan_draw_spares(struct cluster_plan *plan);
 /** What happens in the run of its seed. */
 void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_frame *frame);
 void cluster_plan_add(struct cluster_plan *plan, const struct cluster_fault *fault);
@@ -155,6 +161,12 @@ bool cluster_plan_read(struct cluster_plan *plan, const char *path,
 static inline int cluster_plan_clients(const struct cluster_plan *plan)
 {
     return plan->frame.client_count > 0 ? plan->frame.client_count : plan->client_count;
+}
+
+/** The number of nodes that form the cluster; the spares follow them. */
+static inline int cluster_plan_founders(const struct cluster_plan *plan)
+{
+    return plan->node_count - plan->frame.spare_count;
 }
 
 #endif

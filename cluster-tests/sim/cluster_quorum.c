@@ -217,7 +217,7 @@ void cluster_quorum_check_settings(struct cluster *run)
         bool votes = stele_quorum_is_voter(quorum);
         if ((must_vote && !votes && !node->was_wiped_early) || (votes && !may_vote))
             sim_world_fail(&run->world, "%s votes: %d", name_of(node), !node->is_wiped);
-        if (cluster_metadata_of(node)->image.voter_count != (size_t)run->node_count)
+        if (cluster_metadata_of(node)->image.voter_count != (size_t)run->voter_count)
             sim_world_fail(&run->world, "%s knows %zu voters", name_of(node),
                            cluster_metadata_of(node)->image.voter_count);
     }

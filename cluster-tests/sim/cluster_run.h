@@ -71,6 +71,7 @@ enum {
     P(PREFERRED, "preferred leaders elected")                                                                          \
     P(VOTER_REMOVED, "voters removed")                                                                                 \
     P(VOTER_ADDED, "voters added")                                                                                     \
+    P(REPLACED, "full restarts after every voter was replaced")                                                        \
     P(READMITTED, "nodes readmitted")                                                                                  \
     P(FOLLOWER_READ, "followers read from")                                                                            \
     P(DIRS, "nodes with several log directories")                                                                      \
@@ -227,6 +228,8 @@ struct cluster {
     struct cluster_book book;
     bool is_calm, is_over, is_ending; /* no faults any more; programs stop; nodes stop */
     bool has_changed_voters;          /* somebody tried to */
+    bool is_replacing;                /* replace-voters is in progress */
+    int voter_count;                  /* expected at the end of the run */
     bool has_no_topics;               /* a cluster that keeps none yet */
     bool has_retention;               /* some topics delete what is old or too much */
     int done_count;
@@ -335,5 +338,13 @@ void cluster_operators_start(struct cluster *run);
 /** A line whose time has come. */
 bool cluster_operators_hold(const struct cluster *run); /* a voter is removed, or may be */
 void cluster_operators_order(struct cluster *run, const struct cluster_fault *fault);
+/** Starts a reassignment, or cancels it if `replicas` is NULL. True if the controller accepted the request. */
+bool cluster_operator_reassign(struct cluster_operator *self, const struct cluster_topic *topic, int32_t partition,
+                               const int32_t *replicas, size_t count);
+
+/* cluster_replace.c */
+
+/** Runs replace-voters on the operator's stack; returns when the spare nodes have replaced all others. */
+void cluster_replace_voters(struct cluster_operator *self, const struct cluster_fault *fault);
 
 #endif

@@ -155,6 +155,8 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file)
         (void)fprintf(file, "clients %d\n", frame->client_count);
     if (frame->dir_count > 0)
         (void)fprintf(file, "dirs %d\n", frame->dir_count);
+    if (frame->spare_count > 0)
+        (void)fprintf(file, "spares %d\n", frame->spare_count);
     if (frame->has_racks)
         (void)fprintf(file, "racks\n");
     for (int i = 0; i < frame->topic_setting_count; i++)
@@ -409,7 +411,7 @@ static bool take_setting(struct words *words, struct cluster_setting *settings, 
 /* True when it is a line of the frame; out_is_fine whether it makes sense. */
 static bool take_frame(struct words *words, struct cluster_frame *frame, bool *out_is_fine)
 {
-    int64_t topics = 0, partitions = 0, percent = 0, forces = 0, dirs = 0, clients = 0;
+    int64_t topics = 0, partitions = 0, percent = 0, forces = 0, dirs = 0, clients = 0, spares = 0;
     bool is_fine = true;
     if (take(words, "lasts")) {
         is_fine = take_us(words, &frame->lasts_us) && frame->lasts_us > 0;
@@ -427,6 +429,9 @@ static bool take_frame(struct words *words, struct cluster_frame *frame, bool *o
     } else if (take(words, "dirs")) {
         is_fine = take_number(words, &dirs) && dirs >= 1 && dirs <= CLUSTER_DIRS_MAX;
         frame->dir_count = (int)dirs;
+    } else if (take(words, "spares")) {
+        is_fine = take_number(words, &spares) && spares >= 1 && spares < words->node_count;
+        frame->spare_count = (int)spares;
     } else if (take(words, "racks")) {
         frame->has_racks = true;
     } else if (take(words, "topic")) {

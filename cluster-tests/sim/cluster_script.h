@@ -14,6 +14,7 @@
  *     programs 40 elect 0                  so many of 100 things that programs do are sends; 0: no forced elections
  *     clients 1                            so many programs write and read
  *     dirs 3                               each node has so many log directories
+ *     spares 3                             the last 3 nodes are not in --peers and stay off until replace-voters
  *     racks                                each node is in one of its own, and programs read in one of them
  *     topic min.insync.replicas 1          a setting of all topics; of all nodes: node NAME VALUE
  *
@@ -120,7 +121,7 @@ struct cluster_setting {
 /** What a script says of the run around its lines. */
 struct cluster_frame {
     int64_t lasts_us; /* 0: as long as any run */
-    int topic_count, partition_count, dir_count, client_count;
+    int topic_count, partition_count, dir_count, client_count, spare_count;
     int sends_percent;
     bool forces_nothing, has_racks;
     bool names_racks; /* a file said so, not the seed */

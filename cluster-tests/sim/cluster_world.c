@@ -211,7 +211,9 @@ static void init_node(struct cluster *run, int number, struct stele_prng *setup)
     for (int i = 0; i < CLUSTER_LIVES_MAX * CLUSTER_PARTITIONS_MAX; i++)
         node->replicas[i / CLUSTER_PARTITIONS_MAX][i % CLUSTER_PARTITIONS_MAX].stale_from = -1;
     sim_event_init(&node->up, "up", NULL, run_up);
-    sim_event_after(&run->world, &node->up, 1 + sim_draw_log(setup, number == 0 ? 1000 : 3000000));
+    node->is_gone = number >= cluster_plan_founders(&run->plan);
+    if (!node->is_gone)
+        sim_event_after(&run->world, &node->up, 1 + sim_draw_log(setup, number == 0 ? 1000 : 3000000));
 }
 
 static void init_nodes(struct cluster *run, struct stele_prng *setup)
@@ -223,6 +225,8 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
     int64_t snapshot_bytes = sim_chance(setup, 1, 2) ? stele_prng_range(setup, 2000, 20000) : 20971520;
     for (int i = 0; i < run->node_count; i++) {
         init_node(run, i, setup);
+        if (run->nodes[i].is_gone)
+            continue;
         size_t used = strlen(run->peers);
         (void)snprintf(run->peers + used, sizeof(run->peers) - used, "%s%s", i == 0 ? "" : ",",
                        run->nodes[i].server.address);
@@ -417,6 +421,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     plan->lines = NULL;
     plan->count = plan->capacity = 0;
     run->node_count = run->plan.node_count;
+    run->voter_count = cluster_plan_founders(&run->plan);
     run->client_count = cluster_plan_clients(&run->plan);
     sim_world_init(&run->world, run->plan.seed);
     run->world.is_verbose = is_verbose;
