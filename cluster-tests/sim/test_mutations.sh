@@ -50,6 +50,7 @@ table='
 26  partition_sim     300  quick
 27  stele-sim         5    quick
 27  quorum_world      50   quick
+28  stele-sim         30   quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -116,7 +117,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 27); do
+    for guard in $(seq 1 28); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi
