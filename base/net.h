@@ -69,6 +69,9 @@ struct stele_net_ops {
      * more, and it is the taker's when that is called; what was received and not handed over goes along. Should the
      * other net end before, the taker is not called. NULL: this net cannot. */
     void (*move)(struct stele_conn *conn, struct stele_net *to, const struct stele_conn_taker *taker);
+    /* Reports whether an accepted connection is from another node, once its hello is known. False: there is no room
+     * for it, and the caller must close it. NULL: every connection is admitted. */
+    bool (*admit)(struct stele_conn *conn, bool is_peer);
 };
 
 struct stele_net {

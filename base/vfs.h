@@ -3,13 +3,13 @@
  * Calls are synchronous and may block; whatever may block for long is called from a job (base/env.h). Writes and reads
  * name their position; there is no file cursor. A created, renamed or unlinked name is durable only after sync_dir of
  * its directory; written bytes and a truncation only after sync of the file. The simulated disk loses what was not
- * synced.
+ * synced. A sync also fails for writes that were lost through a handle that has since been closed.
  *
  * Paths are absolute or relative to the process; '/' separates. Thread safety: calls on different files may run in
  * parallel; sync, sync_range and pread may run in parallel with pwritev on one file.
  *
  * Errors that any call may return: IO, NO_SPACE (writing calls), NO_MEMORY, NOT_FOUND (a part of the path is missing).
- */
+ * NO_MEMORY includes a shortage of file descriptors. */
 #ifndef STELE_BASE_VFS_H
 #define STELE_BASE_VFS_H
 

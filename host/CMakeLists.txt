@@ -4,6 +4,8 @@ stele_module(host
         client_host.c
         clock.c
         conn_limits.c
+        dirty_files.c
+        fd_budget.c
         heap.c
         http.c
         http_head.c
@@ -20,6 +22,7 @@ stele_module(host
         tcp_listen.c
         tcp_move.c
         tcp_read.c
+        tcp_slots.c
         thread.c
         vfs_posix.c
     DEPS stele::node stele::client PkgConfig::EVENT)
@@ -29,6 +32,9 @@ target_link_libraries(steled PRIVATE stele_flags stele::host)
 stele_test(test/test_cache_id.c DEPS stele::host)
 target_link_options(host_cache_id PRIVATE -Wl,--wrap=statx)
 stele_test(test/test_conn_limits.c DEPS stele::host)
+stele_test(test/test_dirty_files.c DEPS stele::host)
+target_link_options(host_dirty_files PRIVATE -Wl,--wrap=close,--wrap=fsync,--wrap=msync)
+stele_test(test/test_fd_budget.c DEPS stele::host)
 stele_test(test/test_http_head.c DEPS stele::host)
 stele_test(test/test_jobs.c DEPS stele::host)
 stele_test(test/test_loop.c DEPS stele::host)

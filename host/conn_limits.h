@@ -18,7 +18,13 @@ struct stele_conn_ip {
     uint8_t bytes[16]; /* zeros: the connection has none */
 };
 
-enum stele_conn_refusal { STELE_CONN_TAKEN, STELE_CONN_OVER_MAX, STELE_CONN_OVER_MAX_PER_IP, STELE_CONN_NO_MEMORY };
+enum stele_conn_refusal {
+    STELE_CONN_TAKEN,
+    STELE_CONN_OVER_MAX,
+    STELE_CONN_OVER_MAX_PER_IP,
+    STELE_CONN_NO_DESCRIPTORS,
+    STELE_CONN_NO_MEMORY
+};
 
 /** No limits yet. NULL when out of memory. */
 STELE_MUST_CHECK struct stele_conn_limits *stele_conn_limits_new(struct stele_mem *mem);

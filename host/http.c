@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { CONNECTIONS_MAX = 64, DEADLINE_S = 10, HEAD_BYTES_MAX = 4096, ANSWER_HEAD_BYTES = 512 };
+enum { DEADLINE_S = 10, HEAD_BYTES_MAX = 4096, ANSWER_HEAD_BYTES = 512 };
 
 struct stele_http {
     struct stele_mem *mem;
@@ -263,8 +263,6 @@ enum stele_err stele_http_new(const struct stele_http_options *options, struct s
     bool is_whole = http->tcp != NULL && http->sweep != NULL && http->limits != NULL;
     enum stele_err err = is_whole ? stele_tcp_listen(options->fd) : STELE_NO_MEMORY;
     if (err == STELE_OK)
-        stele_conn_limits_set_max(http->limits, CONNECTIONS_MAX);
-    if (err == STELE_OK)
         err = stele_tcp_serve(http->tcp, &accept);
     if (err != STELE_OK) {
         stele_http_free(http);
@@ -272,6 +270,11 @@ enum stele_err stele_http_new(const struct stele_http_options *options, struct s
     }
     *out_http = http;
     return STELE_OK;
+}
+
+void stele_http_limit(struct stele_http *http, int connections_max)
+{
+    stele_conn_limits_set_max(http->limits, connections_max);
 }
 
 void stele_http_free(struct stele_http *http)

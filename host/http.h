@@ -2,7 +2,7 @@
  * (Prometheus' text format). It runs on the control shard's loop and changes nothing. A connection is good for one
  * request.
  *
- * Bounds: CONNECTIONS_MAX connections, DEADLINE_S for each, heads of HEAD_BYTES_MAX, no bodies. libevent's own server
+ * Bounds: stele_http_limit connections, DEADLINE_S for each, heads of HEAD_BYTES_MAX, no bodies. libevent's own server
  * bounds neither the connections nor the time that a head may take to come, which is why it is not used. */
 #ifndef STELE_HOST_HTTP_H
 #define STELE_HOST_HTTP_H
@@ -22,6 +22,8 @@ struct stele_http_options {
 
 /** Serves from now on, also while the node starts and stops. Errors: NO_MEMORY, IO. */
 STELE_MUST_CHECK enum stele_err stele_http_new(const struct stele_http_options *options, struct stele_http **out_http);
+/** Closes new connections beyond `connections_max`. Call it before the loop runs, and when the budget changes. */
+void stele_http_limit(struct stele_http *http, int connections_max);
 /** Drops every connection; after the node, before the loop. NULL is fine. */
 void stele_http_free(struct stele_http *http);
 

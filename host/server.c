@@ -6,7 +6,10 @@
 
 #include "base/check.h"
 #include "host/cache_id.h"
+#include "host/clock.h"
 #include "host/conn_limits.h"
+#include "host/dirty_files.h"
+#include "host/fd_budget.h"
 #include "host/http.h"
 #include "host/jobs.h"
 #include "host/log_sink.h"
@@ -14,8 +17,10 @@
 #include "host/process_stats.h"
 #include "host/tcp.h"
 #include "host/thread.h"
+#include "host/vfs_posix.h"
 #include "node/node.h"
 
+#include <errno.h>
 #include <event2/event.h>
 #include <pthread.h>
 #include <signal.h>
@@ -25,7 +30,9 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, DATA_SHARDS_MAX = 64 };
+enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, DATA_SHARDS_MAX = 64, SHORTAGE_RETRY_MS = 50, SHORTAGE_LOG_MS = 5000 };
+
+static _Thread_local struct shard_thread *current_data_shard; /* NULL on other threads */
 
 /* Where connections of a shard come in by one listener. */
 struct door {
@@ -42,6 +49,7 @@ struct shard_thread {
     pthread_t thread;
     bool is_running;
     struct stele_task serve_task, unserve_task;
+    struct event *budget_timer;
 };
 
 struct server {
@@ -59,6 +67,11 @@ struct server {
     struct stele_listeners listeners;
     int fds[STELE_LISTENERS_MAX]; /* -1: not bound */
     struct stele_conn_limits *limits;
+    struct stele_fd_needs needs;
+    struct stele_conn_slots slots;
+    _Atomic int64_t shortage_log_ms; /* monotonic time from which the next shortage is logged */
+    struct stele_job sync_job;
+    bool is_syncing, has_synced;
     bool is_serving, is_stopping;
     int exit_code;
 };
@@ -66,6 +79,101 @@ struct server {
 static void say(struct server *server, enum stele_trace_level level, const char *text)
 {
     stele_log_sink_line(server->options->sink, level, text);
+}
+
+/* File descriptors. */
+
+static void log_shortage(struct server *server, const char *verb, const char *object, int number)
+{
+    char text[STELE_ERROR_TEXT_BYTES];
+    int64_t now_ms = stele_clock_mono_us() / 1000, due_ms = server->shortage_log_ms;
+    if (now_ms < due_ms || !atomic_compare_exchange_strong(&server->shortage_log_ms, &due_ms, now_ms + SHORTAGE_LOG_MS))
+        return;
+    (void)snprintf(text, sizeof(text), "cannot %s %.300s: %s (process limit %lld); retrying; raise %s", verb, object,
+                   strerror(number), (long long)stele_fd_limit(),
+                   number == ENFILE ? "the sysctl fs.file-max" : "LimitNOFILE or ulimit -n");
+    say(server, STELE_LEVEL_WARN, text);
+}
+
+/* Jobs and the control shard wait, as for a slow disk: a vote, or the directory sync after a rename, cannot be undone.
+ * A data shard must keep running because it owns the descriptors that can be freed. Its operations can be retried. */
+static bool wait_for_descriptor(void *arg, const char *path, int number)
+{
+    log_shortage(arg, "open", path, number);
+    if (current_data_shard != NULL)
+        return false;
+    (void)usleep(SHORTAGE_RETRY_MS * 1000);
+    return true;
+}
+
+static void sync_dirty_files(struct server *server);
+
+static void sync_work(struct stele_job *job)
+{
+    struct server *server = STELE_CONTAINER_OF(job, struct server, sync_job);
+    server->has_synced = stele_dirty_files_sync_oldest(stele_vfs_posix_dirty_files(server->options->vfs));
+}
+
+static void sync_done(struct stele_job *job)
+{
+    struct server *server = STELE_CONTAINER_OF(job, struct server, sync_job);
+    server->is_syncing = false;
+    if (server->has_synced)
+        sync_dirty_files(server);
+}
+
+/* Keeps room in the table of dirty files, so that a close on an event loop does not have to sync. */
+static void sync_dirty_files(struct server *server)
+{
+    struct stele_env *env = server->envs[STELE_SHARD_CONTROL];
+    if (server->is_syncing || server->is_stopping ||
+        !stele_dirty_files_is_crowded(stele_vfs_posix_dirty_files(server->options->vfs)))
+        return;
+    server->is_syncing = true;
+    server->sync_job = (struct stele_job){.work = sync_work, .done = sync_done};
+    env->ops->job(env, &server->sync_job);
+}
+
+/* The limit can change at run time. Each shard reads it itself, since the control shard may be waiting. */
+static void apply_budget(struct shard_thread *shard)
+{
+    struct server *server = shard->server;
+    struct stele_fd_budget budget = stele_fd_budget(&server->needs, stele_fd_limit());
+    if (shard->index == STELE_SHARD_CONTROL) {
+        if (server->http != NULL)
+            stele_http_limit(server->http, budget.http);
+        return;
+    }
+    server->slots.clients.max = budget.clients;
+    server->slots.peers.max = budget.peers;
+    server->slots.pending_max = budget.shard_pending;
+    stele_tcp_shed(shard->tcp, &server->slots);
+    stele_node_limit_files(server->node, shard->index, budget.shard_files);
+}
+
+static void budget_fired(evutil_socket_t fd, short what, void *arg)
+{
+    struct shard_thread *shard = arg;
+    (void)fd;
+    (void)what;
+    stele_loop_woke(shard->loop);
+    apply_budget(shard);
+    if (shard->index == STELE_SHARD_CONTROL)
+        sync_dirty_files(shard->server);
+}
+
+static bool start_budget(struct server *server)
+{
+    const struct timeval second = {.tv_sec = 1};
+    stele_vfs_posix_on_shortage(server->options->vfs, wait_for_descriptor, server);
+    for (int i = 0; i < server->shard_count; i++) {
+        struct shard_thread *shard = &server->shards[i];
+        apply_budget(shard);
+        shard->budget_timer = event_new(stele_loop_base(shard->loop), -1, EV_PERSIST, budget_fired, shard);
+        if (shard->budget_timer == NULL || event_add(shard->budget_timer, &second) != 0)
+            return false;
+    }
+    return true;
 }
 
 /* Shards. */
@@ -92,7 +200,9 @@ static enum stele_err shard_accepted(void *arg, struct stele_conn *conn, const s
 
 static void shard_refused(void *arg, const char *peer, enum stele_conn_refusal why)
 {
-    struct shard_thread *shard = ((const struct door *)arg)->shard;
+    struct shard_thread *shard = current_data_shard; /* the connection may have left the shard that accepted it */
+    char budget_text[160];
+    (void)arg;
     struct stele_env *env = stele_loop_env(shard->loop);
     const char *text = "memory ran out";
     int64_t untold = 0;
@@ -102,11 +212,23 @@ static void shard_refused(void *arg, const char *peer, enum stele_conn_refusal w
     } else if (why == STELE_CONN_OVER_MAX_PER_IP) {
         STELE_METRIC_ADD(env->metrics, connections_over_max_per_ip, 1);
         text = "its address has max.connections.per.ip";
+    } else if (why == STELE_CONN_NO_DESCRIPTORS) {
+        STELE_METRIC_ADD(env->metrics, connections_refused, 1);
+        (void)snprintf(budget_text, sizeof(budget_text),
+                       "the file descriptor limit of %lld allows %d client connections; close idle clients, or raise "
+                       "LimitNOFILE or ulimit -n",
+                       (long long)stele_fd_limit(), (int)shard->server->slots.clients.max);
+        text = budget_text;
     } else {
         STELE_METRIC_ADD(env->metrics, connections_refused, 1);
     }
     if (stele_conn_limits_may_tell(shard->server->limits, why, stele_env_mono_ms(env), &untold))
         stele_trace(env, STELE_TRACE_CONN_LIMIT, peer, text, untold, 0, 0);
+}
+
+static void shard_starved(void *arg, int number)
+{
+    log_shortage(((const struct door *)arg)->shard->server, "accept", "a connection", number);
 }
 
 static void serve_run(struct stele_task *task)
@@ -118,8 +240,11 @@ static void serve_run(struct stele_task *task)
         struct stele_tcp_accept accept = {.fd = server->fds[i],
                                           .accepted = shard_accepted,
                                           .refused = shard_refused,
+                                          .starved = shard_starved,
                                           .arg = &shard->doors[i],
                                           .limits = server->limits,
+                                          .slots = &server->slots,
+                                          .is_for_peers = server->listeners.items[i].is_peer,
                                           .may_pass =
                                               server->listeners.count > 1 && server->listeners.items[i].is_peer};
         if (stele_tcp_serve(shard->tcp, &accept) != STELE_OK)
@@ -135,6 +260,7 @@ static void unserve_run(struct stele_task *task)
 static void *shard_main(void *arg)
 {
     struct shard_thread *shard = arg;
+    current_data_shard = shard;
     stele_loop_run(shard->loop);
     /* The last answers leave, unless a peer does not take them. */
     for (int waited_ms = 0; waited_ms < DRAIN_MS && stele_tcp_count(shard->tcp) > 0; waited_ms += DRAIN_STEP_MS)
@@ -373,6 +499,7 @@ static bool start_http(struct server *server)
         say(server, STELE_LEVEL_ERROR, error.text);
         return false;
     }
+    apply_budget(&server->shards[STELE_SHARD_CONTROL]);
     char *colon = strrchr(address, ':');
     (void)snprintf(text, sizeof(text), "http port at %.*s:%d", (int)(colon - address), address, (int)port);
     say(server, STELE_LEVEL_INFO, text);
@@ -426,6 +553,45 @@ static int data_shards(const struct stele_settings *settings)
     return (int)(wanted > 0 ? wanted : stele_max_i64(1, stele_min_i64(cores, DATA_SHARDS_MAX)));
 }
 
+/* Chooses the number of shards. False, with a log line, when the descriptor limit is too low to run. */
+static bool plan_descriptors(struct server *server)
+{
+    const struct stele_settings *settings = server->options->settings;
+    struct stele_fd_needs *needs = &server->needs;
+    struct stele_host_stats stats;
+    char text[STELE_ERROR_TEXT_BYTES];
+    int64_t limit = stele_fd_limit();
+    stele_process_stats(&stats);
+    *needs = (struct stele_fd_needs){.open_at_start = stele_max_i64(stats.descriptors, 3 + server->listeners.count),
+                                     .data_shards = data_shards(settings),
+                                     .job_threads = (int)stele_settings_int(settings, "num.io.threads"),
+                                     .log_dirs = 1,
+                                     .open_files_max = (int)stele_settings_int(settings, "open.files.max"),
+                                     .has_http = stele_settings_text(settings, "http.listener")[0] != 0};
+    for (const char *at = stele_settings_text(settings, "log.dirs"); *at != 0; at++)
+        needs->log_dirs += *at == ',';
+    /* One shard per core must not use up a low limit on a large machine. */
+    while (stele_settings_int(settings, "num.network.threads") == 0 && needs->data_shards > 1 &&
+           stele_fd_minimum(needs) > limit / 2)
+        needs->data_shards--;
+    server->shard_count = STELE_SHARD_DATA + needs->data_shards;
+    if (limit < stele_fd_minimum(needs)) {
+        (void)snprintf(text, sizeof(text),
+                       "the file descriptor limit of %lld is too low: this node needs at least %lld; raise LimitNOFILE "
+                       "or ulimit -n, or lower num.network.threads and num.io.threads",
+                       (long long)limit, (long long)stele_fd_minimum(needs));
+        say(server, STELE_LEVEL_ERROR, text);
+        return false;
+    }
+    struct stele_fd_budget budget = stele_fd_budget(needs, limit);
+    (void)snprintf(text, sizeof(text),
+                   "file descriptor limit %lld: %d client connections, %d peer connections, %d log files on each of %d "
+                   "data shards",
+                   (long long)limit, budget.clients, budget.peers, budget.shard_files, needs->data_shards);
+    say(server, STELE_LEVEL_INFO, text);
+    return true;
+}
+
 /* In the reverse order; whatever of it exists. */
 static void tear_down(struct server *server)
 {
@@ -436,8 +602,12 @@ static void tear_down(struct server *server)
         pthread_join(server->shards[i].thread, NULL);
     }
     stele_jobs_free(server->jobs);
-    for (int i = 0; i < server->shard_count && server->shards != NULL; i++)
+    stele_vfs_posix_on_shortage(server->options->vfs, NULL, NULL);
+    for (int i = 0; i < server->shard_count && server->shards != NULL; i++) {
+        if (server->shards[i].budget_timer != NULL)
+            event_free(server->shards[i].budget_timer);
         stele_tcp_free(server->shards[i].tcp);
+    }
     stele_node_free(server->node);
     stele_http_free(server->http);
     if (server->http_fd >= 0)
@@ -464,15 +634,14 @@ int stele_server_run(const struct stele_server_options *options)
     for (int i = 0; i < STELE_LISTENERS_MAX; i++)
         server.fds[i] = -1;
     raise_descriptors();
-    if (take_addresses(&server) != STELE_OK) {
+    if (take_addresses(&server) != STELE_OK || !plan_descriptors(&server)) {
         tear_down(&server);
         return STELE_EXIT_FAILED;
     }
-    server.shard_count = STELE_SHARD_DATA + data_shards(options->settings);
     server.jobs = stele_jobs_new(options->mem, (int)stele_settings_int(options->settings, "num.io.threads"));
     server.limits = stele_conn_limits_new(options->mem);
     if (server.jobs == NULL || server.limits == NULL || !make_shards(&server) || !make_node(&server) ||
-        !make_signals(&server) || !start_threads(&server)) {
+        !make_signals(&server) || !start_budget(&server) || !start_threads(&server)) {
         say(&server, STELE_LEVEL_ERROR, "the node cannot start: no memory, threads or descriptors are left");
         tear_down(&server);
         return STELE_EXIT_FAILED;

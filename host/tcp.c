@@ -56,6 +56,7 @@ static void bury(struct stele_conn *conn)
     stele_tcp__dial_end(conn);
     if (conn->fd >= 0)
         close(conn->fd);
+    stele_tcp__slot_release(conn);
     if (conn->limits != NULL)
         stele_conn_limits_leave(conn->limits, &conn->ip);
     while (conn->count > 0)
@@ -321,6 +322,7 @@ enum stele_err stele_tcp__conn_new(struct stele_tcp *tcp, int fd, struct stele_c
         return STELE_NO_MEMORY;
     conn->tcp = tcp;
     stele_list_init(&conn->dirty_link);
+    stele_list_init(&conn->pending_link);
     if (stele_tcp__conn_set_fd(conn, fd) != STELE_OK) {
         stele_mem_free(tcp->mem, conn);
         return STELE_NO_MEMORY;
@@ -349,6 +351,7 @@ static const struct stele_net_ops net_ops = {
     .close = tcp_close,
     .peer = tcp_peer,
     .move = stele_tcp__move,
+    .admit = stele_tcp__admit,
 };
 
 struct stele_tcp *stele_tcp_new(struct stele_loop *loop)
@@ -363,6 +366,7 @@ struct stele_tcp *stele_tcp_new(struct stele_loop *loop)
     tcp->hook.run = run_dirty;
     stele_list_init(&tcp->conns);
     stele_list_init(&tcp->dirty);
+    stele_list_init(&tcp->pending);
     stele_list_init(&tcp->acceptors);
     stele_tcp__arrivals_init(tcp);
     stele_loop_add_hook(loop, &tcp->hook);

@@ -11,6 +11,8 @@
 #include "host/conn_limits.h"
 #include "host/lookup.h"
 
+#include <stdatomic.h>
+
 struct stele_tcp;
 
 /** NULL when out of memory. */
@@ -29,6 +31,19 @@ STELE_MUST_CHECK enum stele_err stele_tcp_look_up_aside(struct stele_tcp *tcp,
 STELE_MUST_CHECK enum stele_err stele_tcp_bind(const char *address, int *out_fd, int32_t *out_port,
                                                struct stele_error *error);
 
+struct stele_slot_count {
+    atomic_int used, max;
+};
+
+/** The descriptors for accepted connections, shared by all nets (tcp_slots.c). Any thread may change a maximum. */
+struct stele_conn_slots {
+    struct stele_slot_count clients, peers;
+    atomic_int pending_max; /* for each net */
+};
+/** Closes the newest client connections while there are too many, and connections that were already pending at the
+ * previous call. Call it periodically on the net's loop. */
+void stele_tcp_shed(struct stele_tcp *tcp, struct stele_conn_slots *slots);
+
 /** How connections of one socket are taken. Several nets may serve a socket, and a net several sockets; those that
  * share `limits` are counted together. */
 struct stele_tcp_accept {
@@ -36,11 +51,15 @@ struct stele_tcp_accept {
     /* A connection came in; an error closes it. */
     enum stele_err (*accepted)(void *arg, struct stele_conn *conn, const struct stele_conn_handler **out_handler,
                                void **out_arg);
-    /* One was closed at once. NULL: nobody wants to know. */
+    /* One was closed for a limit; called on any loop that shares `slots`. NULL: nobody wants to know. */
     void (*refused)(void *arg, const char *peer, enum stele_conn_refusal why);
+    /* Accepting pauses because of EMFILE or ENFILE (`number`). May be NULL. */
+    void (*starved)(void *arg, int number);
     void *arg;
     struct stele_conn_limits *limits; /* borrowed; outlives the net */
     bool may_pass;                    /* they are not held to max.connections */
+    struct stele_conn_slots *slots;   /* borrowed; NULL: no descriptor budget */
+    bool is_for_peers;                /* other nodes connect to this socket */
 };
 /** Makes a bound socket take connections into its queue. Errors: IO. */
 STELE_MUST_CHECK enum stele_err stele_tcp_listen(int fd);

@@ -112,7 +112,8 @@ static void take(struct stele_acceptor *acceptor, int fd, const struct sockaddr 
     conn->limits = accept->limits;
     conn->ip = ip;
     name_peer(conn->peer, name, bytes);
-    if (accept->accepted(accept->arg, conn, &conn->handler, &conn->arg) != STELE_OK)
+    if (!stele_tcp__slot_take(conn, accept) ||
+        accept->accepted(accept->arg, conn, &conn->handler, &conn->arg) != STELE_OK)
         stele_tcp__conn_drop(conn);
     else
         stele_tcp__conn_start(conn);
@@ -129,9 +130,13 @@ static void accept_ready(evutil_socket_t fd, short what, void *arg)
         int taken = accept4((int)fd, (struct sockaddr *)&name, &bytes, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (taken >= 0) {
             take(acceptor, taken, (struct sockaddr *)&name, bytes);
+            if (acceptor->tcp->pending_count > 0)
+                return; /* read the hellos of pending connections before others replace them */
             continue;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
+            if ((errno == EMFILE || errno == ENFILE) && acceptor->accept.starved != NULL)
+                acceptor->accept.starved(acceptor->accept.arg, errno);
             /* The pending connection stays readable: without a pause this would be a busy loop. */
             struct timeval after = {.tv_usec = RETRY_MS * 1000};
             event_del(&acceptor->event);

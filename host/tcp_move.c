@@ -11,6 +11,10 @@ void stele_tcp__move(struct stele_conn *conn, struct stele_net *to, const struct
     STELE_ASSERT(!conn->is_closing && !conn->is_moving && !conn->is_connecting && conn->count == 0);
     if (conn->is_dead)
         return;
+    if (!stele_list_is_empty(&conn->pending_link)) { /* it has no slot to take along */
+        stele_tcp__slot_release(conn);
+        conn->is_lost = true;
+    }
     conn->is_moving = true;
     conn->is_reading = false;
     conn->moves_to = STELE_CONTAINER_OF(to, struct stele_tcp, net);

@@ -22,6 +22,8 @@ struct stele_tcp {
     struct stele_loop_hook hook;
     struct stele_list conns, dirty;
     int count;
+    struct stele_list pending; /* accepted connections without a slot, oldest first */
+    int pending_count;
 
     struct stele_list acceptors;
     struct stele_lookups *lookups; /* NULL: connect waits for names */
@@ -76,6 +78,12 @@ struct stele_conn {
     struct stele_conn_taker taker;
     struct stele_conn_limits *limits; /* in which it is counted, or NULL */
     struct stele_conn_ip ip;
+    struct stele_conn_slots *slots; /* NULL: no descriptor budget */
+    struct stele_slot_count *slot;  /* in which it is counted, or NULL */
+    struct stele_list pending_link;
+    bool is_overdue; /* it was pending at the last stele_tcp_shed */
+    void (*refused)(void *arg, const char *peer, enum stele_conn_refusal why);
+    void *refused_arg;
     char peer[STELE_PEER_BYTES];
 };
 
@@ -100,6 +108,12 @@ void stele_tcp__acceptors_free(struct stele_tcp *tcp);
 void stele_tcp__read_ready(evutil_socket_t fd, short what, void *arg);
 /** The world ended the connection: its handler is told. */
 void stele_tcp__conn_lost(struct stele_conn *conn, enum stele_err why);
+
+/** Gives a new connection a client slot or makes it pending. False: it is refused, and the caller drops it. */
+bool stele_tcp__slot_take(struct stele_conn *conn, const struct stele_tcp_accept *accept);
+void stele_tcp__slot_release(struct stele_conn *conn);
+/** Implements admit of base/net.h. */
+bool stele_tcp__admit(struct stele_conn *conn, bool is_peer);
 
 /** What connect of the net does. */
 enum stele_err stele_tcp__connect(struct stele_net *net, const char *address, const struct stele_conn_handler *handler,

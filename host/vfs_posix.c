@@ -2,6 +2,7 @@
 #include "host/vfs_posix.h"
 
 #include "base/sort.h"
+#include "host/dirty_files.h"
 #include "host/map_guard.h"
 
 #include <dirent.h>
@@ -19,6 +20,9 @@
 struct posix_vfs {
     struct stele_vfs vfs;
     struct stele_mem *mem;
+    struct stele_dirty_files dirty;
+    bool (*retry)(void *arg, const char *path, int number);
+    void *retry_arg;
 };
 
 struct posix_file {
@@ -28,6 +32,8 @@ struct posix_file {
     ino_t inode;
     struct posix_file *next_lock;
     bool is_lock;
+    atomic_bool is_dirty;           /* set after a write, cleared before a sync */
+    struct stele_dirty_file *entry; /* of a writable file; allocated early because close cannot fail */
 };
 
 /* Record locks do not exclude inside one process; this does. */
@@ -44,6 +50,11 @@ static int fd_of(const struct stele_file *file)
     return ((const struct posix_file *)(const void *)file)->fd;
 }
 
+static void set_dirty(struct stele_file *file, bool is_dirty)
+{
+    ((struct posix_file *)(void *)file)->is_dirty = is_dirty;
+}
+
 static enum stele_err err_of(int number)
 {
     switch (number) {
@@ -58,6 +69,8 @@ static enum stele_err err_of(int number)
     case EFBIG:
         return STELE_NO_SPACE;
     case ENOMEM:
+    case EMFILE:
+    case ENFILE:
         return STELE_NO_MEMORY;
     default:
         return STELE_IO;
@@ -82,12 +95,22 @@ static enum stele_err new_file(struct posix_vfs *vfs, int fd, struct posix_file 
     return STELE_OK;
 }
 
-static int open_retried(const char *path, int mode)
+/* Keeps errno. */
+static bool should_retry(struct posix_vfs *vfs, const char *path)
+{
+    int number = errno;
+    bool is_shortage = number == EMFILE || number == ENFILE;
+    bool retries = number == EINTR || (is_shortage && vfs->retry != NULL && vfs->retry(vfs->retry_arg, path, number));
+    errno = number;
+    return retries;
+}
+
+static int open_retried(struct posix_vfs *vfs, const char *path, int mode)
 {
     int fd;
     do
         fd = open(path, mode | O_CLOEXEC, 0644);
-    while (fd < 0 && errno == EINTR);
+    while (fd < 0 && should_retry(vfs, path));
     return fd;
 }
 
@@ -110,13 +133,21 @@ static enum stele_err posix_open(struct stele_vfs *vfs, const char *path, unsign
         mode |= O_TRUNC;
     if ((flags & STELE_OPEN_EXCLUSIVE) != 0)
         mode |= O_EXCL;
-    int fd = open_retried(path, mode);
-    if (fd < 0)
-        return err_of(errno);
-    enum stele_err err = new_file(vfs_of(vfs), fd, &file);
-    if (err == STELE_OK)
-        *out_file = &file->file;
-    return err;
+    struct stele_dirty_file *entry = NULL;
+    if ((flags & STELE_OPEN_WRITE) != 0) {
+        entry = stele_mem_alloc(vfs_of(vfs)->mem, STELE_MEM_HOST, sizeof(*entry));
+        if (entry == NULL)
+            return STELE_NO_MEMORY;
+    }
+    int fd = open_retried(vfs_of(vfs), path, mode);
+    enum stele_err err = fd < 0 ? err_of(errno) : new_file(vfs_of(vfs), fd, &file);
+    if (file == NULL) {
+        stele_mem_free(vfs_of(vfs)->mem, entry);
+        return err;
+    }
+    file->entry = entry;
+    *out_file = &file->file;
+    return STELE_OK;
 }
 
 static void posix_close(struct stele_file *handle)
@@ -132,8 +163,11 @@ static void posix_close(struct stele_file *handle)
         /* Under the mutex: who takes the lock next must not lose it to this close. */
         close(file->fd);
         pthread_mutex_unlock(&locks_mutex);
+    } else if (file->is_dirty) {
+        stele_dirty_files_close(&vfs->dirty, file->fd, file->entry);
     } else {
         close(file->fd);
+        stele_mem_free(vfs->mem, file->entry);
     }
     stele_mem_free(vfs->mem, file);
 }
@@ -162,13 +196,20 @@ static enum stele_err posix_pwritev(struct stele_file *file, const struct iovec 
         return err_of(errno);
     if (count == 0)
         return STELE_IO;
+    set_dirty(file, true);
     *out_count = (size_t)count;
     return STELE_OK;
 }
 
 static enum stele_err posix_sync(struct stele_file *file)
 {
-    return result(sync_retried(fd_of(file)));
+    struct stat found;
+    if (fstat(fd_of(file), &found) != 0)
+        return err_of(errno);
+    set_dirty(file, false);
+    int earlier = stele_dirty_files_take(&vfs_of(file->vfs)->dirty, &found);
+    enum stele_err err = result(sync_retried(fd_of(file)));
+    return earlier != 0 ? err_of(earlier) : err;
 }
 
 static void posix_sync_range(struct stele_file *file, int64_t pos, int64_t bytes)
@@ -182,6 +223,8 @@ static enum stele_err posix_truncate(struct stele_file *file, int64_t bytes)
     do
         status = ftruncate(fd_of(file), bytes);
     while (status != 0 && errno == EINTR);
+    if (status == 0)
+        set_dirty(file, true);
     return result(status);
 }
 
@@ -254,16 +297,25 @@ static enum stele_err posix_stat(struct stele_vfs *vfs, const char *path, struct
     return STELE_OK;
 }
 
+/* Unlinks `path`, or renames `replacement` over it. A mapping of the deleted file would keep its disk space in use. */
+static enum stele_err remove_name(struct posix_vfs *vfs, const char *path, const char *replacement)
+{
+    struct stat old;
+    bool is_last_name = lstat(path, &old) == 0 && old.st_nlink == 1;
+    enum stele_err err = result(replacement != NULL ? rename(replacement, path) : unlink(path));
+    if (err == STELE_OK && is_last_name)
+        (void)stele_dirty_files_take(&vfs->dirty, &old);
+    return err;
+}
+
 static enum stele_err posix_rename(struct stele_vfs *vfs, const char *from, const char *to)
 {
-    (void)vfs;
-    return result(rename(from, to));
+    return remove_name(vfs_of(vfs), to, from);
 }
 
 static enum stele_err posix_unlink(struct stele_vfs *vfs, const char *path)
 {
-    (void)vfs;
-    return result(unlink(path));
+    return remove_name(vfs_of(vfs), path, NULL);
 }
 
 static enum stele_err posix_mkdir(struct stele_vfs *vfs, const char *path)
@@ -280,8 +332,7 @@ static enum stele_err posix_rmdir(struct stele_vfs *vfs, const char *path)
 
 static enum stele_err posix_sync_dir(struct stele_vfs *vfs, const char *path)
 {
-    (void)vfs;
-    int fd = open_retried(path, O_RDONLY | O_DIRECTORY);
+    int fd = open_retried(vfs_of(vfs), path, O_RDONLY | O_DIRECTORY);
     if (fd < 0)
         return err_of(errno);
     enum stele_err err = result(sync_retried(fd));
@@ -359,7 +410,10 @@ static enum stele_err posix_list(struct stele_vfs *vfs, const char *path,
                                  enum stele_err (*each)(void *arg, const char *name), void *arg)
 {
     struct name_list list = {.mem = vfs_of(vfs)->mem};
-    DIR *dir = opendir(path);
+    DIR *dir;
+    do
+        dir = opendir(path);
+    while (dir == NULL && should_retry(vfs_of(vfs), path));
     if (dir == NULL)
         return err_of(errno);
     enum stele_err err = read_names(dir, &list);
@@ -428,7 +482,7 @@ static enum stele_err posix_lock(struct stele_vfs *handle, const char *path, str
     pthread_mutex_lock(&locks_mutex);
     /* Closing any descriptor of a file drops this process's record locks on it, so ask before opening. */
     if (stat(path, &found) != 0 || !is_locked_here(&found)) {
-        int fd = open_retried(path, O_RDWR | O_CREAT);
+        int fd = open_retried(vfs, path, O_RDWR | O_CREAT);
         err = fd < 0 ? err_of(errno) : take_lock(vfs, fd, &file);
     }
     pthread_mutex_unlock(&locks_mutex);
@@ -470,6 +524,7 @@ struct stele_vfs *stele_vfs_posix_new(struct stele_mem *mem)
         return NULL;
     vfs->vfs.ops = &posix_ops;
     vfs->mem = mem;
+    stele_dirty_files_init(&vfs->dirty, mem, STELE_DIRTY_MAPS_MAX);
     return &vfs->vfs;
 }
 
@@ -478,5 +533,18 @@ void stele_vfs_posix_free(struct stele_vfs *handle)
     if (handle == NULL)
         return;
     struct posix_vfs *vfs = vfs_of(handle);
+    stele_dirty_files_deinit(&vfs->dirty);
     stele_mem_free(vfs->mem, vfs);
+}
+
+void stele_vfs_posix_on_shortage(struct stele_vfs *vfs, bool (*retry)(void *arg, const char *path, int number),
+                                 void *arg)
+{
+    vfs_of(vfs)->retry = retry;
+    vfs_of(vfs)->retry_arg = arg;
+}
+
+struct stele_dirty_files *stele_vfs_posix_dirty_files(struct stele_vfs *vfs)
+{
+    return &vfs_of(vfs)->dirty;
 }

@@ -9,4 +9,12 @@
 struct stele_vfs *stele_vfs_posix_new(struct stele_mem *mem);
 void stele_vfs_posix_free(struct stele_vfs *vfs);
 
+/** Calls `retry` on the calling thread whenever `path` cannot be opened because of EMFILE or ENFILE (`number`). It
+ * returns true to try again, or false to fail with NO_MEMORY, which is also the result without a handler (NULL). Set it
+ * while no other thread uses the vfs. */
+void stele_vfs_posix_on_shortage(struct stele_vfs *vfs, bool (*retry)(void *arg, const char *path, int number),
+                                 void *arg);
+/** The table of host/dirty_files.h; borrowed. */
+struct stele_dirty_files *stele_vfs_posix_dirty_files(struct stele_vfs *vfs);
+
 #endif

@@ -137,6 +137,12 @@ static void tell_stranger(const struct stele_server_call *call)
     stele_trace(shard->env, STELE_TRACE_PEER_REFUSED, subject, text, request->node_id, 0, 0);
 }
 
+static bool is_admitted(const struct stele_server_call *call, bool is_peer)
+{
+    const struct stele_net_ops *ops = call->shard->net->ops;
+    return ops->admit == NULL || call->session->conn == NULL || ops->admit(call->session->conn, is_peer);
+}
+
 void stele_handle_hello(struct stele_server_call *call)
 {
     static const struct stele_api_range all[] = {
@@ -163,6 +169,11 @@ void stele_handle_hello(struct stele_server_call *call)
         call->close_why = "it looked for another cluster";
         if (is_of_node)
             tell_stranger(call);
+    } else if (!is_admitted(call, is_of_node)) {
+        response->err = STELE_BROKER_NOT_AVAILABLE;
+        response->message = "the node has too many connections for its file descriptor limit: close idle clients or "
+                            "raise its LimitNOFILE";
+        call->close_why = "no file descriptors are left for connections";
     } else if (is_of_node) {
         call->session->is_of_node = true;
     } else if (!node->is_ready && request->role != STELE_ROLE_ADMIN) {

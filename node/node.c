@@ -160,6 +160,12 @@ void stele_node_tick(struct stele_node *node, int shard)
     stele_timing_wheel_advance(at->wheel, stele_env_mono_ms(at->env));
 }
 
+void stele_node_limit_files(struct stele_node *node, int shard, int descriptors)
+{
+    STELE_ASSERT(shard >= STELE_SHARD_DATA); /* the metadata log does not expect a partial flush */
+    stele_file_cache_limit(node->shards[shard].cache, descriptors);
+}
+
 void stele_node_stop(struct stele_node *node)
 {
     stele_controller_stop(&node->control);

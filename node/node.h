@@ -64,6 +64,8 @@ STELE_MUST_CHECK enum stele_err stele_node_accept(struct stele_node *node, int s
 /** On a shard's loop: monotonic ms of its next deadline (INT64_MAX none), and the call when it has come. */
 int64_t stele_node_deadline(struct stele_node *node, int shard);
 void stele_node_tick(struct stele_node *node, int shard);
+/** Limits the descriptors that a data shard uses for log files. Call it on that shard's loop, or before it runs. */
+void stele_node_limit_files(struct stele_node *node, int shard, int descriptors);
 /** From the control shard's loop: the node's metrics as text of Prometheus' format 0.0.4. `done` is called on that
  * loop, never from inside this call, unless the node is freed before; the buffer is the callee's to give back, NULL
  * when memory ran out. Errors: NO_MEMORY (done is not called). */

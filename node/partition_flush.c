@@ -19,9 +19,9 @@ static void flush_done(struct stele_job *job)
     struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, flush_job);
     struct stele_log_flush *flush = partition->flush;
     partition->flush = NULL;
+    bool again = partition->wants_flush || stele_log_flush_is_partial(flush);
     stele_log_flush_end(partition->log, flush, partition->flush_err);
     partition->shard->is_changed = true;
-    bool again = partition->wants_flush;
     partition->wants_flush = false;
     if (stele_log_is_failed(partition->log)) {
         stele_partition_fail(partition);
@@ -169,6 +169,10 @@ void stele_partition__write_back(struct stele_partition *partition)
     if (partition->write_back.file != NULL || partition->is_held ||
         !stele_log_take_write_back(partition->log, &partition->write_back, &partition->write_back_file))
         return; /* what comes while one runs is of the next */
+    if (!stele_cached_file_may_hold(partition->write_back.file, STELE_HOLD_INTERNAL)) {
+        stele_slice_release(&partition->write_back); /* only a hint: the kernel writes the range back later */
+        return;
+    }
     partition->write_back_job = (struct stele_job){.work = write_back_work, .done = write_back_done};
     partition->job_count++;
     partition->shard->env->ops->job(partition->shard->env, &partition->write_back_job);

@@ -293,6 +293,11 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
         return;
     }
     enum stele_err err = stele_log_read(partition->log, &in, &hold->slice);
+    if (err == STELE_OK && hold->slice.bytes > 0 &&
+        !stele_cached_file_may_hold(hold->slice.file, STELE_HOLD_INTERNAL)) {
+        stele_slice_release(&hold->slice);
+        err = STELE_NO_MEMORY;
+    }
     if (err == STELE_OK && hold->slice.bytes > 0) {
         hold->send.file = stele_cached_file_send(hold->slice.file)->file; /* pinned: open until released */
         hold->key = entry->key;

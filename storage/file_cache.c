@@ -10,6 +10,8 @@
 struct stele_file_cache {
     struct stele_env *env;
     int open_max, open_count;
+    int configured_max, descriptors; /* open_max is the smaller of these */
+    int pinned_count;
     struct stele_map_budget maps;
     struct stele_list idle;
 };
@@ -29,7 +31,11 @@ struct stele_file_cache *stele_file_cache_new(struct stele_env *env, int open_ma
     struct stele_file_cache *cache = stele_mem_alloc(env->mem, STELE_MEM_FILES, sizeof(*cache));
     if (cache == NULL)
         return NULL;
-    *cache = (struct stele_file_cache){.env = env, .open_max = open_max, .maps.bytes_max = map_bytes_max};
+    *cache = (struct stele_file_cache){.env = env,
+                                       .open_max = open_max,
+                                       .configured_max = open_max,
+                                       .descriptors = INT32_MAX,
+                                       .maps.bytes_max = map_bytes_max};
     stele_list_init(&cache->maps.maps);
     stele_list_init(&cache->idle);
     return cache;
@@ -132,6 +138,26 @@ static void make_room(struct stele_file_cache *cache)
         close_now(STELE_CONTAINER_OF(cache->idle.next, struct stele_cached_file, idle));
 }
 
+void stele_file_cache_limit(struct stele_file_cache *cache, int descriptors)
+{
+    cache->descriptors = descriptors;
+    cache->open_max = (int)stele_min_i64(cache->configured_max, descriptors);
+    if (cache->open_count > cache->open_max)
+        make_room(cache);
+}
+
+int stele_file_cache_room(const struct stele_file_cache *cache)
+{
+    return cache->descriptors - cache->pinned_count;
+}
+
+bool stele_cached_file_may_hold(const struct stele_cached_file *cached, enum stele_hold hold)
+{
+    const struct stele_file_cache *cache = cached->cache;
+    STELE_ASSERT(cached->pins > 0);
+    return cache == NULL || cached->pins > 1 || cache->pinned_count <= cache->descriptors / 4 * (int)hold;
+}
+
 static enum stele_err open_now(struct stele_cached_file *cached)
 {
     if (cached->cache != NULL)
@@ -154,7 +180,8 @@ enum stele_err stele_cached_file_pin(struct stele_cached_file *cached, struct st
             return err;
     }
     stele_list_remove(&cached->idle);
-    cached->pins++;
+    if (cached->pins++ == 0 && cached->cache != NULL)
+        cached->cache->pinned_count++;
     cached->refs++;
     *out_file = cached->file;
     return STELE_OK;
@@ -164,6 +191,8 @@ void stele_cached_file_unpin(struct stele_cached_file *cached)
 {
     STELE_ASSERT(cached->pins > 0);
     if (--cached->pins == 0) {
+        if (cached->cache != NULL)
+            cached->cache->pinned_count--;
         if (cached->cache == NULL || cached->cache->open_count > cached->cache->open_max)
             close_now(cached);
         else

@@ -16,6 +16,12 @@ STELE_MUST_CHECK struct stele_file_cache *stele_file_cache_new(struct stele_env 
                                                                int64_t map_bytes_max);
 void stele_file_cache_free(struct stele_file_cache *cache); /* every cached file is gone before */
 
+/** Limits the cache to `descriptors` and closes idle files beyond that. A pin does not fail for this limit; a caller
+ * that keeps one beyond the current event asks stele_cached_file_may_hold. A new cache has no limit. */
+void stele_file_cache_limit(struct stele_file_cache *cache, int descriptors);
+/** How many more files can be pinned within the limit; may be negative. */
+int stele_file_cache_room(const struct stele_file_cache *cache);
+
 struct stele_cached_file;
 
 /** A counted name with one reference; nothing is opened. `cache` may be NULL (a job's private use: then every pin opens
@@ -27,9 +33,15 @@ struct stele_cached_file *stele_cached_file_ref(struct stele_cached_file *cached
 void stele_cached_file_unref(struct stele_cached_file *cached);
 
 /** Opens (with `flags` of vfs.h; the cache opens for reading and writing) when needed and keeps it open until unpin.
- * The pin is a reference too. */
+ * The pin is a reference too. Errors: those of vfs open; a missing file gives NOT_FOUND and is never created. */
 STELE_MUST_CHECK enum stele_err stele_cached_file_pin(struct stele_cached_file *cached, struct stele_file **out_file);
 void stele_cached_file_unpin(struct stele_cached_file *cached);
+
+/** Quarters of the cache's limit that may be pinned: stalled consumers leave room for replication, and both leave room
+ * for flushes. */
+enum stele_hold { STELE_HOLD_CONSUMER = 2, STELE_HOLD_INTERNAL = 3 };
+/** Whether the caller may keep the pin that it just took, for a job or a send queue. */
+bool stele_cached_file_may_hold(const struct stele_cached_file *cached, enum stele_hold hold);
 
 /** Renames on disk and here; open descriptors stay good. Errors: as vfs rename; NOT_FOUND leaves the name as it was. */
 STELE_MUST_CHECK enum stele_err stele_cached_file_rename(struct stele_cached_file *cached, const char *path);

@@ -293,8 +293,11 @@ STELE_MUST_CHECK enum stele_err stele_log_take_due(struct stele_log *log, int64_
 struct stele_log_flush;
 STELE_MUST_CHECK enum stele_err stele_log_flush_begin(struct stele_log *log, struct stele_log_flush **out_flush);
 STELE_MUST_CHECK enum stele_err stele_log_flush_run(struct stele_log_flush *flush);
+/** True when the flush covers only the oldest unsynced segments because the rest would exceed the file cache's limit.
+ * Another flush must follow. With no room at all, begin returns NO_MEMORY. */
+bool stele_log_flush_is_partial(const struct stele_log_flush *flush);
 /** Frees; on OK the recovery point moves to what begin saw as the end; otherwise the log is FAILED (a sync that failed
- * is never tried again), unless all that run lacked was room or memory for the epochs: then another flush may. */
+ * is never tried again), unless all that run lacked was room, memory or a descriptor: then another flush may. */
 void stele_log_flush_end(struct stele_log *log, struct stele_log_flush *flush, enum stele_err result);
 /** The three steps in one call, for close, recovery and tests. */
 STELE_MUST_CHECK enum stele_err stele_log_flush(struct stele_log *log);

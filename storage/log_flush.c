@@ -5,18 +5,20 @@
 #include "storage/log_struct.h"
 #include "storage/resync.h"
 
+enum { SEGMENT_FILES = 4, UNCACHED_SEGMENTS_MAX = 2 };
+
 struct stele_log_flush {
     struct stele_env *env;
     char *dir; /* the log's: a log outlives its flush */
     int64_t target, begun_us;
-    int segment_count;
+    int first_segment, segment_count;
     struct stele_segment_sync *segments;
     int64_t *snapshots; /* of segments made since the last flush */
     int snapshot_count;
     char *epochs; /* text of the epoch file, when it changed */
     size_t epochs_bytes;
-    bool sync_dir;
-    bool lacks_room; /* run: for the epoch file alone; all before it is synced */
+    bool sync_dir, is_partial;
+    bool lacks_room; /* run: for the epoch file, or for a descriptor; no sync of data failed */
 };
 
 static void free_flush(struct stele_log_flush *flush)
@@ -29,7 +31,7 @@ static void free_flush(struct stele_log_flush *flush)
     stele_mem_free(flush->env->mem, flush);
 }
 
-static enum stele_err pin_segments(struct stele_log *log, struct stele_log_flush *flush)
+static enum stele_err pin_segments(struct stele_log *log, struct stele_log_flush *flush, int segments_max)
 {
     int first = stele_log__floor(log, log->recovery_point);
     /* A segment that was rolled while the last flush ran lies below the recovery point, its end not yet synced. */
@@ -41,32 +43,48 @@ static enum stele_err pin_segments(struct stele_log *log, struct stele_log_flush
     if (flush->segments == NULL || flush->snapshots == NULL)
         return STELE_NO_MEMORY;
     flush->sync_dir = log->has_new_names || count > 1;
+    flush->first_segment = first;
     for (int at = first; at < log->segment_count; at++) {
+        if (at > first)
+            flush->snapshots[flush->snapshot_count++] = log->segments[at]->base_offset;
+        if (flush->segment_count == segments_max) {
+            flush->target = log->segments[at]->base_offset;
+            flush->is_partial = true;
+            break;
+        }
         /* Its first aborted transaction made the file. */
         flush->sync_dir = flush->sync_dir || log->segments[at]->txns.exists;
         enum stele_err err = stele_segment_sync_begin(log->segments[at], &flush->segments[flush->segment_count]);
         if (err != STELE_OK)
             return err;
         flush->segment_count++;
-        if (at > first)
-            flush->snapshots[flush->snapshot_count++] = log->segments[at]->base_offset;
     }
     return STELE_OK;
 }
 
-enum stele_err stele_log_flush_begin(struct stele_log *log, struct stele_log_flush **out_flush)
+/* How many segments a flush may pin. One log takes at most half of the room. */
+static int segments_allowed(const struct stele_log *log)
+{
+    if (log->cache == NULL)
+        return UNCACHED_SEGMENTS_MAX;
+    return (stele_file_cache_room(log->cache) / SEGMENT_FILES + 1) / 2;
+}
+
+static enum stele_err begin(struct stele_log *log, int segments_max, struct stele_log_flush **out_flush)
 {
     enum stele_err err = stele_log__usable(log);
     if (err != STELE_OK)
         return err;
     if (log->is_flushing)
         return STELE_EXISTS;
+    if (segments_max <= 0)
+        return STELE_NO_MEMORY;
     struct stele_log_flush *flush = stele_mem_alloc(log->env->mem, STELE_MEM_LOG, sizeof(*flush));
     if (flush == NULL)
         return STELE_NO_MEMORY;
     *flush = (struct stele_log_flush){
         .env = log->env, .dir = log->dir, .target = log->log_end_offset, .begun_us = stele_env_mono_us(log->env)};
-    err = pin_segments(log, flush);
+    err = pin_segments(log, flush, segments_max);
     if (err == STELE_OK && log->epochs.is_dirty)
         err = stele_epoch_cache_text(&log->epochs, &flush->epochs, &flush->epochs_bytes);
     if (err != STELE_OK) {
@@ -78,11 +96,21 @@ enum stele_err stele_log_flush_begin(struct stele_log *log, struct stele_log_flu
     if (flush->epochs != NULL)
         log->epochs.is_dirty = false;
     for (int i = 0; i < flush->segment_count; i++)
-        log->segments[log->segment_count - 1 - i]->is_unsynced = false;
+        log->segments[flush->first_segment + i]->is_unsynced = false;
     log->has_new_names = false;
     log->is_flushing = true;
     *out_flush = flush;
     return STELE_OK;
+}
+
+enum stele_err stele_log_flush_begin(struct stele_log *log, struct stele_log_flush **out_flush)
+{
+    return begin(log, segments_allowed(log), out_flush);
+}
+
+bool stele_log_flush_is_partial(const struct stele_log_flush *flush)
+{
+    return flush->is_partial;
 }
 
 enum stele_err stele_log__sync_snapshot(struct stele_env *env, const char *dir, int64_t offset)
@@ -98,7 +126,7 @@ enum stele_err stele_log__sync_snapshot(struct stele_env *env, const char *dir, 
         return err == STELE_NOT_FOUND ? STELE_OK : err; /* its segment was deleted meanwhile */
     err = stele_sync_marked(file, dir);
     vfs->ops->close(file);
-    return err;
+    return err == STELE_NO_MEMORY ? STELE_IO : err; /* a failed sync must not be retried */
 }
 
 enum stele_err stele_log_flush_run(struct stele_log_flush *flush)
@@ -107,14 +135,17 @@ enum stele_err stele_log_flush_run(struct stele_log_flush *flush)
     enum stele_err err = STELE_OK;
     for (int i = 0; i < flush->segment_count && err == STELE_OK; i++)
         err = stele_segment_sync_run(&flush->segments[i]);
+    if (err != STELE_OK)
+        return err;
     for (int i = 0; i < flush->snapshot_count && err == STELE_OK; i++)
         err = stele_log__sync_snapshot(flush->env, flush->dir, flush->snapshots[i]);
     if (err == STELE_OK && flush->epochs != NULL) {
         err = stele_vfs_replace(vfs, flush->dir, STELE_LEADER_EPOCH_FILE, flush->epochs, flush->epochs_bytes);
-        flush->lacks_room = err == STELE_NO_SPACE || err == STELE_NO_MEMORY;
+        flush->lacks_room = err == STELE_NO_SPACE;
     }
     if (err == STELE_OK && flush->sync_dir)
         err = vfs->ops->sync_dir(vfs, flush->dir);
+    flush->lacks_room = flush->lacks_room || err == STELE_NO_MEMORY;
     return err;
 }
 
@@ -149,6 +180,8 @@ void stele_log_flush_end(struct stele_log *log, struct stele_log_flush *flush, e
         stele_log__raise_checkpoint_point(log);
     } else if (flush->lacks_room) { /* the old file is there still, and no sync failed but that of its successor */
         log->epochs.is_dirty = true;
+        for (int i = 0; i < flush->segment_count; i++) /* the next flush finds their snapshots by this */
+            log->segments[flush->first_segment + i]->is_unsynced = true;
         log->has_new_names = log->has_new_names || flush->sync_dir;
     } else {
         (void)stele_log__fail(log, result, "a sync that failed");
@@ -158,12 +191,16 @@ void stele_log_flush_end(struct stele_log *log, struct stele_log_flush *flush, e
 
 enum stele_err stele_log_flush(struct stele_log *log)
 {
-    struct stele_log_flush *flush = NULL;
-    enum stele_err err = stele_log_flush_begin(log, &flush);
-    if (err != STELE_OK)
-        return err;
-    err = stele_log_flush_run(flush);
-    stele_log_flush_end(log, flush, err);
+    enum stele_err err = STELE_OK;
+    for (bool has_more = true; has_more && err == STELE_OK;) {
+        struct stele_log_flush *flush = NULL;
+        err = begin(log, (int)stele_max_i64(segments_allowed(log), 1), &flush);
+        if (err != STELE_OK)
+            return err;
+        has_more = flush->is_partial;
+        err = stele_log_flush_run(flush);
+        stele_log_flush_end(log, flush, err);
+    }
     return err;
 }
 

@@ -113,6 +113,10 @@ enum stele_err stele_log__pin_range(struct stele_segment *seg, const struct stel
     if (range->bytes <= 0)
         return STELE_OK;
     enum stele_err err = stele_cached_file_pin(seg->file, &file);
+    if (err == STELE_OK && !stele_cached_file_may_hold(seg->file, STELE_HOLD_INTERNAL)) {
+        stele_cached_file_unpin(seg->file);
+        return STELE_NO_MEMORY;
+    }
     if (err == STELE_OK)
         *out = (struct stele_slice){.file = seg->file, .pos = range->pos, .bytes = (size_t)range->bytes};
     return err;

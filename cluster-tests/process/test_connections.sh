@@ -12,7 +12,7 @@ stop() { if [ -n "$node" ]; then kill "$1" "$node" 2>/dev/null || true; wait "$n
 trap 'stop -KILL; [ -z "$idle" ] || kill "$idle" 2>/dev/null || true; rm -rf "$work"' EXIT
 die() { echo "test_connections: $*"; tail -n 20 "$work/steled.log" 2>/dev/null || true; exit 1; }
 ulimit -Sn "$(ulimit -Hn)"
-[ "$(ulimit -n)" = unlimited ] || [ "$(ulimit -n)" -gt $((count + 1000)) ] || { echo "needs $((count + 1000)) descriptors, $(ulimit -n) may be had"; exit 77; }
+[ "$(ulimit -n)" = unlimited ] || [ "$(ulimit -n)" -gt $((count * 8 / 5)) ] || { echo "needs $((count * 8 / 5)) descriptors, $(ulimit -n) may be had"; exit 77; }
 mkfifo "$work/out" "$work/go"
 "$bin/steled" --data "$work/data" --listen 127.0.0.1:0 --set num.network.threads=2 --set http.listener=0 --set connections.max.idle.ms=5000 >"$work/out" 2>"$work/steled.log" &
 node=$!

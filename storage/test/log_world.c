@@ -449,7 +449,8 @@ bool world_is_same(const struct world_standing *a, const struct world_standing *
 
 enum {
     TAKES_ROOM = SIM_DISK_BIT(SIM_DISK_OPEN) | SIM_DISK_BIT(SIM_DISK_WRITE) | SIM_DISK_BIT(SIM_DISK_ALLOCATE) |
-                 SIM_DISK_BIT(SIM_DISK_RENAME) | SIM_DISK_BIT(SIM_DISK_SYNC)
+                 SIM_DISK_BIT(SIM_DISK_RENAME) | SIM_DISK_BIT(SIM_DISK_SYNC),
+    TAKES_DESCRIPTOR = SIM_DISK_BIT(SIM_DISK_OPEN) | SIM_DISK_BIT(SIM_DISK_SYNC_DIR) | SIM_DISK_BIT(SIM_DISK_LIST)
 };
 
 const struct world_fault world_faults[WORLD_FAULTS] = {
@@ -461,6 +462,8 @@ const struct world_fault world_faults[WORLD_FAULTS] = {
     {"no room", false, true, STELE_NO_SPACE, TAKES_ROOM, SIM_DISK_ORDERED},
     {"no memory once", true, false, STELE_NO_MEMORY, 0, SIM_DISK_KILL},
     {"no memory", true, true, STELE_NO_MEMORY, 0, SIM_DISK_KILL},
+    {"no descriptor once", false, false, STELE_NO_MEMORY, TAKES_DESCRIPTOR, SIM_DISK_KILL},
+    {"no descriptors", false, true, STELE_NO_MEMORY, TAKES_DESCRIPTOR, SIM_DISK_ORDERED},
 };
 
 void world_arm(struct log_world *w, const struct world_fault *fault, int64_t at)

@@ -105,7 +105,7 @@ struct world_fault {
     unsigned ops;
     enum sim_disk_crash_mode crash;
 };
-enum { WORLD_FAULTS = 8 };
+enum { WORLD_FAULTS = 10 };
 extern const struct world_fault world_faults[WORLD_FAULTS];
 /** The `at`-th call or allocation from now fails. */
 void world_arm(struct log_world *w, const struct world_fault *fault, int64_t at);

@@ -438,7 +438,7 @@ static void test_failures(void **state)
             enum stele_err err = tell_to_end(w, &told);
             bool has_struck = world_has_struck(w, &world_faults[kind]);
             world_disarm(w);
-            if (world_faults[kind].is_memory && has_struck)
+            if (world_faults[kind].err == STELE_NO_MEMORY && has_struck)
                 assert_true(err == STELE_NO_MEMORY || err == STELE_OK);
             else
                 assert_ok(err);

@@ -731,6 +731,32 @@ static void test_a_close_of_what_was_only_led(void **state)
     sim_disk_free(image);
 }
 
+/* With room for one segment at a time, each flush moves the recovery point only as far as it synced. */
+static void test_a_partial_flush_survives_power_loss(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, 1);
+    world_sync(w);
+    world_append(w, 60, 0);
+    stele_file_cache_limit(w->cache, 4);
+    for (int step = 1; step <= 3; step++) {
+        struct stele_log_flush *flush = NULL;
+        assert_ok(stele_log_flush_begin(w->log, &flush));
+        assert_true(stele_log_flush_is_partial(flush) && stele_file_cache_room(w->cache) >= 0);
+        stele_log_flush_end(w->log, flush, stele_log_flush_run(flush));
+        assert_int_equal(stele_log_recovery_point(w->log), world_base(w, step));
+    }
+    int64_t point = stele_log_recovery_point(w->log);
+    world_drop(w);
+    sim_disk_crash(w->disk, SIM_DISK_ADVERSARIAL);
+    world_reopen(w, point, point);
+    assert_false(w->report.found_damage);
+    world_check_readable(w, 0, point);
+    world_append(w, 60, 0);
+    assert_ok(stele_log_flush(w->log));
+    assert_int_equal(stele_log_recovery_point(w->log), stele_log_end_offset(w->log));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -738,6 +764,7 @@ int main(void)
         cmocka_unit_test(test_a_cut_without_memory_heals),
         cmocka_unit_test(test_a_close_does_what_is_needed),
         cmocka_unit_test(test_a_close_of_what_was_only_led),
+        cmocka_unit_test_setup_teardown(test_a_partial_flush_survives_power_loss, world_set_up, world_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
