@@ -236,7 +236,7 @@ static void test_lagging_observer(void **state)
 
 static void test_join_with_current_nodes(void **state)
 {
-    static const char *const lists[] = {CURRENT, "n7:7835," CURRENT, "n1:7835,n5:7835"};
+    static const char *const lists[] = {CURRENT, "n7:7835,n6:7835,n5:7835,n4:7835", "n1:7835,n5:7835"};
     (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         char stored[STELE_PEERS_TEXT_BYTES];
