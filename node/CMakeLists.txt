@@ -5,6 +5,7 @@ stele_module(node
         active_nodes.c
         active_partitions.c
         active_reassign.c
+        active_recovery.c
         active_scan.c
         authorize.c
         controller.c

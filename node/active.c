@@ -323,29 +323,9 @@ enum stele_err stele_active_add_partition(struct stele_active_turn *turn, const 
         return STELE_NO_MEMORY;
     *copy = *state;
     count_election(turn, topic_id, number, state);
-    return stele_active_add(turn, &(struct stele_metadata_record){
-                                      .kind = STELE_METADATA_PARTITION,
-                                      .u.partition = {.topic_id = *topic_id,
-                                                      .partition = number,
-                                                      .leader_id = copy->leader_id,
-                                                      .leader_epoch = copy->leader_epoch,
-                                                      .partition_epoch = copy->partition_epoch,
-                                                      .replicas = copy->replicas.ids,
-                                                      .replica_count = (size_t)copy->replicas.count,
-                                                      .isr = copy->isr.ids,
-                                                      .isr_count = (size_t)copy->isr.count,
-                                                      .elr = copy->elr.ids,
-                                                      .elr_count = (size_t)copy->elr.count,
-                                                      .last_known_elr = copy->last_known_elr.ids,
-                                                      .last_known_elr_count = (size_t)copy->last_known_elr.count,
-                                                      .adding = copy->adding.ids,
-                                                      .adding_count = (size_t)copy->adding.count,
-                                                      .removing = copy->removing.ids,
-                                                      .removing_count = (size_t)copy->removing.count,
-                                                      .is_recovering = copy->is_recovering,
-                                                      .is_unsynced = copy->is_unsynced,
-                                                      .offline = copy->offline.ids,
-                                                      .offline_count = (size_t)copy->offline.count}});
+    struct stele_metadata_record record =
+        stele_partition_record(log_of(turn->active)->image.level, topic_id, number, copy);
+    return stele_active_add(turn, &record);
 }
 
 /* A registration and the arrays that its record points to. */
@@ -418,6 +398,7 @@ void stele_active_view(const struct stele_active *active, const struct stele_ima
                        const struct stele_active_assumption *assumption, struct stele_partition_view *out_view)
 {
     out_view->count = 0;
+    out_view->compares_logs = STELE_GUARD(33);
     out_view->min_isr = stele_active_min_isr(active, topic);
     stele_registry_view(&active->registry, &state->replicas, out_view);
     if (more != NULL)

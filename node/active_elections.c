@@ -2,10 +2,9 @@
  * there (facts 4.5.3, 4.5.5). For the latter every replica that is there is asked for its log first, so that what is
  * lost can be said, and is written down with the election. */
 #include "node/active_partitions.h"
-#include "node/log_inquiry.h"
+#include "node/active_recovery.h"
 #include "node/node_struct.h"
 #include "node/turn_call.h"
-#include "replication/forced_election.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -16,7 +15,6 @@ struct target {
     struct stele_uuid topic_id; /* zero: there is none */
     int32_t number;
     const struct stele_asked_partition *asked; /* forced: what its replicas said */
-    int32_t asked_epoch;                       /* of the leader that it had last then */
 };
 
 struct elect {
@@ -138,12 +136,8 @@ static bool ask(struct elect *elect)
             stele_image_partition_of(stele_image_topic_of(image_of(elect), &target->topic_id), target->number);
         if (partition == NULL || partition->state.leader_id != STELE_NO_NODE)
             continue;
-        struct stele_asked_partition *to = &partitions[elect->inquiry.count++];
-        to->topic_id = target->topic_id;
-        to->number = target->number;
-        to->nodes = partition->state.replicas;
-        target->asked = to;
-        target->asked_epoch = partition->state.leader_epoch;
+        target->asked = &partitions[elect->inquiry.count];
+        stele_log_inquiry_add(&elect->inquiry, &target->topic_id, target->number, &partition->state);
     }
     stele_log_inquiry_begin(&elect->inquiry);
     return true;
@@ -159,139 +153,6 @@ static void arrived(struct stele_turn_call *base)
     } else if (!is_active || !is_forced(elect)) { /* else it is taken when all have answered, perhaps in ask */
         stele_turn_call_take(base);
     }
-}
-
-static bool is_empty(const struct stele_asked_log *log)
-{
-    return log->start_offset >= log->end_offset;
-}
-
-/* The epoch of its last record. Of a log whose records were all deleted it is what its index knows: it stands for its
- * end, and must not give way to one that ends lower. -1: nothing is known. */
-static int32_t last_epoch(const struct stele_asked_log *log)
-{
-    int at = log->epochs.count;
-    while (at > 0 && !is_empty(log) && log->epochs.entries[at - 1].start_offset >= log->end_offset)
-        at--;
-    return at > 0 ? log->epochs.entries[at - 1].epoch : -1;
-}
-
-/* Those of the replicas that answered, and are in the same life still. */
-static int32_t answers_of(const struct elect *elect, const struct stele_asked_partition *partition,
-                          struct stele_log_answer *answers, const struct stele_asked_log **logs)
-{
-    int32_t count = 0;
-    for (int32_t i = 0; i < partition->nodes.count; i++) {
-        const struct stele_asked_log *log = &partition->logs[i];
-        const struct stele_node_registration *node =
-            stele_registry_find(&elect->base.control->active.registry, partition->nodes.ids[i]);
-        if (!log->is_there || node == NULL || node->node_epoch != log->node_epoch)
-            continue;
-        logs[count] = log;
-        answers[count++] = (struct stele_log_answer){.node_id = partition->nodes.ids[i],
-                                                     .last_epoch = last_epoch(log),
-                                                     .end_offset = log->end_offset,
-                                                     .high_watermark = log->high_watermark};
-    }
-    return count;
-}
-
-/* It may lead, or will in a moment: a node that starts is fenced, and is asked for nothing yet, and one that leaves may
- * lead nothing while it goes. */
-static bool is_there(const struct elect *elect, const struct stele_partition_view *view, int32_t node_id)
-{
-    const struct stele_registry *registry = &elect->base.control->active.registry;
-    const struct stele_replica_view *replica = stele_partition_view_find(view, node_id);
-    const struct stele_node_registration *node = stele_registry_find(registry, node_id);
-    int64_t now_ms = stele_env_mono_ms(elect->base.control->shard->env);
-    return node != NULL && replica != NULL && !replica->is_offline &&
-           (!node->is_fenced || stele_registry_is_heard(registry, node_id, now_ms));
-}
-
-/* A replica that is there has not said what it holds: it may be all there is of what was acknowledged. Who is gone is
- * fenced before long, and is not waited for then. */
-static bool is_one_silent(const struct elect *elect, const struct stele_asked_partition *partition,
-                          const struct stele_partition_view *view, const struct stele_log_answer *answers,
-                          int32_t count)
-{
-    for (int32_t i = 0; i < partition->nodes.count; i++) {
-        int32_t at = 0;
-        while (at < count && answers[at].node_id != partition->nodes.ids[i])
-            at++;
-        if (at == count && is_there(elect, view, partition->nodes.ids[i]))
-            return true;
-    }
-    return false;
-}
-
-/* What the log of the one that was picked holds of the others'. Of an empty one nothing can be lost. */
-static void compare(struct stele_log_answer *answers, const struct stele_asked_log *const *logs, int32_t count,
-                    int32_t leader_id)
-{
-    int32_t leader = 0;
-    while (answers[leader].node_id != leader_id)
-        leader++;
-    for (int32_t i = 0; i < count; i++) {
-        struct stele_epoch_end *end = &answers[i].at_leader;
-        if (answers[i].last_epoch < 0 || is_empty(logs[i]))
-            *end = (struct stele_epoch_end){.epoch = 0, .end_offset = INT64_MAX};
-        else
-            stele_epoch_cache_end_offset(&logs[leader]->epochs, answers[i].last_epoch, answers[leader].end_offset,
-                                         &end->epoch, &end->end_offset);
-    }
-}
-
-static const char *describe_loss(struct elect *elect, const struct stele_lost_range *lost)
-{
-    char text[320];
-    int at =
-        snprintf(text, sizeof(text), "%s", lost->from_offset < lost->to_offset ? "" : "nothing is known to be lost");
-    if (lost->from_offset < lost->to_offset)
-        at = snprintf(
-            text, sizeof(text), "records from offset %lld up to %lld are lost; those below %lld were committed",
-            (long long)lost->from_offset, (long long)lost->to_offset - 1, (long long)lost->committed_to_offset);
-    for (int32_t i = 0; i < lost->not_asked.count && at < (int)sizeof(text); i++)
-        at +=
-            snprintf(text + at, sizeof(text) - (size_t)at, "%s%d",
-                     i == 0 ? "; of nodes that did not answer nothing is known: " : ", ", (int)lost->not_asked.ids[i]);
-    const char *kept = stele_arena_string(arena_of(elect), text, strlen(text));
-    return kept != NULL ? kept : "";
-}
-
-static enum stele_err force(struct elect *elect, const struct target *target, const struct stele_partition_state *state,
-                            const struct stele_partition_view *view, struct stele_elect_leaders_result *result,
-                            struct stele_partition_outcome *out_outcome)
-{
-    struct stele_log_answer answers[STELE_REPLICAS_MAX];
-    const struct stele_asked_log *logs[STELE_REPLICAS_MAX];
-    int32_t count = 0, leader_id = STELE_NO_NODE;
-    if (state->leader_id != STELE_NO_NODE)
-        return STELE_ELECTION_NOT_NEEDED;
-    /* It had a leader then, or since: what they have now they have not said. */
-    if (target->asked != NULL && target->asked_epoch == state->leader_epoch)
-        count = answers_of(elect, target->asked, answers, logs);
-    if (count > 0 && is_one_silent(elect, target->asked, view, answers, count))
-        return STELE_REQUEST_TIMED_OUT;
-    enum stele_err err = stele_forced_pick(state, view, answers, count, &leader_id);
-    if (err == STELE_OK)
-        err = stele_partition_elect(state, STELE_ELECT_UNCLEAN, leader_id, view, out_outcome);
-    if (err != STELE_OK || (out_outcome->changed & STELE_CHANGED_UNCLEAN) == 0)
-        return err;
-    struct stele_lost_range lost;
-    compare(answers, logs, count, leader_id);
-    stele_forced_loss(state, answers, count, leader_id, &lost);
-    result->message = describe_loss(elect, &lost);
-    if (lost.from_offset >= lost.to_offset)
-        return STELE_OK;
-    result->lost_first_offset = lost.from_offset;
-    result->lost_end_offset = lost.to_offset;
-    return stele_active_add(&elect->base.turn, &(struct stele_metadata_record){
-                                                   .kind = STELE_METADATA_LOST_RANGE,
-                                                   .u.lost_range = {.topic_id = target->topic_id,
-                                                                    .partition = target->number,
-                                                                    .leader_epoch = out_outcome->next.leader_epoch,
-                                                                    .first_offset = lost.from_offset,
-                                                                    .end_offset = lost.to_offset}});
 }
 
 /* The turn. */
@@ -329,10 +190,17 @@ static enum stele_err elect_one(struct elect *elect, const struct target *target
         return STELE_UNKNOWN_TOPIC_OR_PARTITION;
     if (partition->is_in_turn)
         return STELE_INVALID_REQUEST;
+    if (is_forced(elect)) {
+        if (target->asked == NULL) /* it had a leader when the request arrived */
+            return partition->state.leader_id != STELE_NO_NODE ? STELE_ELECTION_NOT_NEEDED
+                                                               : STELE_ELIGIBLE_LEADERS_NOT_AVAILABLE;
+        enum stele_err err = stele_active_elect_best_log(turn, target->asked, true, arena_of(elect), result);
+        partition->is_in_turn = err == STELE_OK;
+        return err;
+    }
     stele_active_view(turn->active, topic, &partition->state, NULL, NULL, &view);
-    enum stele_err err = is_forced(elect) ? force(elect, target, &partition->state, &view, result, &outcome)
-                                          : stele_partition_elect(&partition->state, STELE_ELECT_PREFERRED,
-                                                                  STELE_NO_NODE, &view, &outcome);
+    enum stele_err err =
+        stele_partition_elect(&partition->state, STELE_ELECT_PREFERRED, STELE_NO_NODE, &view, &outcome);
     if (err == STELE_OK)
         err = stele_active_add_partition(turn, &target->topic_id, target->number, &outcome.next);
     if (err != STELE_OK)

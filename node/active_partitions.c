@@ -124,6 +124,28 @@ static enum stele_err take_damaged(struct stele_partition_alter *alter, const st
     return err;
 }
 
+/* When the leader is incomplete, its other followers may have truncated already: only the sender stays eligible. */
+static enum stele_err take_report(struct stele_partition_alter *alter, const struct stele_image_topic *topic,
+                                  const struct stele_altered_partition *asked)
+{
+    struct stele_image_partition *partition = &topic->partitions[asked->partition];
+    const struct stele_partition_state *state = &partition->state;
+    const int32_t sender = alter->request->node_id;
+    struct stele_partition_change change = {.lost_tail = {.ids = {sender}, .count = 1}};
+    struct stele_partition_outcome outcome;
+    if (partition->is_in_turn || !stele_node_set_has(&state->replicas, sender))
+        return STELE_OK;
+    if (asked->report == STELE_REPORT_LEADER_INCOMPLETE && asked->leader_epoch == state->leader_epoch) {
+        change.lost_tail = state->replicas;
+        stele_node_set_remove(&change.lost_tail, sender);
+    } else if (asked->report != STELE_REPORT_INCOMPLETE) {
+        return STELE_OK;
+    }
+    enum stele_err err = stele_active_change(&alter->turn, topic, asked->partition, &change, NULL, &outcome);
+    partition->is_in_turn = err == STELE_OK && outcome.changed != 0;
+    return err;
+}
+
 enum stele_err stele_active_settle(struct stele_active_turn *turn, const struct stele_image_topic *topic,
                                    const struct stele_topic_settled *settled)
 {
@@ -181,6 +203,8 @@ static enum stele_err change_all(struct stele_partition_alter *alter, struct ste
                                                            .partition_epoch = -1};
         if (partition == NULL)
             results[i].err = topic == NULL ? STELE_UNKNOWN_TOPIC_ID : STELE_UNKNOWN_TOPIC_OR_PARTITION;
+        else if (asked->report != STELE_REPORT_NONE)
+            err = take_report(alter, topic, asked);
         else
             err = change_one(alter, topic, partition, asked, &results[i]);
     }

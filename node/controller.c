@@ -144,6 +144,7 @@ void stele_controller_init(struct stele_controller *control, struct stele_node *
     stele_controller_init_settings(control);
     stele_active_init(&control->active, control);
     stele_active_scan_init(&control->scan, &control->active);
+    stele_active_recovery_init(&control->recovery, &control->active);
     stele_active_nodes_init(&control->active_nodes, &control->active);
     stele_life_init(&control->life, control);
     node->hooks = (struct stele_cluster_hooks){.connection_closed = connection_closed, .arg = control};
@@ -173,6 +174,7 @@ void stele_controller_deinit(struct stele_controller *control)
     stele_leader_search_end(&control->search);
     stele_peers_end(&control->peers);
     stele_active_scan_end(&control->scan);
+    stele_active_recovery_deinit(&control->recovery);
     stele_active_drop(&control->producer_ids.turn);
     stele_active_deinit(&control->active);
     stele_log_free(control->opened);

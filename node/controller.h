@@ -10,6 +10,7 @@
 #include "base/timing_wheel.h"
 #include "node/active.h"
 #include "node/active_nodes.h"
+#include "node/active_recovery.h"
 #include "node/active_scan.h"
 #include "node/formation.h"
 #include "node/forward.h"
@@ -59,6 +60,7 @@ struct stele_controller {
     struct stele_leader_search search;
     struct stele_active active;
     struct stele_active_scan scan;
+    struct stele_active_recovery recovery;
     struct stele_isr_wishes wishes;
     struct stele_forward forward;
     struct stele_active_nodes active_nodes;

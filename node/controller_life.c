@@ -252,6 +252,7 @@ void stele_controller_metadata_changed(struct stele_controller *control)
     stele_leader_search_check(&control->search);
     stele_active_look(&control->active);
     stele_active_scan_look(&control->scan);
+    stele_active_recovery_look(&control->recovery);
     stele_isr_wishes_look(&control->wishes);
     stele_active_nodes_look(&control->active_nodes);
     stele_life_look(&control->life);
@@ -458,6 +459,7 @@ void stele_controller_check_stopped(struct stele_controller *control)
     stele_timer_cancel(control->shard->wheel, &control->stop_timer);
     stele_metadata_log_halt(&control->mlog);
     stele_active_scan_end(&control->scan);
+    stele_active_recovery_stop(&control->recovery);
     stele_isr_wishes_end(&control->wishes);
     stele_forward_end(&control->forward);
     stele_life_end(&control->life);

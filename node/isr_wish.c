@@ -8,9 +8,12 @@ static void wish_home(struct stele_task *task)
     struct stele_shard *shard = wish->shard;
     struct stele_partition *partition = stele_partition_find(shard, &wish->key);
     struct stele_isr_answer answer = wish->answer;
+    bool is_report = wish->report != STELE_REPORT_NONE;
     stele_list_remove(&wish->link);
     stele_mem_free(shard->env->mem, wish);
-    if (partition != NULL)
+    if (partition != NULL && is_report)
+        partition->replica.is_reporting = false;
+    else if (partition != NULL)
         stele_replica__wish_answered(partition, &answer);
 }
 
@@ -34,7 +37,8 @@ static void wish_arrived(struct stele_task *task)
         stele_isr_wish_answer(wish, &answer);
 }
 
-enum stele_err stele_isr_wish_send(struct stele_partition *partition, const struct stele_isr_change *change)
+static enum stele_err send(struct stele_partition *partition, const struct stele_isr_change *change,
+                           enum stele_replica_report report)
 {
     struct stele_shard *shard = partition->shard;
     struct stele_isr_wish *wish = stele_mem_alloc(shard->env->mem, STELE_MEM_NODE, sizeof(*wish));
@@ -42,12 +46,26 @@ enum stele_err stele_isr_wish_send(struct stele_partition *partition, const stru
         return STELE_NO_MEMORY;
     wish->shard = shard;
     wish->key = partition->key;
+    wish->report = report;
     wish->change = *change;
     stele_list_init(&wish->held);
     stele_list_push(&shard->wishes, &wish->link);
     wish->task.run = wish_arrived;
     stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &wish->task);
     return STELE_OK;
+}
+
+enum stele_err stele_isr_wish_send(struct stele_partition *partition, const struct stele_isr_change *change)
+{
+    return send(partition, change, STELE_REPORT_NONE);
+}
+
+void stele_replica_report_send(struct stele_partition *partition, enum stele_replica_report report)
+{
+    /* A 0.3 controller ignores `report` and refuses this partition epoch. */
+    const struct stele_isr_change change = {.leader_epoch = partition->replica.leader_epoch, .partition_epoch = -1};
+    if (!partition->replica.is_reporting)
+        partition->replica.is_reporting = send(partition, &change, report) == STELE_OK;
 }
 
 static void failed_arrived(struct stele_task *task)

@@ -11,6 +11,7 @@ struct stele_isr_wish {
     struct stele_task task;
     struct stele_shard *shard; /* of the partition */
     struct stele_partition_key key;
+    enum stele_replica_report report; /* unless NONE, only the leader epoch of `change` counts */
     struct stele_isr_change change;
     struct stele_isr_answer answer;
 };
@@ -23,6 +24,9 @@ void stele_isr_wish_answer(struct stele_isr_wish *wish, const struct stele_isr_a
 /** From the partition's shard. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_isr_wish_send(struct stele_partition *partition,
                                                     const struct stele_isr_change *change);
+/** From the partition's shard. Does nothing while a report is in flight or memory is short: the caller repeats it until
+ * the metadata changes. */
+void stele_replica_report_send(struct stele_partition *partition, enum stele_replica_report report);
 /** From the partition's shard, once: it is offline for the rest of this life of the node. */
 void stele_partition_failed_send(struct stele_partition *partition);
 /** At the end of the node. */

@@ -204,7 +204,8 @@ static enum stele_err fill_one(struct stele_isr_wishes *wishes, const struct ste
                                                   .isr_count = (size_t)change->isr.count,
                                                   .damaged = change->damaged.ids,
                                                   .damaged_count = (size_t)change->damaged.count,
-                                                  .is_synced = change->is_synced};
+                                                  .is_synced = change->is_synced,
+                                                  .report = (int32_t)wish->report};
     return STELE_OK;
 }
 

@@ -45,25 +45,40 @@ static void ask_ended(struct node_ask *ask)
     finish_one(ask->inquiry);
 }
 
+static int64_t missing_tail(const struct stele_described_log *log)
+{
+    int64_t end = log->log_end_offset;
+    for (size_t i = log->damaged_count; i > 0; i--) {
+        if (log->damaged[i - 1].first_offset < end && log->damaged[i - 1].last_offset >= end - 1)
+            end = log->damaged[i - 1].first_offset;
+    }
+    return log->log_end_offset - stele_max_i64(end, log->log_start_offset);
+}
+
 static void take(struct node_ask *ask, struct stele_asked_log *log, const struct stele_described_log *described)
 {
     struct stele_log_inquiry *inquiry = ask->inquiry;
     if (described->err != STELE_OK)
         return;
-    struct stele_epoch_entry *entries = stele_arena_array(inquiry->arena, described->epoch_count, sizeof(*entries));
+    struct stele_epoch_start *entries = stele_arena_array(inquiry->arena, described->epoch_count, sizeof(*entries));
     if (entries == NULL && described->epoch_count > 0) {
         inquiry->has_no_memory = true;
         return;
     }
     for (size_t i = 0; i < described->epoch_count; i++)
-        entries[i] = (struct stele_epoch_entry){.epoch = described->epochs[i].epoch,
+        entries[i] = (struct stele_epoch_start){.epoch = described->epochs[i].epoch,
                                                 .start_offset = described->epochs[i].start_offset};
     *log = (struct stele_asked_log){.is_there = true,
                                     .node_epoch = ask->node_epoch,
-                                    .start_offset = described->log_start_offset,
-                                    .end_offset = described->log_end_offset,
-                                    .high_watermark = described->high_watermark,
-                                    .epochs = {.entries = entries, .count = (int)described->epoch_count}};
+                                    .leader_epoch = described->leader_epoch,
+                                    .log = {.node_id = ask->node_id,
+                                            .start_offset = described->log_start_offset,
+                                            .end_offset = described->log_end_offset,
+                                            .high_watermark = described->high_watermark,
+                                            .is_damaged = described->damaged_count > 0,
+                                            .missing_tail = missing_tail(described),
+                                            .epochs = entries,
+                                            .epoch_count = (int32_t)described->epoch_count}};
 }
 
 /* Another node. */
@@ -184,6 +199,16 @@ static void ask_node(struct stele_log_inquiry *inquiry, const struct stele_node_
         look_at_next(ask);
 }
 
+void stele_log_inquiry_add(struct stele_log_inquiry *inquiry, const struct stele_uuid *topic_id, int32_t number,
+                           const struct stele_partition_state *state)
+{
+    struct stele_asked_partition *partition = &inquiry->partitions[inquiry->count++];
+    partition->topic_id = *topic_id;
+    partition->number = number;
+    partition->partition_epoch = state->partition_epoch;
+    partition->nodes = state->replicas;
+}
+
 void stele_log_inquiry_begin(struct stele_log_inquiry *inquiry)
 {
     const struct stele_registry *registry = &inquiry->control->active.registry;
@@ -197,16 +222,26 @@ void stele_log_inquiry_begin(struct stele_log_inquiry *inquiry)
     finish_one(inquiry);
 }
 
+void stele_log_inquiry_cancel_peers(struct stele_log_inquiry *inquiry)
+{
+    struct stele_list *at = inquiry->asks.next;
+    while (at != NULL && at != &inquiry->asks) {
+        struct node_ask *ask = STELE_CONTAINER_OF(at, struct node_ask, link);
+        at = at->next;
+        if (ask->peer == NULL)
+            continue;
+        stele_list_remove(&ask->link);
+        stele_link_cancel(&ask->peer->control, &ask->call);
+    }
+}
+
 void stele_log_inquiry_drop(struct stele_log_inquiry *inquiry)
 {
-    while (inquiry->asks.next != NULL && !stele_list_is_empty(&inquiry->asks)) {
-        struct node_ask *ask = STELE_CONTAINER_OF(inquiry->asks.next, struct node_ask, link);
-        stele_list_remove(&ask->link);
-        if (ask->peer != NULL) {
-            stele_link_cancel(&ask->peer->control, &ask->call);
-        } else {
-            stele_log_explain_drop(&ask->describe.explain);
-            stele_arena_deinit(&ask->arena);
-        }
-    }
+    stele_log_inquiry_cancel_peers(inquiry);
+    if (inquiry->asks.next == NULL || stele_list_is_empty(&inquiry->asks))
+        return;
+    struct node_ask *own = STELE_CONTAINER_OF(inquiry->asks.next, struct node_ask, link);
+    stele_list_remove(&own->link);
+    stele_log_explain_drop(&own->describe.explain);
+    stele_arena_deinit(&own->arena);
 }

@@ -279,13 +279,56 @@ static enum stele_err reserve_partition(struct stele_image *image, struct stele_
     return STELE_OK;
 }
 
+struct stele_metadata_record stele_partition_record(int32_t level, const struct stele_uuid *topic_id, int32_t number,
+                                                    const struct stele_partition_state *state)
+{
+    struct stele_metadata_record record = {.kind = STELE_METADATA_PARTITION,
+                                           .u.partition = {.topic_id = *topic_id,
+                                                           .partition = number,
+                                                           .leader_id = state->leader_id,
+                                                           .leader_epoch = state->leader_epoch,
+                                                           .partition_epoch = state->partition_epoch,
+                                                           .replicas = state->replicas.ids,
+                                                           .replica_count = (size_t)state->replicas.count,
+                                                           .isr = state->isr.ids,
+                                                           .isr_count = (size_t)state->isr.count,
+                                                           .elr = state->elr.ids,
+                                                           .elr_count = (size_t)state->elr.count,
+                                                           .last_known_elr = state->last_known_elr.ids,
+                                                           .last_known_elr_count = (size_t)state->last_known_elr.count,
+                                                           .adding = state->adding.ids,
+                                                           .adding_count = (size_t)state->adding.count,
+                                                           .removing = state->removing.ids,
+                                                           .removing_count = (size_t)state->removing.count,
+                                                           .offline = state->offline.ids,
+                                                           .offline_count = (size_t)state->offline.count,
+                                                           .is_recovering = state->is_recovering,
+                                                           .is_unsynced = state->is_unsynced}};
+    if (level >= STELE_FEATURE_REPLICA_EVIDENCE) {
+        record.u.partition.clean_from_epoch = state->unclean_epoch + 1;
+        record.u.partition.start_offset = state->start_offset;
+    }
+    return record;
+}
+
+/* Records below feature level 3 show an unclean election only by is_recovering. A snapshot of them hides earlier
+ * elections, so the latest one counts as unclean. */
+static int32_t unclean_epoch_of(const struct stele_image_partition *before, const struct stele_metadata_record *record)
+{
+    if (record->u.partition.clean_from_epoch > 0)
+        return record->u.partition.clean_from_epoch - 1;
+    return before->is_known && !record->u.partition.is_recovering ? before->state.unclean_epoch
+                                                                  : record->u.partition.leader_epoch;
+}
+
 static bool state_from(struct stele_partition_state *state, const struct stele_metadata_record *record)
 {
     *state = (struct stele_partition_state){.leader_id = record->u.partition.leader_id,
                                             .leader_epoch = record->u.partition.leader_epoch,
                                             .partition_epoch = record->u.partition.partition_epoch,
                                             .is_recovering = record->u.partition.is_recovering,
-                                            .is_unsynced = record->u.partition.is_unsynced};
+                                            .is_unsynced = record->u.partition.is_unsynced,
+                                            .start_offset = record->u.partition.start_offset};
     return set_from(&state->replicas, record->u.partition.replicas, record->u.partition.replica_count) &&
            set_from(&state->isr, record->u.partition.isr, record->u.partition.isr_count) &&
            set_from(&state->elr, record->u.partition.elr, record->u.partition.elr_count) &&
@@ -318,6 +361,8 @@ static enum stele_err apply_partition(struct stele_image *image, const struct st
     if (err != STELE_OK)
         return err;
     count(image, &topic->partitions[number], -1);
+    state.unclean_epoch = unclean_epoch_of(&topic->partitions[number], record);
+    topic->partitions[number].election_due_ms = 0;
     topic->partitions[number].is_known = true;
     topic->partitions[number].state = state;
     count(image, &topic->partitions[number], 1);

@@ -30,9 +30,18 @@ struct stele_image_partition {
     bool is_known;   /* its record was seen */
     bool is_in_turn; /* the controller's, while it works out a turn that changes it */
     bool is_touched;
-    int32_t next_touched; /* of its topic; -1: none */
+    int32_t next_touched;    /* of its topic; -1: none */
+    int64_t election_due_ms; /* node/active_recovery.h: monotonic time at which it stops waiting; 0: not waiting */
     struct stele_partition_state state;
 };
+
+/** From this feature level on, partition records hold the last unclean election and a log start offset, and nodes write
+ * storage/replica_checkpoint.h. */
+enum { STELE_FEATURE_REPLICA_EVIDENCE = 3 };
+
+/** The record of a partition in the format of feature level `level`. It borrows from `state`. */
+struct stele_metadata_record stele_partition_record(int32_t level, const struct stele_uuid *topic_id, int32_t number,
+                                                    const struct stele_partition_state *state);
 
 struct stele_image_topic {
     UT_hash_handle by_name, by_id;

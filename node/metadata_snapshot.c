@@ -31,6 +31,7 @@ struct making {
     struct stele_arena arena;
     int64_t next_offset;
     int64_t now_ms;
+    int32_t level;
 };
 
 static struct stele_batch_options options_of(const struct making *making, int16_t attributes)
@@ -90,28 +91,7 @@ static enum stele_err add(struct making *making, const struct stele_metadata_rec
 static enum stele_err add_partition(struct making *making, const struct stele_uuid *topic_id, int32_t number,
                                     const struct stele_partition_state *state)
 {
-    struct stele_metadata_record record = {.kind = STELE_METADATA_PARTITION,
-                                           .u.partition = {.topic_id = *topic_id,
-                                                           .partition = number,
-                                                           .leader_id = state->leader_id,
-                                                           .leader_epoch = state->leader_epoch,
-                                                           .partition_epoch = state->partition_epoch,
-                                                           .replicas = state->replicas.ids,
-                                                           .replica_count = (size_t)state->replicas.count,
-                                                           .isr = state->isr.ids,
-                                                           .isr_count = (size_t)state->isr.count,
-                                                           .elr = state->elr.ids,
-                                                           .elr_count = (size_t)state->elr.count,
-                                                           .last_known_elr = state->last_known_elr.ids,
-                                                           .last_known_elr_count = (size_t)state->last_known_elr.count,
-                                                           .adding = state->adding.ids,
-                                                           .adding_count = (size_t)state->adding.count,
-                                                           .removing = state->removing.ids,
-                                                           .removing_count = (size_t)state->removing.count,
-                                                           .is_recovering = state->is_recovering,
-                                                           .is_unsynced = state->is_unsynced,
-                                                           .offline = state->offline.ids,
-                                                           .offline_count = (size_t)state->offline.count}};
+    struct stele_metadata_record record = stele_partition_record(making->level, topic_id, number, state);
     return add(making, &record, making->now_ms);
 }
 
@@ -255,7 +235,7 @@ enum stele_err stele_metadata_snapshot_make(struct stele_env *env, const struct 
                                             struct stele_metadata_snapshot *out_snapshot)
 {
     struct stele_metadata_snapshot snapshot = {.mem = env->mem, .at = *at};
-    struct making making = {.snapshot = &snapshot, .now_ms = stele_env_wall_ms(env)};
+    struct making making = {.snapshot = &snapshot, .now_ms = stele_env_wall_ms(env), .level = image->level};
     struct stele_batch_options options = options_of(&making, 0);
     making.builder = stele_batch_builder_new(env->mem, &options);
     if (making.builder == NULL)

@@ -75,6 +75,13 @@ static enum stele_err describe_epochs(const struct stele_partition *partition, s
     return STELE_OK;
 }
 
+/* The controller compares logs by their epochs and their damaged ranges. */
+static enum stele_err describe_for_election(const struct stele_partition *partition, struct stele_describe_op *describe)
+{
+    return stele_log_explain_damage(partition->log, &describe->explain) ? describe_epochs(partition, describe)
+                                                                        : STELE_NO_MEMORY;
+}
+
 static void describe_step(struct stele_partition *partition, struct stele_describe_op *describe);
 
 static void describe_done(struct stele_job *job)
@@ -102,7 +109,7 @@ static void describe_step(struct stele_partition *partition, struct stele_descri
         if (err == STELE_OK)
             err = describe_replicas(partition, describe);
         if (err == STELE_OK && describe->with_epochs)
-            err = describe_epochs(partition, describe);
+            err = describe_for_election(partition, describe);
         stele_op__finish(&describe->op, err);
         return;
     }

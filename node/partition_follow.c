@@ -1,5 +1,6 @@
 /* Following: answers of the leader are appended, the log is cut where it says. Invariants: partition_replica.h. */
 #include "base/check.h"
+#include "node/isr_wish.h"
 #include "node/node_struct.h"
 #include "node/partition.h"
 #include "node/partition_repair.h"
@@ -267,6 +268,20 @@ static void give_up(struct stele_partition *partition, const struct stele_follow
     stele_replica__lost(partition, ticket);
 }
 
+static void report_kept(struct stele_partition *partition, const struct stele_follower_update *update)
+{
+    struct stele_replica *replica = &partition->replica;
+    if (replica->kept_epoch != replica->leader_epoch)
+        stele_trace(partition->shard->env, STELE_TRACE_REPLICA_KEPT, partition->name,
+                    update->reports_leader ? "asking the controller for another election"
+                                           : "the leader has committed other records there; move this replica's "
+                                             "directory away to keep a copy and rejoin the ISR",
+                    update->cut_offset, stele_log_high_watermark(partition->log) - 1, replica->leader_id);
+    replica->kept_epoch = replica->leader_epoch;
+    if (update->reports_leader)
+        stele_replica_report_send(partition, STELE_REPORT_LEADER_INCOMPLETE);
+}
+
 /* True: the question that follows is due as the update says. */
 static bool carry_out(struct stele_partition *partition, const struct stele_follower_update *update)
 {
@@ -274,6 +289,8 @@ static bool carry_out(struct stele_partition *partition, const struct stele_foll
     if (update->lost_committed)
         stele_trace(partition->shard->env, STELE_TRACE_REPLICA_LOST, partition->name, NULL, update->cut_offset,
                     stele_log_high_watermark(log), 0);
+    if (update->keeps_committed)
+        report_kept(partition, update);
     if (update->stops)
         stele_replica_fetcher_leave(partition);
     if (update->has_cut)

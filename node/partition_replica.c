@@ -168,6 +168,16 @@ static struct stele_node_status status_of(const struct stele_shard *shard, int32
     return known != NULL ? known->status : (struct stele_node_status){.node_id = node_id, .node_epoch = -1};
 }
 
+/* This replica may have missed a deletion that the controller saw in another log during the election. */
+static void raise_start(struct stele_partition *partition, int64_t offset)
+{
+    if (offset <= stele_log_start_offset(partition->log) || offset > stele_log_end_offset(partition->log))
+        return;
+    stele_log_set_high_watermark(partition->log, offset);
+    if (stele_log_set_start_offset(partition->log, offset) == STELE_OK)
+        partition->shard->is_changed = true;
+}
+
 static void lead(struct stele_partition *partition, const struct stele_partition_state *state)
 {
     struct stele_replica *replica = &partition->replica;
@@ -175,6 +185,7 @@ static void lead(struct stele_partition *partition, const struct stele_partition
     struct stele_leader_update update;
     if (replica->role == STELE_REPLICA_FOLLOWER)
         stele_replica__unfollow(partition);
+    raise_start(partition, state->start_offset);
     /* What it has and readers did not see yet will become visible at once, whatever it is. */
     if (replica->role != STELE_REPLICA_LEADER &&
         stele_log_high_watermark(partition->log) < stele_log_end_offset(partition->log))
@@ -290,7 +301,7 @@ void stele_replica__init(struct stele_partition *partition, const struct stele_p
     struct stele_leader_settings lead_by = leader_settings(partition, &partition->open.config);
     struct stele_follower_settings follow_by = follower_settings(partition, &partition->open.config);
     replica->leader_id = STELE_NO_NODE;
-    replica->leader_epoch = replica->partition_epoch = -1;
+    replica->leader_epoch = replica->partition_epoch = replica->kept_epoch = -1;
     replica->replica_count = first->replicas.count;
     replica->leader_end_offset = replica->doubted_offset = -1;
     replica->told_recovery_point = partition->open.recovery_point;

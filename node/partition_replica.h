@@ -57,6 +57,8 @@ struct stele_replica {
     bool awaits_flush;         /* flush.messages holds the next fetch back */
     int64_t leader_end_offset; /* as the leader last said it; -1: it said nothing yet */
     int64_t doubted_offset;    /* at which what the leader gave could not be used; -1: none */
+    int32_t kept_epoch;        /* the last leader epoch for which a refused truncation was logged; -1: none */
+    bool is_reporting;         /* a report is on its way to the controller (node/isr_wish.h) */
 
     /* a cut that waits */
     enum stele_replica_cut cut;

@@ -216,6 +216,14 @@ struct stele_altered_partition {
     const int32_t *damaged; /* not in isr because they lost records: not to be eligible either */
     size_t damaged_count;
     bool is_synced; /* everything that was committed is on the disks of isr */
+    int32_t report; /* enum stele_replica_report; unless NONE, only the partition and leader_epoch count */
+};
+
+/** What any replica can report to the controller in place of an ISR change. */
+enum stele_replica_report {
+    STELE_REPORT_NONE = 0,
+    STELE_REPORT_INCOMPLETE = 1,       /* the sender lost records and must leave the ISR and the ELR */
+    STELE_REPORT_LEADER_INCOMPLETE = 2 /* the leader lacks committed records that the sender holds */
 };
 
 /** A replica of the node that asks, whose disk or log failed in its present life. */

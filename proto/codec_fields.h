@@ -6,7 +6,7 @@
  *   err      enum stele_err <-> Kafka's number text0    string, absent is NULL
  *   choice   enum, refused beyond its last     uuid     16 bytes, absent is zero
  *   ints     int32 array (borrowed)            texts    array of strings (borrowed)
- *   list     array of messages
+ *   list     array of messages                 int0     integer, 0 is left out
  *
  * In the made functions: `arena`, `plain` and `message` are the parameters; `status` is the
  * first failure (NO_MEMORY, MALFORMED), after which nothing more is followed. */
@@ -60,6 +60,7 @@ static inline enum stele_err stele_codec_uuid_get(const ProtobufCBinaryData *dat
 /* Plain to message. */
 #define STELE_PUT(kind, ...) STELE_PUT_##kind(__VA_ARGS__)
 #define STELE_PUT_int(field) (message->has_##field = 1, message->field = (__typeof__(message->field))plain->field);
+#define STELE_PUT_int0(field) (message->has_##field = plain->field != 0, message->field = plain->field);
 #define STELE_PUT_err(field) (message->has_##field = 1, message->field = stele_err_wire(plain->field));
 #define STELE_PUT_choice(field, last) STELE_PUT_int(field)
 #define STELE_PUT_text(field) message->field = stele_codec_borrow(plain->field != NULL ? plain->field : "");
@@ -75,6 +76,7 @@ static inline enum stele_err stele_codec_uuid_get(const ProtobufCBinaryData *dat
 /* Message to plain. */
 #define STELE_GET(kind, ...) STELE_GET_##kind(__VA_ARGS__)
 #define STELE_GET_int(field) plain->field = (__typeof__(plain->field))message->field;
+#define STELE_GET_int0(field) STELE_GET_int(field)
 #define STELE_GET_err(field)                                                                                           \
     plain->field = message->field >= INT16_MIN && message->field <= INT16_MAX                                          \
                        ? stele_err_from_wire((int16_t)message->field)                                                  \

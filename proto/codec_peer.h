@@ -215,7 +215,8 @@ STELE_CODEC_ARRAY(isr_member, struct stele_isr_member, Stele__Wire__IsrMember)
     F(list, isr, isr_count, isr_member)                                                                                \
     F(int, is_recovering)                                                                                              \
     F(ints, damaged, damaged_count)                                                                                    \
-    F(int, is_synced)
+    F(int, is_synced)                                                                                                  \
+    F(int0, report)
 STELE_CODEC_MESSAGE(altered_partition, struct stele_altered_partition, Stele__Wire__AlteredPartition, ALTERED_PARTITION)
 STELE_CODEC_ARRAY(altered_partition, struct stele_altered_partition, Stele__Wire__AlteredPartition)
 

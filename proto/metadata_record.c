@@ -42,7 +42,9 @@ STELE_CODEC_MESSAGE(topic_record, plain_topic, Stele__Wire__TopicRecord, TOPIC)
     F(ints, removing, removing_count)                                                                                  \
     F(int, is_recovering)                                                                                              \
     F(ints, offline, offline_count)                                                                                    \
-    F(int, is_unsynced)
+    F(int, is_unsynced)                                                                                                \
+    F(int0, clean_from_epoch)                                                                                          \
+    F(int0, start_offset)
 STELE_CODEC_MESSAGE(partition_record, plain_partition, Stele__Wire__PartitionRecord, PARTITION)
 
 #define SETTING(F)                                                                                                     \

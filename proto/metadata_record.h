@@ -62,7 +62,9 @@ struct stele_metadata_record {
             bool is_recovering;     /* after an unclean election */
             const int32_t *offline; /* replicas whose disk or log failed in the present life of their node */
             size_t offline_count;
-            bool is_unsynced; /* flush.before.ack was switched on, and not all in sync have synced since */
+            bool is_unsynced;         /* flush.before.ack was switched on, and not all in sync have synced since */
+            int32_t clean_from_epoch; /* level 3: every election from this leader epoch on was clean; 0: absent */
+            int64_t start_offset;     /* level 3: records below are known to be deleted */
         } partition;
         struct {
             int32_t scope;       /* enum stele_subject_kind */

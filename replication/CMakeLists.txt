@@ -8,6 +8,7 @@ stele_module(replication
         forced_election.c
         leader.c
         leader_isr.c
+        log_choice.c
         node_life.c
         placement.c
         quorum.c
@@ -29,7 +30,8 @@ stele_test(test/test_alter_partition.c DEPS stele_replication_test stele::replic
 stele_test(test/test_election.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_fetch_session.c DEPS stele::replication)
 stele_test(test/test_follower.c DEPS stele::replication)
-stele_test(test/test_forced_election.c DEPS stele_replication_test stele::replication)
+stele_test(test/test_election_scan.c DEPS stele_replication_test stele::replication)
+stele_test(test/test_log_choice.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_membership_model.c DEPS stele::replication)
 target_sources(replication_membership_model PRIVATE node_life.c) # built anew, with the guards that can be off
 target_compile_definitions(replication_membership_model PRIVATE STELE_MUTATIONS)
@@ -38,7 +40,7 @@ target_sources(replication_node_life PRIVATE node_life.c) # built anew, with the
 target_compile_definitions(replication_node_life PRIVATE STELE_MUTATIONS)
 stele_test(test/test_partition_model.c)
 target_sources(replication_partition_model PRIVATE
-    alter_partition.c election.c forced_election.c reassignment.c types.c) # built anew, with the guards that can be off
+    alter_partition.c election.c log_choice.c reassignment.c types.c) # built anew, with the guards that can be off
 target_compile_definitions(replication_partition_model PRIVATE STELE_MUTATIONS)
 stele_test(test/test_leader.c DEPS stele::replication)
 stele_test(test/test_placement.c DEPS stele::replication)

@@ -147,6 +147,12 @@ static bool is_valid_leader(const struct work *work, int32_t node_id)
     if (work->next.isr.count > 0) {
         return stele_node_set_has(&work->next.isr, node_id);
     }
+    if (work->change->mode == STELE_ELECT_COMPARED) {
+        return node_id == work->change->unclean_leader_id && accepts(work, node_id);
+    }
+    if (work->view->compares_logs && work->next.replicas.count > 1) {
+        return false;
+    }
     return stele_node_set_has(&work->eligible, node_id) && accepts(work, node_id);
 }
 
@@ -202,6 +208,7 @@ static void elect(struct work *work)
         if (work->next.isr.count == 0) {
             work->next.isr = set_of_one(leader_id); /* 4.5.6 */
             work->changed |= STELE_CHANGED_FROM_ELR;
+            work->next.start_offset = stele_max_i64(work->next.start_offset, work->change->start_offset);
         }
         work->next.leader_id = leader_id;
         return;
@@ -217,6 +224,8 @@ static void elect(struct work *work)
     if (leader_id != STELE_NO_NODE) {
         work->next.isr = set_of_one(leader_id);
         work->next.is_recovering = true;
+        work->next.unclean_epoch = work->state->leader_epoch + 1;
+        work->next.start_offset = work->change->start_offset;
         work->changed |= kind;
     }
 }
@@ -374,6 +383,14 @@ enum stele_err stele_partition_create(const struct stele_node_set *replicas, con
     state.leader_id = state.isr.ids[0];
     *out_state = state;
     return STELE_OK;
+}
+
+bool stele_partition_relies_on(const struct stele_partition_state *state, int32_t node_id)
+{
+    const bool is_sole = state->replicas.count - state->adding.count == 1 &&
+                         !stele_node_set_has(&state->adding, node_id) &&
+                         state->isr.count + state->elr.count + state->last_known_elr.count == 1;
+    return !is_sole && (stele_node_set_has(&state->isr, node_id) || stele_node_set_has(&state->elr, node_id));
 }
 
 bool stele_partition_wants_preferred(const struct stele_partition_state *state, const struct stele_partition_view *view)

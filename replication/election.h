@@ -18,7 +18,7 @@
  * where they are needed for min.insync.replicas copies of what was committed, unless may_lose_isr says so; once enough
  * others are in sync it may be asked for again. Nobody of last_known_elr is elected without being asked (4.5.4), but
  * for the one replica of a partition that has no other: there is nothing to choose. An unclean election takes the
- * replica that the caller names (stele_forced_pick). */
+ * replica that the caller names (replication/log_choice.h). */
 #ifndef STELE_REPLICATION_ELECTION_H
 #define STELE_REPLICATION_ELECTION_H
 
@@ -38,12 +38,14 @@ struct stele_replica_view {
 struct stele_partition_view {
     struct stele_replica_view nodes[2 * STELE_REPLICAS_MAX]; /* replicas and targets; the order does not count */
     int32_t count;
-    int32_t min_isr; /* min.insync.replicas of the topic, as stele_partition_min_isr takes it (4.7.2) */
+    int32_t min_isr;    /* min.insync.replicas of the topic, as stele_partition_min_isr takes it (4.7.2) */
+    bool compares_logs; /* with several replicas, an empty ISR gets a leader only by mode COMPARED or UNCLEAN */
 };
 
 enum stele_elect_mode {
     STELE_ELECT_ONLINE,    /* keep a leader that may lead */
     STELE_ELECT_PREFERRED, /* the first replica, if it may */
+    STELE_ELECT_COMPARED,  /* with an empty ISR: the named replica, which holds all that an ELR member holds */
     STELE_ELECT_UNCLEAN    /* anyone who is there when no one may lead cleanly */
 };
 
@@ -52,7 +54,8 @@ enum stele_reassign { STELE_REASSIGN_NONE, STELE_REASSIGN_START, STELE_REASSIGN_
 /** What is wanted; all zero: only what the view demands. */
 struct stele_partition_change {
     enum stele_elect_mode mode;
-    int32_t unclean_leader_id; /* mode UNCLEAN: who to take; NO_NODE: the first that is there */
+    int32_t unclean_leader_id; /* modes UNCLEAN, COMPARED: who to take; NO_NODE: the first that is there */
+    int64_t start_offset;      /* modes UNCLEAN, COMPARED: for the state's start_offset */
     bool has_isr;              /* from the leader, checked by stele_alter_partition */
     struct stele_node_set isr;
     bool has_recovered; /* the leader says that it is no longer recovering */
@@ -116,6 +119,9 @@ STELE_MUST_CHECK enum stele_err stele_partition_elect(const struct stele_partiti
 STELE_MUST_CHECK enum stele_err stele_partition_create(const struct stele_node_set *replicas,
                                                        const struct stele_partition_view *view,
                                                        struct stele_partition_state *out_state);
+
+/** True when the node is in the ISR or ELR, and another replica could take its place. */
+bool stele_partition_relies_on(const struct stele_partition_state *state, int32_t node_id);
 
 /** True when the node may lead: active, and its replica online. */
 bool stele_partition_view_accepts(const struct stele_partition_view *view, int32_t node_id);

@@ -14,6 +14,7 @@ void stele_follower_init(struct stele_follower *follower, int32_t node_id,
         .leader_id = STELE_NO_NODE,
         .leader_epoch = STELE_EPOCH_NONE,
         .partition_epoch = -1,
+        .agreed_epoch = STELE_EPOCH_NONE,
         .delayed_until_ms = INT64_MIN,
         .reported_synced_offset = STELE_OFFSET_NONE,
         .damaged_offset = STELE_OFFSET_NONE,
@@ -60,6 +61,7 @@ static void follow(struct stele_follower *follower, const struct stele_follower_
         return;
     }
     follower->partition_epoch = state->partition_epoch;
+    follower->unclean_epoch = state->unclean_epoch;
     if (state->leader_epoch == follower->leader_epoch) {
         STELE_REACHED(follower, STELE_FOLLOWER_REACHED_SAME_EPOCH); /* the fetcher goes on (2.10.2) */
         return;
@@ -80,7 +82,10 @@ static void follow(struct stele_follower *follower, const struct stele_follower_
     STELE_REACHED(follower, STELE_FOLLOWER_REACHED_NEW_LEADER);
     follower->state = STELE_FOLLOWER_FETCHING;
     bool has_epochs = event->log.last_epoch >= 0;
-    if (!(STELE_GUARD(15) && has_epochs) && event->log.high_watermark < event->log.end_offset) {
+    if (!has_epochs && follower->damaged_offset == event->log.start_offset) {
+        update->has_restart = true; /* no batch is left to compare or to keep */
+        update->restart_offset = event->log.start_offset;
+    } else if (!(STELE_GUARD(15) && has_epochs) && event->log.high_watermark < event->log.end_offset) {
         /* A log whose epochs are not known can't be compared; what is committed of it is certain (2.9.3). */
         STELE_REACHED(follower, STELE_FOLLOWER_REACHED_NO_INDEX);
         update->has_cut = true;
@@ -211,6 +216,7 @@ static void take_records(struct stele_follower *follower, const struct stele_fol
         return;
     }
     follower->has_agreed = true;
+    follower->agreed_epoch = follower->leader_epoch;
     if (records->end_offset > event->log.end_offset) {
         update->append_end_offset = records->end_offset;
         if (records->base_offset < event->log.end_offset) {
@@ -242,6 +248,26 @@ static void take_records(struct stele_follower *follower, const struct stele_fol
             delay(follower, event->now_ms); /* nothing of it could be taken: ask again, but not at once */
         }
     }
+}
+
+/* Invariant 7. A damaged log may have lost its epochs, so it gives way to a leader that is long enough to refill it. */
+static void keep_committed(struct stele_follower *follower, const struct stele_follower_event *event,
+                           struct stele_follower_update *update)
+{
+    const bool is_unclean = follower->unclean_epoch > stele_max_i64(event->log.last_epoch, follower->agreed_epoch);
+    const int64_t offset = update->has_cut ? update->cut_offset : update->restart_offset;
+    if (follower->damaged_offset >= 0 && event->answer.log_end_offset >= event->log.high_watermark && !is_unclean) {
+        update->lost_committed = false;
+    }
+    if (!update->lost_committed || is_unclean || !STELE_GUARD(32)) {
+        return;
+    }
+    *update = (struct stele_follower_update){.append_end_offset = STELE_OFFSET_NONE,
+                                             .keeps_committed = true,
+                                             .reports_leader = event->answer.high_watermark <= offset,
+                                             .cut_offset = offset};
+    follower->backoff_ms = follower->settings.fetch_backoff_ms;
+    delay(follower, event->now_ms);
 }
 
 static bool is_current(struct stele_follower *follower, const struct stele_follower_event *event)
@@ -313,6 +339,7 @@ void stele_follower_step(struct stele_follower *follower, const struct stele_fol
         break;
     case STELE_FOLLOWER_ANSWER:
         take_answer(follower, event, update);
+        keep_committed(follower, event, update);
         break;
     case STELE_FOLLOWER_LOST:
         if (follower->state == STELE_FOLLOWER_FETCHING && event->ticket.generation == follower->generation) {

@@ -15,6 +15,7 @@
  *  5. A log that cannot be compared, since the leader deleted all up to where they may differ, begins anew at the
  * leader's start: what it holds below may never have been committed.
  *  6. Metadata alone names the leader. A leader epoch never falls.
+ *  7. Committed records are truncated only if the metadata records an unclean election since they were committed.
  *
  * While the node itself leads, the owner feeds it nothing: the next FOLLOW is of a newer epoch.
  *
@@ -66,6 +67,8 @@ struct stele_follower {
     enum stele_follower_state state;
     int32_t leader_id; /* of the last metadata taken; NO_NODE: none */
     int32_t leader_epoch, partition_epoch;
+    int32_t unclean_epoch; /* of the last metadata taken */
+    int32_t agreed_epoch;  /* the last leader epoch in which the leader accepted this log; -1: none */
     uint64_t generation;
     int64_t delayed_until_ms;       /* INT64_MIN: not */
     int32_t backoff_ms;             /* the last one; 0: none since the last success */
@@ -143,8 +146,10 @@ struct stele_follower_update {
     bool wants_report;   /* what was synced would move the leader, and no fetch has told it: send one now, even behind a
                             parked one (which is then answered early) */
     bool lost_committed; /* the cut goes below the high watermark (after an unclean election only): to be told */
-    bool stops;          /* it does not fetch any more */
-    int64_t deadline_ms; /* when a delayed fetch is due; INT64_MIN: at once; INT64_MAX: not before another event */
+    bool keeps_committed; /* invariant 7 refused a truncation to cut_offset; the log stays as it is */
+    bool reports_leader;  /* with it: the leader has committed nothing in their place, so ask for another election */
+    bool stops;           /* it does not fetch any more */
+    int64_t deadline_ms;  /* when a delayed fetch is due; INT64_MIN: at once; INT64_MAX: not before another event */
 };
 
 /** Without a leader. */

@@ -177,7 +177,7 @@ static void fill_deleted(const struct stele_log *log, struct stele_log_explain *
     }
 }
 
-static bool fill_damaged(const struct stele_log *log, struct stele_log_explain *explain)
+bool stele_log_explain_damage(const struct stele_log *log, struct stele_log_explain *explain)
 {
     struct stele_described_damage *damaged =
         stele_arena_array(explain->arena, (size_t)log->damaged_count, sizeof(*damaged));
@@ -217,7 +217,7 @@ static enum stele_err summarize(struct stele_log *log, struct stele_log_explain 
     explain->segment_count = log->unlink_count + log->segment_count;
     explain->segments = stele_arena_array(explain->arena, (size_t)explain->segment_count, sizeof(*explain->segments));
     explain->judged = stele_arena_array(explain->arena, (size_t)log->segment_count, sizeof(*explain->judged));
-    if (explain->segments == NULL || explain->judged == NULL || !fill_damaged(log, explain))
+    if (explain->segments == NULL || explain->judged == NULL || !stele_log_explain_damage(log, explain))
         return STELE_NO_MEMORY;
     fill_deleted(log, explain);
     for (int i = 0; i < log->segment_count; i++)

@@ -67,6 +67,8 @@ struct stele_log_explain {
 STELE_MUST_CHECK enum stele_err stele_log_explain_step(struct stele_log *log, struct stele_log_explain *explain,
                                                        bool *out_waits);
 void stele_log_explain_work(struct stele_log_explain *explain);
+/** Fills in the damaged ranges only, without I/O. False: out of memory. */
+STELE_MUST_CHECK bool stele_log_explain_damage(const struct stele_log *log, struct stele_log_explain *explain);
 /** Gives up one between work and step. */
 void stele_log_explain_drop(struct stele_log_explain *explain);
 

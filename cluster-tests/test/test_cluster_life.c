@@ -804,6 +804,15 @@ static void test_left_to_settle(void **state)
     }
 }
 
+/* Node 9 serves no requests, so the controller waits a session for the state of its logs before it elects it. */
+static void outlast_log_inquiry(int64_t epoch)
+{
+    for (int second = 0; second < 12; second++) {
+        run(SECOND_US);
+        assert_ok(beat(epoch).err);
+    }
+}
+
 /* Of a node that is the only one in sync: led again when it is back, all of them. */
 static void test_many_to_lead(void **state)
 {
@@ -819,7 +828,7 @@ static void test_many_to_lead(void **state)
     for (int topic = 0; topic < 2; topic++)
         assert_int_equal(partition(topic, 2)->leader_id, STELE_NO_NODE);
     assert_true(beat(epoch).verdict.elects);
-    run(SECOND_US);
+    outlast_log_inquiry(epoch);
     for (int topic = 0; topic < 2; topic++)
         assert_int_equal(partition(topic, 2)->leader_id, 9);
     assert_int_equal(register_ninth(2, 1, -1), -(int64_t)STELE_DUPLICATE_BROKER_REGISTRATION);
@@ -863,6 +872,7 @@ static void test_lost_memory(void **state)
         assert_int_equal(partition(0, 2)->elr.count, cases[i].keeps_plain);
         assert_int_equal(partition(1, 2)->elr.count, cases[i].keeps_synced);
         assert_true(beat(next).verdict.elects);
+        outlast_log_inquiry(next);
         assert_int_equal(partition(0, 2)->leader_id, cases[i].keeps_plain ? 9 : STELE_NO_NODE);
         assert_int_equal(partition(1, 2)->leader_id, cases[i].keeps_synced ? 9 : STELE_NO_NODE);
         end();

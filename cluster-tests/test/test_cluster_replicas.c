@@ -338,8 +338,8 @@ static void test_start_within_a_batch_is_kept(void **state)
     }
 }
 
-/* Two replicas that lost their power one after the other, each after it led alone: nobody may lead. Forced, the one of
- * the last leader does, and what only the other has is said to be lost, and is written down. */
+/* Two replicas lose power in turn, each after leading alone. With the last leader absent, only a forced election helps.
+ * Once it is back the controller elects it unasked, and records what only the other had as lost. */
 static void test_forced(void **state)
 {
     (void)state;
@@ -371,17 +371,9 @@ static void test_forced(void **state)
         kill_node(others[1], SIM_DEATH_POWER_ORDERED);
         cluster_nodes_run(&cluster, 12 * SECOND_US);
         cluster_nodes_start(&cluster);
-        cluster_nodes_until(&cluster, is_leaderless, "nobody leads again"); /* it was noticed that they were away */
-        cluster_nodes_until(&cluster, all_registered, "all are back");
-        cluster_nodes_run(&cluster, 2 * SECOND_US);
-        assert_true(is_leaderless(&cluster));
-        assert_int_equal(end_of(others[0]), 17);
+        cluster_nodes_until(&cluster, is_led, "the controller elects the best log");
+        assert_int_equal(partition()->leader_id, others[1]);
         assert_int_equal(end_of(others[1]), 11);
-        result = &ask(&request)->body.elect_leaders.results[0];
-        assert_ok(result->err);
-        assert_int_equal(result->leader_id, others[1]);
-        assert_int_equal(result->lost_first_offset, 10);
-        assert_int_equal(result->lost_end_offset, 17);
         const struct stele_image *image = &cluster_nodes_control(&cluster, cluster_nodes_leader(&cluster))->mlog.image;
         assert_int_equal(image->lost_count, 1);
         assert_int_equal(image->lost[0].first_offset, 10);
@@ -447,12 +439,13 @@ static void test_forced_past_a_silent_one(void **state)
     char hosts[2][8];
     begin_leaderless();
     sim_server_start(&cluster.nodes[others[0] - 1]);
-    cluster_nodes_until(&cluster, is_unfenced, "it is back");
-    cluster_nodes_run(&cluster, SECOND_US);
+    for (int i = 0; i < 1000000 && !is_unfenced(&cluster); i++)
+        cluster_nodes_run(&cluster, 10);
+    assert_true(is_unfenced(&cluster));
     (void)snprintf(hosts[0], sizeof(hosts[0]), "n%d", (int)controller);
     (void)snprintf(hosts[1], sizeof(hosts[1]), "n%d", (int)others[0]);
     int from = sim_net_host(&cluster.world, hosts[0]), to = sim_net_host(&cluster.world, hosts[1]);
-    sim_net_delay(&cluster.world, from, to, 4 * SECOND_US);
+    sim_net_delay(&cluster.world, to, from, 4 * SECOND_US);
     struct cluster_ask *ask = cluster_nodes_send(&cluster, controller, &force);
     for (int i = 0; i < 100000 && !ask->is_done; i++)
         cluster_nodes_run(&cluster, 100);
@@ -502,10 +495,9 @@ static void test_forced_past_one_that_starts(void **state)
         if (dies) {
             kill_node(others[0], SIM_DEATH_POWER_ORDERED);
             cluster_nodes_run(&cluster, 30 * SECOND_US);
-        } else {
-            cluster_nodes_until(&cluster, is_unfenced, "it is back");
+            assert_ok(ask(&force)->body.elect_leaders.results[0].err);
         }
-        assert_ok(ask(&force)->body.elect_leaders.results[0].err);
+        cluster_nodes_until(&cluster, is_led, "the partition has a leader");
         assert_int_equal(partition()->leader_id, others[dies]);
         end();
     }
@@ -932,7 +924,8 @@ static void note_older(struct sim_server *server, const struct stele_trace_event
 }
 
 /* An older copy of a log directory that was put back: what the others count on is not in it. Its node, that was the
- * last in sync, does not lead by it. Of the first directory, which holds the metadata log, it is refused. */
+ * last in sync, leads only by an unclean election. Of the first directory, which holds the metadata log, it is refused.
+ */
 static void test_older_copy(void **state)
 {
     (void)state;
@@ -962,7 +955,8 @@ static void test_older_copy(void **state)
         assert_int_equal(older_told > 0, dir == 1);
         assert_int_equal(refused_told > 0, dir == 0);
         assert_int_equal(server->state == SIM_SERVER_SERVING, dir == 1);
-        assert_true(is_leaderless(&cluster));
+        assert_int_equal(is_leaderless(&cluster), dir == 0);
+        assert_int_equal(partition()->unclean_epoch > 0, dir == 1);
         assert_int_equal(stele_node_set_has(&partition()->elr, others[0]), dir == 0);
         end();
     }
@@ -995,7 +989,7 @@ static void test_start_of_an_idle_partition(void **state)
 }
 
 /* A sync of the last one in sync failed while it stopped, so that nobody was told; its machine runs on. What the cache
- * showed may be gone from the disk: it does not lead by it. */
+ * showed may be gone from the disk: it leads only by an unclean election. */
 static void test_failed_sync_of_before(void **state)
 {
     (void)state;
@@ -1016,7 +1010,7 @@ static void test_failed_sync_of_before(void **state)
         sim_server_start(&cluster.nodes[others[0] - 1]);
         cluster_nodes_until(&cluster, all_registered, "all are back");
         cluster_nodes_run(&cluster, 5 * SECOND_US);
-        assert_int_equal(is_leaderless(&cluster), is_marked);
+        assert_int_equal(partition()->unclean_epoch > 0, is_marked);
         assert_int_equal(stele_node_set_has(&partition()->elr, others[0]), 0);
         end();
     }

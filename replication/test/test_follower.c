@@ -27,6 +27,12 @@ static void follow(struct fixture *fixture, int32_t leader_id, int32_t leader_ep
     step(fixture, (struct stele_follower_event){.kind = STELE_FOLLOWER_FOLLOW, .state = &fixture->state});
 }
 
+static void record_unclean_election(struct fixture *fixture, int32_t epoch)
+{
+    fixture->state.unclean_epoch = epoch;
+    step(fixture, (struct stele_follower_event){.kind = STELE_FOLLOWER_FOLLOW, .state = &fixture->state});
+}
+
 static bool ask(struct fixture *fixture)
 {
     return stele_follower_fetch(&fixture->follower, fixture->now_ms, &fixture->log, &fixture->question);
@@ -163,6 +169,7 @@ static void test_where_to_cut(void **state)
         struct fixture fixture;
         begin(&fixture, 10);
         struct stele_follower_event event = answer_of(&fixture);
+        record_unclean_election(&fixture, cases[i].lost_committed ? 5 : 0);
         event.answer.diverging = cases[i].theirs;
         event.answer.log_start_offset = 3;
         event.own_end = cases[i].own;
@@ -174,6 +181,38 @@ static void test_where_to_cut(void **state)
         assert_false(fixture.update.has_high_watermark);
         assert_false(fixture.update.has_start);
         assert_true(ask(&fixture)); /* and goes on at once */
+    }
+}
+
+/* Offsets below 5 are committed, in epoch 3. The leader of epoch 5 has them only up to `end`. */
+static void test_keeps_committed(void **state)
+{
+    (void)state;
+    static const struct {
+        int32_t unclean_epoch, end, high_watermark;
+        bool has_agreed, keeps, reports;
+    } cases[] = {{0, 4, 4, false, true, true},   {0, 0, 0, false, true, true}, {3, 4, 4, false, true, true},
+                 {4, 4, 4, false, false, false}, {4, 4, 4, true, true, true},  {0, 4, 9, false, true, false},
+                 {0, 5, 5, false, false, false}};
+    for (size_t n = 0; n < 2 * STELE_ARRAY_LEN(cases); n++) {
+        const size_t i = n / 2;
+        struct fixture fixture;
+        begin(&fixture, 10);
+        record_unclean_election(&fixture, cases[i].unclean_epoch);
+        struct stele_follower_event event = answer_of(&fixture);
+        if (cases[i].has_agreed)
+            step(&fixture, event);
+        event.answer.log_end_offset = cases[i].end;
+        event.answer.high_watermark = cases[i].high_watermark;
+        if (n % 2 == 0)
+            event.answer.err = STELE_OFFSET_OUT_OF_RANGE;
+        else
+            event.answer.diverging = (struct stele_epoch_end){3, cases[i].end};
+        step(&fixture, event);
+        assert_int_equal(does_nothing(&fixture.update), cases[i].keeps);
+        assert_int_equal(fixture.update.keeps_committed, cases[i].keeps);
+        assert_int_equal(fixture.update.reports_leader, cases[i].reports);
+        assert_int_equal(ask(&fixture), !cases[i].keeps);
     }
 }
 
@@ -209,6 +248,7 @@ static void test_out_of_range(void **state)
         begin(&fixture, 10);
         struct stele_follower_event event = answer_of(&fixture);
         event.answer.err = STELE_OFFSET_OUT_OF_RANGE;
+        record_unclean_election(&fixture, cases[i].lost_committed ? 5 : 0);
         event.answer.log_start_offset = cases[i].start;
         event.answer.log_end_offset = cases[i].end;
         step(&fixture, event);
@@ -465,6 +505,7 @@ int main(void)
         cmocka_unit_test(test_question),
         cmocka_unit_test(test_answer_with_records),
         cmocka_unit_test(test_stale_answers_are_dropped),
+        cmocka_unit_test(test_keeps_committed),
         cmocka_unit_test(test_where_to_cut),
         cmocka_unit_test(test_nonsense_divergence),
         cmocka_unit_test(test_out_of_range),

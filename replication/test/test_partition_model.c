@@ -13,8 +13,8 @@
  * Usage: without arguments the quick part; FIRST COUNT: that many seeds from FIRST. */
 #include "base/test/support.h"
 #include "replication/alter_partition.h"
-#include "replication/forced_election.h"
 #include "replication/guard.h"
+#include "replication/log_choice.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -285,21 +285,28 @@ static void forced_election(struct world *w)
 {
     const struct stele_partition_state *state = state_now(w);
     const struct stele_partition_view view = view_now(w);
-    struct stele_log_answer answers[NODES];
-    int32_t count = 0, leader_id = STELE_NO_NODE;
-    for (int32_t id = 1; id <= NODES; id++) {
+    struct stele_replica_log logs[NODES];
+    struct stele_epoch_start epochs[NODES][STELE_ARRAY_LEN(w->nodes[0].log)];
+    int32_t count = 0;
+    for (int32_t i = 0; i < state->replicas.count; i++) {
+        const int32_t id = state->replicas.ids[i];
         const struct node *node = &w->nodes[id];
-        if (node->is_alive) {
-            answers[count++] =
-                (struct stele_log_answer){.node_id = id,
-                                          .last_epoch = node->end > 0 ? node->log[node->end - 1] >> 16 : -1,
-                                          .end_offset = node->end,
-                                          .high_watermark = node->high_watermark};
+        if (!node->is_alive || !stele_partition_view_accepts(&view, id)) {
+            continue;
         }
+        logs[count] = (struct stele_replica_log){
+            .node_id = id, .end_offset = node->end, .high_watermark = node->high_watermark, .epochs = epochs[count]};
+        for (int32_t at = 0; at < node->end; at++) {
+            if (at == 0 || node->log[at] >> 16 != node->log[at - 1] >> 16) {
+                epochs[count][logs[count].epoch_count++] = (struct stele_epoch_start){node->log[at] >> 16, at};
+            }
+        }
+        count++;
     }
     struct stele_partition_outcome outcome;
-    if (stele_forced_pick(state, &view, answers, count, &leader_id) == STELE_OK &&
-        stele_partition_elect(state, STELE_ELECT_UNCLEAN, leader_id, &view, &outcome) == STELE_OK) {
+    if (count > 0 &&
+        stele_partition_elect(state, STELE_ELECT_UNCLEAN, stele_log_choose(state, logs, count).log->node_id, &view,
+                              &outcome) == STELE_OK) {
         outcome_take(w, &outcome);
     }
 }

@@ -1,0 +1,46 @@
+/* Chooses the leader of a partition whose ISR is empty, by comparing the logs of its replicas.
+ *
+ * 1. Start from the best log in the ELR. If no ELR member responded, use the last known ELR, and then all replicas.
+ *    "Best" is the longest log of the highest epoch. That order is valid only among former ISR members: any other
+ *    replica can hold uncommitted records of a higher epoch than the last committed record.
+ * 2. Prefer a log that extends that one. This loses nothing, and it covers an ELR member that was rolled back.
+ * 3. In an unclean election, prefer a log with committed records that the choice lacks, unless the reverse holds too.
+ */
+#ifndef STELE_REPLICATION_LOG_CHOICE_H
+#define STELE_REPLICATION_LOG_CHOICE_H
+
+#include "replication/types.h"
+
+struct stele_epoch_start {
+    int32_t epoch;
+    int64_t start_offset;
+};
+
+/** One replica's log. End offsets are exclusive. */
+struct stele_replica_log {
+    int32_t node_id;
+    int64_t start_offset, end_offset, high_watermark;
+    bool is_damaged;                        /* some range is corrupt or missing */
+    int64_t missing_tail;                   /* the number of damaged offsets directly below end_offset */
+    const struct stele_epoch_start *epochs; /* ascending; borrowed */
+    int32_t epoch_count;
+};
+
+struct stele_log_choice {
+    const struct stele_replica_log *log; /* one of the logs passed in */
+    bool is_clean;                       /* it holds all that an ELR member holds, so no committed record is lost */
+    bool needs_operator;                 /* a replica that did not respond may hold committed records that it lacks */
+    int64_t start_offset;                /* records below were deleted; the new leader must not serve them */
+};
+
+/** `logs` are the responses of replicas that may lead, in order of preference, which breaks ties. `count` >= 1. */
+struct stele_log_choice stele_log_choose(const struct stele_partition_state *state,
+                                         const struct stele_replica_log *logs, int32_t count);
+
+/** The epoch of the last readable record; for a log whose records were all deleted, its latest epoch. -1: unknown. */
+int32_t stele_replica_log_last_epoch(const struct stele_replica_log *log);
+
+/** The offset up to which `log` has the same records as `other`, or has deleted them. */
+int64_t stele_replica_log_common_end(const struct stele_replica_log *log, const struct stele_replica_log *other);
+
+#endif

@@ -1,0 +1,130 @@
+/* Which log wins an election with an empty ISR, and what an unclean election loses. */
+#include "replication/forced_election.h"
+#include "replication/test/partition_text.h"
+
+#include <string.h>
+
+enum { NODES = 3, OFFSETS_MAX = 16 };
+
+/* A log as text, one character for each offset: a digit is a record of that epoch, '-' a deleted record and 'x' a
+ * damaged one. '|' marks the high watermark. NULL: the replica did not respond. */
+struct logs {
+    struct stele_replica_log items[NODES];
+    struct stele_epoch_start epochs[NODES][OFFSETS_MAX];
+    int32_t count;
+};
+
+static void add_log(struct logs *logs, int32_t node_id, const char *text)
+{
+    struct stele_epoch_start *epochs = logs->epochs[logs->count];
+    struct stele_replica_log log = {.node_id = node_id, .epochs = epochs};
+    log.start_offset = log.high_watermark = (int64_t)strspn(text, "-");
+    for (; *text != 0; text++) {
+        if (*text == '|') {
+            log.high_watermark = log.end_offset;
+            continue;
+        }
+        const int32_t epoch = *text - '0';
+        if (epoch >= 0 && epoch <= 9 && (log.epoch_count == 0 || epochs[log.epoch_count - 1].epoch != epoch))
+            epochs[log.epoch_count++] = (struct stele_epoch_start){epoch, log.end_offset};
+        log.is_damaged |= *text == 'x';
+        log.missing_tail = *text == 'x' ? log.missing_tail + 1 : 0;
+        log.end_offset++;
+    }
+    logs->items[logs->count++] = log;
+}
+
+static void parse(struct logs *logs, const char *const texts[NODES])
+{
+    logs->count = 0;
+    for (int32_t i = 0; i < NODES; i++) {
+        if (texts[i] != NULL)
+            add_log(logs, i + 1, texts[i]);
+    }
+}
+
+enum kind { CLEAN, AUTOMATIC, OPERATOR };
+
+static void test_choice(void **unused)
+{
+    static const struct {
+        const char *name, *elr, *last_known, *logs[NODES];
+        int32_t unclean_epoch, leader_id;
+        enum kind kind;
+        int32_t start_offset;
+    } cases[] = {
+        {"longest of one epoch", "", "123", {"44", "4444", "444"}, 0, 2, AUTOMATIC, 0},
+        {"epoch before length", "", "12", {"45", "4444", NULL}, 0, 1, AUTOMATIC, 0},
+        {"equal logs: the first", "", "123", {"44", "44", "44"}, 0, 1, AUTOMATIC, 0},
+        {"equal logs: an ELR member", "23", "", {"44", "44", "44"}, 0, 2, CLEAN, 0},
+        {"an ELR member was rolled back", "12", "", {"4", "444", NULL}, 0, 2, CLEAN, 0},
+        {"another replica extends the ELR member", "1", "", {"4", NULL, "445"}, 0, 3, CLEAN, 0},
+        {"but not with discarded records", "1", "", {"4", NULL, "444"}, 5, 1, CLEAN, 0},
+        {"nor with a damaged log", "1", "", {"44", NULL, "x444"}, 0, 1, CLEAN, 0},
+        {"nor when they cannot be compared", "1", "", {"--", NULL, "333"}, 0, 1, CLEAN, 2},
+        {"an outsider's uncommitted higher epoch", "", "12", {"444", "44", "4555"}, 0, 1, AUTOMATIC, 0},
+        {"committed records beat a bad leader's", "", "1", {"4|66", NULL, "444|"}, 0, 3, AUTOMATIC, 0},
+        {"unless an election discarded them", "", "1", {"4|66", NULL, "444|"}, 6, 1, AUTOMATIC, 0},
+        {"an emptied log loses to later records", "", "12", {"---", "44444", NULL}, 0, 2, AUTOMATIC, 3},
+        {"deleted records do not come back", "", "12", {"44", "----", NULL}, 0, 2, AUTOMATIC, 4},
+        {"a missing tail does not count", "", "12", {"4xxx", "44", NULL}, 0, 2, AUTOMATIC, 0},
+        {"intact before damaged", "", "12", {"4x4", "444", NULL}, 0, 2, AUTOMATIC, 0},
+        {"a last known member is absent", "", "12", {"44", NULL, "44"}, 0, 1, OPERATOR, 0},
+        {"an ELR member is absent", "2", "1", {"44", NULL, "44"}, 0, 1, OPERATOR, 0},
+        {"the only member is empty", "", "1", {"", "", NULL}, 0, 1, OPERATOR, 0},
+        {"the best log is damaged", "", "12", {"4xx", "xxx", NULL}, 0, 1, OPERATOR, 0},
+        {"every replica is empty", "", "1", {"", "", ""}, 0, 1, AUTOMATIC, 0},
+        {"only an outsider responds", "", "12", {NULL, NULL, "4"}, 0, 3, OPERATOR, 0},
+    };
+    (void)unused;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        const struct stele_partition_state state = {.leader_id = STELE_NO_NODE,
+                                                    .replicas = set_of_text("123"),
+                                                    .elr = set_of_text(cases[i].elr),
+                                                    .last_known_elr = set_of_text(cases[i].last_known),
+                                                    .unclean_epoch = cases[i].unclean_epoch};
+        struct logs logs;
+        parse(&logs, cases[i].logs);
+        const struct stele_log_choice choice = stele_log_choose(&state, logs.items, logs.count);
+        const enum kind kind = choice.is_clean ? CLEAN : choice.needs_operator ? OPERATOR : AUTOMATIC;
+        if (choice.log->node_id != cases[i].leader_id || kind != cases[i].kind ||
+            choice.start_offset != cases[i].start_offset)
+            fail_msg("%s: leader %d, kind %d, start offset %d", cases[i].name, (int)choice.log->node_id, (int)kind,
+                     (int)choice.start_offset);
+    }
+}
+
+/* Node 1 becomes the leader. */
+static void test_loss(void **unused)
+{
+    static const struct {
+        const char *name, *logs[NODES], *absent;
+        int64_t from, to, committed_to;
+    } cases[] = {
+        {"nothing", {"444|", "44|", "44|4"}, "", 3, 3, 3},
+        {"committed once, nowhere now", {"44xx|", "4|", NULL}, "3", 2, 4, 4},
+        {"a longer log of an older epoch", {"445|5", "44444|4", NULL}, "3", 2, 6, 5},
+        {"an older epoch that ends inside", {"445|5", "44|", NULL}, "3", 4, 4, 3},
+        {"a log that shares nothing", {"555", "4|4", NULL}, "3", 0, 3, 1},
+        {"no other response", {"5|55", NULL, NULL}, "23", 3, 3, 1},
+    };
+    const struct stele_partition_state state = {.leader_id = STELE_NO_NODE, .replicas = set_of_text("123")};
+    (void)unused;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        const struct stele_node_set absent = set_of_text(cases[i].absent);
+        struct stele_lost_range lost;
+        struct logs logs;
+        parse(&logs, cases[i].logs);
+        stele_forced_loss(&state, logs.items, logs.count, 1, &lost);
+        if (lost.from_offset != cases[i].from || lost.to_offset != cases[i].to ||
+            lost.committed_to_offset != cases[i].committed_to || !stele_node_set_equal(&lost.not_asked, &absent))
+            fail_msg("%s: lost %d to %d, committed to %d", cases[i].name, (int)lost.from_offset, (int)lost.to_offset,
+                     (int)lost.committed_to_offset);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_choice), cmocka_unit_test(test_loss)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
