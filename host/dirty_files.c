@@ -90,7 +90,7 @@ void stele_dirty_files_close(struct stele_dirty_files *files, int fd, struct ste
     entry->inode = file.st_ino;
     entry->bytes = file.st_size;
     if (record(files, entry) == NULL) {
-        void *map = files->count < files->maps_max ? mmap(NULL, 1, PROT_NONE, MAP_SHARED, fd, 0) : MAP_FAILED;
+        void *map = files->count < files->maps_max ? mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 0) : MAP_FAILED;
         if (map != MAP_FAILED)
             entry->map = map;
         else if (TEMP_FAILURE_RETRY(fsync(fd)) != 0)
@@ -121,14 +121,15 @@ bool stele_dirty_files_is_crowded(const struct stele_dirty_files *files)
     return files->count > files->maps_max / 2;
 }
 
-/* Syncs through a second mapping of the whole file, so a rename does not matter. False: no address space is left. */
-static bool sync_mapped(void *map, size_t bytes, int *out_error)
+/* Syncs by growing the mapping to the whole file, so a rename does not matter. False: no address space is left. */
+static bool sync_mapped(void **inout_map, size_t bytes, int *out_error)
 {
-    void *whole = mremap(map, 0, bytes, MREMAP_MAYMOVE);
+    void *whole = mremap(*inout_map, 1, bytes, MREMAP_MAYMOVE);
     if (whole == MAP_FAILED)
         return false;
     *out_error = msync(whole, bytes, MS_SYNC) == 0 ? 0 : errno;
-    (void)munmap(whole, bytes);
+    (void)mremap(whole, bytes, 1, 0); /* shrinks in place */
+    *inout_map = whole;
     return true;
 }
 
@@ -148,7 +149,7 @@ bool stele_dirty_files_sync_oldest(struct stele_dirty_files *files)
     pthread_mutex_unlock(&files->lock);
 
     int error = 0;
-    bool is_synced = sync_mapped(map, bytes, &error);
+    bool is_synced = sync_mapped(&map, bytes, &error);
 
     pthread_mutex_lock(&files->lock);
     bool is_dropped = is_synced && !entry->is_rewritten;
