@@ -526,6 +526,19 @@ const struct stele_setting_row *stele_settings_find(const struct stele_setting_r
     return NULL;
 }
 
+const char *stele_setting_name(const struct stele_setting_row *row, int rank)
+{
+    return rank < NAMES_MAX ? row_name(row, rank) : NULL;
+}
+
+const char *stele_settings_given(const struct stele_settings *settings, const char *name, const char **out_origin)
+{
+    int place = settings->slots[slot_of(settings, name)] - 1;
+    STELE_ASSERT(place >= 0 && place % PLACES < NAMES_MAX);
+    *out_origin = settings->values[place / PLACES].origins[place % PLACES];
+    return settings->values[place / PLACES].texts[place % PLACES];
+}
+
 const char *stele_settings_in_force(const struct stele_settings *settings, const struct stele_setting_row *row,
                                     char number[STELE_SETTING_NUMBER_BYTES], const char **out_origin)
 {

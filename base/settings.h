@@ -81,6 +81,11 @@ STELE_MUST_CHECK enum stele_err stele_settings_copy(const struct stele_settings 
 /** The row of a name: a topic's, or a node's with its synonyms. NULL when there is none; `error` names the nearest. */
 const struct stele_setting_row *stele_settings_find(const struct stele_setting_row *rows, int count, const char *name,
                                                     bool of_topic, struct stele_error *error);
+/** Returns the names of a row in order of precedence, from rank 0; NULL after the last. */
+const char *stele_setting_name(const struct stele_setting_row *row, int rank);
+/** Returns the value that was set under exactly this name, or NULL. It and *out_origin are borrowed until the next
+ * change. The name must be a row's name or a synonym (assertion). */
+const char *stele_settings_given(const struct stele_settings *settings, const char *name, const char **out_origin);
 enum { STELE_SETTING_NUMBER_BYTES = 24 };
 /** What holds of a row, in the row's own unit: NULL, borrowed, or written into `number`. *out_origin: as given to set,
  * NULL for the default. */

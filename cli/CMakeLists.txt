@@ -28,6 +28,7 @@ stele_module(cli
         options.c
         progress.c
         rates.c
+        shadows.c
     DEPS stele::host PkgConfig::CJSON)
 
 add_executable(stele stele.c)

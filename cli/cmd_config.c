@@ -2,6 +2,7 @@
 #include "cli/document.h"
 #include "cli/options.h"
 #include "cli/rates.h"
+#include "cli/shadows.h"
 #include "host/clock.h"
 
 #include <stdlib.h>
@@ -45,12 +46,6 @@ static int kind_of(const struct stele_cli *cli, const struct config *config, int
     }
 
 /* describe and history */
-
-static const char *origin_of(int origin)
-{
-    static const char *const names[] = {"default", "start", "cluster", "node", "topic"};
-    return origin >= 0 && origin < (int)STELE_ARRAY_LEN(names) ? names[origin] : "unknown";
-}
 
 struct subject {
     struct stele_client *client;
@@ -104,7 +99,7 @@ static void add_setting(struct stele_document *document, cJSON *list, const stru
     cJSON *row = stele_document_row(document, list);
     stele_document_text(document, row, "name", setting->name);
     stele_document_text(document, row, "value", setting->value);
-    stele_document_text(document, row, "origin", origin_of(setting->origin));
+    stele_document_text(document, row, "origin", stele_cli_origin_name(setting->origin));
     stele_document_text(document, row, "origin_detail", setting->origin_detail);
     stele_document_text(document, row, "default", setting->default_value);
     stele_document_flag(document, row, "dynamic", setting->is_dynamic);
@@ -272,12 +267,14 @@ static int alter(const struct stele_cli *cli, const struct config *config, const
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
-    struct stele_result result =
-        stele_config_alter(client, kind, config->topic == NULL ? "" : config->topic, settings, config->is_check);
-    stele_client_free(client);
+    struct stele_config_shadows *shadows = NULL;
+    struct stele_result result = stele_config_alter_with_shadows(
+        client, kind, config->topic == NULL ? "" : config->topic, settings, config->is_check, &shadows);
     status = stele_cli_report(cli, &result);
-    if (status != STELE_CLI_DONE)
+    if (status != STELE_CLI_DONE) {
+        stele_client_free(client);
         return status;
+    }
     stele_document_init(&document);
     stele_document_text(&document, document.root, "of", kinds[kind]);
     stele_document_text(&document, document.root, "topic", config->topic);
@@ -288,7 +285,13 @@ static int alter(const struct stele_cli *cli, const struct config *config, const
         stele_document_text(&document, row, "name", settings[i].name);
         if (is_set)
             stele_document_text(&document, row, "value", settings[i].value);
+        stele_shadows_add(&document, row, shadows, settings[i].name, is_set);
     }
+    stele_document_numbers(&document, document.root, "unchecked_nodes", shadows->unchecked_nodes,
+                           shadows->unchecked_count);
+    stele_shadows_warn(shadows, is_set);
+    stele_config_shadows_free(shadows);
+    stele_client_free(client);
     (void)stele_document_print(&document, cli, &status);
     stele_document_deinit(&document);
     return status;
@@ -331,7 +334,9 @@ const struct stele_cli_command stele_cmd_config_set = {
     .words_min = 1,
     .words_max = STELE_CLI_LIST_MAX,
     .summary = "change settings at run time, all of them or none",
-    .details = "Holds at once and after a restart. docs/settings.md says which may change at run time.",
+    .details =
+        "Holds at once and after a restart. docs/settings.md says which may change at run time. If a synonym, a node "
+        "or topic override, or a start-up value wins over the change, a warning names it; the exit code is still 0.",
     .options = change_options,
     .line_bytes = sizeof(struct config),
     .run = run_set,

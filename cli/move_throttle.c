@@ -1,5 +1,7 @@
 #include "cli/move_throttle.h"
 
+#include "cli/shadows.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -82,7 +84,12 @@ static int set_rates(const struct stele_cli *cli, struct stele_client *client, i
     char text[24];
     (void)snprintf(text, sizeof(text), "%lld", (long long)rate);
     const struct stele_setting settings[] = {{LEADER_RATE, text}, {FOLLOWER_RATE, text}, {NULL, NULL}};
-    struct stele_result result = stele_config_alter(client, STELE_CONFIG_CLUSTER, "", settings, false);
+    struct stele_config_shadows *shadows = NULL;
+    struct stele_result result =
+        stele_config_alter_with_shadows(client, STELE_CONFIG_CLUSTER, "", settings, false, &shadows);
+    if (result.code == 0)
+        stele_shadows_warn(shadows, true);
+    stele_config_shadows_free(shadows);
     return stele_cli_report_controlled(cli, &result);
 }
 

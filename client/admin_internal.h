@@ -29,6 +29,10 @@ bool stele_client__wait_to_retry(struct stele_client *client, struct stele_backo
                                  int64_t until);
 /** Gives a failure a text, unless the node gave one; returns the failure. */
 enum stele_err stele_client__explain(struct stele_client *client, struct stele_waited *waited);
+/** Looks up a node's address. For a negative id *out_node is NULL, which means any node.
+ * Errors: BROKER_ID_NOT_REGISTERED, and those of a metadata request. */
+STELE_MUST_CHECK enum stele_err stele_client__find_node(struct stele_client *client, int32_t node_id,
+                                                        struct stele_client_node **out_node, struct stele_error *error);
 /** The partition of a request, whose topic id and leader epoch are filled in for every try. */
 struct stele_place {
     const char *topic;

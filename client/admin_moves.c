@@ -15,9 +15,8 @@ static void take_places(struct stele_waited *waited, const struct stele_response
         waited->err = stele_client__take_nodes(client, metadata->nodes, metadata->node_count);
 }
 
-/* NULL for -1: whoever answers. Errors: BROKER_ID_NOT_REGISTERED. */
-static enum stele_err find_node(struct stele_client *client, int32_t node_id, struct stele_client_node **out_node,
-                                struct stele_error *error)
+enum stele_err stele_client__find_node(struct stele_client *client, int32_t node_id,
+                                       struct stele_client_node **out_node, struct stele_error *error)
 {
     struct stele_waited waited = {.take = take_places, .error = error, .arg = client};
     struct stele_request request = {.header.api = STELE_API_METADATA};
@@ -72,7 +71,7 @@ struct stele_result stele_replicas_move(struct stele_client *client, int32_t nod
         replicas[i] = (struct stele_moved_replica){
             .topic = moves[i].topic, .partition = moves[i].partition, .directory = moves[i].directory};
     if (err == STELE_OK)
-        err = find_node(client, node_id, &waited.node, &error);
+        err = stele_client__find_node(client, node_id, &waited.node, &error);
     if (err == STELE_OK)
         err = stele_client__wait_for(client, &waited, &request);
     stele_mem_free(mem, replicas);
@@ -150,7 +149,7 @@ struct stele_result stele_replicas_describe(struct stele_client *client, int32_t
     while (topics != NULL && topics[request.body.describe_log_dirs.topic_count] != NULL)
         request.body.describe_log_dirs.topic_count++;
     if (err == STELE_OK)
-        err = find_node(client, node_id, &waited.node, &error);
+        err = stele_client__find_node(client, node_id, &waited.node, &error);
     if (err == STELE_OK)
         err = stele_client__wait_for(client, &waited, &request);
     struct stele_result result = stele_answer_finish(err, &error, placed, &made);

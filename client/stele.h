@@ -210,6 +210,32 @@ STELE_EXPORT void stele_config_free(struct stele_config *config);
 STELE_EXPORT struct stele_result stele_config_alter(struct stele_client *client, int kind, const char *subject,
                                                     const struct stele_setting *settings, bool is_check);
 
+/** A value that applies in place of a changed setting. */
+struct stele_config_shadow {
+    const char *changed;       /* the name that was set or unset */
+    const char *name, *value;  /* what wins, as it was set */
+    int origin;                /* STELE_CONFIG_OF_ */
+    const char *origin_detail; /* "--set", a file and line, "" */
+    const char *subject;       /* a topic, a node id, or "" for the cluster */
+    int32_t more_topics;       /* further topics that set `name` and are not listed */
+};
+
+struct stele_config_shadows {
+    size_t shadow_count;
+    const struct stele_config_shadow *const *shadows;
+    size_t unchecked_count;
+    const int32_t *unchecked_nodes; /* their start-up configuration could not be checked */
+};
+
+/** Like stele_config_alter, and reports the values that shadow the change: synonyms, node and topic overrides, start-up
+ * values. It may query each node, for up to 5 seconds each. A controller of release 0.3 reports none. On success the
+ * caller frees *out_shadows. If memory runs out, the change may have been applied. */
+STELE_EXPORT struct stele_result stele_config_alter_with_shadows(struct stele_client *client, int kind,
+                                                                 const char *subject,
+                                                                 const struct stele_setting *settings, bool is_check,
+                                                                 struct stele_config_shadows **out_shadows);
+STELE_EXPORT void stele_config_shadows_free(struct stele_config_shadows *shadows);
+
 struct stele_segment_description {
     int64_t base_offset;
     int64_t next_offset; /* of the segment after it, or the end */

@@ -82,6 +82,7 @@ stele_module(node
         replica_session.c
         samples.c
         session.c
+        setting_shadows.c
         settings.c
         shard.c
         slowlog.c

@@ -4,6 +4,7 @@
 #include "node/controller.h"
 #include "node/node_struct.h"
 #include "node/partition.h"
+#include "node/setting_shadows.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -39,6 +40,7 @@ static void serve(struct stele_controller *control)
     node->is_ready = true;
     stele_controller_begin_rounds(control);
     stele_controller_take_new_settings(control); /* of records that came meanwhile */
+    stele_setting_shadows_log(control);
     stele_reconcile_stir(&control->reconcile);
     stele_moves_resume(control);
     node->options.ready(node->options.arg, STELE_OK, NULL);

@@ -4,6 +4,7 @@
 #include "node/node.h"
 #include "node/node_struct.h"
 #include "node/server_call.h"
+#include "node/setting_shadows.h"
 #include "node/settings.h"
 #include "replication/min_isr.h"
 #include "replication/placement.h"
@@ -25,6 +26,7 @@ struct settings_call {
     char node_text[SUBJECT_BYTES];
     struct stele_image_topic *topic;
     struct stele_active_turn turn; /* of a change */
+    struct stele_setting_shadows shadows;
     bool is_alter;
     int32_t min_isr; /* that would hold where a topic has none of its own, or of the topic */
     bool flushes;    /* likewise flush.before.ack */
@@ -251,7 +253,21 @@ static enum stele_err check_names(const struct view *view, struct stele_error *e
                                 error) == NULL)
             return STELE_INVALID_CONFIG;
     }
+    for (size_t i = 0; i < view->request->altered_count; i++) {
+        if (stele_settings_find(rows, count, view->request->altered[i].name,
+                                view->settings->kind == STELE_SUBJECT_TOPIC, error) == NULL)
+            return STELE_INVALID_CONFIG;
+    }
     return STELE_OK;
+}
+
+/* False: memory ran out. */
+static bool find_shadows(struct settings_call *settings, const struct stele_altered_setting *altered, size_t count)
+{
+    const struct stele_alter_settings_request change = {
+        .kind = settings->kind, .subject = settings->subject, .settings = altered, .setting_count = count};
+    return stele_setting_shadows_find(settings->control, &change, !settings->is_alter, &settings->call->arena,
+                                      &settings->shadows) == STELE_OK;
 }
 
 static bool view_all(struct view *view, struct stele_describe_settings_response *response)
@@ -291,8 +307,12 @@ static void describe_arrived(struct stele_task *task)
         response->err = check_names(&view, &error);
     if (response->err != STELE_OK)
         response->message = copy(&view, error.text);
+    else if (view.request->altered_count > 0)
+        view.has_no_memory = !find_shadows(settings, view.request->altered, view.request->altered_count);
     else if (!view_all(&view, response))
         view.has_no_memory = true;
+    response->shadows = settings->shadows.items;
+    response->shadow_count = settings->shadows.count;
     settings->has_no_memory = view.has_no_memory;
     go_home(settings);
 }
@@ -307,8 +327,15 @@ void stele_handle_describe_settings(struct stele_server_call *call)
 static void answer_alter(struct settings_call *settings, enum stele_err err, const char *message)
 {
     const char *kept = stele_arena_string(&settings->call->arena, message, strlen(message));
+    if (err != STELE_OK)
+        settings->shadows.count = settings->shadows.unchecked_count = 0;
     settings->call->response.body.alter_settings =
-        (struct stele_alter_settings_response){.err = err, .message = kept != NULL ? kept : ""};
+        (struct stele_alter_settings_response){.err = err,
+                                               .message = kept != NULL ? kept : "",
+                                               .shadows = settings->shadows.items,
+                                               .shadow_count = settings->shadows.count,
+                                               .unchecked_nodes = settings->shadows.unchecked_nodes,
+                                               .unchecked_count = settings->shadows.unchecked_count};
     go_home(settings);
 }
 
@@ -509,6 +536,8 @@ static void turn_begins(struct stele_active_turn *turn)
             : stele_error_set(&error, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
     if (err == STELE_OK)
         err = check_alter(settings, &error);
+    if (err == STELE_OK && !find_shadows(settings, request->settings, request->setting_count))
+        err = stele_error_set(&error, STELE_NO_MEMORY, "memory ran out");
     bool is_written = err == STELE_OK && !request->validate_only && request->setting_count > 0;
     if (is_written)
         err = add_records(settings, &error);

@@ -153,6 +153,20 @@ struct stele_describe_settings_request {
     size_t name_count;
     bool with_doc;
     bool with_history;
+    /* If there are any, the response has no settings, only the start-up values of the responding node that shadow these
+     * changes. Release 0.3 ignores the field and returns settings. */
+    const struct stele_altered_setting *altered;
+    size_t altered_count;
+};
+
+/** A value that applies in place of a changed setting. */
+struct stele_setting_shadow {
+    const char *changed;      /* the name in the request */
+    const char *name, *value; /* what wins, as it was set */
+    enum stele_setting_origin origin;
+    const char *origin_detail; /* "--set", a file and line, "" */
+    const char *subject;       /* a topic, or the id of the node on which the value wins */
+    int32_t more_topics;       /* further topics that set `name` and are not listed */
 };
 
 struct stele_described_setting {
@@ -181,6 +195,8 @@ struct stele_describe_settings_response {
     size_t setting_count;
     const struct stele_setting_change *changes; /* oldest first */
     size_t change_count;
+    const struct stele_setting_shadow *shadows;
+    size_t shadow_count;
 };
 
 struct stele_altered_setting {
@@ -199,6 +215,10 @@ struct stele_alter_settings_request {
 struct stele_alter_settings_response {
     enum stele_err err;
     const char *message; /* which of them is wrong, and why */
+    const struct stele_setting_shadow *shadows;
+    size_t shadow_count;
+    const int32_t *unchecked_nodes; /* their start-up values may shadow it too: ask each with DESCRIBE_SETTINGS */
+    size_t unchecked_count;
 };
 
 struct stele_describe_log_partition {

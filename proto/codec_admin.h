@@ -136,12 +136,30 @@ STELE_CODEC_MESSAGE(init_producer_id_request, struct stele_init_producer_id_requ
 STELE_CODEC_MESSAGE(init_producer_id_response, struct stele_init_producer_id_response,
                     Stele__Wire__InitProducerIdResponse, INIT_PRODUCER_ID_RESPONSE)
 
+#define ALTERED_SETTING(F)                                                                                             \
+    F(text, name)                                                                                                      \
+    F(text0, value)
+STELE_CODEC_MESSAGE(altered_setting, struct stele_altered_setting, Stele__Wire__AlteredSetting, ALTERED_SETTING)
+STELE_CODEC_ARRAY(altered_setting, struct stele_altered_setting, Stele__Wire__AlteredSetting)
+
+#define SETTING_SHADOW(F)                                                                                              \
+    F(text, changed)                                                                                                   \
+    F(text, name)                                                                                                      \
+    F(text, value)                                                                                                     \
+    F(choice, origin, STELE_SETTING_OF_TOPIC)                                                                          \
+    F(text, origin_detail)                                                                                             \
+    F(text, subject)                                                                                                   \
+    F(int, more_topics)
+STELE_CODEC_MESSAGE(setting_shadow, struct stele_setting_shadow, Stele__Wire__SettingShadow, SETTING_SHADOW)
+STELE_CODEC_ARRAY(setting_shadow, struct stele_setting_shadow, Stele__Wire__SettingShadow)
+
 #define DESCRIBE_SETTINGS_REQUEST(F)                                                                                   \
     F(choice, kind, STELE_SUBJECT_TOPIC)                                                                               \
     F(text, subject)                                                                                                   \
     F(texts, names, name_count)                                                                                        \
     F(int, with_doc)                                                                                                   \
-    F(int, with_history)
+    F(int, with_history)                                                                                               \
+    F(list, altered, altered_count, altered_setting)
 STELE_CODEC_MESSAGE(describe_settings_request, struct stele_describe_settings_request,
                     Stele__Wire__DescribeSettingsRequest, DESCRIBE_SETTINGS_REQUEST)
 
@@ -170,15 +188,10 @@ STELE_CODEC_ARRAY(setting_change, struct stele_setting_change, Stele__Wire__Sett
     F(err, err)                                                                                                        \
     F(text, message)                                                                                                   \
     F(list, settings, setting_count, described_setting)                                                                \
-    F(list, changes, change_count, setting_change)
+    F(list, changes, change_count, setting_change)                                                                     \
+    F(list, shadows, shadow_count, setting_shadow)
 STELE_CODEC_MESSAGE(describe_settings_response, struct stele_describe_settings_response,
                     Stele__Wire__DescribeSettingsResponse, DESCRIBE_SETTINGS_RESPONSE)
-
-#define ALTERED_SETTING(F)                                                                                             \
-    F(text, name)                                                                                                      \
-    F(text0, value)
-STELE_CODEC_MESSAGE(altered_setting, struct stele_altered_setting, Stele__Wire__AlteredSetting, ALTERED_SETTING)
-STELE_CODEC_ARRAY(altered_setting, struct stele_altered_setting, Stele__Wire__AlteredSetting)
 
 #define ALTER_SETTINGS_REQUEST(F)                                                                                      \
     F(choice, kind, STELE_SUBJECT_TOPIC)                                                                               \
@@ -190,7 +203,9 @@ STELE_CODEC_MESSAGE(alter_settings_request, struct stele_alter_settings_request,
 
 #define ALTER_SETTINGS_RESPONSE(F)                                                                                     \
     F(err, err)                                                                                                        \
-    F(text, message)
+    F(text, message)                                                                                                   \
+    F(list, shadows, shadow_count, setting_shadow)                                                                     \
+    F(ints, unchecked_nodes, unchecked_count)
 STELE_CODEC_MESSAGE(alter_settings_response, struct stele_alter_settings_response, Stele__Wire__AlterSettingsResponse,
                     ALTER_SETTINGS_RESPONSE)
 
