@@ -135,6 +135,12 @@ static void answer_alter(const struct stele_request *request, struct stele_respo
     note(asked, alter->subject, (int)alter->kind * 10 + alter->validate_only);
     response->body.alter_settings = (struct stele_alter_settings_response){
         .err = asked->err, .message = asked->err == STELE_OK ? "" : "segment.bytes: too small"};
+    static const struct stele_setting_shadow shadows[] = {
+        {"log.roll.hours", "log.roll.ms", "5", STELE_SETTING_OF_CLUSTER, "", "1", 0},
+        {"log.roll.hours", "log.roll.ms", "5", STELE_SETTING_OF_CLUSTER, "", "2", 0},
+        {"log.roll.hours", "segment.ms", "6", STELE_SETTING_OF_TOPIC, "", "t", 7}};
+    response->body.alter_settings.shadows = shadows;
+    response->body.alter_settings.shadow_count = STELE_ARRAY_LEN(shadows);
 }
 
 static void answer_describe_settings(const struct stele_request *request, struct stele_response *response,
@@ -293,6 +299,22 @@ static struct stele_result call_config(struct stele_client *client)
     return result;
 }
 
+static struct stele_result call_alter_with_shadows(struct stele_client *client)
+{
+    const struct stele_setting altered[] = {{"log.roll.hours", "1"}, {"log.retention.ms", NULL}, {NULL, NULL}};
+    struct stele_config_shadows *found = NULL;
+    struct stele_result result =
+        stele_config_alter_with_shadows(client, STELE_CONFIG_CLUSTER, "", altered, true, &found);
+    if (result.code != 0)
+        return result;
+    assert_int_equal(found->shadow_count, 2);
+    assert_string_equal(found->shadows[0]->name, "log.roll.ms");
+    assert_string_equal(found->shadows[0]->subject, "");
+    assert_int_equal(found->shadows[1]->more_topics, 7);
+    stele_config_shadows_free(found);
+    return result;
+}
+
 static struct stele_result call_alter(struct stele_client *client)
 {
     const struct stele_setting altered[] = {{"segment.bytes", "1"}, {"retention.ms", NULL}, {NULL, NULL}};
@@ -365,6 +387,7 @@ static const struct admin_case cases[] = {
     {call_delete_records, STELE_API_DELETE_RECORDS, " 4", false},
     {call_config, STELE_API_DESCRIBE_SETTINGS, "t 2 0 doc history", false},
     {call_alter, STELE_API_ALTER_SETTINGS, "t 21", false},
+    {call_alter_with_shadows, STELE_API_ALTER_SETTINGS, " 11", false},
     {call_logs, STELE_API_DESCRIBE_LOG, NULL, true},
     {call_node, STELE_API_NODE_STATUS, "metrics 20", false},
 };
