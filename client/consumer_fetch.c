@@ -9,6 +9,8 @@
 
 #include "base/check.h"
 
+#include <stdio.h>
+
 enum { READY_MAX = 2 /* ranges held unread before the next request waits */ };
 
 /* Fetchers */
@@ -121,12 +123,20 @@ static const uint8_t *whole_batches(struct assigned *assigned, const uint8_t *at
 }
 
 /* Damage that the node knows of does not heal by asking again; what came before it is to be read first. */
-static void take_refusal(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err)
+static void take_refusal(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err,
+                         int64_t damaged_end)
 {
+    char text[200];
     bool is_final = err == STELE_CORRUPT_MESSAGE && stele_consumer__is_tired(consumer, assigned) &&
                     assigned->position >= assigned->fetched;
-    if (is_final || !stele_client__retry(consumer->client, &assigned->backoff, err))
-        stele_consumer__fail(consumer, assigned, err, stele_err_text(err));
+    if (!is_final && stele_client__retry(consumer->client, &assigned->backoff, err))
+        return;
+    if (damaged_end > 0)
+        (void)snprintf(
+            text, sizeof(text),
+            "offsets %lld to %lld are missing or fail their checksum; restore the files, or continue from offset %lld",
+            (long long)assigned->fetched, (long long)damaged_end - 1, (long long)damaged_end);
+    stele_consumer__fail(consumer, assigned, err, damaged_end > 0 ? text : stele_err_text(err));
 }
 
 /* Not one whole batch that is new: a larger one than was asked for, or bytes that are none. */
@@ -138,7 +148,7 @@ static void take_nothing(struct stele_consumer *consumer, struct assigned *assig
         return;
     }
     assigned->doubted = assigned->fetched;
-    take_refusal(consumer, assigned, STELE_CORRUPT_MESSAGE);
+    take_refusal(consumer, assigned, STELE_CORRUPT_MESSAGE, 0);
 }
 
 static void take_records(struct stele_consumer *consumer, struct assigned *assigned,
@@ -257,7 +267,7 @@ static void take_result(struct fetcher *fetcher, const struct stele_fetch_result
     } else {
         if (!take_hint(consumer, result, answer))
             stele_refresh__note(&consumer->refresh, result->err);
-        take_refusal(consumer, assigned, result->err);
+        take_refusal(consumer, assigned, result->err, result->damaged_end_offset);
     }
 }
 

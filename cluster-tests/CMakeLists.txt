@@ -3,6 +3,7 @@ add_library(stele_sim STATIC
     sim/sim_disk.c
     sim/sim_disk_crash.c
     sim/sim_disk_faults.c
+    sim/sim_file_loss.c
     sim/sim_image.c
     sim/sim_names.c)
 add_library(stele::sim ALIAS stele_sim)
@@ -15,6 +16,7 @@ stele_test(test/test_sim_disk_faults.c DEPS stele_disk_test_support)
 
 # The world: nodes and clients of the real core on virtual time.
 add_library(stele_sim_world STATIC
+    sim/cluster_log.c
     sim/sim_client.c
     sim/sim_net.c
     sim/sim_net_faults.c
@@ -38,7 +40,6 @@ set(sim_cluster_sources
     sim/cluster_client.c
     sim/cluster_config.c
     sim/cluster_faults.c
-    sim/cluster_log.c
     sim/cluster_operator.c
     sim/cluster_plan.c
     sim/cluster_quorum.c
@@ -159,6 +160,12 @@ add_library(stele_cluster_nodes STATIC sim/cluster_nodes.c)
 target_link_libraries(stele_cluster_nodes PRIVATE stele_flags PUBLIC stele::sim_world stele::storage)
 add_library(stele_one_partition STATIC test/one_partition.c)
 target_link_libraries(stele_one_partition PRIVATE stele_flags PUBLIC stele_cluster_nodes stele_test_support)
+stele_test(test/test_cluster_file_loss.c DEPS stele_one_partition TIMEOUT 600)
+if(TARGET stele_guarded)
+    add_executable(file_loss_guarded test/test_cluster_file_loss.c)
+    target_compile_definitions(file_loss_guarded PRIVATE STELE_MUTATIONS)
+    target_link_libraries(file_loss_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
+endif()
 stele_test(test/test_cluster_forward.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_memory.c DEPS stele_one_partition)
 stele_test(test/test_cluster_metrics.c DEPS stele_one_partition)

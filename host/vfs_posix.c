@@ -246,6 +246,15 @@ static enum stele_err posix_size(struct stele_file *file, int64_t *out_bytes)
     return STELE_OK;
 }
 
+/* Not fstat: reading the timestamps makes Linux update them at full precision on the next write. */
+static bool posix_is_lost(struct stele_file *file, int64_t bytes)
+{
+    const unsigned mask = STATX_NLINK | STATX_SIZE;
+    struct statx stat;
+    return statx(fd_of(file), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, mask, &stat) == 0 &&
+           (stat.stx_mask & mask) == mask && (stat.stx_nlink == 0 || (int64_t)stat.stx_size < bytes);
+}
+
 /* One read that may not wait, at both ends of the range, tells what lies in the page cache. */
 static enum stele_residency posix_resident(struct stele_file *file, int64_t pos, int64_t bytes)
 {
@@ -501,6 +510,7 @@ static const struct stele_vfs_ops posix_ops = {
     .truncate = posix_truncate,
     .allocate = posix_allocate,
     .size = posix_size,
+    .is_lost = posix_is_lost,
     .resident = posix_resident,
     .map = posix_map,
     .unmap = posix_unmap,

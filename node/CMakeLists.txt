@@ -64,6 +64,7 @@ stele_module(node
         partition_doubt.c
         partition_flush.c
         partition_follow.c
+        partition_integrity.c
         partition_move.c
         partition_name.c
         partition_open.c

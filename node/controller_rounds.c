@@ -29,7 +29,7 @@ struct stele_round {
     struct stele_log_points *points; /* of all */
     int count;
     enum stele_err err;
-    bool has_written;
+    bool has_written, writes_replicas;
     struct stele_list waits; /* who asked before it began */
     void (*done)(struct stele_controller *control, enum stele_err err);
 };
@@ -86,6 +86,8 @@ static void gather_points(struct gather *gather)
         if (partition->log == NULL && !STELE_GUARD(22))
             continue;
         set_points(points, partition->topic, partition->key.number, partition->dir);
+        points->topic_id = partition->key.topic_id;
+        points->extent = partition->open.expected;
         gather->count++;
         if (partition->log != NULL && partition->state != STELE_PARTITION_OPENING) {
             take_points(points, partition->log);
@@ -182,6 +184,11 @@ static void write_work(struct stele_job *job)
 {
     struct stele_round *round = STELE_CONTAINER_OF(job, struct stele_round, job);
     round->err = stele_log_dirs_checkpoint(round->control->dirs, round->points, round->count);
+    if (round->writes_replicas) {
+        enum stele_err err = stele_log_dirs_checkpoint_replicas(
+            round->control->dirs, &round->control->node->options.boot_id, round->points, round->count);
+        round->err = round->err == STELE_OK ? err : round->err;
+    }
     round->has_written = true;
 }
 
@@ -228,6 +235,7 @@ static void all_gathered(struct stele_round *round)
             memcpy(&round->points[round->count], gather->points, (size_t)gather->count * sizeof(*round->points));
         round->count += gather->count;
     }
+    round->writes_replicas = control->mlog.image.level >= STELE_FEATURE_REPLICA_EVIDENCE;
     round->job = (struct stele_job){.work = write_work, .done = write_done};
     stele_controller_job(control, &round->job);
 }

@@ -112,6 +112,8 @@ static bool fill(struct fetch *all, struct stele_fetch_result *result, const str
         result->last_stable_offset = read->last_stable_offset;
         result->log_start_offset = read->log_start_offset;
     }
+    if (read->op.err == STELE_DAMAGED_RANGE)
+        result->damaged_end_offset = read->damaged_end_offset;
     if (read->op.err != STELE_OK)
         return true;
     result->diverging_epoch = read->diverging.epoch;

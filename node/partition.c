@@ -1,4 +1,5 @@
 #include "node/partition.h"
+#include "node/partition_integrity.h"
 #include "node/partition_repair.h"
 
 #include "base/check.h"
@@ -233,6 +234,14 @@ void stele_partition_fail(struct stele_partition *partition)
 {
     if (partition->state != STELE_PARTITION_OPENING && partition->state != STELE_PARTITION_OPEN)
         return;
+    if (partition->log != NULL && !partition->is_held &&
+        !stele_log_dirs_is_offline(partition->shard->node->control.dirs, partition->dir) &&
+        stele_log_has_lost_files(partition->log)) {
+        if (partition->state == STELE_PARTITION_OPEN)
+            stele_integrity_files_lost(partition);
+        partition->has_lost_files = true;
+        return;
+    }
     partition->state = STELE_PARTITION_OFFLINE;
     dir_state(partition)->has_failed_log = true;
     stele_timer_cancel(partition->shard->wheel, &partition->flush_timer);

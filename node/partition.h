@@ -82,6 +82,7 @@ struct stele_read_op {
     size_t aborted_count;
     int64_t seen_bytes; /* what readers could see of the log, ever, when it was read */
     bool was_following;
+    int64_t damaged_end_offset; /* with DAMAGED_RANGE: the first offset after it; 0: not known */
     /* Instead of records: where both logs agree at most, (-1, -1) for none; who should be read from, -1 for nobody. */
     struct stele_epoch_end diverging;
     int32_t read_replica;
@@ -157,6 +158,9 @@ struct stele_partition_setup {
     struct stele_log_config config;
     bool was_clean;
     int64_t recovery_point, log_start_offset, high_watermark; /* of the checkpoints */
+    bool is_at_start;                                         /* it was assigned to this node before the node started */
+    bool has_kept_cache;              /* the page cache has survived since `expected` was recorded */
+    struct stele_log_extent expected; /* of the replica checkpoint */
 };
 
 struct stele_partition {
@@ -238,6 +242,10 @@ struct stele_partition {
     void (*open_done)(struct stele_partition *partition, void *arg); /* on the control shard; err in told_err */
     void *open_arg;
 
+    /* lost records or files (node/partition_integrity.h) */
+    bool is_quarantined, has_lost_files;
+    struct stele_task reopen_task;
+
     struct stele_task failed_task; /* tells the control plane that it is offline, once */
     bool is_failed_told;
     struct stele_list failed_link; /* the control plane's */
@@ -309,7 +317,7 @@ void stele_partition_send_config(struct stele_partition *partition, const struct
 void stele_partition_retain(struct stele_partition *partition);
 void stele_partition_expire(struct stele_partition *partition);
 
-/** Takes it offline, answers what waits. */
+/** Takes it offline, answers what waits. A log that failed because it lost files is opened again instead. */
 void stele_partition_fail(struct stele_partition *partition);
 
 /** Stopping: what waits for a later moment is tried now, and answered with an error when that fails. */

@@ -3,6 +3,7 @@
 #include "node/isr_wish.h"
 #include "node/node_struct.h"
 #include "node/partition.h"
+#include "node/partition_integrity.h"
 #include "node/partition_repair.h"
 
 #include <stdio.h>
@@ -11,6 +12,7 @@
 enum { OPEN_RETRY_MS = 500 };
 
 static void open_next(struct stele_shard *shard);
+static void use_opened(struct stele_partition *partition);
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wconversion"
@@ -85,6 +87,8 @@ static void open_work(struct stele_job *job)
     struct stele_vfs *vfs = job->env->vfs;
     enum stele_err err = partition->is_unmade ? vfs->ops->mkdir(vfs, partition->path) : STELE_OK;
     partition->open_error.text[0] = 0;
+    if (partition->has_lost_files)
+        err = stele_integrity_restore_directory(partition, job->env);
     if (err == STELE_OK || err == STELE_EXISTS)
         err = stele_log_open(&partition->open, &partition->opened, &partition->report, &partition->open_error);
     if (err == STELE_OK) {
@@ -109,6 +113,15 @@ static bool try_again(struct stele_partition *partition)
     return true;
 }
 
+static bool is_quarantined(struct stele_partition *partition)
+{
+    struct stele_shard *shard = partition->shard;
+    bool waits = stele_integrity_must_wait(partition);
+    if (waits)
+        stele_shard_arm(shard, &partition->unlink_timer, stele_env_mono_ms(shard->env) + OPEN_RETRY_MS);
+    return waits;
+}
+
 static void start_opening(struct stele_partition *partition)
 {
     if (partition->hh.tbl == NULL && !table_add(partition->shard, partition)) {
@@ -119,6 +132,8 @@ static void start_opening(struct stele_partition *partition)
             tell_opened(partition);
         return;
     }
+    partition->open.is_replicated = partition->replica.state.replicas.count - partition->replica.state.adding.count > 1;
+    partition->open.must_exist = partition->open.must_exist && stele_integrity_is_relied_on(partition);
     partition->job_count++;
     stele_list_push(&partition->shard->opening, &partition->opening_link);
     open_next(partition->shard);
@@ -127,7 +142,11 @@ static void start_opening(struct stele_partition *partition)
 void stele_partition__open_again(struct stele_partition *partition)
 {
     STELE_ASSERT(partition->state == STELE_PARTITION_OPENING);
-    if (!partition->shard->is_stopping && !partition->shard->is_closed)
+    if (partition->shard->is_stopping || partition->shard->is_closed || is_quarantined(partition))
+        return;
+    if (partition->opened != NULL)
+        use_opened(partition);
+    else
         start_opening(partition);
 }
 
@@ -150,6 +169,26 @@ static void use_config(struct stele_partition *partition, const struct stele_log
     stele_partition__arm_flush(partition);
 }
 
+static void use_opened(struct stele_partition *partition)
+{
+    struct stele_shard *shard = partition->shard;
+    partition->log = partition->opened;
+    partition->opened = NULL;
+    partition->open.written_end = 0;
+    partition->has_lost_files = false;
+    partition->state = STELE_PARTITION_OPEN;
+    stele_log_attach(partition->log, shard->cache);
+    shard->is_changed = true;
+    if (!partition->is_named)
+        stele_partition__name(partition);
+    if (partition->has_next_config)
+        stele_log_set_config(partition->log, &partition->next_config);
+    stele_replica__opened(partition);
+    stele_partition__advance(partition);
+    stele_partition__arm_flush(partition);
+    stele_partition__arm_unlink(partition);
+}
+
 static void open_done(struct stele_job *job)
 {
     struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, open_job);
@@ -163,24 +202,17 @@ static void open_done(struct stele_job *job)
     }
     if (partition->open_error.err == STELE_OK && partition->state != STELE_PARTITION_OPENING)
         (void)stele_error_set(&partition->open_error, STELE_OFFLINE, "its log directory failed meanwhile");
-    if (partition->open_error.err != STELE_OK) {
-        if (!try_again(partition))
-            open_failed(partition);
-    } else {
-        partition->log = partition->opened;
-        partition->opened = NULL;
-        partition->open.written_end = 0;
-        partition->state = STELE_PARTITION_OPEN;
-        stele_log_attach(partition->log, shard->cache);
-        shard->is_changed = true;
-        if (!partition->is_named)
-            stele_partition__name(partition);
-        if (partition->has_next_config)
-            stele_log_set_config(partition->log, &partition->next_config);
-        stele_replica__opened(partition);
-        stele_partition__advance(partition);
-        stele_partition__arm_flush(partition);
-        stele_partition__arm_unlink(partition);
+    bool is_missing = partition->open_error.err == STELE_NOT_FOUND && partition->open.must_exist &&
+                      partition->state == STELE_PARTITION_OPENING;
+    if (partition->open_error.err == STELE_OK || is_missing) {
+        partition->open.must_exist = false;
+        stele_integrity_check_opened(partition);
+        if (partition->is_quarantined)
+            stele_partition__open_again(partition);
+        else
+            use_opened(partition);
+    } else if (!try_again(partition)) {
+        open_failed(partition);
     }
     if (!partition->is_told)
         tell_opened(partition);
@@ -246,7 +278,12 @@ static enum stele_err fill(struct stele_partition *partition, const struct stele
                                               .was_clean = setup->was_clean,
                                               .recovery_point = setup->recovery_point,
                                               .log_start_offset = setup->log_start_offset,
-                                              .high_watermark = setup->high_watermark};
+                                              .high_watermark = setup->high_watermark,
+                                              .expected = setup->expected,
+                                              .must_exist = setup->is_at_start};
+    if (setup->has_kept_cache &&
+        setup->state.replicas.count == 1) /* with other replicas, a lost tail is fetched again */
+        partition->open.written_end = setup->expected.high_watermark;
     if (setup->why_offline != NULL)
         (void)stele_error_set(&partition->open_error, STELE_OFFLINE, "%s", setup->why_offline);
     return STELE_OK;

@@ -198,8 +198,10 @@ static void read_hot(struct stele_partition *partition, struct stele_read_op *re
         stele_slice_release(&read->slice);
     if (stele_log_is_failed(partition->log))
         stele_partition_fail(partition);
-    if (err == STELE_DAMAGED_RANGE)
+    if (err == STELE_DAMAGED_RANGE) {
+        read->damaged_end_offset = stele_log_damage_end(partition->log, read->offset);
         stele_repair_look(partition);
+    }
     stele_op__finish(&read->op, err);
 }
 

@@ -271,6 +271,8 @@ static void state_arrived(struct stele_task *task)
     replica->state = replica->sent_state;
     replica->has_state = true;
     stele_replica__take_state(partition);
+    if (partition->state == STELE_PARTITION_OPENING && stele_timer_is_armed(&partition->unlink_timer))
+        stele_shard_arm(shard, &partition->unlink_timer, stele_env_mono_ms(shard->env)); /* a quarantine may end */
     task->run = state_home;
     stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], task);
 }
@@ -306,7 +308,8 @@ void stele_replica__init(struct stele_partition *partition, const struct stele_p
     replica->leader_end_offset = replica->doubted_offset = -1;
     replica->told_recovery_point = partition->open.recovery_point;
     replica->told_log_start = partition->open.log_start_offset;
-    replica->told_high_watermark = partition->open.high_watermark;
+    replica->told_high_watermark =
+        stele_max_i64(partition->open.high_watermark, partition->open.expected.high_watermark);
     replica->state = *first;
     replica->has_state = true;
     stele_leader_init(&replica->leader, node_id, -1, &lead_by);
@@ -534,8 +537,8 @@ void stele_replica__cap_points(struct stele_partition *partition, struct stele_l
     if (replica->replica_count > 1)
         points->recovery_point =
             stele_min_i64(points->recovery_point, stele_log_point_after_cut(log, stele_log_high_watermark(log)));
+    int64_t floor = INT64_MAX, point;
     if (partition->truncating != NULL) {
-        int64_t floor, point;
         cut_floor(partition, &floor, &point);
         points->recovery_point = stele_min_i64(points->recovery_point, point);
         points->log_start_offset =
@@ -547,4 +550,8 @@ void stele_replica__cap_points(struct stele_partition *partition, struct stele_l
     replica->told_recovery_point = stele_max_i64(replica->told_recovery_point, points->recovery_point);
     replica->told_log_start = stele_max_i64(replica->told_log_start, points->log_start_offset);
     replica->told_high_watermark = stele_max_i64(replica->told_high_watermark, points->high_watermark);
+    /* A power loss may remove a directory whose name is not synced. */
+    points->extent = partition->is_named || partition->open.expected.is_known ? stele_log_extent(log, floor)
+                                                                              : partition->open.expected;
+    replica->told_high_watermark = stele_max_i64(replica->told_high_watermark, points->extent.high_watermark);
 }

@@ -28,6 +28,8 @@ static void take_points(struct stele_partition *partition)
     open->recovery_point = points.recovery_point;
     open->log_start_offset = points.log_start_offset;
     open->high_watermark = points.high_watermark;
+    open->expected = points.extent;
+    open->was_open = true;
     partition->has_next_config = false;
 }
 

@@ -455,13 +455,25 @@ static struct stele_image_topic *topic_of(struct stele_reconcile *reconcile, con
     return is_other ? NULL : topic;
 }
 
+/* A directory without a topic id whose partition.metadata was synced once: the file was removed or emptied. */
+static bool has_lost_id(const struct stele_reconcile *reconcile, const struct stele_found_log *found,
+                        const struct stele_image_topic *topic)
+{
+    const struct stele_log_dirs *dirs = reconcile->control->dirs;
+    for (int i = 0; i < stele_log_dirs_count(dirs); i++) {
+        if (stele_log_dirs_is_offline(dirs, i))
+            return false; /* the replica may be there */
+    }
+    return stele_replica_checkpoint_find(stele_log_dirs_replicas(dirs), &topic->topic_id, found->partition).is_known;
+}
+
 static enum stele_err take_found(struct stele_opener *opener, const struct stele_found_log *found)
 {
     struct stele_reconcile *reconcile = opener->reconcile;
     struct stele_image_topic *topic = topic_of(reconcile, found);
     struct stele_uuid topic_id;
     struct stele_place place;
-    if (topic != NULL && may_be_of(reconcile, found)) {
+    if (topic != NULL && (may_be_of(reconcile, found) || has_lost_id(reconcile, found, topic))) {
         struct stele_partition_key key = {.topic_id = topic->topic_id, .number = found->partition};
         if (stele_reconcile__wants(reconcile, &key) != NULL && stele_reconcile_find(reconcile, &key) == NULL) {
             struct stele_local *local = stele_reconcile__add(reconcile, &key);

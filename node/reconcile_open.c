@@ -71,6 +71,16 @@ static enum stele_err take_config(struct stele_opener *opener, const struct stel
     return err;
 }
 
+static void take_recorded(const struct stele_controller *control, struct stele_partition_setup *setup)
+{
+    const struct stele_replica_checkpoint *recorded = stele_log_dirs_replicas(control->dirs);
+    setup->is_at_start = true;
+    setup->expected = stele_replica_checkpoint_find(recorded, &setup->key.topic_id, setup->key.number);
+    setup->has_kept_cache = !stele_uuid_is_zero(&recorded->cache_id) &&
+                            stele_uuid_equal(&recorded->cache_id, &control->node->options.boot_id) &&
+                            !stele_log_dirs_has_failed_sync(control->dirs);
+}
+
 enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local *local, const char *topic,
                                  const struct stele_place *place)
 {
@@ -91,6 +101,8 @@ enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local
                                           .log_start_offset = place->log_start_offset,
                                           .high_watermark = place->high_watermark};
     stele_log_config_default(&setup.config);
+    if (reconcile->begun != NULL)
+        take_recorded(control, &setup);
     if (known != NULL) { /* otherwise it goes again as soon as it is open */
         enum stele_err err = take_config(opener, known);
         if (err != STELE_OK)

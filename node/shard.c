@@ -4,6 +4,7 @@
 #include "node/isr_wish.h"
 #include "node/node_struct.h"
 #include "node/partition.h"
+#include "node/partition_integrity.h"
 #include "node/partition_repair.h"
 #include "node/replica_fetcher.h"
 #include "node/session.h"
@@ -51,6 +52,7 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node *no
     stele_list_init(&shard->replica_sessions);
     stele_timer_init(&shard->retain_timer, retain_fired);
     stele_timer_init(&shard->expire_timer, expire_fired);
+    stele_timer_init(&shard->file_check_timer, stele_integrity_check_files);
     shard->wheel = stele_timing_wheel_new(env->mem, WHEEL_TICK_MS, WHEEL_SLOTS, stele_env_mono_ms(env));
     shard->cache = stele_file_cache_new(env, (int)stele_settings_int(node->settings, "open.files.max"),
                                         stele_settings_int(node->settings, "index.map.bytes.max"));
@@ -115,6 +117,7 @@ static void rounds_arrived(struct stele_task *task)
     int64_t now_ms = stele_env_mono_ms(shard->env);
     stele_shard_arm(shard, &shard->retain_timer, now_ms + shard->node->limits.retain_ms);
     stele_shard_arm(shard, &shard->expire_timer, now_ms + shard->node->limits.expire_ms);
+    stele_shard_arm(shard, &shard->file_check_timer, now_ms + STELE_FILE_CHECK_MS);
 }
 
 void stele_shard_begin_rounds(struct stele_shard *shard)
@@ -164,6 +167,7 @@ static void stop_arrived(struct stele_task *task)
     stele_replica_fetchers_stop(shard);
     stele_timer_cancel(shard->wheel, &shard->retain_timer);
     stele_timer_cancel(shard->wheel, &shard->expire_timer);
+    stele_timer_cancel(shard->wheel, &shard->file_check_timer);
     stele_timer_cancel(shard->wheel, &shard->throttled.timer);
     struct stele_partition *partition, *next;
     HASH_ITER(hh, shard->partitions, partition, next)

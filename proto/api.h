@@ -231,6 +231,7 @@ struct stele_fetch_result {
     int32_t snapshot_epoch;
     int32_t preferred_read_replica; /* -1, or the node to read from (KIP-392) */
     int64_t log_end_offset;         /* for a follower; -1 */
+    int64_t damaged_end_offset; /* with CORRUPT_MESSAGE: the first offset after the unreadable range; 0: not known */
 };
 
 /* What most answers leave out. */

@@ -224,7 +224,8 @@ STELE_CODEC_ARRAY(aborted_transaction, struct stele_aborted_transaction, Stele__
     F(int, snapshot_end_offset)                                                                                        \
     F(int, snapshot_epoch)                                                                                             \
     F(int, preferred_read_replica)                                                                                     \
-    F(int, log_end_offset)
+    F(int, log_end_offset)                                                                                             \
+    F(int0, damaged_end_offset)
 STELE_CODEC_MESSAGE(fetch_result, struct stele_fetch_result, Stele__Wire__FetchResult, FETCH_RESULT)
 STELE_CODEC_ARRAY(fetch_result, struct stele_fetch_result, Stele__Wire__FetchResult)
 

@@ -1,6 +1,8 @@
 /* What the controller says to a node that registers (facts 4.2); the other half of registry.h. */
 #include "replication/registry.h"
 
+#include "replication/guard.h"
+
 #include <string.h>
 
 static bool is_text(const char *text, size_t bytes)
@@ -200,7 +202,7 @@ enum stele_err stele_registry_register(const struct stele_registry *registry, co
         const bool is_clean = request->previous_epoch == before->node_epoch;
         const bool is_same_boot =
             !stele_uuid_is_zero(&record->boot_id) && stele_uuid_equal(&record->boot_id, &before->boot_id);
-        verdict.has_lost_memory = !is_clean && !is_same_boot;
+        verdict.has_lost_memory = !is_clean && !is_same_boot && STELE_GUARD(36);
         verdict.lost_directories = directories_lost(before, record);
         verdict.older_directories = directories_older(before, request);
     }

@@ -18,6 +18,7 @@ stele_module(storage
         log_dirs_move.c
         log_dirs_open.c
         log_doubt.c
+        log_extent.c
         log_flush.c
         log_read.c
         log_time.c
@@ -27,8 +28,10 @@ stele_module(storage
         producer_state.c
         recover.c
         recover_files.c
+        recover_missing.c
         recover_scan.c
         repair.c
+        replica_checkpoint.c
         resync.c
         retention.c
         scan.c
@@ -83,6 +86,7 @@ stele_fuzz(test/fuzz_election_file.c DEPS stele::storage CORPUS test/corpus/elec
 stele_fuzz(test/fuzz_epoch_cache.c DEPS stele::storage stele_disk_files CORPUS test/corpus/epoch_cache)
 stele_fuzz(test/fuzz_history.c DEPS stele::storage stele_disk_files CORPUS test/corpus/history)
 stele_fuzz(test/fuzz_identity.c DEPS stele::storage stele_disk_files CORPUS test/corpus/identity)
+stele_fuzz(test/fuzz_replica_checkpoint.c DEPS stele::storage CORPUS test/corpus/replica_checkpoint)
 stele_fuzz(test/fuzz_moved_file.c DEPS stele::storage stele_disk_files CORPUS test/corpus/moved_file)
 stele_test(test/test_verify_crash.c DEPS stele::storage stele_disk_files)
 stele_fuzz(test/fuzz_segment_index.c DEPS stele_storage_test_support CORPUS test/corpus/segment_index)

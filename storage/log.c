@@ -122,6 +122,10 @@ int stele_log__floor(const struct stele_log *log, int64_t offset)
 enum stele_err stele_log__fail(struct stele_log *log, enum stele_err err, const char *what)
 {
     log->is_failed = true;
+    if (err == STELE_NOT_FOUND || err == STELE_END) {
+        log->has_lost_file = true;
+        err = STELE_OFFLINE; /* clients retry this one */
+    }
     stele_trace(log->env, STELE_TRACE_LOG_FAILED, log->dir, what, log->log_end_offset, 0, 0);
     return err;
 }

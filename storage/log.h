@@ -17,6 +17,7 @@
 #include "storage/epoch_cache.h"
 #include "storage/history.h"
 #include "storage/producer_state.h"
+#include "storage/replica_checkpoint.h"
 #include "storage/retention.h"
 #include "storage/segment.h"
 
@@ -36,7 +37,11 @@ struct stele_log_open {
     int64_t high_watermark;   /* of its checkpoint, synced up to there when it was written; -1 without: log start */
     bool is_suspect;          /* scanned from the segment of suspect_offset on, wherever the recovery point is */
     int64_t suspect_offset;
-    int64_t written_end; /* this process closed it a moment ago, and there it ended: no tail is torn; 0: it did not */
+    int64_t written_end; /* no crash can have torn what is below: the page cache has survived; 0: not known */
+    struct stele_log_extent expected; /* what the node last recorded of it */
+    bool was_open;                    /* this process closed it, and recorded `expected` then */
+    bool is_replicated; /* it has other replicas, which copy no gaps: so it has none, whatever cleanup.policy says */
+    bool must_exist;    /* without any segment, fail with NOT_FOUND instead of creating one */
 };
 
 /** What recovery did, for traces, metrics and tests. */
@@ -314,11 +319,22 @@ struct stele_damaged_range {
 int stele_log_damaged_count(const struct stele_log *log);
 const struct stele_damaged_range *stele_log_damaged(const struct stele_log *log, int index);
 
+/** The first offset after the known damaged range that holds `offset`; 0: none holds it. */
+int64_t stele_log_damage_end(const struct stele_log *log, int64_t offset);
 /** Where what is damaged begins: of the known ranges and of what a read met since; -1: nothing is. */
 int64_t stele_log_damage_offset(const struct stele_log *log);
 /** A read met damage that is in no known range yet: opened anew, is_suspect from this offset on, the log knows it. -1:
  * none did. */
 int64_t stele_log_suspect_offset(const struct stele_log *log);
+
+/** The committed part of the log below `offset_max`, also of a FAILED log. */
+struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max);
+/** Whether the log still has the last record of `extent`, or has deleted it. True for an unknown extent. */
+bool stele_log_reaches(const struct stele_log *log, const struct stele_log_extent *extent);
+/** Whether the file of a segment is gone, or shorter than the log has written it. One stat call. */
+bool stele_log_has_lost_segment(const struct stele_log *log, int index);
+/** The same for all segments; also true if the log failed for want of any other of its files. */
+bool stele_log_has_lost_files(const struct stele_log *log);
 
 /** Asserts the invariants of the log and its segments, unless it is FAILED. */
 void stele_log_check(const struct stele_log *log);

@@ -260,6 +260,32 @@ enum stele_err stele_log_dirs_checkpoint(struct stele_log_dirs *dirs, const stru
     return result;
 }
 
+enum stele_err stele_log_dirs_checkpoint_replicas(struct stele_log_dirs *dirs, const struct stele_uuid *cache_id,
+                                                  const struct stele_log_points *points, int count)
+{
+    struct stele_replica_checkpoint checkpoint = {.mem = dirs->env->mem, .cache_id = *cache_id};
+    if (dirs->dirs[0].is_offline)
+        return STELE_OFFLINE;
+    checkpoint.entries = stele_mem_array(checkpoint.mem, STELE_MEM_LOG, (size_t)count, sizeof(*checkpoint.entries));
+    if (checkpoint.entries == NULL)
+        return STELE_NO_MEMORY;
+    for (int i = 0; i < count; i++) {
+        if (points[i].extent.is_known)
+            checkpoint.entries[checkpoint.count++] = (struct stele_replica_extent){
+                .topic_id = points[i].topic_id, .partition = points[i].partition, .extent = points[i].extent};
+    }
+    enum stele_err err = stele_replica_checkpoint_write(&checkpoint, vfs_of(dirs), dirs->dirs[0].path);
+    stele_mem_free(checkpoint.mem, checkpoint.entries);
+    if (err != STELE_OK && err != STELE_NO_MEMORY && err != STELE_NO_SPACE)
+        stele_log_dirs_fail(dirs, 0, STELE_REPLICA_CHECKPOINT_FILE " could not be written");
+    return err;
+}
+
+const struct stele_replica_checkpoint *stele_log_dirs_replicas(const struct stele_log_dirs *dirs)
+{
+    return &dirs->replicas;
+}
+
 enum stele_err stele_log_dirs_checkpoint_err(const struct stele_log_dirs *dirs, int dir)
 {
     return dirs->dirs[dir].checkpoint_err;
@@ -341,6 +367,7 @@ void stele_log_dirs_close(struct stele_log_dirs *dirs)
     stele_mem_free(dirs->env->mem, dirs->found);
     stele_mem_free(dirs->env->mem, dirs->futures);
     stele_mem_free(dirs->env->mem, dirs->left);
+    stele_mem_free(dirs->env->mem, dirs->replicas.entries);
     stele_moved_list_deinit(&dirs->moved);
     stele_mem_free(dirs->env->mem, dirs);
 }

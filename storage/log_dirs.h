@@ -169,12 +169,21 @@ struct stele_log_points {
     int32_t partition;
     int64_t recovery_point, log_start_offset, high_watermark; /* high watermark -1: none is known or written */
     int64_t first_segment_base;                               /* log start is written only when above it */
+    struct stele_uuid topic_id;                               /* with a known `extent`: for the replica checkpoint */
+    struct stele_log_extent extent;
 };
 /** Writes the three checkpoints of every live directory (job); points of no partition (a high watermark of -1) are left
  * out. A failure takes that directory offline, but for a full disk or lack of memory; the others are written. Returns
  * the last error. Between the condemnation of a partition and this call no points of it were taken. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint(struct stele_log_dirs *dirs,
                                                           const struct stele_log_points *points, int count);
+/** Writes the known extents to the replica checkpoint (job). A failure other than NO_SPACE and NO_MEMORY takes the
+ * first directory offline. */
+STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint_replicas(struct stele_log_dirs *dirs,
+                                                                   const struct stele_uuid *cache_id,
+                                                                   const struct stele_log_points *points, int count);
+/** The replica checkpoint as it was when the directories were opened; empty if it was missing or corrupt. */
+const struct stele_replica_checkpoint *stele_log_dirs_replicas(const struct stele_log_dirs *dirs);
 /** What became of this directory's in the last call. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint_err(const struct stele_log_dirs *dirs, int dir);
 /** After every log of `dir` closed without an error and the checkpoints were written: the clean marker, with the node

@@ -519,6 +519,18 @@ static enum stele_err read_points(struct stele_log_dirs *dirs, int at, struct st
     return err == STELE_OK ? check_topic_ids(dirs, at, error) : err;
 }
 
+static enum stele_err read_replicas(struct stele_log_dirs *dirs, struct stele_error *error)
+{
+    const char *dir = dirs->dirs[0].path;
+    dirs->replicas.mem = dirs->env->mem;
+    enum stele_err err = stele_replica_checkpoint_read(&dirs->replicas, vfs_of(dirs), dir);
+    if (err == STELE_CORRUPT || err == STELE_TOO_LARGE)
+        stele_trace(dirs->env, STELE_TRACE_CHECKPOINT_BAD, STELE_REPLICA_CHECKPOINT_FILE, stele_err_text(err), 0, 0, 0);
+    else if (err != STELE_OK)
+        return stele_error_set(error, err, "%.300s/" STELE_REPLICA_CHECKPOINT_FILE ": %s", dir, stele_err_text(err));
+    return STELE_OK;
+}
+
 /* Before any log is opened, which takes its own mark away. */
 static enum stele_err look_for_failed_sync(struct stele_log_dirs *dirs, int at)
 {
@@ -648,6 +660,8 @@ enum stele_err stele_log_dirs_open(const struct stele_log_dirs_options *options,
         err = settle_found(dirs, error);
     if (err == STELE_OK)
         err = each_dir(dirs, read_points, error);
+    if (err == STELE_OK)
+        err = read_replicas(dirs, error);
     if (err == STELE_OK)
         err = each_dir(dirs, take_marker, error);
     if (err == STELE_OK)

@@ -38,6 +38,7 @@ struct stele_log_dirs {
     struct stele_moved_list moved; /* what the file says */
     struct stele_found_log *left;  /* of partitions that are elsewhere by it */
     int left_count, left_capacity;
+    struct stele_replica_checkpoint replicas; /* as found at the start */
 };
 
 /** Deletes what a rename has condemned. */

@@ -9,13 +9,18 @@ enum {
     BEHIND_BYTES_MAX = 4 << 20, /* so far a sound batch behind damage is looked for on the loop */
 };
 
-bool stele_log__is_damaged(const struct stele_log *log, int64_t offset)
+int64_t stele_log_damage_end(const struct stele_log *log, int64_t offset)
 {
     for (int i = 0; i < log->damaged_count; i++) {
         if (offset >= log->damaged[i].first_offset && offset <= log->damaged[i].last_offset)
-            return true;
+            return log->damaged[i].last_offset + 1;
     }
-    return false;
+    return 0;
+}
+
+bool stele_log__is_damaged(const struct stele_log *log, int64_t offset)
+{
+    return stele_log_damage_end(log, offset) > 0;
 }
 
 /* Damage met while reading is an answer that names the place, not a reason to take the log offline. */

@@ -25,7 +25,8 @@ struct stele_log {
     int64_t opened_point;     /* what the checkpoint said when the log was opened */
     int64_t last_snapshot;    /* offset of the newest producer snapshot; -1 none */
     bool is_failed, is_closed;
-    bool is_as_closed; /* opened as a clean close left it, and no file of it was touched since */
+    bool has_lost_file; /* it failed because a file was missing or too short */
+    bool is_as_closed;  /* opened as a clean close left it, and no file of it was touched since */
 
     int64_t appended_bytes; /* since opened_ms, monotonic */
     int64_t opened_ms;
@@ -65,7 +66,7 @@ STELE_MUST_CHECK enum stele_err stele_log__sync_snapshot(struct stele_env *env, 
 struct stele_segment *stele_log__active(const struct stele_log *log);
 /** The last segment whose base is <= offset, or the first. */
 int stele_log__floor(const struct stele_log *log, int64_t offset);
-/** FAILED: remembers, traces, returns err. */
+/** FAILED: remembers, traces, returns err (OFFLINE for a missing or short file). */
 enum stele_err stele_log__fail(struct stele_log *log, enum stele_err err, const char *what);
 /** OFFLINE when failed, CLOSED when closed. */
 STELE_MUST_CHECK enum stele_err stele_log__usable(const struct stele_log *log);

@@ -113,18 +113,23 @@ static void note_deletion(struct stele_recovery *rec, int64_t offset)
     }
 }
 
+bool stele_recovery_is_front_deletion(const struct stele_history_event *event)
+{
+    return event->kind == STELE_HISTORY_DELETE &&
+           (event->reason == STELE_REASON_RETENTION_ALL || event->reason == STELE_REASON_RETENTION_TIME ||
+            event->reason == STELE_REASON_RETENTION_SIZE || event->reason == STELE_REASON_LOG_START);
+}
+
 static void note_event(void *arg, const struct stele_history_event *event)
 {
     struct stele_recovery *rec = arg;
-    bool is_at_front = event->reason == STELE_REASON_RETENTION_ALL || event->reason == STELE_REASON_RETENTION_TIME ||
-                       event->reason == STELE_REASON_RETENTION_SIZE || event->reason == STELE_REASON_LOG_START;
     if (event->kind == STELE_HISTORY_DAMAGE)
         note_damage(rec, event);
     else if (event->kind == STELE_HISTORY_REPAIR)
         note_repair(rec, event);
     else if (event->kind == STELE_HISTORY_CUT)
         note_cut(rec, event->offset, event->reason);
-    else if (event->kind == STELE_HISTORY_DELETE && is_at_front)
+    else if (stele_recovery_is_front_deletion(event))
         note_deletion(rec, event->offset);
 }
 
@@ -486,7 +491,10 @@ static enum stele_err heal_sealed(struct stele_recovery *rec, int count)
         enum stele_reason reason;
         bool needs = false;
         enum stele_err err = needs_rebuild(rec, at, &needs, &reason);
-        if (err == STELE_OK && (needs || has_hint_in(rec, at)))
+        bool must_scan = needs || has_hint_in(rec, at);
+        if (err == STELE_OK && !must_scan)
+            err = stele_recovery_is_short(rec, at, &must_scan);
+        if (err == STELE_OK && must_scan)
             err = stele_recovery_scan_one(rec, at, needs);
         if (err == STELE_OK && needs)
             err = sync_segment(rec, seg);
@@ -585,7 +593,7 @@ static enum stele_err settle_end(struct stele_recovery *rec)
 {
     struct stele_log *log = rec->log;
     enum stele_err err = STELE_OK;
-    bool is_empty = log->segment_count == 0 && !rec->had_epochs;
+    bool is_empty = log->segment_count == 0 && !rec->had_epochs && !rec->open->expected.is_known;
     if (log->segment_count > 0 && rec->end < rec->open->log_start_offset && !rec->ends_in_damage) {
         err = stele_recovery_delete_from(rec, 0, STELE_REASON_LOG_START);
         if (err != STELE_OK)
@@ -746,6 +754,8 @@ static enum stele_err open_log(struct stele_recovery *rec)
     if (err == STELE_OK)
         err = resync(rec);
     if (err == STELE_OK)
+        err = stele_recovery_find_missing(rec);
+    if (err == STELE_OK)
         err = read_hints(rec);
     if (err == STELE_OK)
         err = open_segments(rec);
@@ -770,7 +780,7 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
         .point = stele_max_i64(stele_max_i64(open->recovery_point, open->high_watermark), open->written_end),
         .last_epoch = -1,
         .deleted_to = -1,
-        .has_gaps = open->config.cleanup_compact || open->is_compacted,
+        .has_gaps = (open->config.cleanup_compact && !open->is_replicated) || open->is_compacted,
     };
     stele_found_files_init(&rec.files, open->env, open->dir);
     stele_scan_init(&rec.scan, open->env->mem);

@@ -39,6 +39,13 @@ struct stele_recovery {
     bool is_snapshot_behind; /* the producer state is made of an older snapshot than that of the end */
 };
 
+/** Whether a history entry records a deletion by retention or below the log start offset. */
+bool stele_recovery_is_front_deletion(const struct stele_history_event *event);
+/** Before the segments are opened: accounts for missing first segments, or for a log with none at all. Errors: those of
+ * the vfs; NOT_FOUND (must_exist). */
+STELE_MUST_CHECK enum stele_err stele_recovery_find_missing(struct stele_recovery *rec);
+/** Whether sealed segment `at` ends before the next one begins. Reads at most one index interval. */
+STELE_MUST_CHECK enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool *out_is_short);
 /** Names the file and the way out in the error of the open. */
 enum stele_err stele_recovery_fail(struct stele_recovery *rec, enum stele_err err, const struct stele_segment *seg,
                                    const char *what);

@@ -289,7 +289,9 @@ enum stele_err stele_segment_append(struct stele_segment *seg, const struct stel
         err = stele_cached_file_pin(seg->file, &file);
     if (err != STELE_OK)
         return err;
-    err = stele_file_write(file, bytes, count, seg->bytes);
+    /* A write behind the end of a shortened file would hide the loss in a hole of zeros. */
+    err =
+        file->vfs->ops->is_lost(file, seg->bytes) ? STELE_NOT_FOUND : stele_file_write(file, bytes, count, seg->bytes);
     stele_cached_file_unpin(seg->file);
     if (err != STELE_OK)
         return err;

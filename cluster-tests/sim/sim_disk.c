@@ -299,6 +299,13 @@ static enum stele_err sim_size(struct stele_file *handle, int64_t *out_bytes)
     return err;
 }
 
+static bool sim_is_lost(struct stele_file *handle, int64_t bytes)
+{
+    const struct sim_file *file = file_of(handle);
+    return file->run == sim_disk_of(handle->vfs)->run &&
+           (file->node->parent[SIM_LIVE] == NULL || file->node->image.bytes < bytes);
+}
+
 static enum stele_residency sim_resident(struct stele_file *handle, int64_t pos, int64_t bytes)
 {
     struct sim_disk *disk = sim_disk_of(handle->vfs);
@@ -515,6 +522,7 @@ const struct stele_vfs_ops sim_disk_ops = {
     .truncate = sim_truncate,
     .allocate = sim_allocate,
     .size = sim_size,
+    .is_lost = sim_is_lost,
     .resident = sim_resident,
     .map = sim_map,
     .unmap = sim_unmap,

@@ -238,12 +238,12 @@ static void copy_settings(struct sim_server *server)
     }
 }
 
-/* Of the machine's kernel: the same until it loses its power. Not drawn, so that runs stay what they are. */
+/* The same until the machine loses power or mounts its disk again. Not drawn, so that runs stay what they are. */
 static struct stele_uuid boot_id(const struct sim_server *server)
 {
     struct stele_uuid uuid = {.bytes = {1}};
     (void)snprintf((char *)uuid.bytes + 1, sizeof(uuid.bytes) - 1, "%.5s%lld", server->address,
-                   (long long)server->boots);
+                   (long long)(server->boots + server->mounts));
     return uuid;
 }
 

@@ -45,6 +45,7 @@ struct sim_server {
     bool is_stop_clean;
     bool is_open;          /* connections are taken */
     int64_t starts, boots; /* of the program; losses of the machine's power */
+    int64_t mounts;        /* times that its disk was mounted again without a reboot */
     /* Its owner. before_death sees the disk as the dying program leaves it; dead is called when all is gone. */
     void (*ready)(struct sim_server *server);
     void (*before_death)(struct sim_server *server);

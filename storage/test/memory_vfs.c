@@ -220,6 +220,11 @@ static enum stele_err memory_size(struct stele_file *file, int64_t *out_bytes)
     return err;
 }
 
+static bool memory_is_lost(struct stele_file *file, int64_t bytes)
+{
+    return (int64_t)inode_of(file)->count < bytes;
+}
+
 static enum stele_err memory_map(struct stele_file *file, size_t bytes, const uint8_t **out_bytes)
 {
     struct memory_vfs *memory = memory_of(file->vfs);
@@ -308,6 +313,7 @@ static const struct stele_vfs_ops memory_ops = {
     .truncate = memory_truncate,
     .allocate = memory_allocate,
     .size = memory_size,
+    .is_lost = memory_is_lost,
     .map = memory_map,
     .unmap = memory_unmap,
     .stat = memory_stat,

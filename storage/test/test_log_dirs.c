@@ -620,8 +620,9 @@ static void test_full_directory_is_marked_later(void **state)
 /* A checkpoint round writes the three files of each live directory, and a clean stop is seen at the next start. */
 static void test_checkpoint(void **state)
 {
-    static const struct stele_log_points points[] = {
-        {0, "z", 3, 100, 10, 90, 0}, {1, "a", 0, 50, 50, 50, 50}, {0, "b", 0, 7, 0, -1, 0}};
+    static const struct stele_log_points points[] = {{0, "z", 3, 100, 10, 90, .first_segment_base = 0},
+                                                     {1, "a", 0, 50, 50, 50, .first_segment_base = 50},
+                                                     {0, "b", 0, 7, 0, -1, .first_segment_base = 0}};
     struct fixture *f = *state;
     struct stele_log_dirs *dirs = NULL;
     format_dirs(f);
@@ -787,8 +788,10 @@ static void test_open_memory(void **state)
 /* --- each call failing in turn --- */
 
 /* Of t-0 in /a and t-1 in /b/c, before and after the round. */
-static const struct stele_log_points old_points[] = {{0, "t", 0, 10, 5, 9, 0}, {1, "t", 1, 20, 5, 19, 0}},
-                                     new_points[] = {{0, "t", 0, 30, 6, 29, 0}, {1, "t", 1, 40, 6, 39, 0}};
+static const struct stele_log_points old_points[] = {{0, "t", 0, 10, 5, 9, .first_segment_base = 0},
+                                                     {1, "t", 1, 20, 5, 19, .first_segment_base = 0}},
+                                     new_points[] = {{0, "t", 0, 30, 6, 29, .first_segment_base = 0},
+                                                     {1, "t", 1, 40, 6, 39, .first_segment_base = 0}};
 
 static enum stele_err run_create(struct stele_log_dirs *dirs)
 {

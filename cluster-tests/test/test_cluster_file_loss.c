@@ -1,0 +1,309 @@
+/* One replica loses files or unsynced data, and no committed record is lost with it.
+ * In the build with guards that can be switched off, an argument names the guard. */
+#include "base/test/support.h"
+#include "cluster-tests/sim/cluster_log.h"
+#include "cluster-tests/sim/sim_file_loss.h"
+#include "cluster-tests/test/one_partition.h"
+#include "replication/guard.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { BATCH_RECORDS = 5, VALUE_BYTES = 100, CHECKPOINT_US = 6 * SECOND_US };
+
+static int32_t victim;
+static char victim_dir[STELE_PATH_BYTES];
+static struct sim_disk *backup;
+static int64_t acknowledged;
+static int incomplete_reports, refused_truncations;
+
+static struct sim_server *server(int32_t node_id)
+{
+    return &cluster.nodes[node_id - 1];
+}
+
+static void count_traces(struct sim_server *from, const struct stele_trace_event *event)
+{
+    incomplete_reports += event->kind == STELE_TRACE_REPLICA_INCOMPLETE && from == server(victim);
+    refused_truncations += event->kind == STELE_TRACE_REPLICA_KEPT;
+}
+
+static void produce(int batches)
+{
+    for (int i = 0; i < batches; i++)
+        assert_ok(put_sized(-1, BATCH_RECORDS, VALUE_BYTES));
+    acknowledged += (int64_t)batches * BATCH_RECORDS;
+}
+
+/* Six unsynced segments, and a backup of the victim from the middle of the third. others[0] leads. */
+static void set_up(size_t replica_count, int victim_place)
+{
+    const int replicas[] = {1, 2, 0};
+    begin(1, replicas, replica_count, replica_count > 2 ? "2" : "1");
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL));
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "segment.bytes", "2000"));
+    cluster_nodes_run(&cluster, SECOND_US / 10);
+    victim = victim_place < 2 ? others[victim_place] : controller;
+    acknowledged = incomplete_reports = refused_truncations = 0;
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        server(id)->traced = count_traces;
+    (void)snprintf(victim_dir, sizeof(victim_dir), "%s", replica(victim)->path);
+    produce(7);
+    backup = sim_disk_copy(server(victim)->disk);
+    produce(10);
+    assert_int_equal(stele_log_segment_count(replica(victim)->log), 6);
+}
+
+static void tear_down(void)
+{
+    sim_disk_free(backup);
+    end();
+}
+
+static void lose(enum sim_file_loss loss)
+{
+    assert_true(sim_lose_files(server(victim)->disk, victim_dir, loss, backup));
+}
+
+static void stop_node(int32_t node_id)
+{
+    sim_server_stop(server(node_id));
+    for (int i = 0; i < 6000 && server(node_id)->state != SIM_SERVER_DOWN; i++)
+        cluster_nodes_run(&cluster, 10000);
+    assert_int_equal(server(node_id)->state, SIM_SERVER_DOWN);
+}
+
+static void kill_all(enum sim_death death)
+{
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        if (server(id)->state != SIM_SERVER_DOWN)
+            sim_server_die(server(id), death);
+    }
+    cluster_nodes_run(&cluster, 1000);
+}
+
+/* Reads the files, not the node's view of them. */
+static bool holds_all(int32_t node_id)
+{
+    const struct stele_partition *it = replica(node_id);
+    struct stele_batch_header header;
+    for (int64_t offset = 0; it != NULL && offset < acknowledged; offset += BATCH_RECORDS) {
+        struct cluster_log_place place = {.is_known = false};
+        if (!cluster_log_find(server(node_id)->disk, it->path, &place, offset, &header) || header.base_offset != offset)
+            return false;
+    }
+    return it != NULL && it->state == STELE_PARTITION_OPEN && stele_log_start_offset(it->log) == 0 &&
+           stele_log_end_offset(it->log) == acknowledged;
+}
+
+static bool is_restored(struct cluster_nodes *nodes)
+{
+    bool is_so = is_whole(nodes);
+    for (int32_t i = 0; is_so && i < partition()->replicas.count; i++)
+        is_so = holds_all(partition()->replicas.ids[i]);
+    return is_so;
+}
+
+static void expect_restored(void)
+{
+    cluster_nodes_until(&cluster, is_restored, "every replica is in the ISR and holds every record");
+    produce(1);
+}
+
+/* Produces until the log has rolled. A produce that meets the loss must be retriable and leave nothing behind. */
+static void produce_through_loss(void)
+{
+    enum stele_err err = STELE_OK;
+    for (int i = 0; i < 2 && err == STELE_OK; i++) {
+        err = put_sized(-1, BATCH_RECORDS, VALUE_BYTES);
+        acknowledged += err == STELE_OK ? BATCH_RECORDS : 0;
+    }
+    assert_true(err == STELE_OK || err == STELE_KAFKA_STORAGE_ERROR);
+}
+
+enum situation { IDLE, PRODUCING, NODE_STOPPED, ALL_STOPPED, ALL_KILLED, ALL_KILLED_LATER, SITUATION_COUNT };
+
+static void run_loss(enum situation situation, enum sim_file_loss loss, int victim_place)
+{
+    print_message("situation %d, loss %d, victim %d\n", (int)situation, (int)loss, victim_place);
+    set_up(3, victim_place);
+    if (situation == ALL_KILLED_LATER)
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+    if (situation == ALL_KILLED || situation == ALL_KILLED_LATER)
+        kill_all(SIM_DEATH_KILL);
+    for (int32_t id = 1; id <= CLUSTER_NODES && situation == ALL_STOPPED; id++) {
+        if (id != victim)
+            stop_node(id);
+    }
+    if (situation == NODE_STOPPED || situation == ALL_STOPPED)
+        stop_node(victim);
+    lose(loss);
+    if (situation == PRODUCING)
+        produce_through_loss();
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    assert_int_equal(partition()->unclean_epoch, 0);
+    assert_int_equal(refused_truncations, 0);
+    if (loss != SIM_LOSS_OTHER_FILES && situation != ALL_KILLED)
+        assert_true(incomplete_reports > 0);
+    tear_down();
+}
+
+static void test_every_loss(void **unused)
+{
+    (void)unused;
+    for (int i = 0; i < SITUATION_COUNT * SIM_LOSS_COUNT * CLUSTER_NODES; i++)
+        run_loss((enum situation)(i % SITUATION_COUNT), (enum sim_file_loss)(i / SITUATION_COUNT % SIM_LOSS_COUNT),
+                 i / (SITUATION_COUNT * SIM_LOSS_COUNT));
+}
+
+/* Leaves the victim and the controller as the only replicas with the last records. */
+static void leave_one_behind(void)
+{
+    stop_node(others[1]);
+    produce(1);
+}
+
+static void expect_wait_for_controller(void)
+{
+    sim_server_start(server(victim));
+    sim_server_start(server(others[1]));
+    cluster_nodes_run(&cluster, (int64_t)30 * SECOND_US);
+    assert_true(is_leaderless(&cluster));
+    cluster_nodes_start(&cluster);
+}
+
+/* With the only complete replica absent there is no log to compare with: the victim must notice by itself. */
+static void test_waits_for_the_complete_replica(void **unused)
+{
+    (void)unused;
+    for (int loss = 0; loss < SIM_LOSS_COUNT; loss++) {
+        if (loss == SIM_LOSS_OTHER_FILES)
+            continue;
+        set_up(3, 0);
+        leave_one_behind();
+        if (loss > SIM_LOSS_ALL_SEGMENTS) /* a log without segments needs no checkpoint to be noticed */
+            cluster_nodes_run(&cluster, CHECKPOINT_US);
+        kill_all(SIM_DEATH_KILL);
+        lose((enum sim_file_loss)loss);
+        expect_wait_for_controller();
+        expect_restored();
+        tear_down();
+    }
+}
+
+/* Both ISR members come back on new mounts, and only the victim has really lost its tail. */
+static void test_recovers_when_all_members_are_back(void **unused)
+{
+    (void)unused;
+    set_up(3, 0);
+    leave_one_behind();
+    kill_all(SIM_DEATH_KILL);
+    lose(SIM_LOSS_LAST_HALVED);
+    server(victim)->mounts++;
+    server(controller)->mounts++;
+    expect_wait_for_controller();
+    expect_restored();
+    assert_true(partition()->unclean_epoch > 0);
+    tear_down();
+}
+
+/* The victim is rolled back before its first checkpoint, so it notices nothing and leads. The follower is the last
+ * guard. */
+static void test_follower_keeps_committed_records(void **unused)
+{
+    (void)unused;
+    set_up(2, 0);
+    cluster_nodes_run(&cluster, SECOND_US);
+    stop_node(others[1]);
+    kill_node(victim, SIM_DEATH_KILL);
+    lose(SIM_LOSS_OLDER_COPY);
+    sim_server_start(server(victim));
+    cluster_nodes_until(&cluster, is_led, "the victim leads");
+    assert_true(stele_log_end_offset(replica(victim)->log) < acknowledged);
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    assert_int_equal(refused_truncations, 1);
+    tear_down();
+}
+
+/* The leader deleted records and lost its tail. The follower that wins had not checkpointed the deletion. */
+static void test_deleted_records_stay_deleted(void **unused)
+{
+    (void)unused;
+    set_up(3, 0);
+    leave_one_behind();
+    const struct stele_delete_records_partition part = {.topic_id = topic_id, .offset = 75};
+    const struct stele_request request = {
+        .header.api = STELE_API_DELETE_RECORDS,
+        .body.delete_records = {.timeout_ms = 3000, .partitions = &part, .partition_count = 1}};
+    assert_ok(cluster_nodes_ask(&cluster, victim, &request)->body.delete_records.results[0].err);
+    kill_all(SIM_DEATH_KILL);
+    lose(SIM_LOSS_LAST_SEGMENT);
+    server(victim)->mounts++;
+    server(controller)->mounts++;
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_whole, "the partition has recovered");
+    assert_int_equal(partition()->leader_id, controller);
+    assert_int_equal(stele_log_start_offset(replica(controller)->log), 75);
+    assert_int_equal(stele_log_end_offset(replica(controller)->log), acknowledged);
+    tear_down();
+}
+
+static bool has_damage(struct cluster_nodes *nodes)
+{
+    return is_led(nodes) && stele_log_damaged_count(replica(victim)->log) > 0;
+}
+
+/* Without another copy the lost range is an error for readers, and its offsets are not assigned again. */
+static void test_only_replica(void **unused)
+{
+    static const int64_t ranges[SIM_LOSS_COUNT][2] = {{0, 84},  {0, 84}, {0, 84},  {0, 0},   {0, 14},  {45, 59},
+                                                      {75, 84}, {0, 14}, {50, 59}, {80, 84}, {35, 84}, {35, 44}};
+    static const enum situation situations[] = {IDLE, NODE_STOPPED, ALL_KILLED_LATER};
+    (void)unused;
+    for (int i = 0; i < SIM_LOSS_COUNT * 3; i++) {
+        const enum sim_file_loss loss = (enum sim_file_loss)(i / 3);
+        const enum situation situation = situations[i % 3];
+        if (loss == SIM_LOSS_FIRST_SEGMENT && situation == ALL_KILLED_LATER)
+            continue; /* it looks like retention: docs/durability.md */
+        print_message("situation %d, loss %d\n", (int)situation, (int)loss);
+        set_up(1, 0);
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        if (situation == NODE_STOPPED)
+            stop_node(victim);
+        else if (situation == ALL_KILLED_LATER)
+            kill_all(SIM_DEATH_KILL);
+        lose(loss);
+        cluster_nodes_start(&cluster);
+        if (loss == SIM_LOSS_OTHER_FILES) {
+            expect_restored();
+        } else {
+            cluster_nodes_until(&cluster, has_damage, "the loss is found");
+            assert_int_equal(stele_log_damage_offset(replica(victim)->log), ranges[loss][0]);
+            assert_int_equal(stele_log_damage_end(replica(victim)->log, ranges[loss][0]), ranges[loss][1] + 1);
+            produce(1);
+        }
+        assert_int_equal(stele_log_end_offset(replica(victim)->log), acknowledged);
+        tear_down();
+    }
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_waits_for_the_complete_replica),
+        cmocka_unit_test(test_recovers_when_all_members_are_back),
+        cmocka_unit_test(test_follower_keeps_committed_records),
+        cmocka_unit_test(test_deleted_records_stay_deleted),
+        cmocka_unit_test(test_only_replica),
+        cmocka_unit_test(test_every_loss),
+    };
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

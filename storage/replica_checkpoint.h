@@ -1,0 +1,53 @@
+/* What a node last knew of each of its replicas, so that it notices one that was removed, shortened or rolled back.
+ * The file is in the first log directory and is replaced with every round of checkpoints. Unlike Kafka's checkpoints it
+ * names partitions by topic id, and it covers records that are not synced yet.
+ *
+ * Format, big-endian:
+ *   u32       CRC-32C of all that follows
+ *   i32       version, 0
+ *   16 bytes  page cache id
+ *   entries, ascending by topic id and partition:
+ *     16 bytes topic id, i32 partition, i64 first segment base, i64 log start offset, i64 high watermark, i32 epoch */
+#ifndef STELE_STORAGE_REPLICA_CHECKPOINT_H
+#define STELE_STORAGE_REPLICA_CHECKPOINT_H
+
+#include "base/env.h"
+#include "base/uuid.h"
+
+#define STELE_REPLICA_CHECKPOINT_FILE "stele-replica-checkpoint"
+
+/** The committed part of a log: 0 <= first_base <= start_offset <= high_watermark. All zero: not known. */
+struct stele_log_extent {
+    bool is_known;
+    int32_t epoch; /* of the record below the high watermark; -1: not known */
+    int64_t first_base, start_offset, high_watermark;
+};
+
+struct stele_replica_extent {
+    struct stele_uuid topic_id;
+    int32_t partition;
+    struct stele_log_extent extent;
+};
+
+/** Initialise with `mem` and zeros. The owner frees `entries` with `mem`. */
+struct stele_replica_checkpoint {
+    struct stele_mem *mem;
+    struct stele_uuid cache_id; /* of the boot and mounts under which it was written; zero: not known */
+    struct stele_replica_extent *entries;
+    size_t count;
+};
+
+/** Fills an empty checkpoint, which stays empty on failure. Errors: CORRUPT, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_replica_checkpoint_parse(struct stele_replica_checkpoint *checkpoint,
+                                                               const uint8_t *bytes, size_t count);
+/** As parse. A missing file is an empty checkpoint. Further errors: TOO_LARGE, IO. */
+STELE_MUST_CHECK enum stele_err stele_replica_checkpoint_read(struct stele_replica_checkpoint *checkpoint,
+                                                              struct stele_vfs *vfs, const char *dir);
+/** Sorts the entries and replaces the file durably. Errors: IO, NO_SPACE, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_replica_checkpoint_write(struct stele_replica_checkpoint *checkpoint,
+                                                               struct stele_vfs *vfs, const char *dir);
+/** An unknown extent if the partition is not listed. */
+struct stele_log_extent stele_replica_checkpoint_find(const struct stele_replica_checkpoint *checkpoint,
+                                                      const struct stele_uuid *topic_id, int32_t partition);
+
+#endif
