@@ -8,6 +8,7 @@ stele_module(node
         active_recovery.c
         active_scan.c
         authorize.c
+        clock_monitor.c
         controller.c
         controller_life.c
         controller_rounds.c

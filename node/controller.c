@@ -172,6 +172,7 @@ void stele_controller_deinit(struct stele_controller *control)
     stele_life_end(&control->life);
     stele_active_nodes_end(&control->active_nodes);
     stele_leader_search_end(&control->search);
+    stele_clock_monitor_stop(&control->clock);
     stele_peers_end(&control->peers);
     stele_active_scan_end(&control->scan);
     stele_active_recovery_deinit(&control->recovery);

@@ -12,6 +12,7 @@
 #include "node/active_nodes.h"
 #include "node/active_recovery.h"
 #include "node/active_scan.h"
+#include "node/clock_monitor.h"
 #include "node/formation.h"
 #include "node/forward.h"
 #include "node/isr_wishes.h"
@@ -57,6 +58,7 @@ struct stele_controller {
     struct stele_metadata_log mlog;
     struct stele_formation formation;
     struct stele_peers peers;
+    struct stele_clock_monitor clock;
     struct stele_leader_search search;
     struct stele_active active;
     struct stele_active_scan scan;

@@ -35,6 +35,7 @@ static void serve(struct stele_controller *control)
 {
     struct stele_node *node = control->node;
     control->state = STELE_CONTROLLER_SERVING;
+    stele_clock_monitor_start(&control->clock, control);
     stele_life_serve(&control->life);
     node->has_cluster_id = true;
     node->is_ready = true;
@@ -467,6 +468,7 @@ void stele_controller_check_stopped(struct stele_controller *control)
     stele_life_end(&control->life);
     stele_active_nodes_end(&control->active_nodes);
     stele_leader_search_end(&control->search);
+    stele_clock_monitor_stop(&control->clock);
     stele_peers_end(&control->peers);
     if (stele_log_close(control->mlog.log) != STELE_OK)
         control->node->dirs[0].has_failed_log = true;

@@ -160,7 +160,8 @@ void stele_handle_hello(struct stele_server_call *call)
                                               .software_name = "steled",
                                               .software_version = STELE_VERSION,
                                               .apis = all,
-                                              .api_count = STELE_ARRAY_LEN(all)};
+                                              .api_count = STELE_ARRAY_LEN(all),
+                                              .wall_ms = stele_env_wall_ms(call->shard->env)};
     bool is_of_node = request->role == STELE_ROLE_NODE && call->session->listener->is_peer;
     bool is_other = request->cluster_id[0] != 0 && cluster_id[0] != 0 && strcmp(request->cluster_id, cluster_id) != 0;
     if (is_other) {

@@ -96,6 +96,9 @@ void stele_observe__cluster(struct stele_observation *observation, const struct 
     struct stele_views *views = &observation->views;
     if (control->state == STELE_CONTROLLER_SERVING)
         take_cluster(views, &control->mlog.image);
+    struct stele_clock_reading clock = stele_clock_monitor_read(&control->clock, control->shard->env);
+    views->clock_suspended = !clock.is_trusted;
+    views->clock_skew = stele_min_i64(stele_max_i64(clock.skew_ms, -clock.skew_ms), INT64_MAX / 1000) * 1000;
     views->active_controller = control->active.is_active;
     views->quorum_leader = STELE_NO_NODE;
     if (control->mlog.is_running)

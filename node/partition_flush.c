@@ -253,8 +253,7 @@ void stele_partition__init_timers(struct stele_partition *partition)
 
 struct stele_clock_reading stele_partition__clock(const struct stele_partition *partition)
 {
-    int64_t now_ms = stele_env_wall_ms(partition->shard->env);
-    return (struct stele_clock_reading){.is_trusted = true, .expiry_ms = now_ms, .timestamp_ms = now_ms};
+    return stele_clock_monitor_read(&partition->shard->node->control.clock, partition->shard->env);
 }
 
 enum stele_retention_scope stele_partition__retention_scope(const struct stele_partition *partition,

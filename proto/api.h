@@ -58,6 +58,7 @@ struct stele_hello_response {
     const char *software_name, *software_version;
     const struct stele_api_range *apis;
     size_t api_count;
+    int64_t wall_ms; /* the node's wall clock, Unix time; 0: not sent */
 };
 
 struct stele_metadata_request {

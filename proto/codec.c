@@ -66,7 +66,8 @@ STELE_CODEC_MESSAGE(hello_request, struct stele_hello_request, Stele__Wire__Hell
     F(int, node_id)                                                                                                    \
     F(text, software_name)                                                                                             \
     F(text, software_version)                                                                                          \
-    F(list, apis, api_count, api_range)
+    F(list, apis, api_count, api_range)                                                                                \
+    F(int0, wall_ms)
 STELE_CODEC_MESSAGE(hello_response, struct stele_hello_response, Stele__Wire__HelloResponse, HELLO_RESPONSE)
 
 #define METADATA_REQUEST(F)                                                                                            \

@@ -1,6 +1,7 @@
 stele_module(replication
     SOURCES
         alter_partition.c
+        clock_check.c
         election.c
         election_scan.c
         fetch_session.c
@@ -27,6 +28,7 @@ add_library(stele_replication_test OBJECT test/partition_text.c)
 target_link_libraries(stele_replication_test PRIVATE stele_flags stele_test_support stele::replication)
 
 stele_test(test/test_alter_partition.c DEPS stele_replication_test stele::replication)
+stele_test(test/test_clock_check.c DEPS stele::replication)
 stele_test(test/test_election.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_fetch_session.c DEPS stele::replication)
 stele_test(test/test_follower.c DEPS stele::replication)
