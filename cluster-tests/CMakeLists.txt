@@ -128,6 +128,7 @@ foreach(scenario
     "s35-uncommitted 21 K7"
     "s42-deaf 0 -"
     "s43-replaced-voters 28 any.controls"
+    "s44-wrong-clock 30 D31"
     "b07-read-in-the-rack 13 D11"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})
@@ -172,6 +173,7 @@ stele_test(test/test_cluster_metrics.c DEPS stele_one_partition)
 stele_test(test/test_cluster_min_isr.c DEPS stele_one_partition)
 stele_test(test/test_cluster_replicas.c DEPS stele_one_partition)
 stele_test(test/test_cluster_repair.c DEPS stele_one_partition)
+stele_test(test/test_cluster_retention.c DEPS stele_one_partition)
 stele_test(test/test_cluster_throttle.c DEPS stele_one_partition)
 stele_test(test/test_cluster_topics.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_voters.c DEPS stele_cluster_nodes stele_test_support)

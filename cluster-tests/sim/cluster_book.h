@@ -145,7 +145,7 @@ const struct cluster_batch *cluster_book_batch(const struct cluster_partition *p
 /** Somebody asks that records be deleted, of whichever topic the name means when it comes; and got an answer. */
 void cluster_book_ask(struct cluster *run, const struct cluster_deletion *deletion);
 void cluster_book_asked(struct cluster *run);
-/** A replica begins there; it must be allowed to. `held_bytes` are left in it, its clock shows wall_ms. */
+/** A replica begins there; it must be allowed to. `held_bytes` are left in it, and the time is wall_ms. */
 void cluster_book_start(struct cluster *run, struct cluster_topic *topic, int partition,
                         const struct cluster_start *start);
 /** What was committed from there on is lost. Not excused: nothing that was synced may be. */

@@ -166,6 +166,16 @@ static void set_memory(struct cluster_node *node, uint32_t per_million)
         node->server.process.no_memory = per_million;
 }
 
+static void set_clock(struct cluster_node *node, const struct cluster_fault *fault, bool is_on)
+{
+    int64_t by = is_on ? fault->arg : -fault->arg;
+    if (fault->kind == CLUSTER_STEP)
+        node->step_ms += by;
+    node->server.wall_skew_ms += fault->kind == CLUSTER_STEP ? by : by * 86400000;
+    node->server.process.wall_skew_ms = node->server.wall_skew_ms;
+    node->was_clock_ahead = node->was_clock_ahead || node->server.wall_skew_ms > 0;
+}
+
 /* The net. */
 
 static void set_way(struct cluster *run, int from, int to, bool is_on)
@@ -229,8 +239,9 @@ static bool is_lasting(enum cluster_fault_kind kind)
 {
     enum cluster_class class = cluster_fault_class(kind);
     return kind == CLUSTER_READ_FAIL || class == CLUSTER_CLASS_DIRECTORY || class == CLUSTER_CLASS_SLOW_DISK ||
-           class == CLUSTER_CLASS_FULL_DISK || class == CLUSTER_CLASS_CLOCK || class == CLUSTER_CLASS_MEMORY ||
-           class == CLUSTER_CLASS_DELAY || class == CLUSTER_CLASS_ONE_WAY || class == CLUSTER_CLASS_PARTITION;
+           class == CLUSTER_CLASS_FULL_DISK || class == CLUSTER_CLASS_CLOCK || class == CLUSTER_CLASS_CLOCK_ERROR ||
+           class == CLUSTER_CLASS_MEMORY || class == CLUSTER_CLASS_DELAY || class == CLUSTER_CLASS_ONE_WAY ||
+           class == CLUSTER_CLASS_PARTITION;
 }
 
 static void set_lasting(struct cluster *run, const struct cluster_fault *fault, bool is_on)
@@ -238,11 +249,12 @@ static void set_lasting(struct cluster *run, const struct cluster_fault *fault, 
     struct cluster_node *node = node_at(run, fault->a);
     switch ((int)fault->kind) {
     case CLUSTER_DRIFT:
+        node->has_drifted = true;
         sim_server_drift(&node->server, is_on ? fault->arg : 0);
         break;
     case CLUSTER_STEP:
-        node->server.wall_skew_ms += is_on ? fault->arg : -fault->arg;
-        node->server.process.wall_skew_ms = node->server.wall_skew_ms;
+    case CLUSTER_CLOCK_ERROR:
+        set_clock(node, fault, is_on);
         break;
     case CLUSTER_NO_MEMORY:
         set_memory(node, is_on ? (uint32_t)fault->arg : 0);

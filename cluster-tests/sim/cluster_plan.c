@@ -54,7 +54,8 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "disk moves",
                                                            "failed directories",
                                                            "rotten batches",
-                                                           "replaced voters"};
+                                                           "replaced voters",
+                                                           "clock errors"};
     return names[class];
 }
 
@@ -231,6 +232,11 @@ static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cl
         fault->kind = draw(maker, 0, 1) == 0 ? CLUSTER_DRIFT : CLUSTER_STEP;
         fault->arg = fault->kind == CLUSTER_DRIFT ? draw(maker, -50000, 50000) : draw(maker, -3600000, 3600000);
         fault->for_us = draw_log(maker, SECOND_US, 60 * SECOND_US);
+    } else if (class == CLUSTER_CLASS_CLOCK_ERROR) {
+        fault->kind = CLUSTER_CLOCK_ERROR;
+        fault->arg = draw_log(maker, 1, 1000);
+        fault->arg *= draw(maker, 0, 1) == 0 ? 1 : -1;
+        fault->for_us = draw_log(maker, 3 * SECOND_US, 120 * SECOND_US);
     } else if (class == CLUSTER_CLASS_MEMORY) {
         fault->kind = CLUSTER_NO_MEMORY;
         fault->arg = draw_log(maker, 10, 2000);
@@ -355,7 +361,8 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
             /* Who goes for good must not be missed by those that are left: a majority that it was of. */
             if (class == CLUSTER_CLASS_VOTERS && (plan->node_count < 3 || has_gone))
                 continue;
-            bool is_of_one = class == CLUSTER_CLASS_WIPE || class == CLUSTER_CLASS_ROT;
+            bool is_of_one =
+                class == CLUSTER_CLASS_CLOCK_ERROR || class == CLUSTER_CLASS_WIPE || class == CLUSTER_CLASS_ROT;
             if (is_of_one && (node != wiped || plan->node_count < 3))
                 continue;
             make_class(&maker, (enum cluster_class) class, mean_us);

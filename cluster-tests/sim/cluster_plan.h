@@ -21,24 +21,25 @@
     F(STOP, "stop", STOP)    /* in order */                                                                            \
     F(WIPE, "wipe", WIPE)    /* killed, and comes back with an empty disk */                                           \
     F(PAUSE, "pause", PAUSE)                                                                                           \
-    F(SLOW_DISK, "slow-disk", SLOW_DISK) /* each call takes up to arg us */                                            \
-    F(SLOW_SYNC, "slow-sync", SLOW_DISK) /* each sync takes arg us more */                                             \
-    F(SYNC_FAIL, "sync-fail", DISK)      /* the arg-th sync from now fails */                                          \
-    F(WRITE_FAIL, "write-fail", DISK)    /* the arg-th write */                                                        \
-    F(FULL_DISK, "full-disk", FULL_DISK) /* arg bytes are free */                                                      \
-    F(DRIFT, "drift", CLOCK)             /* its clock goes faster by arg / 1000000 */                                  \
-    F(STEP, "step", CLOCK)               /* its wall clock is set off by arg ms */                                     \
-    F(NO_MEMORY, "no-memory", MEMORY)    /* arg allocations of a million fail */                                       \
-    F(DELAY, "delay", DELAY)             /* what a sends to b takes up to arg us longer */                             \
-    F(STALL, "stall", STALL)             /* the arg-th connection of the two */                                        \
-    F(RESET, "reset", RESET)             /* the same */                                                                \
-    F(HALF_OPEN, "half-open", HALF_OPEN) /* the same; odd: a learns of it */                                           \
-    F(ONE_WAY, "oneway", ONE_WAY)        /* nothing comes from a to b */                                               \
-    F(CUT, "cut", PARTITION)             /* nothing goes between a and b */                                            \
-    F(ISOLATE, "isolate", PARTITION)     /* a from all nodes; arg 1: from clients too */                               \
-    F(SPLIT, "split", PARTITION)         /* nodes whose bit is in arg from the others */                               \
-    F(BRIDGE, "bridge", PARTITION)       /* the same, but for a, which reaches all */                                  \
-    F(RING, "ring", PARTITION)           /* each node reaches its neighbours only */                                   \
+    F(SLOW_DISK, "slow-disk", SLOW_DISK)       /* each call takes up to arg us */                                      \
+    F(SLOW_SYNC, "slow-sync", SLOW_DISK)       /* each sync takes arg us more */                                       \
+    F(SYNC_FAIL, "sync-fail", DISK)            /* the arg-th sync from now fails */                                    \
+    F(WRITE_FAIL, "write-fail", DISK)          /* the arg-th write */                                                  \
+    F(FULL_DISK, "full-disk", FULL_DISK)       /* arg bytes are free */                                                \
+    F(DRIFT, "drift", CLOCK)                   /* its clock goes faster by arg / 1000000 */                            \
+    F(STEP, "step", CLOCK)                     /* its wall clock is set off by arg ms */                               \
+    F(CLOCK_ERROR, "clock-error", CLOCK_ERROR) /* its wall clock is wrong by arg days */                               \
+    F(NO_MEMORY, "no-memory", MEMORY)          /* arg allocations of a million fail */                                 \
+    F(DELAY, "delay", DELAY)                   /* what a sends to b takes up to arg us longer */                       \
+    F(STALL, "stall", STALL)                   /* the arg-th connection of the two */                                  \
+    F(RESET, "reset", RESET)                   /* the same */                                                          \
+    F(HALF_OPEN, "half-open", HALF_OPEN)       /* the same; odd: a learns of it */                                     \
+    F(ONE_WAY, "oneway", ONE_WAY)              /* nothing comes from a to b */                                         \
+    F(CUT, "cut", PARTITION)                   /* nothing goes between a and b */                                      \
+    F(ISOLATE, "isolate", PARTITION)           /* a from all nodes; arg 1: from clients too */                         \
+    F(SPLIT, "split", PARTITION)               /* nodes whose bit is in arg from the others */                         \
+    F(BRIDGE, "bridge", PARTITION)             /* the same, but for a, which reaches all */                            \
+    F(RING, "ring", PARTITION)                 /* each node reaches its neighbours only */                             \
     /* Of scripts alone. */                                                                                            \
     F(DEAF, "deaf", ONE_WAY)        /* nothing comes from any node to a */                                             \
     F(HOLD, "hold", STALL)          /* the connection of the message that the line waited for */                       \
@@ -94,6 +95,7 @@ enum cluster_class {
     CLUSTER_CLASS_DIRECTORY,
     CLUSTER_CLASS_ROT,
     CLUSTER_CLASS_REPLACEMENT,
+    CLUSTER_CLASS_CLOCK_ERROR,
     CLUSTER_CLASS_COUNT
 };
 

@@ -319,14 +319,24 @@ static bool begins_anew(const struct look *look)
            stele_log_end_offset(log) < replica->end_offset;
 }
 
+/* Retention is judged by true time. A clock-error fault is never excused. A step fault is excused only where no node
+ * could detect it: without another node, or together with a second clock fault. */
+static int64_t retention_time_ms(const struct cluster_node *node)
+{
+    const struct cluster *run = node->run;
+    bool is_excused = run->node_count == 1 || node->has_drifted;
+    for (int i = 0; i < run->node_count; i++)
+        is_excused = is_excused || (i != node->number && run->nodes[i].was_clock_ahead);
+    return sim_wall_ms(&run->world, is_excused ? stele_max_i64(node->step_ms, 0) : 0);
+}
+
 /* D31. A node that lost what its disk had not synced, or its disk, may begin lower again; who led and said where it
  * begins has that on its disk. */
 static void check_start(struct look *look, int64_t start_offset)
 {
     struct cluster_replica *replica = look->replica;
-    struct cluster_start start = {.offset = start_offset,
-                                  .held_bytes = stele_log_bytes(look->of->log),
-                                  .wall_ms = stele_env_wall_ms(&look->node->server.envs[0].env)};
+    struct cluster_start start = {
+        .offset = start_offset, .held_bytes = stele_log_bytes(look->of->log), .wall_ms = retention_time_ms(look->node)};
     /* See begins_anew: a replica that follows may have the batch around its start before it begins there again. */
     bool is_leader = look->of->replica.role == STELE_REPLICA_LEADER;
     bool is_empty = start_offset == stele_log_high_watermark(look->of->log);
@@ -338,6 +348,11 @@ static void check_start(struct look *look, int64_t start_offset)
     if (start_offset < replica->start_floor && is_leader)
         sim_world_fail(&look->run->world, "D31: %s begins at %lld, and has said that it begins at %lld", look->name,
                        (long long)start_offset, (long long)replica->start_floor);
+    bool kept_following = replica->role == STELE_REPLICA_FOLLOWER && look->of->replica.role == STELE_REPLICA_FOLLOWER;
+    if (kept_following && !look->partition->was_forced &&
+        start_offset > stele_max_i64(replica->start_offset, look->partition->start_offset))
+        sim_world_fail(&look->run->world, "D31: follower %s raised its log start offset to %lld before any leader",
+                       look->name, (long long)start_offset);
     cluster_book_start(look->run, look->topic, look->of->key.number, &start);
 }
 

@@ -131,6 +131,8 @@ struct cluster_node {
     bool has_served;                       /* in this life */
     bool is_amnesiac;                      /* what its disk had not synced was lost when this life began */
     bool has_disk_trouble, had_full_disk;  /* in this life */
+    int64_t step_ms;                       /* the part of its wall clock's error that comes from step faults */
+    bool was_clock_ahead, has_drifted;     /* at any time in the run */
     bool is_disk_full, is_disk_unreadable;
     int dir_count;
     int dirs_broken[CLUSTER_DIRS_MAX], dirs_full[CLUSTER_DIRS_MAX]; /* by so many lines */

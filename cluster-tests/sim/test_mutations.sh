@@ -51,6 +51,8 @@ table='
 27  stele-sim         5    quick
 27  quorum_world      50   quick
 28  stele-sim         30   quick
+29  stele-sim         30   quick
+30  stele-sim         100  quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -117,7 +119,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 28); do
+    for guard in $(seq 1 30); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi
