@@ -16,10 +16,10 @@ enum {
     HTTP_MAX = 64,
 };
 
-/* Two other nodes, each with a replica fetcher per shard and four control connections. */
+/* Two other nodes, each with a replica fetcher per shard and five control connections. */
 static int64_t peers_min(const struct stele_fd_needs *needs)
 {
-    return 2 * ((int64_t)needs->data_shards + 4);
+    return 2 * ((int64_t)needs->data_shards + 5);
 }
 
 int64_t stele_fd_minimum(const struct stele_fd_needs *needs)
