@@ -106,7 +106,7 @@ foreach(scenario
     "s03-two-elections 13 D11"
     "s04-rewound 15 D2"
     "s05-empty-joiner 10 it.is.so:.*B.in-sync"
-    "s06-last-in-sync 25 D5"
+    "s06-last-in-sync 25 D13:.the.ELR"
     "s07-cut-off-controller 27 nodes.do.not.stop"
     "s08-slow-leader 0 -"
     "s09-directory 0 -"
