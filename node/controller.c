@@ -173,9 +173,9 @@ void stele_controller_deinit(struct stele_controller *control)
     stele_active_nodes_end(&control->active_nodes);
     stele_leader_search_end(&control->search);
     stele_clock_monitor_stop(&control->clock);
+    stele_active_recovery_deinit(&control->recovery);
     stele_peers_end(&control->peers);
     stele_active_scan_end(&control->scan);
-    stele_active_recovery_deinit(&control->recovery);
     stele_active_drop(&control->producer_ids.turn);
     stele_active_deinit(&control->active);
     stele_log_free(control->opened);
