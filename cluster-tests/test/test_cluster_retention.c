@@ -196,11 +196,14 @@ static void test_full_follower_frees_space(void **state)
     set_topic("segment.bytes", "20000");
     for (int i = 0; i < 2; i++)
         assert_ok(put_sized(-1, 1, 15000));
-    run_seconds(2);
+    run_seconds(10);
+    /* It is down during the deletion, so every response with the new start offset also carries a record. */
+    kill_node(others[1], SIM_DEATH_KILL);
     sim_disk_break(cluster.nodes[others[1] - 1].disk, "*t-0/*.log", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
     assert_ok(put(1, 1));
     set_topic("retention.bytes", "10000");
-    run_seconds(3);
+    sim_server_start(&cluster.nodes[others[1] - 1]);
+    run_seconds(10);
     assert_int_equal(stele_log_end_offset(replica(others[1])->log), 2);
     assert_starts(1);
     sim_disk_heal(cluster.nodes[others[1] - 1].disk);
