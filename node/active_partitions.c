@@ -1,6 +1,7 @@
 /* ALTER_PARTITION (facts 4.8): checked and worked out in a turn, so that the answer leaves when all that it rests on is
  * committed. */
 #include "node/active_partitions.h"
+#include "replication/guard.h"
 
 #include "base/check.h"
 #include "node/node_struct.h"
@@ -141,6 +142,8 @@ static enum stele_err take_report(struct stele_partition_alter *alter, const str
     } else if (asked->report != STELE_REPORT_INCOMPLETE) {
         return STELE_OK;
     }
+    change.fences_fetches =
+        STELE_GUARD(38) && asked->leader_epoch == state->leader_epoch && state->leader_id != STELE_NO_NODE;
     enum stele_err err = stele_active_change(&alter->turn, topic, asked->partition, &change, NULL, &outcome);
     partition->is_in_turn = err == STELE_OK && outcome.changed != 0;
     return err;

@@ -244,6 +244,7 @@ struct stele_partition {
 
     /* lost records or files (node/partition_integrity.h) */
     bool is_quarantined, has_lost_files;
+    int32_t closed_in_epoch; /* its leader epoch when the log was last closed */
     struct stele_task reopen_task;
 
     struct stele_task failed_task; /* tells the control plane that it is offline, once */

@@ -42,6 +42,11 @@ void stele_integrity_check_opened(struct stele_partition *partition)
                        "it held committed records up to offset %lld and has lost the last of them",
                        (long long)expected->high_watermark - 1);
         quarantine(partition, cause, "it has no other replica");
+    } else if (partition->open.was_clean && stele_log_end_offset(log) < expected->end_offset) {
+        /* A follower acknowledges records before it learns that they are committed. */
+        (void)snprintf(cause, sizeof(cause), "it ends at offset %lld, and ended at %lld when the node stopped",
+                       (long long)stele_log_end_offset(log), (long long)expected->end_offset);
+        quarantine(partition, cause, "it has no other replica");
     } else if (partition->open.is_replicated && expected->epoch >= 0) {
         /* Kafka's checkpoint covers only synced records. A follower must know of the others to refuse truncation. */
         stele_log_set_high_watermark(log, expected->high_watermark);
@@ -68,9 +73,18 @@ void stele_integrity_files_lost(struct stele_partition *partition)
     partition->shard->env->ops->post(partition->shard->env, &partition->reopen_task);
 }
 
+/* Within one leader epoch, a fetch from before the loss could bring the replica back into the ISR. */
+static bool has_unfenced_fetches(const struct stele_partition *partition)
+{
+    const struct stele_partition_state *state = &partition->replica.state;
+    return STELE_GUARD(38) && partition->has_lost_files && state->leader_epoch == partition->closed_in_epoch &&
+           state->leader_id != STELE_NO_NODE && state->leader_id != partition->shard->node->node_id;
+}
+
 bool stele_integrity_must_wait(struct stele_partition *partition)
 {
-    partition->is_quarantined = partition->is_quarantined && stele_integrity_is_relied_on(partition);
+    partition->is_quarantined =
+        partition->is_quarantined && (stele_integrity_is_relied_on(partition) || has_unfenced_fetches(partition));
     if (partition->is_quarantined)
         stele_replica_report_send(partition, STELE_REPORT_INCOMPLETE);
     return partition->is_quarantined;

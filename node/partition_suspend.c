@@ -49,6 +49,7 @@ void stele_partition__suspend(struct stele_partition *partition, int64_t written
     struct stele_shard *shard = partition->shard;
     STELE_ASSERT(partition->state == STELE_PARTITION_OPEN);
     take_points(partition);
+    partition->closed_in_epoch = partition->replica.leader_epoch;
     partition->open.written_end = written_end;
     partition->state = STELE_PARTITION_OPENING;
     stele_timer_cancel(shard->wheel, &partition->flush_timer);

@@ -270,7 +270,7 @@ static void epochs_settle(struct work *work)
     changed |= next->is_unsynced != state->is_unsynced ? STELE_CHANGED_SYNCED : 0;
     const bool has_left = !stele_node_set_is_subset(&state->replicas, &next->replicas);
     const bool is_unclean = (changed & (STELE_CHANGED_UNCLEAN | STELE_CHANGED_SOLE_REPLICA)) != 0;
-    if ((changed & STELE_CHANGED_LEADER) == 0 && (has_left || is_unclean)) {
+    if ((changed & STELE_CHANGED_LEADER) == 0 && (has_left || is_unclean || work->change->fences_fetches)) {
         changed |= STELE_CHANGED_EPOCH_ONLY;
     }
     next->leader_epoch = state->leader_epoch + ((changed & (STELE_CHANGED_LEADER | STELE_CHANGED_EPOCH_ONLY)) != 0);

@@ -58,9 +58,10 @@ struct stele_partition_change {
     int64_t start_offset;      /* modes UNCLEAN, COMPARED: for the state's start_offset */
     bool has_isr;              /* from the leader, checked by stele_alter_partition */
     struct stele_node_set isr;
-    bool has_recovered; /* the leader says that it is no longer recovering */
-    bool is_unsynced;   /* what was committed before need not be on any disk: flush.before.ack is switched on */
-    bool has_synced;    /* the leader says that it is on the disks of `isr`; nothing while others may lead too (ELR) */
+    bool fences_fetches; /* start a new leader epoch, so that no earlier fetch can bring a replica into the ISR */
+    bool has_recovered;  /* the leader says that it is no longer recovering */
+    bool is_unsynced;    /* what was committed before need not be on any disk: flush.before.ack is switched on */
+    bool has_synced;     /* the leader says that it is on the disks of `isr`; nothing while others may lead too (ELR) */
     struct stele_node_set
         lost_tail;                 /* lost memory that this partition rests on, or are gone for good (4.2.10, 4.3.14) */
     struct stele_node_set offline; /* replicas whose disk or log failed: what they had is lost, and they may not lead */

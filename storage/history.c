@@ -99,6 +99,26 @@ enum stele_err stele_history_sync(struct stele_env *env, const char *dir)
     return err == STELE_OK ? env->vfs->ops->sync_dir(env->vfs, dir) : err;
 }
 
+void stele_history_set_gap(struct stele_env *env, const char *dir, bool has_gap)
+{
+    char path[STELE_PATH_BYTES];
+    struct stele_file *file = NULL;
+    if (stele_history_has_gap(env, dir) == has_gap || stele_path_join(path, dir, STELE_HISTORY_GAP_FILE) != STELE_OK)
+        return;
+    if (!has_gap)
+        (void)env->vfs->ops->unlink(env->vfs, path);
+    else if (env->vfs->ops->open(env->vfs, path, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file) == STELE_OK)
+        env->vfs->ops->close(file);
+}
+
+bool stele_history_has_gap(struct stele_env *env, const char *dir)
+{
+    char path[STELE_PATH_BYTES];
+    struct stele_stat stat;
+    return stele_path_join(path, dir, STELE_HISTORY_GAP_FILE) == STELE_OK &&
+           env->vfs->ops->stat(env->vfs, path, &stat) == STELE_OK;
+}
+
 static int index_of(const char *const *words, int count, const char *word, size_t bytes)
 {
     for (int i = 0; i < count; i++) {

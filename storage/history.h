@@ -7,6 +7,9 @@
 #include "base/env.h"
 
 #define STELE_HISTORY_FILE "stele-history"
+/* An empty file. It exists while the last deletion from the front of the log has no entry, because the disk was full.
+ */
+#define STELE_HISTORY_GAP_FILE "stele-history-gap"
 
 /* STELE_REASON(NAME, "text") */
 #define STELE_REASONS(R)                                                                                               \
@@ -63,6 +66,10 @@ STELE_MUST_CHECK enum stele_err stele_history_append(struct stele_env *env, cons
 /** Syncs the file and its name: for the lines that recovery acts on, deletions from the front of a log before they are
  * carried out and damaged ranges. A missing file is fine. */
 STELE_MUST_CHECK enum stele_err stele_history_sync(struct stele_env *env, const char *dir);
+/** Creates or removes STELE_HISTORY_GAP_FILE. Best effort: without the file, recovery may refill a log needlessly. */
+void stele_history_set_gap(struct stele_env *env, const char *dir, bool has_gap);
+/** False also on an error. */
+bool stele_history_has_gap(struct stele_env *env, const char *dir);
 /** Calls `each` for every whole line; lines that do not parse are skipped. A missing file is empty. */
 STELE_MUST_CHECK enum stele_err stele_history_read(struct stele_env *env, const char *dir,
                                                    void (*each)(void *arg, const struct stele_history_event *event),

@@ -222,6 +222,8 @@ static enum stele_err note_drops(struct stele_log *log, int from, int to, const 
     if (err == STELE_OK && is_at_front)
         err = stele_history_sync(log->env, log->dir);
     *out_one_by_one = err != STELE_OK && is_at_front;
+    if (is_at_front || (from == 0 && err != STELE_OK))
+        stele_history_set_gap(log->env, log->dir, err != STELE_OK);
     return err == STELE_IO && is_at_front ? err : STELE_OK;
 }
 

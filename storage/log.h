@@ -327,9 +327,9 @@ int64_t stele_log_damage_offset(const struct stele_log *log);
  * none did. */
 int64_t stele_log_suspect_offset(const struct stele_log *log);
 
-/** The committed part of the log below `offset_max`, also of a FAILED log. */
+/** The part of the log below `offset_max`, also of a FAILED log. */
 struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max);
-/** Whether the log still has the last record of `extent`, or has deleted it. True for an unknown extent. */
+/** Whether the log still has the last committed record of `extent`, or has deleted it. True for an unknown extent. */
 bool stele_log_reaches(const struct stele_log *log, const struct stele_log_extent *extent);
 /** Whether the file of a segment is gone, or shorter than the log has written it. One stat call. */
 bool stele_log_has_lost_segment(const struct stele_log *log, int index);

@@ -4,7 +4,8 @@
 struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max)
 {
     struct stele_log_extent extent = {.is_known = true, .epoch = -1};
-    extent.high_watermark = stele_min_i64(log->high_watermark, offset_max);
+    extent.end_offset = stele_min_i64(log->log_end_offset, offset_max);
+    extent.high_watermark = stele_min_i64(log->high_watermark, extent.end_offset);
     extent.start_offset = extent.first_base = stele_min_i64(log->log_start_offset, extent.high_watermark);
     if (log->segment_count > 0)
         extent.first_base = stele_min_i64(extent.first_base, log->segments[0]->base_offset);

@@ -169,8 +169,8 @@ enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
     /* Tells recovery, before a segment of the new life is there, that deletions told of before are no longer true. */
     stele_log__note(log, STELE_HISTORY_CUT, offset, stele_log_bytes(log), STELE_REASON_TRUNCATED);
     bool must_know = offset < log->log_start_offset || log->damaged_count > 0;
-    err = must_know ? stele_history_sync(log->env, log->dir) : STELE_OK;
-    if (err == STELE_OK)
+    err = stele_history_sync(log->env, log->dir);
+    if (err == STELE_OK || (!must_know && err != STELE_IO))
         err = replace_all(log, offset);
     if (err == STELE_OK)
         err = log->env->vfs->ops->list(log->env->vfs, log->dir, see_name, &search);

@@ -4,10 +4,12 @@
 
 /* What the history says about the segments below the first one that exists. */
 struct front {
-    int64_t first_base;    /* of the first segment that exists */
-    int64_t previous_base; /* of the segment before it; -1: not known */
-    int64_t deleted_base;  /* of the last segment deleted from the front; -1: none */
-    int64_t live_base;     /* of the segment after that one */
+    int64_t first_base;      /* of the first segment that exists */
+    int64_t known_base;      /* of the first segment at the checkpoint */
+    int64_t known_committed; /* the high watermark then */
+    int64_t previous_base;   /* of the segment before it, or a lower bound */
+    int64_t deleted_base;    /* of the last segment deleted from the front; -1: none */
+    int64_t live_base;       /* of the segment after that one */
     enum { FRONT_UNKNOWN, FRONT_EXISTED, FRONT_DELETED } state;
 };
 
@@ -17,10 +19,16 @@ static void replay_front(void *arg, const struct stele_history_event *event)
     if (event->kind == STELE_HISTORY_ROLL && event->offset <= front->first_base) {
         front->state = FRONT_EXISTED;
         if (event->offset < front->first_base)
-            front->previous_base = event->offset;
+            front->previous_base = stele_max_i64(event->offset, front->known_base);
     } else if (event->kind == STELE_HISTORY_CUT && event->offset <= front->first_base) {
-        front->state = FRONT_DELETED; /* the log may have restarted there */
-        front->previous_base = -1;
+        bool may_be_restart = event->reason == STELE_REASON_TRUNCATED && event->offset == front->first_base &&
+                              event->offset >= front->known_committed;
+        if (may_be_restart)
+            front->state = FRONT_DELETED;
+        else if (event->offset < front->first_base)
+            front->state = FRONT_EXISTED;
+        if (event->offset < front->previous_base)
+            front->previous_base = front->known_base;
         front->deleted_base = stele_min_i64(front->deleted_base, event->offset - 1);
     } else if (stele_recovery_is_front_deletion(event)) {
         front->deleted_base = stele_max_i64(front->deleted_base, event->offset);
@@ -62,16 +70,24 @@ static enum stele_err add_empty_segment(struct stele_recovery *rec, int64_t base
     return stele_found_files_load(&rec->files, rec->error);
 }
 
-/* On a full disk, retention deletes segments without a history entry. After a crash, a later start offset therefore
- * proves nothing, and only a log that other replicas can correct treats it as a loss. */
+/* After a crash the checkpoint is old, and only the history tells a deletion from a loss. It can lack entries, so only
+ * a log that other replicas can correct goes by it. */
 static enum stele_err check_front(struct stele_recovery *rec)
 {
     const struct stele_log_open *open = rec->open;
     const struct stele_log_extent *expected = &open->expected;
     const int64_t first_base = rec->files.segments[0].base_offset;
-    const bool is_current = expected->is_known && (open->was_clean || open->was_open);
-    struct front front = {.first_base = first_base, .previous_base = -1, .deleted_base = -1, .live_base = first_base};
-    if (first_base <= stele_max_i64(rec->start, expected->start_offset) || (!is_current && !open->is_replicated))
+    struct front front = {.first_base = first_base,
+                          .known_base = expected->first_base,
+                          .known_committed = expected->high_watermark,
+                          .previous_base = expected->first_base,
+                          .deleted_base = -1,
+                          .live_base = first_base};
+    if (first_base <= stele_max_i64(rec->start, expected->start_offset))
+        return STELE_OK;
+    if (expected->is_known && (open->was_clean || open->was_open) && first_base <= expected->end_offset)
+        return add_empty_segment(rec, expected->first_base);
+    if (!open->is_replicated || stele_history_has_gap(rec->env, open->dir))
         return STELE_OK;
     enum stele_err err = stele_history_read(rec->env, open->dir, replay_front, &front);
     if (err != STELE_OK || front.state == FRONT_DELETED || (front.state == FRONT_UNKNOWN && !expected->is_known))

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-enum { VERSION = 0, CRC_BYTES = 4, HEADER_BYTES = 24, ENTRY_BYTES = 48, FILE_BYTES_MAX = 256 << 20 };
+enum { VERSION = 0, CRC_BYTES = 4, HEADER_BYTES = 24, ENTRY_BYTES = 56, FILE_BYTES_MAX = 256 << 20 };
 
 static int compare(const void *left, const void *right)
 {
@@ -25,9 +25,10 @@ static bool read_entry(struct stele_reader *reader, struct stele_replica_extent 
     extent->first_base = stele_read_i64(reader);
     extent->start_offset = stele_read_i64(reader);
     extent->high_watermark = stele_read_i64(reader);
+    extent->end_offset = stele_read_i64(reader);
     extent->epoch = stele_read_i32(reader);
     return extent->first_base >= 0 && extent->first_base <= extent->start_offset &&
-           extent->start_offset <= extent->high_watermark;
+           extent->start_offset <= extent->high_watermark && extent->high_watermark <= extent->end_offset;
 }
 
 enum stele_err stele_replica_checkpoint_parse(struct stele_replica_checkpoint *checkpoint, const uint8_t *bytes,
@@ -90,6 +91,7 @@ enum stele_err stele_replica_checkpoint_write(struct stele_replica_checkpoint *c
         stele_write_i64(&writer, entry->extent.first_base);
         stele_write_i64(&writer, entry->extent.start_offset);
         stele_write_i64(&writer, entry->extent.high_watermark);
+        stele_write_i64(&writer, entry->extent.end_offset);
         stele_write_i32(&writer, entry->extent.epoch);
     }
     stele_put_u32(bytes, stele_crc32c(0, bytes + CRC_BYTES, count - CRC_BYTES));

@@ -7,7 +7,8 @@
  *   i32       version, 0
  *   16 bytes  page cache id
  *   entries, ascending by topic id and partition:
- *     16 bytes topic id, i32 partition, i64 first segment base, i64 log start offset, i64 high watermark, i32 epoch */
+ *     16 bytes topic id, i32 partition, i64 first segment base, i64 log start offset, i64 high watermark,
+ *     i64 log end offset, i32 epoch */
 #ifndef STELE_STORAGE_REPLICA_CHECKPOINT_H
 #define STELE_STORAGE_REPLICA_CHECKPOINT_H
 
@@ -16,11 +17,11 @@
 
 #define STELE_REPLICA_CHECKPOINT_FILE "stele-replica-checkpoint"
 
-/** The committed part of a log: 0 <= first_base <= start_offset <= high_watermark. All zero: not known. */
+/** The offsets of a log: 0 <= first_base <= start_offset <= high_watermark <= end_offset. All zero: not known. */
 struct stele_log_extent {
     bool is_known;
     int32_t epoch; /* of the record below the high watermark; -1: not known */
-    int64_t first_base, start_offset, high_watermark;
+    int64_t first_base, start_offset, high_watermark, end_offset;
 };
 
 struct stele_replica_extent {
