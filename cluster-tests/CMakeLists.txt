@@ -40,6 +40,7 @@ set(sim_cluster_sources
     sim/cluster_client.c
     sim/cluster_config.c
     sim/cluster_faults.c
+    sim/cluster_file_loss.c
     sim/cluster_operator.c
     sim/cluster_plan.c
     sim/cluster_quorum.c

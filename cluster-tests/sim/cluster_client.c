@@ -195,7 +195,9 @@ static int draw_topic(struct cluster_client *self)
 static void force_elections(struct cluster_client *self)
 {
     struct stele_partition_results *results = NULL;
+    self->run->forcing_count++;
     struct stele_result result = stele_partitions_elect(self->sim.client, true, NULL, 0, &results);
+    self->run->forcing_count -= result.code == 0;
     if (!is_done(self, &result, "elect"))
         return;
     for (size_t i = 0; i < results->outcome_count; i++) {

@@ -76,6 +76,7 @@ static void rot(struct cluster_node *node, const struct cluster_fault *fault)
 {
     char pattern[40], path[STELE_PATH_BYTES];
     int64_t pos = 0;
+    cluster_note_data_loss(node);
     (void)snprintf(pattern, sizeof(pattern), "*%s*", fault->words.word);
     if (sim_disk_rot(node->server.disk, pattern, path, &pos) == STELE_OK)
         sim_world_log(&node->run->world, "%s: %s is damaged at %lld", node->server.process.name, path, (long long)pos);
@@ -127,6 +128,7 @@ void cluster_node_mount(struct cluster_node *node)
 {
     node->wants_mount = false;
     node->is_amnesiac = true;
+    cluster_note_data_loss(node);
     sim_disk_evict(node->server.disk);
 }
 
@@ -334,6 +336,21 @@ static void strike(struct cluster *run, const struct cluster_fault *fault)
         break;
     case CLUSTER_WRITE_FAIL:
         fail_call(node, SIM_DISK_BIT(SIM_DISK_WRITE), fault->arg);
+        break;
+    case CLUSTER_BACK_UP:
+        cluster_back_up(node);
+        break;
+    case CLUSTER_LOSE_FILES:
+        if (fault->for_us <= 0 || node->server.state == SIM_SERVER_DOWN) {
+            cluster_lose_files(node, fault->arg);
+            break;
+        }
+        node->pending_loss = fault->arg + 1;
+        stop(node, fault->for_us);
+        break;
+    case CLUSTER_REMOUNT:
+        node->wants_remount = node->server.state != SIM_SERVER_DOWN;
+        die(node, SIM_DEATH_KILL, fault->for_us);
         break;
     case CLUSTER_BIT_ROT:
         cluster_rot(node, (uint64_t)fault->arg);

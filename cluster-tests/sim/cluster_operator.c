@@ -117,8 +117,12 @@ static void delete_what_rotted(struct cluster_operator *self)
         struct cluster_topic *topic = cluster_book_last(run, i);
         for (int32_t partition = 0; partition < topic->partition_count && !topic->is_gone; partition++) {
             int64_t end = end_of_lost(run, topic, partition);
-            if (end >= 0)
-                delete_below(self, topic, partition, end);
+            if (end < 0)
+                continue;
+            if (!topic->partitions[partition].was_overruled)
+                cluster_check_loss(run, topic, partition,
+                                   stele_log_damage_offset(cluster_replicas_leader(run, topic, partition)->of->log));
+            delete_below(self, topic, partition, end);
         }
     }
 }

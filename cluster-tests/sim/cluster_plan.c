@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "cluster-tests/sim/cluster_book.h"
+#include "cluster-tests/sim/sim_file_loss.h"
 #include "cluster-tests/sim/sim_image.h"
 
 #include <stdlib.h>
@@ -55,7 +56,9 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "failed directories",
                                                            "rotten batches",
                                                            "replaced voters",
-                                                           "clock errors"};
+                                                           "clock errors",
+                                                           "lost files",
+                                                           "remounts"};
     return names[class];
 }
 
@@ -213,6 +216,17 @@ static void draw_call(struct maker *maker, struct cluster_fault *fault, enum clu
     }
 }
 
+static void draw_file_loss(struct maker *maker, struct cluster_fault *fault)
+{
+    fault->kind = draw(maker, 0, 3) == 0 ? CLUSTER_BACK_UP : CLUSTER_LOSE_FILES;
+    if (fault->kind == CLUSTER_BACK_UP)
+        return;
+    fault->arg = 1000 * draw(maker, 0, CLUSTER_TOPICS_MAX - 1);
+    fault->arg += 100 * draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1);
+    fault->arg += draw(maker, 0, SIM_LOSS_COUNT - 1);
+    fault->for_us = draw(maker, 0, 2) == 0 ? draw_log(maker, SECOND_US / 100, 10 * SECOND_US) : 0;
+}
+
 static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cluster_class class)
 {
     static const enum cluster_fault_kind of[] = {
@@ -245,6 +259,11 @@ static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cl
         fault->kind = draw(maker, 0, 2) == 0 ? CLUSTER_DIR_FULL : CLUSTER_DIR_FAIL;
         fault->arg = draw(maker, 0, CLUSTER_DIRS_MAX - 1);
         fault->for_us = draw_log(maker, SECOND_US / 10, 30 * SECOND_US);
+    } else if (class == CLUSTER_CLASS_FILE_LOSS) {
+        draw_file_loss(maker, fault);
+    } else if (class == CLUSTER_CLASS_CACHE_LOSS) {
+        fault->kind = CLUSTER_REMOUNT;
+        fault->for_us = draw_log(maker, SECOND_US / 100, 30 * SECOND_US);
     } else if (class == CLUSTER_CLASS_ROT) {
         fault->kind = CLUSTER_BIT_ROT;
         fault->arg = draw(maker, 0, INT32_MAX);
@@ -284,8 +303,8 @@ static void make_class(struct maker *maker, enum cluster_class class, int64_t me
 /* How often each class comes to one node, in seconds, at most and at least. */
 static int64_t draw_mean_us(struct stele_prng *prng, enum cluster_class class)
 {
-    bool is_rare = class == CLUSTER_CLASS_POWER || class == CLUSTER_CLASS_CRASH || class == CLUSTER_CLASS_STOP ||
-                   class == CLUSTER_CLASS_KILL || class == CLUSTER_CLASS_PARTITION ||
+    bool is_rare = class == CLUSTER_CLASS_CACHE_LOSS || class == CLUSTER_CLASS_POWER || class == CLUSTER_CLASS_CRASH ||
+                   class == CLUSTER_CLASS_STOP || class == CLUSTER_CLASS_KILL || class == CLUSTER_CLASS_PARTITION ||
                    class == CLUSTER_CLASS_FULL_DISK || class == CLUSTER_CLASS_DISK || class == CLUSTER_CLASS_DIRECTORY;
     if (class == CLUSTER_CLASS_DISK_MOVES) /* many ask for what is so already */
         return 3 * (int64_t)SECOND_US + sim_draw_log(prng, 30 * (int64_t)SECOND_US);
@@ -361,8 +380,8 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
             /* Who goes for good must not be missed by those that are left: a majority that it was of. */
             if (class == CLUSTER_CLASS_VOTERS && (plan->node_count < 3 || has_gone))
                 continue;
-            bool is_of_one =
-                class == CLUSTER_CLASS_CLOCK_ERROR || class == CLUSTER_CLASS_WIPE || class == CLUSTER_CLASS_ROT;
+            bool is_of_one = class == CLUSTER_CLASS_FILE_LOSS || class == CLUSTER_CLASS_CLOCK_ERROR ||
+                             class == CLUSTER_CLASS_WIPE || class == CLUSTER_CLASS_ROT;
             if (is_of_one && (node != wiped || plan->node_count < 3))
                 continue;
             make_class(&maker, (enum cluster_class) class, mean_us);

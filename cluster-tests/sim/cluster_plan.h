@@ -60,7 +60,11 @@
     /* Of one log directory of a, by its number, while the others go on. */                                            \
     F(DIR_FAIL, "dir-fail", DIRECTORY) /* every call of arg fails; then the node is started anew */                    \
     F(DIR_FULL, "dir-full", DIRECTORY) /* arg has no room */                                                           \
-    F(BIT_ROT, "bit-rot", ROT)         /* of a batch that a has synced, and another in sync too; arg: seed */
+    F(BACK_UP, "back-up", FILE_LOSS)   /* a copy of a's disk is taken */                                               \
+    /* arg: 1000 * topic + 100 * partition + enum sim_file_loss. With a duration, a is stopped for it first. */        \
+    F(LOSE_FILES, "lose-files", FILE_LOSS)                                                                             \
+    F(REMOUNT, "remount", CACHE_LOSS) /* killed, and its page cache is lost within the same boot */                    \
+    F(BIT_ROT, "bit-rot", ROT)        /* of a batch that a has synced, and another in sync too; arg: seed */
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -96,6 +100,8 @@ enum cluster_class {
     CLUSTER_CLASS_ROT,
     CLUSTER_CLASS_REPLACEMENT,
     CLUSTER_CLASS_CLOCK_ERROR,
+    CLUSTER_CLASS_FILE_LOSS,
+    CLUSTER_CLASS_CACHE_LOSS,
     CLUSTER_CLASS_COUNT
 };
 

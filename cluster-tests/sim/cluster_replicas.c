@@ -34,6 +34,9 @@ static bool is_rotten(const struct look *look, const struct cluster_log_place *p
     struct stele_batch_header checked;
     size_t bytes = 0;
     bool is_anywhere = sim_disk_stats(look->node->server.disk)->rotten > 0; /* by a script, not cluster_rot */
+    if (look->replica->files == CLUSTER_FILES_UNNOTICED ||
+        (look->replica->files == CLUSTER_FILES_REFILLING && stele_log_damaged_count(look->of->log) > 0))
+        return true;
     if (!is_anywhere && look->node->rots == 0)
         return false;
     if (place == NULL || header->base_offset > known->base_offset)
@@ -128,6 +131,8 @@ static void lose_what_is_not_there(struct look *look)
     cluster_reach(look->run, CLUSTER_POINT_FORCED);
     look->partition->forced_epoch = look->of->replica.leader.leader_epoch;
     bool is_excused = cluster_epoch_at(look->partition, look->partition->forced_epoch)->is_excused;
+    if (!look->partition->was_overruled)
+        cluster_check_loss(look->run, look->topic, look->of->key.number, at);
     cluster_book_lose(look->run, look->topic, look->of->key.number, at, is_excused);
     look->partition->end_offset = at; /* what is below is the same, or was deleted */
     for (int i = 0; i < look->run->node_count; i++) {
@@ -141,12 +146,29 @@ static void lose_what_is_not_there(struct look *look)
     replica->place.is_known = false;
 }
 
+static uint8_t *read_from(struct sim_disk *disk, const struct look *look, struct cluster_log_place *place,
+                          int64_t offset, struct cluster_commit *out)
+{
+    const char *dir = stele_log_dir(look->of->log);
+    bool is_there = cluster_log_find(disk, dir, place, offset, &out->header) && out->header.base_offset <= offset;
+    return is_there ? cluster_log_batch(disk, dir, place, &out->header, &out->count) : NULL;
+}
+
+/* The batch at an offset, or NULL. A leader may commit what its followers fetched before it lost the file. */
+static uint8_t *read_batch(const struct look *look, struct cluster_log_place *place, int64_t offset,
+                           struct cluster_commit *out)
+{
+    uint8_t *bytes = read_from(look->node->server.disk, look, place, offset, out);
+    if (bytes != NULL || look->replica->files == CLUSTER_FILES_INTACT)
+        return bytes;
+    place->is_known = false;
+    return read_from(look->node->before_loss, look, place, offset, out);
+}
+
 /* The high watermark of this replica went beyond what was known to be committed. */
 static void commit(struct look *look, int64_t to)
 {
     struct cluster_replica *replica = look->replica;
-    struct sim_disk *disk = look->node->server.disk;
-    const char *dir = stele_log_dir(look->of->log);
     int64_t begin = look->partition->was_forced ? begin_of(look) : 0;
     if (begin > look->partition->end_offset) {
         /* What force lost it had deleted: it begins behind, and says that so much is committed by that alone. */
@@ -157,9 +179,7 @@ static void commit(struct look *look, int64_t to)
     while (look->partition->end_offset < to) {
         struct cluster_commit next = {
             .topic = look->topic, .partition = look->of->key.number, .epoch = look->of->replica.leader_epoch};
-        uint8_t *bytes = NULL;
-        if (cluster_log_find(disk, dir, &replica->place, look->partition->end_offset, &next.header))
-            bytes = cluster_log_batch(disk, dir, &replica->place, &next.header, &next.count);
+        uint8_t *bytes = read_batch(look, &replica->place, look->partition->end_offset, &next);
         if (bytes == NULL)
             sim_world_fail(&look->run->world, "%s has a high watermark of %lld, and its files have nothing at %lld",
                            look->name, (long long)to, (long long)look->partition->end_offset);
@@ -206,7 +226,8 @@ static void check_members(struct look *look, const struct stele_node_set *member
         if (!cluster_node_lives(node))
             continue;
         bool has_lost = node->is_amnesiac || !has_heard_of(look, node);
-        bool may_lack = has_lost && (!look->topic->flushes_before_ack || node->is_wiped);
+        bool may_lack = (has_lost && (!look->topic->flushes_before_ack || node->is_wiped)) ||
+                        replica->files == CLUSTER_FILES_REFILLING;
         if (replica->of == NULL || replica->of->state != STELE_PARTITION_OPEN || may_lack)
             continue;
         int64_t end_offset = stele_log_end_offset(replica->of->log);
@@ -245,6 +266,8 @@ static void check_leader(struct look *look, int64_t high_watermark)
         sim_world_log(world, "%s leads in epoch %d", look->name, (int)leader->leader_epoch);
     }
     epoch->leader = look->node->number + 1;
+    if (look->partition->least_min_isr == 0 || stele_leader_min_isr(leader) < look->partition->least_min_isr)
+        look->partition->least_min_isr = stele_leader_min_isr(leader);
     if (replica->role != STELE_REPLICA_LEADER || replica->leader_epoch != leader->leader_epoch) {
         if (epoch->is_forced)
             return;
@@ -270,15 +293,11 @@ static void check_leader(struct look *look, int64_t high_watermark)
 static void lose_what_is_deposed(struct look *look, int64_t to)
 {
     struct cluster_log_place place = {.is_known = false};
-    struct sim_disk *disk = look->node->server.disk;
-    const char *dir = stele_log_dir(look->of->log);
     int64_t at = stele_max_i64(look->replica->high_watermark, look->replica->stale_from);
     at = stele_max_i64(at, stele_log_start_offset(look->of->log));
     while (at < to) {
         struct cluster_commit next = {.topic = look->topic, .partition = look->of->key.number};
-        uint8_t *bytes = NULL;
-        if (cluster_log_find(disk, dir, &place, at, &next.header))
-            bytes = cluster_log_batch(disk, dir, &place, &next.header, &next.count);
+        uint8_t *bytes = read_batch(look, &place, at, &next);
         if (bytes == NULL)
             sim_world_fail(&look->run->world, "%s has a high watermark of %lld, and its files have nothing at %lld",
                            look->name, (long long)to, (long long)at);
@@ -386,6 +405,23 @@ struct cluster_replica *cluster_replicas_leader(struct cluster *run, const struc
     return count == 1 ? leader : NULL;
 }
 
+/* D33: a replica that lost files is complete again before it is in the ISR, unless an unclean election chose it. */
+static void check_refilled(struct look *look)
+{
+    struct cluster_replica *replica = look->replica;
+    const struct stele_partition_state *state = &look->of->replica.state;
+    if (replica->files != CLUSTER_FILES_REFILLING || state->leader_id == STELE_NO_NODE ||
+        !stele_node_set_has(&state->isr, look->node->number + 1))
+        return;
+    if (stele_log_damaged_count(look->of->log) == 0) {
+        replica->files = CLUSTER_FILES_INTACT;
+        replica->checked_to = 0;
+    } else if (look->of->replica.role == STELE_REPLICA_LEADER && state->unclean_epoch == 0 && look->node->rots == 0) {
+        sim_world_fail(&look->run->world, "D33: %s leads, and lacks offset %lld", look->name,
+                       (long long)stele_log_damage_offset(look->of->log));
+    }
+}
+
 static void check_replica(struct look *look)
 {
     struct stele_log *log = look->of->log;
@@ -397,6 +433,7 @@ static void check_replica(struct look *look)
         sim_world_fail(&look->run->world, "D8: %s begins at %lld, has a high watermark of %lld and ends at %lld",
                        look->name, (long long)stele_log_start_offset(log), (long long)high_watermark,
                        (long long)end_offset);
+    check_refilled(look);
     check_start(look, stele_log_start_offset(log));
     if (replica->stale_from >= 0 && has_heard_of_force(look) &&
         (end_offset <= replica->stale_from || end_offset < replica->end_offset || leads_since(look)))
@@ -404,7 +441,7 @@ static void check_replica(struct look *look)
     if (begins_forced(look))
         lose_what_is_not_there(look);
     if (end_offset < replica->checked_to) {
-        if (!partition->was_forced && !begins_anew(look))
+        if (!partition->was_forced && !begins_anew(look) && replica->files != CLUSTER_FILES_REFILLING)
             sim_world_fail(&look->run->world, "D23: %s is cut to %lld, and had what is committed up to %lld",
                            look->name, (long long)end_offset, (long long)replica->checked_to);
         replica->checked_to = end_offset;
@@ -555,6 +592,14 @@ static void forget_others(struct cluster_node *node)
     node->known_count = kept;
 }
 
+/* Its log is closed. The next one is looked at afresh. */
+static void forget_replica(struct cluster_replica *replica)
+{
+    replica->of = NULL;
+    if (replica->files == CLUSTER_FILES_UNNOTICED)
+        replica->files = CLUSTER_FILES_REFILLING;
+}
+
 void cluster_replicas_check(struct cluster_node *node)
 {
     struct stele_list *all = &node->server.node->partitions;
@@ -571,6 +616,8 @@ void cluster_replicas_check(struct cluster_node *node)
         if (known == NULL)
             continue;
         known->is_there = true;
+        if (!is_open && known->replica->files == CLUSTER_FILES_UNNOTICED)
+            forget_replica(known->replica);
         if (is_open)
             note_synced(known->replica, of->log);
         if (!is_open || !has_moved(known->replica, of) || is_being_cut(known->replica, of))
@@ -581,6 +628,7 @@ void cluster_replicas_check(struct cluster_node *node)
             *known->replica = (struct cluster_replica){.of = of,
                                                        .leader_epoch = -1,
                                                        .checked_to = checked_to,
+                                                       .files = known->replica->files,
                                                        .stale_from = known->replica->stale_from,
                                                        .synced_to = known->replica->synced_to,
                                                        .start_floor = known->replica->start_floor};
@@ -601,6 +649,7 @@ void cluster_replicas_check_all(struct cluster *run)
         struct cluster_node *node = &run->nodes[i];
         for (int k = 0; k < node->known_count && cluster_node_lives(node); k++) {
             struct look look = look_at(node, &node->known[k]);
+            look.replica->files = CLUSTER_FILES_INTACT;
             look.replica->checked_to = 0;
             verify(&look, stele_log_high_watermark(look.of->log), "D2 (logs match, at the end)");
         }
@@ -611,7 +660,7 @@ void cluster_replicas_forget(struct cluster_node *node)
 {
     for (int i = 0; i < CLUSTER_LIVES_MAX; i++) {
         for (int k = 0; k < CLUSTER_PARTITIONS_MAX; k++)
-            node->replicas[i][k].of = NULL;
+            forget_replica(&node->replicas[i][k]);
     }
     node->known_count = 0;
 }

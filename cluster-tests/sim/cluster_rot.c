@@ -98,6 +98,7 @@ void cluster_rot(struct cluster_node *node, uint64_t seed)
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
     damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
     node->rots++;
+    cluster_note_data_loss(node);
     cluster_reach(node->run, CLUSTER_POINT_ROTTEN);
     sim_world_log(&node->run->world, "%s: offsets %lld to %lld of %s rot", node->server.process.name,
                   (long long)batch->base_offset, (long long)batch->end_offset - 1, dir);

@@ -79,6 +79,9 @@ enum {
     P(DIR_FULL, "log directories full while others are not")                                                           \
     P(RELOCATED, "replicas in another log directory")                                                                  \
     P(RELOCATE_FAILED, "replicas not moved to another log directory")                                                  \
+    P(LOST_WHILE_OPEN, "files lost under an open log")                                                                 \
+    P(LOST_WHILE_CLOSED, "files lost under a closed log")                                                              \
+    P(RECOVERED, "automatic unclean elections")                                                                        \
     P(ROTTEN, "batches that rotted")                                                                                   \
     P(ROT_TOLD, "rot found by who read it")                                                                            \
     P(REPAIRED, "damaged ranges fetched again")
@@ -92,6 +95,12 @@ enum cluster_point {
 
 struct cluster;
 
+enum cluster_files {
+    CLUSTER_FILES_INTACT,
+    CLUSTER_FILES_UNNOTICED, /* some were lost under the log that is still open */
+    CLUSTER_FILES_REFILLING  /* the log was closed since: it must be complete before it leads again */
+};
+
 /** A replica as it was when it was looked at last, in this life of its node. */
 struct cluster_replica {
     const struct stele_partition *of; /* NULL: never */
@@ -104,6 +113,7 @@ struct cluster_replica {
     int64_t synced_to;   /* in this life or one before */
     struct cluster_log_place place;
     const struct stele_log *log; /* that it is of */
+    enum cluster_files files;
 };
 
 struct cluster_known {
@@ -137,6 +147,10 @@ struct cluster_node {
     int dir_count;
     int dirs_broken[CLUSTER_DIRS_MAX], dirs_full[CLUSTER_DIRS_MAX]; /* by so many lines */
     int64_t rots;                                                   /* of batches, on this disk or one before */
+    struct sim_disk *backup, *before_loss; /* copies of its disk: by back-up, and before the last lose-files; or NULL */
+    int64_t pending_loss;                  /* + 1: the arg of a lose-files that waits for it to stop; 0: none */
+    int64_t sent_at_loss;                  /* the number of records sent before it last lost data */
+    bool wants_remount;
     bool wants_mount;        /* a directory works again, when it is mounted anew */
     bool is_short_of_memory; /* or was, in this life */
     uint32_t no_memory;      /* allocations that fail, per million */
@@ -226,6 +240,7 @@ struct cluster {
     struct sim_event fault;
     struct cluster_watch watch;
     bool wants_election; /* some program is to force them */
+    int forcing_count;   /* requests for an unclean election that may still take effect */
     struct cluster_quorum quorum;
     struct cluster_book book;
     bool is_calm, is_over, is_ending; /* no faults any more; programs stop; nodes stop */
@@ -280,6 +295,15 @@ void cluster_fault_strike(struct cluster *run, struct cluster_line *line);
 void cluster_fault_mend(struct cluster *run, struct cluster_line *line);
 /** No more; what lasted ends, but for what never does. */
 void cluster_faults_end(struct cluster *run);
+
+/* cluster_file_loss.c */
+
+void cluster_back_up(struct cluster_node *node);
+/** `arg` as in cluster_plan.h. Does nothing to a partition with min.insync.replicas=1. */
+void cluster_lose_files(struct cluster_node *node, int64_t arg);
+void cluster_note_data_loss(struct cluster_node *node);
+/** D32: fails the run unless min.insync.replicas nodes have lost data since the record at `offset` was sent. */
+void cluster_check_loss(struct cluster *run, const struct cluster_topic *topic, int number, int64_t offset);
 
 /* cluster_rot.c */
 

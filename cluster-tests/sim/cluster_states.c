@@ -96,6 +96,7 @@ static void note_forced(const struct cluster_node *node, struct cluster_topic *t
     struct cluster_epoch *epoch = cluster_epoch_at(partition, state->leader_epoch);
     epoch->is_excused = epoch->is_forced ? epoch->is_excused : is_excused;
     epoch->is_forced = true;
+    partition->was_overruled |= is_excused && node->run->forcing_count > 0;
 }
 
 static void check_partition(struct cluster_node *node, struct cluster_topic *topic, int number,

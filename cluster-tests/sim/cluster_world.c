@@ -132,7 +132,17 @@ static void dead(struct sim_server *server)
     struct cluster *run = node->run;
     check_death(node);
     bool loses = server->death == SIM_DEATH_POWER_ORDERED || server->death == SIM_DEATH_POWER_ADVERSARIAL ||
-                 node->has_disk_trouble || node->wants_wipe;
+                 node->has_disk_trouble || node->wants_wipe || node->wants_remount;
+    if (loses)
+        cluster_note_data_loss(node);
+    if (node->wants_remount) {
+        node->wants_remount = false;
+        server->mounts++;
+        sim_disk_crash(server->disk, SIM_DISK_ORDERED);
+    }
+    if (node->pending_loss > 0 && !run->is_calm)
+        cluster_lose_files(node, node->pending_loss - 1);
+    node->pending_loss = 0;
     node->is_amnesiac = loses || (node->is_amnesiac && !node->has_served);
     if (node->wants_wipe) {
         for (int i = 0; i < CLUSTER_LIVES_MAX * CLUSTER_PARTITIONS_MAX; i++) {
@@ -171,6 +181,8 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
         cluster_reach(node->run, CLUSTER_POINT_DIR_FAILED);
     if (event->kind == STELE_TRACE_DIR_FULL && cluster_node_has_full_dir(node))
         cluster_reach(node->run, CLUSTER_POINT_DIR_FULL);
+    if (event->kind == STELE_TRACE_LEADER_RECOVERED)
+        cluster_reach(node->run, CLUSTER_POINT_RECOVERED);
     if (event->kind == STELE_TRACE_LOG_ROTTED)
         cluster_reach(node->run, CLUSTER_POINT_ROT_TOLD);
     if (event->kind == STELE_TRACE_REPLICA_REPAIRED)
@@ -402,6 +414,10 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
         sim_client_deinit(&run->operators[i].sim);
     for (int i = 0; i < run->node_count; i++) {
         sim_event_cancel(&run->world, &run->nodes[i].up);
+        if (run->nodes[i].backup != NULL)
+            sim_disk_free(run->nodes[i].backup);
+        if (run->nodes[i].before_loss != NULL)
+            sim_disk_free(run->nodes[i].before_loss);
         sim_server_deinit(&run->nodes[i].server);
     }
     sim_net_world_deinit(&run->world);
