@@ -33,6 +33,7 @@ static struct stele_dirty_file **slot_of(struct stele_dirty_files *files, dev_t 
 static struct stele_dirty_file *remove_entry(struct stele_dirty_files *files, struct stele_dirty_file **slot)
 {
     struct stele_dirty_file *entry = *slot;
+    STELE_ASSERT(entry != NULL);
     *slot = entry->next;
     stele_list_remove(&entry->link);
     files->count--;

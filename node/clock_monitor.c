@@ -137,7 +137,7 @@ static void assign(struct stele_voter_clock *voter, int32_t node_id)
 
 static void poll_voter(struct stele_voter_clock *voter, int64_t now_ms)
 {
-    const struct stele_link_group *group = voter->link.group;
+    const struct stele_link_group *group = &voter->monitor->control->peers.group;
     struct stele_request request = {.header.api = STELE_API_HELLO,
                                     .body.hello = {.software_name = group->software_name,
                                                    .software_version = STELE_VERSION,

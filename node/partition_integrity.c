@@ -31,12 +31,19 @@ void stele_integrity_check_opened(struct stele_partition *partition)
     struct stele_log *log = partition->opened;
     char cause[160];
     if (log == NULL) {
+        partition->has_lost_files = true;
         quarantine(partition, "its directory or all of its segments are missing", "it has no other replica");
     } else if (stele_log_damaged_count(log) > 0) {
         const struct stele_damaged_range *range = stele_log_damaged(log, 0);
         (void)snprintf(cause, sizeof(cause), "offsets %lld to %lld are missing or corrupt",
                        (long long)range->first_offset, (long long)range->last_offset);
         quarantine(partition, cause, "restore its files from a backup, or give up the range with `stele topic trim`");
+        /* If it has to lead, followers cannot pass the damage, and a trim cannot pass the high watermark. */
+        const int64_t damage_end = stele_log_damaged(log, stele_log_damaged_count(log) - 1)->last_offset + 1;
+        const int64_t committed =
+            stele_min_i64(damage_end, stele_max_i64(expected->high_watermark, partition->open.written_end));
+        if (partition->open.is_replicated && committed > stele_log_high_watermark(log))
+            stele_log_set_high_watermark(log, committed);
     } else if (!stele_log_reaches(log, expected)) {
         (void)snprintf(cause, sizeof(cause),
                        "it held committed records up to offset %lld and has lost the last of them",
@@ -67,8 +74,12 @@ void stele_integrity_files_lost(struct stele_partition *partition)
     partition->job_count++; /* the caller may still use the log */
     stele_partition__fall_back(partition);
     partition->has_lost_files = true;
-    partition->open.written_end =
-        is_alone && partition->is_named ? end_offset : partition->open.expected.high_watermark;
+    /* Recovery must not truncate below what a checkpoint on disk may vouch for. */
+    const struct stele_replica *replica = &partition->replica;
+    const int64_t vouched = stele_max_i64(replica->told_high_watermark, replica->told_recovery_point);
+    partition->open.written_end = !partition->is_named ? partition->open.expected.high_watermark
+                                  : is_alone           ? end_offset
+                                                       : stele_min_i64(vouched, end_offset);
     partition->reopen_task.run = release_log;
     partition->shard->env->ops->post(partition->shard->env, &partition->reopen_task);
 }
@@ -77,8 +88,9 @@ void stele_integrity_files_lost(struct stele_partition *partition)
 static bool has_unfenced_fetches(const struct stele_partition *partition)
 {
     const struct stele_partition_state *state = &partition->replica.state;
-    return STELE_GUARD(38) && partition->has_lost_files && state->leader_epoch == partition->closed_in_epoch &&
-           state->leader_id != STELE_NO_NODE && state->leader_id != partition->shard->node->node_id;
+    return STELE_GUARD(38) && partition->has_lost_files && partition->open.was_open &&
+           state->leader_epoch == partition->closed_in_epoch && state->leader_id != STELE_NO_NODE &&
+           state->leader_id != partition->shard->node->node_id;
 }
 
 bool stele_integrity_must_wait(struct stele_partition *partition)

@@ -50,6 +50,12 @@ static void begin_generation(struct stele_follower *follower)
     follower->reported_synced_offset = STELE_OFFSET_NONE;
 }
 
+/* A log that is damaged from its start and knows no epoch has no batch left to compare or to keep. */
+static bool has_lost_everything(const struct stele_follower *follower, const struct stele_log_view *log)
+{
+    return log->last_epoch < 0 && follower->damaged_offset == log->start_offset && log->start_offset < log->end_offset;
+}
+
 static void follow(struct stele_follower *follower, const struct stele_follower_event *event,
                    struct stele_follower_update *update)
 {
@@ -82,8 +88,8 @@ static void follow(struct stele_follower *follower, const struct stele_follower_
     STELE_REACHED(follower, STELE_FOLLOWER_REACHED_NEW_LEADER);
     follower->state = STELE_FOLLOWER_FETCHING;
     bool has_epochs = event->log.last_epoch >= 0;
-    if (!has_epochs && follower->damaged_offset == event->log.start_offset) {
-        update->has_restart = true; /* no batch is left to compare or to keep */
+    if (has_lost_everything(follower, &event->log)) {
+        update->has_restart = true;
         update->restart_offset = event->log.start_offset;
     } else if (!(STELE_GUARD(15) && has_epochs) && event->log.high_watermark < event->log.end_offset) {
         /* A log whose epochs are not known can't be compared; what is committed of it is certain (2.9.3). */
@@ -295,7 +301,11 @@ static void take_answer(struct stele_follower *follower, const struct stele_foll
         return;
     }
     enum stele_err err = event->answer.err;
-    if (err == STELE_OK) {
+    if (has_lost_everything(follower, &event->log)) { /* a truncation took its last epoch */
+        begin_generation(follower);
+        update->has_restart = true;
+        update->restart_offset = event->log.start_offset;
+    } else if (err == STELE_OK) {
         const struct stele_epoch_end *diverging = &event->answer.diverging;
         if (diverging->epoch != STELE_EPOCH_NONE || diverging->end_offset != STELE_OFFSET_NONE) {
             take_diverging(follower, event, update);

@@ -27,7 +27,7 @@ static void replay_front(void *arg, const struct stele_history_event *event)
             front->state = FRONT_DELETED;
         else if (event->offset < front->first_base)
             front->state = FRONT_EXISTED;
-        if (event->offset < front->previous_base)
+        if (event->offset <= front->previous_base)
             front->previous_base = front->known_base;
         front->deleted_base = stele_min_i64(front->deleted_base, event->offset - 1);
     } else if (stele_recovery_is_front_deletion(event)) {
