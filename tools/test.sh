@@ -9,6 +9,7 @@ check format bash -c "git ls-files '*.c' '*.h' | xargs clang-format --dry-run --
 check release-build make build
 check floors tools/floors.sh build/release
 check clang-build build clang
+check lint tools/lint.sh
 check asan tests asan
 host_tests=$(for test in host/test/test_*.c; do basename "${test/test_/host_}" .c; done | tr '\n' ' ')
 check tsan bash -c "cmake --preset tsan && cmake --build build/tsan -j $jobs --target steled stele $host_tests cluster-tests_vfs && ctest --preset tsan -R 'host_|_vfs' -j $jobs"
