@@ -103,7 +103,7 @@ endif()
 # stands against it (0: no single guard does), in one of a few worlds more.
 foreach(scenario
     "s01-watermark 15 D5"
-    "s02-power 26 D5"
+    "s02-power 36 D5"
     "s03-two-elections 13 D11"
     "s04-rewound 15 D2"
     "s05-empty-joiner 10 it.is.so:.*B.in-sync"
@@ -130,6 +130,8 @@ foreach(scenario
     "s42-deaf 0 -"
     "s43-replaced-voters 28 any.controls"
     "s44-wrong-clock 30 D31"
+    "s45-lost-files 31 D33"
+    "s46-remount 36 D5"
     "b07-read-in-the-rack 13 D11"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})

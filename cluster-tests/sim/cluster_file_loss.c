@@ -73,11 +73,24 @@ static bool leaves_evidence(struct cluster_node *node, const struct cluster_topi
     return is_evident;
 }
 
+/* A quarantined replica counts: its log has been checked already. */
+static bool has_open_log(struct cluster_node *node, const struct cluster_topic *topic, int number)
+{
+    struct stele_list *all = &node->server.node->partitions;
+    for (struct stele_list *at = all->next; at != all; at = at->next) {
+        const struct stele_partition *it = STELE_CONTAINER_OF(at, struct stele_partition, all);
+        if (it->key.number == number && stele_uuid_equal(&it->key.topic_id, &topic->id) &&
+            (it->log != NULL || it->opened != NULL))
+            return true;
+    }
+    return false;
+}
+
 static void lose_files(struct cluster_node *node, struct cluster_topic *topic, int number, enum sim_file_loss loss)
 {
     struct cluster *run = node->run;
     struct cluster_replica *replica = &node->replicas[topic - run->book.topics][number];
-    const bool is_open = cluster_node_lives(node) && replica->of != NULL && replica->of->log != NULL;
+    const bool is_open = cluster_node_lives(node) && has_open_log(node, topic, number);
     for (int i = 0; i < node->dir_count; i++) {
         char dir[64];
         (void)snprintf(dir, sizeof(dir), "%c/%s-%d", 'a' + i, topic->name, number);

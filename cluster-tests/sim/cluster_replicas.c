@@ -37,6 +37,8 @@ static bool is_rotten(const struct look *look, const struct cluster_log_place *p
     if (look->replica->files == CLUSTER_FILES_UNNOTICED ||
         (look->replica->files == CLUSTER_FILES_REFILLING && stele_log_damaged_count(look->of->log) > 0))
         return true;
+    if (known->end_offset <= look->partition->start_offset && stele_log_damaged_count(look->of->log) > 0)
+        return true; /* it was deleted, and the replica takes that for a loss */
     if (!is_anywhere && look->node->rots == 0)
         return false;
     if (place == NULL || header->base_offset > known->base_offset)
@@ -616,8 +618,12 @@ void cluster_replicas_check(struct cluster_node *node)
         if (known == NULL)
             continue;
         known->is_there = true;
-        if (!is_open && known->replica->files == CLUSTER_FILES_UNNOTICED)
+        if (!is_open && of->opened == NULL && known->replica->files == CLUSTER_FILES_UNNOTICED) {
+            struct look last = look_at(node, known);
+            if (of->log != NULL && stele_log_start_offset(of->log) > known->replica->start_offset)
+                check_start(&last, stele_log_start_offset(of->log)); /* retention ran in the same event */
             forget_replica(known->replica);
+        }
         if (is_open)
             note_synced(known->replica, of->log);
         if (!is_open || !has_moved(known->replica, of) || is_being_cut(known->replica, of))

@@ -154,6 +154,14 @@ static struct stele_isr_answer decide(struct replica_world *world, struct replic
 {
     struct stele_partition_state *state = &world->states[partition_of(world, &wish->key)];
     struct stele_isr_answer answer = {.leader_epoch = state->leader_epoch, .min_isr = world->min_isr};
+    if (wish->report == STELE_REPORT_INCOMPLETE && stele_node_set_has(&state->isr, from->node_id)) {
+        stele_node_set_remove(&state->isr, from->node_id);
+        if (state->isr.count == 0) /* its directory was never synced, so nothing was committed */
+            state->isr = (struct stele_node_set){.ids = {from->node_id % REPLICA_NODES + 1}, .count = 1};
+        state->partition_epoch++;
+        elect_from_isr(world, partition_of(world, &wish->key));
+        replica_world_tell(world);
+    }
     if (world->is_controller_deaf)
         answer.err = STELE_NOT_CONTROLLER;
     else if (wish->change.leader_epoch != state->leader_epoch || state->leader_id != from->node_id)

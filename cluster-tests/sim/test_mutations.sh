@@ -53,6 +53,14 @@ table='
 28  stele-sim         30   quick
 29  stele-sim         30   quick
 30  stele-sim         100  quick
+31  file_loss         1    quick
+32  file_loss         1    quick
+33  file_loss         1    quick
+34  file_loss         1    quick
+35  file_loss         1    quick
+36  file_loss         1    quick
+37  file_loss         1    quick
+38  file_loss         1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -78,11 +86,12 @@ off() {
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
     membership_model) "$bin/replication_membership_model" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
+    file_loss) "$bin/file_loss_guarded" "$guard" ;;
     esac >"$work/off" 2>&1 || true
     case $program in
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
-    node_node) ! grep -q FAILED "$work/off" || echo 1 ;;
+    node_node | file_loss) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | head -n 1 ;;
     esac
 }
@@ -96,6 +105,7 @@ on() {
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
     membership_model) "$bin/replication_membership_model" ;;
     node_node) "$bin/node_node_guarded" ;;
+    file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     esac >"$work/on" 2>&1
 }
 
@@ -119,7 +129,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 30); do
+    for guard in $(seq 1 38); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

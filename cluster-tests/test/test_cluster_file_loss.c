@@ -110,7 +110,7 @@ static void expect_restored(void)
     produce(1);
 }
 
-/* Produces until the log has rolled. A produce that meets the loss must be retriable and leave nothing behind. */
+/* Produces until the log has rolled. A produce that meets the loss must be retriable. */
 static void produce_through_loss(void)
 {
     enum stele_err err = STELE_OK;
@@ -118,7 +118,10 @@ static void produce_through_loss(void)
         err = put_sized(-1, BATCH_RECORDS, VALUE_BYTES);
         acknowledged += err == STELE_OK ? BATCH_RECORDS : 0;
     }
-    assert_true(err == STELE_OK || err == STELE_KAFKA_STORAGE_ERROR);
+    /* A follower's loss starts a new leader epoch. The leader keeps the batch that was waiting for it. */
+    const bool is_fenced = err == STELE_NOT_LEADER_OR_FOLLOWER && victim != others[0];
+    acknowledged += is_fenced ? BATCH_RECORDS : 0;
+    assert_true(err == STELE_OK || err == STELE_KAFKA_STORAGE_ERROR || is_fenced);
 }
 
 enum situation { IDLE, PRODUCING, NODE_STOPPED, ALL_STOPPED, ALL_KILLED, ALL_KILLED_LATER, SITUATION_COUNT };
@@ -250,6 +253,25 @@ static void test_deleted_records_stay_deleted(void **unused)
     tear_down();
 }
 
+static bool is_victim_open_again(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return incomplete_reports > 0 && replica(victim)->state == STELE_PARTITION_OPEN;
+}
+
+/* The leader remembers the follower's last fetch, and must not take it back into the ISR on the strength of that. */
+static void test_fetches_before_the_loss_are_fenced(void **unused)
+{
+    (void)unused;
+    set_up(3, 1);
+    const int32_t epoch = partition()->leader_epoch;
+    lose(SIM_LOSS_ALL_FILES);
+    cluster_nodes_until(&cluster, is_victim_open_again, "the follower has opened its log again");
+    assert_true(replica(victim)->replica.state.leader_epoch > epoch);
+    expect_restored();
+    tear_down();
+}
+
 static bool has_damage(struct cluster_nodes *nodes)
 {
     return is_led(nodes) && stele_log_damaged_count(replica(victim)->log) > 0;
@@ -296,6 +318,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_recovers_when_all_members_are_back),
         cmocka_unit_test(test_follower_keeps_committed_records),
         cmocka_unit_test(test_deleted_records_stay_deleted),
+        cmocka_unit_test(test_fetches_before_the_loss_are_fenced),
         cmocka_unit_test(test_only_replica),
         cmocka_unit_test(test_every_loss),
     };

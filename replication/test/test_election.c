@@ -325,9 +325,52 @@ static void test_soundness(void **state)
     assert_false(stele_partition_state_is_sound(&bad));
 }
 
+/* Five replicas, of which the last `adding` are new. Each base-3 digit of `roles` puts one into the ISR, the ELR or
+ * neither. */
+static struct stele_partition_state moving_state(int adding, int roles)
+{
+    struct stele_partition_state state = {.leader_id = STELE_NO_NODE, .removing = {.ids = {1}, .count = 1}};
+    for (int32_t id = 1; id <= 5; id++, roles /= 3) {
+        state.replicas.ids[state.replicas.count++] = id;
+        if (id > 5 - adding)
+            state.adding.ids[state.adding.count++] = id;
+        if (roles % 3 == 1)
+            state.leader_id = state.isr.ids[state.isr.count++] = id;
+        if (roles % 3 == 2)
+            state.elr.ids[state.elr.count++] = id;
+    }
+    return state;
+}
+
+static void test_no_cancel_takes_the_isr_below_the_minimum(void **unused)
+{
+    const struct stele_partition_change cancel = {.reassign = STELE_REASSIGN_CANCEL};
+    int accepted = 0, refused = 0;
+    (void)unused;
+    for (int i = 0; i < 243 * 3 * 4; i++) {
+        const struct stele_partition_state state = moving_state(1 + i / 243 % 3, i % 243);
+        const int32_t configured = i < 729 ? STELE_MIN_ISR_DEFAULT : i / 729;
+        const struct stele_partition_view view = view_of_text("12345", configured);
+        const bool has_enough = state.isr.count >= stele_partition_min_isr(configured, &state);
+        struct stele_partition_outcome outcome;
+        if (has_enough && state.elr.count > 0)
+            continue; /* not a state that the controller writes */
+        if (stele_partition_change(&state, &cancel, &view, &outcome) != STELE_OK) {
+            refused++;
+            continue;
+        }
+        accepted++;
+        const int32_t minimum = stele_partition_min_isr(configured, &outcome.next);
+        const int32_t copies = outcome.next.isr.count + outcome.next.elr.count;
+        assert_true(!has_enough || outcome.next.isr.count >= minimum);
+        assert_true(copies >= minimum || copies == state.isr.count + state.elr.count);
+    }
+    assert_true(accepted > 0 && refused > 0);
+}
+
 int main(void)
 {
-    struct CMUnitTest tests[2 * STELE_ARRAY_LEN(CASES) + STELE_ARRAY_LEN(ELECTIONS) + 5];
+    struct CMUnitTest tests[2 * STELE_ARRAY_LEN(CASES) + STELE_ARRAY_LEN(ELECTIONS) + 6];
     size_t count = 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(CASES); i++) {
         void *initial = (void *)(uintptr_t)&CASES[i];
@@ -344,5 +387,6 @@ int main(void)
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_joined);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_wants);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_soundness);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_no_cancel_takes_the_isr_below_the_minimum);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
