@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(stele VERSION 0.3.0 LANGUAGES C)
+project(stele VERSION 0.4.0 LANGUAGES C)
 
 option(STELE_WERROR "Warnings are errors" ON)
 option(STELE_DCHECKS "Costly assertions" OFF)

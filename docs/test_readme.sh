@@ -22,6 +22,7 @@ stele bench consume | cluster-tests/process/test_cli.sh | "$stele" bench consume
 make install PREFIX=* | cluster-tests/process/test_install.sh | make -s -C "$root" install PREFIX=
 cc produce.c $(pkg-config --cflags --libs stele) | cluster-tests/process/test_install.sh | $(pkg-config --cflags --libs stele)
 tools/test.sh | Makefile | @tools/test.sh
+tools/lint.sh | tools/test.sh | check lint tools/lint.sh
 tools/floors.sh* | tools/test.sh | tools/floors.sh build/release
 cluster-tests/process/test_*.sh | tools/test.sh | cluster-tests/process/test_*.sh
 cluster-tests/kafka/test_*.sh | tools/test.sh | cluster-tests/kafka/test_*.sh
@@ -89,7 +90,7 @@ stele topic trim | cluster-tests/process/test_cli.sh | "$stele" topic trim
 stele config set --cluster * | cluster-tests/process/test_cli.sh | "$stele" config set --cluster
 stele node status | cluster-tests/process/test_cli.sh | "$stele" node status
 stele node slowlog | docs/tour.sh | stele node slowlog
-stele log explain | docs/tour.sh | stele log explain
+stele log explain* | docs/tour.sh | stele log explain
 stele log stats | docs/tour.sh | stele log stats
 stele dump* | docs/tour.sh | stele dump
 TABLE
@@ -123,15 +124,15 @@ tour = re.search(r"^## Five minutes$.*?^## The house$", readme, re.M | re.S)
 toured = re.findall(r"^    (\S.*)$", tour.group(0), re.M) if tour else []
 for page in pages:
     name = os.path.basename(page)
+    is_fenced = False
     for number, line in enumerate(open(page, encoding="utf-8"), 1):
+        is_fenced ^= line.startswith("```")
         texts = [(text, False) for text in re.findall(r"`([^`]+)`", line)]
-        if re.match(r"    \S", line):
+        if is_fenced or re.match(r"    \S", line):
             texts.append((re.sub(r"\s+#.*", "", line.strip()), True))
         for text, is_line in texts:
             if is_command(text, is_line):
                 found.setdefault(text, "%s:%d" % (name, number))
-for fence in [page for page in pages if "```" in open(page, encoding="utf-8").read()]:
-    bad.append("%s has a fenced block: indent it, or look into it here" % fence)
 plain = {re.sub(r"\s+#.*", "", line) for line in toured}
 for command, place in sorted(found.items()):
     if command in plain:
