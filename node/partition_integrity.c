@@ -38,12 +38,6 @@ void stele_integrity_check_opened(struct stele_partition *partition)
         (void)snprintf(cause, sizeof(cause), "offsets %lld to %lld are missing or corrupt",
                        (long long)range->first_offset, (long long)range->last_offset);
         quarantine(partition, cause, "restore its files from a backup, or give up the range with `stele topic trim`");
-        /* If it has to lead, followers cannot pass the damage, and a trim cannot pass the high watermark. */
-        const int64_t damage_end = stele_log_damaged(log, stele_log_damaged_count(log) - 1)->last_offset + 1;
-        const int64_t committed =
-            stele_min_i64(damage_end, stele_max_i64(expected->high_watermark, partition->open.written_end));
-        if (partition->open.is_replicated && committed > stele_log_high_watermark(log))
-            stele_log_set_high_watermark(log, committed);
     } else if (!stele_log_reaches(log, expected)) {
         (void)snprintf(cause, sizeof(cause),
                        "it held committed records up to offset %lld and has lost the last of them",

@@ -202,7 +202,8 @@ static void open_done(struct stele_job *job)
     }
     if (partition->open_error.err == STELE_OK && partition->state != STELE_PARTITION_OPENING)
         (void)stele_error_set(&partition->open_error, STELE_OFFLINE, "its log directory failed meanwhile");
-    bool is_missing = partition->open_error.err == STELE_NOT_FOUND && partition->open.must_exist &&
+    bool is_missing = partition->open_error.err == STELE_NOT_FOUND &&
+                      (partition->open.must_exist || !partition->has_lost_files) &&
                       partition->state == STELE_PARTITION_OPENING;
     if (partition->open_error.err == STELE_OK || is_missing) {
         partition->open.must_exist = false;

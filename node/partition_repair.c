@@ -374,6 +374,7 @@ static void begin(struct stele_repairs *repairs, struct stele_partition *partiti
     for (int i = 0; i < count; i++) {
         const struct stele_damaged_range *range = stele_log_damaged(log, i);
         stele_repair_begin(&repairs->ranges[i], repairs->shard->env, partition->path, log, range);
+        stele_repair_rewrite_if_short(&repairs->ranges[i], log);
         repairs->first_offset = stele_min_i64(repairs->first_offset, range->segment_base);
     }
     repairs->nodes[repairs->node_count++] = partition->replica.leader_id;

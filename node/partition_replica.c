@@ -178,6 +178,15 @@ static void raise_start(struct stele_partition *partition, int64_t offset)
         partition->shard->is_changed = true;
 }
 
+/* Followers cannot fetch past damage, and a trim cannot pass the high watermark. The range was committed once. */
+static void allow_trim_of_damage(struct stele_log *log)
+{
+    const int count = stele_log_damaged_count(log);
+    if (count > 0)
+        stele_log_set_high_watermark(
+            log, stele_max_i64(stele_log_high_watermark(log), stele_log_damaged(log, count - 1)->last_offset + 1));
+}
+
 static void lead(struct stele_partition *partition, const struct stele_partition_state *state)
 {
     struct stele_replica *replica = &partition->replica;
@@ -186,6 +195,8 @@ static void lead(struct stele_partition *partition, const struct stele_partition
     if (replica->role == STELE_REPLICA_FOLLOWER)
         stele_replica__unfollow(partition);
     raise_start(partition, state->start_offset);
+    if (replica->role != STELE_REPLICA_LEADER && state->is_recovering)
+        allow_trim_of_damage(partition->log);
     /* What it has and readers did not see yet will become visible at once, whatever it is. */
     if (replica->role != STELE_REPLICA_LEADER &&
         stele_log_high_watermark(partition->log) < stele_log_end_offset(partition->log))

@@ -110,6 +110,9 @@ enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local
         setup.config = opener->config;
         setup.why_offline = opener->why_offline;
         setup.state = stele_reconcile__state_of(reconcile, &known->partitions[local->key.number].state);
+        /* The entry is of a replica that a reassignment removed from this node before it came back. */
+        if (setup.is_new && stele_node_set_has(&setup.state.adding, control->node->node_id))
+            setup.expected = (struct stele_log_extent){.is_known = false};
     }
     (void)snprintf(name, sizeof(name), "%s-%d", topic, (int)place->number);
     if (!place->has_directory)

@@ -1,6 +1,7 @@
 #include "storage/repair.h"
 
 #include "base/check.h"
+#include "storage/log_struct.h"
 #include "storage/resync.h"
 
 void stele_repair_begin(struct stele_repair *repair, struct stele_env *env, const char *dir,
@@ -24,6 +25,18 @@ void stele_repair_begin(struct stele_repair *repair, struct stele_env *env, cons
         .noted_offset = -1,
         .epoch_before = range->pos_offset > 0 ? stele_epoch_cache_epoch_at(epochs, range->pos_offset - 1) : -1,
         .epoch_max = has_more ? stele_epoch_cache_epoch_at(epochs, range->last_offset + 1) : -1};
+}
+
+void stele_repair_rewrite_if_short(struct stele_repair *repair, const struct stele_log *log)
+{
+    const struct stele_segment *seg = stele_log_segment(log, stele_log__floor(log, repair->segment_base));
+    if (repair->end_pos != INT64_MAX || repair->pos != seg->bytes || seg->base_offset < stele_log_start_offset(log) ||
+        stele_log_damage_offset(log) < repair->first_offset)
+        return;
+    repair->is_rewriting = true;
+    repair->next_offset = seg->base_offset;
+    repair->pos = 0;
+    repair->epoch_before = -1;
 }
 
 bool stele_repair_is_done(const struct stele_repair *repair)
@@ -133,7 +146,10 @@ static enum stele_err write_to(const struct stele_repair *repair, struct stele_f
     struct stele_vfs *vfs = repair->env->vfs;
     int64_t file_bytes = 0;
     enum stele_err err = vfs->ops->size(file, &file_bytes);
-    if (err == STELE_OK && repair->end_pos == INT64_MAX && file_bytes > repair->pos)
+    if (err == STELE_OK && file_bytes < repair->pos)
+        return STELE_CORRUPT; /* it was shortened meanwhile */
+    bool keeps_rest = repair->end_pos != INT64_MAX || (repair->is_rewriting && count > 0);
+    if (err == STELE_OK && !keeps_rest && file_bytes > repair->pos)
         err = vfs->ops->truncate(file, repair->pos);
     if (err == STELE_OK)
         err = stele_file_write(file, bytes, count, repair->pos);
@@ -193,6 +209,9 @@ enum stele_err stele_repair_write(struct stele_repair *repair, const uint8_t *by
     here.pos = next.pos;
     if (err == STELE_OK)
         err = write_piece(&here, bytes, count);
+    here.pos += (int64_t)count;
+    if (err == STELE_OK && repair->is_rewriting && stele_repair_is_done(&next))
+        err = write_piece(&here, bytes, 0); /* the older copy may have been longer */
     if (err != STELE_OK) {
         repair->noted_offset = -1; /* perhaps it is not durable */
         return err;

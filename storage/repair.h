@@ -26,12 +26,16 @@ struct stele_repair {
     int64_t hole_offset;
     int32_t epoch_before, epoch_max; /* of the batches around it; -1: not known */
     int64_t noted_offset;            /* what history says is being repaired begins there; -1: it does not say it yet */
+    bool is_rewriting;               /* it began at the start of a short segment, and writes over the batches there */
     int64_t repaired_bytes;
 };
 
 /** Takes a damaged range of an open log; `dir`, where it lies, must outlive the log. */
 void stele_repair_begin(struct stele_repair *repair, struct stele_env *env, const char *dir,
                         const struct stele_log *log, const struct stele_damaged_range *range);
+/** After stele_repair_begin. A segment file that ends early may be an older copy, with records that were truncated
+ * since. If the log's first damaged range follows such a file, the repair covers the whole file. */
+void stele_repair_rewrite_if_short(struct stele_repair *repair, const struct stele_log *log);
 bool stele_repair_is_done(const struct stele_repair *repair);
 
 /** How much is to be asked for at once: `bytes`, or more where a piece must hold all that is missing. */
@@ -44,7 +48,7 @@ int64_t stele_repair_wants(const struct stele_repair *repair, int64_t bytes);
 STELE_MUST_CHECK enum stele_err stele_repair_check(const struct stele_repair *repair, const uint8_t *bytes,
                                                    size_t count, size_t *out_bytes);
 /** Writes what was checked (job; the log is closed). After an error nothing of it counts: it may be tried again.
- * Errors: IO, NO_SPACE, NO_MEMORY. */
+ * Errors: IO, NO_SPACE, NO_MEMORY, CORRUPT (the file was shortened meanwhile). */
 STELE_MUST_CHECK enum stele_err stele_repair_write(struct stele_repair *repair, const uint8_t *bytes, size_t count);
 
 #endif

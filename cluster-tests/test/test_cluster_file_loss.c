@@ -272,6 +272,44 @@ static void test_fetches_before_the_loss_are_fenced(void **unused)
     tear_down();
 }
 
+static int32_t epoch_in_files(int32_t node_id, int64_t offset)
+{
+    struct cluster_log_place place = {.is_known = false};
+    struct stele_batch_header header;
+    assert_true(cluster_log_find(server(node_id)->disk, replica(node_id)->path, &place, offset, &header));
+    return header.partition_leader_epoch;
+}
+
+/* The backup ends with a batch that was truncated later. Filling only the gap behind it would keep that batch. */
+static void test_older_file_with_truncated_records(void **unused)
+{
+    (void)unused;
+    set_up(3, 0);
+    produce(2);
+    const int64_t offset = acknowledged;
+    struct sim_disk *before = sim_disk_copy(server(victim)->disk);
+    produce(1);
+    kill_all(SIM_DEATH_KILL);
+    sim_disk_free(backup);
+    backup = sim_disk_copy(server(victim)->disk);
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        assert_true(sim_lose_files(server(id)->disk, victim_dir, SIM_LOSS_OLDER_COPY, before));
+        server(id)->mounts++;
+    }
+    sim_disk_free(before);
+    acknowledged = offset;
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    produce(6);
+    stop_node(victim);
+    lose(SIM_LOSS_OLDER_FILES);
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    assert_true(epoch_in_files(controller, offset) > epoch_in_files(controller, offset - 1));
+    assert_int_equal(epoch_in_files(victim, offset), epoch_in_files(controller, offset));
+    tear_down();
+}
+
 static bool has_damage(struct cluster_nodes *nodes)
 {
     return is_led(nodes) && stele_log_damaged_count(replica(victim)->log) > 0;
@@ -319,6 +357,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_follower_keeps_committed_records),
         cmocka_unit_test(test_deleted_records_stay_deleted),
         cmocka_unit_test(test_fetches_before_the_loss_are_fenced),
+        cmocka_unit_test(test_older_file_with_truncated_records),
         cmocka_unit_test(test_only_replica),
         cmocka_unit_test(test_every_loss),
     };
