@@ -78,6 +78,10 @@ static enum stele_err describe_epochs(const struct stele_partition *partition, s
 /* The controller compares logs by their epochs and their damaged ranges. */
 static enum stele_err describe_for_election(const struct stele_partition *partition, struct stele_describe_op *describe)
 {
+    struct stele_described_log *out = describe->out;
+    if (stele_log_damaged_count(partition->log) > 0) /* its high watermark was not restored at start-up */
+        out->high_watermark = stele_max_i64(
+            out->high_watermark, stele_min_i64(partition->open.expected.high_watermark, out->log_end_offset));
     return stele_log_explain_damage(partition->log, &describe->explain) ? describe_epochs(partition, describe)
                                                                         : STELE_NO_MEMORY;
 }

@@ -98,6 +98,19 @@ static bool needs_operator(const struct stele_partition_state *state, const stru
     return has_lost_files && !stele_node_set_is_subset(&state->replicas, responded);
 }
 
+static const struct stele_replica_log *intact_instead(const struct stele_partition_state *state,
+                                                      const struct stele_replica_log *logs, int32_t count,
+                                                      const struct stele_replica_log *damaged)
+{
+    struct stele_node_set intact = state->last_known_elr;
+    for (int32_t i = 0; i < count; i++) {
+        if (logs[i].is_damaged || is_empty(&logs[i]) || logs[i].end_offset < damaged->high_watermark)
+            stele_node_set_remove(&intact, logs[i].node_id);
+    }
+    const struct stele_replica_log *best = best_of(&intact, logs, count);
+    return best != NULL ? best : damaged;
+}
+
 static void finish_unclean(const struct stele_partition_state *state, const struct stele_replica_log *logs,
                            int32_t count, struct stele_log_choice *choice)
 {
@@ -111,6 +124,8 @@ static void finish_unclean(const struct stele_partition_state *state, const stru
         if (is_current || state->unclean_epoch == 0 || stele_node_set_has(&state->last_known_elr, log->node_id))
             choice->start_offset = stele_max_i64(choice->start_offset, log->start_offset);
     }
+    if (choice->log->is_damaged)
+        choice->log = intact_instead(state, logs, count, choice->log);
     choice->needs_operator = STELE_GUARD(34) && needs_operator(state, &responded, choice->log);
 }
 

@@ -5,6 +5,8 @@
  *    replica can hold uncommitted records of a higher epoch than the last committed record.
  * 2. Prefer a log that extends that one. This loses nothing, and it covers an ELR member that was rolled back.
  * 3. In an unclean election, prefer a log with committed records that the choice lacks, unless the reverse holds too.
+ * 4. A damaged log gives way to an intact last known member that reaches its high watermark. Nobody may be able to
+ * repair it, and the epochs that it lost would make followers truncate.
  */
 #ifndef STELE_REPLICATION_LOG_CHOICE_H
 #define STELE_REPLICATION_LOG_CHOICE_H

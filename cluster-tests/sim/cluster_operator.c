@@ -102,7 +102,7 @@ static int64_t end_of_lost(struct cluster *run, struct cluster_topic *topic, int
         const struct cluster_replica *other = &node->replicas[topic - run->book.topics][partition];
         if (other == leader || node->is_gone || !stele_node_set_has(&it->state.replicas, i + 1))
             continue;
-        if (!cluster_node_lives(node) || other->of == NULL || other->end_offset > range->first_offset)
+        if (!cluster_node_lives(node) || other->of == NULL || other->end_offset > range->last_offset)
             return -1;
     }
     return range->last_offset + 1;

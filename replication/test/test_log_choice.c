@@ -69,6 +69,8 @@ static void test_choice(void **unused)
         {"deleted records do not come back", "", "12", {"44", "----", NULL}, 0, 2, AUTOMATIC, 4},
         {"a missing tail does not count", "", "12", {"4xxx", "44", NULL}, 0, 2, AUTOMATIC, 0},
         {"intact before damaged", "", "12", {"4x4", "444", NULL}, 0, 2, AUTOMATIC, 0},
+        {"a gap that reaches into an uncommitted tail", "", "12", {"4xx|x6", "455", NULL}, 0, 2, AUTOMATIC, 0},
+        {"only the damaged log has the committed tail", "", "12", {"4x444|", "444", "4"}, 0, 1, AUTOMATIC, 0},
         {"a last known member is absent", "", "12", {"44", NULL, "44"}, 0, 1, OPERATOR, 0},
         {"an ELR member is absent", "2", "1", {"44", NULL, "44"}, 0, 1, OPERATOR, 0},
         {"the only member is empty", "", "1", {"", "", NULL}, 0, 1, OPERATOR, 0},
