@@ -183,12 +183,14 @@ enum stele_err stele_repair_write(struct stele_repair *repair, const uint8_t *by
 {
     struct stele_repair next = *repair;
     struct stele_batch_header header;
+    int64_t base_offset = repair->next_offset; /* lower, if the log starts inside the first batch */
     size_t at = 0;
     while (at < count) {
         enum stele_err err = stele_batch_header_read(bytes + at, count - at, &header);
         STELE_ASSERT(err == STELE_OK); /* it was checked */
         if (at == 0 && is_behind_hole(repair, header.base_offset) && repair->end_pos != INT64_MAX)
             next.pos = repair->end_pos - (int64_t)count;
+        base_offset = stele_min_i64(base_offset, header.base_offset);
         next.next_offset = stele_batch_last_offset(&header) + 1;
         next.epoch_before = header.partition_leader_epoch;
         at += (size_t)stele_batch_size(bytes + at);
@@ -201,7 +203,7 @@ enum stele_err stele_repair_write(struct stele_repair *repair, const uint8_t *by
     if (err == STELE_OK && wants_segment(repair, next.next_offset, count)) {
         /* What it ends with and is no batch goes first: it must not be read when the next one follows. */
         err = write_piece(repair, bytes, 0);
-        next.segment_base = repair->next_offset;
+        next.segment_base = base_offset;
         next.pos = 0;
     }
     struct stele_repair here = *repair;

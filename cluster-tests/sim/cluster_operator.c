@@ -410,6 +410,8 @@ static void script(struct sim_client *sim)
         else
             run_order(self, &self->orders[self->taken++ % CLUSTER_ORDERS_MAX]);
     }
+    if (self->number == 1) /* a short run is over before MOVES_US has passed */
+        delete_what_rotted(self);
     stele_client_free(self->sim.client);
     self->sim.client = NULL;
     self->step = NULL;

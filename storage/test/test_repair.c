@@ -481,12 +481,39 @@ static void test_refused(void **state)
     finish(w);
 }
 
+/* A segment named after the log start offset would begin in the middle of its first batch. */
+static void test_new_segment_begins_with_its_batch(void **unused)
+{
+    enum { LAST_OFFSET_DELTA_LOW_BYTE = 26 };
+    (void)unused;
+    struct log_world *w = begin();
+    const size_t at = place_of(1), size = place_of(2) - at;
+    struct stele_repair repair = {.env = &w->test.env,
+                                  .dir = WORLD_DIR,
+                                  .segment_bytes = 1,
+                                  .next_offset = 2,
+                                  .last_offset = 2,
+                                  .pos = (int64_t)at,
+                                  .end_pos = INT64_MAX,
+                                  .hole_offset = 1,
+                                  .noted_offset = -1};
+    uint8_t written[BYTES_MAX];
+    peer.bytes[at + LAST_OFFSET_DELTA_LOW_BYTE] = 1; /* offsets 1 and 2 */
+    assert_ok(stele_repair_write(&repair, peer.bytes + at, size));
+    assert_int_equal(sim_disk_peek(w->disk, world_file(1, ".log").text, written, sizeof(written), 0), size);
+    finish(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_repaired),           cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_start_in_the_range), cmocka_unit_test(test_crash_with_start_in_the_range),
-        cmocka_unit_test(test_failures),           cmocka_unit_test(test_crash_at_every_step),
+        cmocka_unit_test(test_repaired),
+        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_start_in_the_range),
+        cmocka_unit_test(test_crash_with_start_in_the_range),
+        cmocka_unit_test(test_failures),
+        cmocka_unit_test(test_crash_at_every_step),
+        cmocka_unit_test(test_new_segment_begins_with_its_batch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
