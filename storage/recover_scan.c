@@ -492,7 +492,10 @@ static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum jo
     if (err != STELE_OK && err != STELE_END && err != STELE_CORRUPT)
         return stele_recovery_fail(rec, err, seg, "it cannot be read");
     bool is_stale = err != STELE_OK || header.partition_leader_epoch < rec->last_epoch;
-    if (!is_stale && header.partition_leader_epoch > rec->last_epoch) {
+    /* Files of an older copy may split the same records differently. What this leaves missing is refilled. */
+    bool is_copy = !is_stale && rec->open->is_replicated && header.base_offset == seg->base_offset &&
+                   is_below_point(rec, rec->end);
+    if (is_copy || (!is_stale && header.partition_leader_epoch > rec->last_epoch)) {
         int64_t cut = before->bytes;
         err = stele_segment_truncate(before, seg->base_offset);
         cut -= before->bytes;

@@ -410,7 +410,8 @@ static void script(struct sim_client *sim)
         else
             run_order(self, &self->orders[self->taken++ % CLUSTER_ORDERS_MAX]);
     }
-    if (self->number == 1) /* a short run is over before MOVES_US has passed */
+    /* A short run is over before MOVES_US has passed. Each round gives up one range of a partition. */
+    for (int round = 0; self->number == 1 && round < 8; round++)
         delete_what_rotted(self);
     stele_client_free(self->sim.client);
     self->sim.client = NULL;

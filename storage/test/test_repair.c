@@ -504,6 +504,24 @@ static void test_new_segment_begins_with_its_batch(void **unused)
     finish(w);
 }
 
+static void test_overlapping_segment_of_an_older_copy(void **unused)
+{
+    (void)unused;
+    struct log_world *w = begin();
+    char name[STELE_SEGMENT_NAME_BYTES];
+    stele_segment_name(1, ".log", name);
+    assert_true(world_base(w, 1) > 2);
+    assert_ok(stele_vfs_replace(world_vfs(w), WORLD_DIR, name, peer.bytes + place_of(1), place_of(2) - place_of(1)));
+    w->open.is_replicated = true;
+    world_reopen(w, 0, peer.end);
+    assert_int_equal(stele_log_damage_offset(w->log), 2);
+    assert_true(repair(w, BYTES_MAX));
+    open_suspect(w);
+    assert_int_equal(stele_log_damaged_count(w->log), 0);
+    world_check_readable(w, 0, peer.end);
+    finish(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -514,6 +532,7 @@ int main(void)
         cmocka_unit_test(test_failures),
         cmocka_unit_test(test_crash_at_every_step),
         cmocka_unit_test(test_new_segment_begins_with_its_batch),
+        cmocka_unit_test(test_overlapping_segment_of_an_older_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
