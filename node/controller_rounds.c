@@ -93,7 +93,8 @@ static void gather_points(struct gather *gather)
             take_points(points, partition->log);
             stele_replica__cap_points(partition, points);
             if (!partition->is_named) /* a recovery point says that the names are synced */
-                points->recovery_point = points->high_watermark = partition->open.recovery_point;
+                points->recovery_point = points->high_watermark =
+                    stele_min_i64(points->recovery_point, partition->open.recovery_point);
             continue;
         }
         /* One that is not open keeps what its checkpoints said. */

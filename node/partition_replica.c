@@ -178,13 +178,16 @@ static void raise_start(struct stele_partition *partition, int64_t offset)
         partition->shard->is_changed = true;
 }
 
-/* Followers cannot fetch past damage, and a trim cannot pass the high watermark. The range was committed once. */
-static void allow_trim_of_damage(struct stele_log *log)
+/* Followers cannot fetch past damage, and a trim cannot pass the high watermark: restore it as far as it was recorded.
+ */
+static void allow_trim_of_damage(struct stele_partition *partition)
 {
+    struct stele_log *log = partition->log;
     const int count = stele_log_damaged_count(log);
-    if (count > 0)
-        stele_log_set_high_watermark(
-            log, stele_max_i64(stele_log_high_watermark(log), stele_log_damaged(log, count - 1)->last_offset + 1));
+    const int64_t damage_end = count > 0 ? stele_log_damaged(log, count - 1)->last_offset + 1 : 0;
+    const int64_t committed = stele_min_i64(damage_end, partition->open.expected.high_watermark);
+    if (committed > stele_log_high_watermark(log))
+        stele_log_set_high_watermark(log, committed);
 }
 
 static void lead(struct stele_partition *partition, const struct stele_partition_state *state)
@@ -196,7 +199,7 @@ static void lead(struct stele_partition *partition, const struct stele_partition
         stele_replica__unfollow(partition);
     raise_start(partition, state->start_offset);
     if (replica->role != STELE_REPLICA_LEADER && state->is_recovering)
-        allow_trim_of_damage(partition->log);
+        allow_trim_of_damage(partition);
     /* What it has and readers did not see yet will become visible at once, whatever it is. */
     if (replica->role != STELE_REPLICA_LEADER &&
         stele_log_high_watermark(partition->log) < stele_log_end_offset(partition->log))
