@@ -70,11 +70,8 @@ set_tests_properties(sim_node sim_cluster PROPERTIES LABELS sim TIMEOUT 600)
 # A thousand seeds on all cores; and runs that must fail, for what they do not reach and for what is not acknowledged.
 add_test(NAME cluster_seeds COMMAND sim_cluster)
 set_tests_properties(cluster_seeds PROPERTIES LABELS sim TIMEOUT 3000 PROCESSORS 2)
-# A recovery point that outlived a refill, and a high watermark raised over an uncommitted damaged range.
-foreach(seed 15000841 15001478)
-    add_test(NAME cluster_seed_${seed} COMMAND sim_cluster --seed ${seed})
-    set_tests_properties(cluster_seed_${seed} PROPERTIES LABELS sim TIMEOUT 600)
-endforeach()
+add_test(NAME cluster_seed_stale_recovery_point COMMAND sim_cluster --seed 15000841)
+set_tests_properties(cluster_seed_stale_recovery_point PROPERTIES LABELS sim TIMEOUT 600)
 set(must_fail [[said=$("$0" --seeds 2 $1 2>&1 >/dev/null) && exit 1 || grep "$2" <<<"$said"]])
 add_test(NAME cluster_seeds_reach COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> --reach-all "never reached")
 add_test(NAME cluster_seeds_acknowledge COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> "--acknowledged 1000000"

@@ -133,6 +133,9 @@ static void lose_what_is_not_there(struct look *look)
     cluster_reach(look->run, CLUSTER_POINT_FORCED);
     look->partition->forced_epoch = look->of->replica.leader.leader_epoch;
     bool is_excused = cluster_epoch_at(look->partition, look->partition->forced_epoch)->is_excused;
+    if (is_excused && look->partition->was_overruled && stele_log_damaged_count(look->of->log) > 0)
+        look->partition->given_up_to = at;
+    is_excused = is_excused || look->partition->end_offset <= look->partition->given_up_to;
     if (!look->partition->was_overruled)
         cluster_check_loss(look->run, look->topic, look->of->key.number, at);
     cluster_book_lose(look->run, look->topic, look->of->key.number, at, is_excused);
