@@ -1,4 +1,5 @@
 /* Batches, and the offset and time index beside them. */
+#include "storage/history.h"
 #include "storage/scan.h"
 #include "storage/segment.h"
 #include "storage/verify_struct.h"
@@ -293,9 +294,27 @@ static bool is_lost(const struct stele_verifying *v, int64_t offset)
     return v->lost_from >= 0 && offset >= v->lost_from && offset < v->lost_to;
 }
 
+static void note_lowest_cut(void *arg, const struct stele_history_event *event)
+{
+    int64_t *lowest = arg;
+    if (event->kind == STELE_HISTORY_CUT)
+        *lowest = stele_min_i64(*lowest, event->offset);
+}
+
+/* An index file keeps the entries of truncated batches until it is written again. After a crash, recovery rebuilds
+ * those from the recovery point on. Returns the lowest offset that such an entry can have. */
+static int64_t stale_entries_from(const struct stele_verifying *v)
+{
+    int64_t lowest = INT64_MAX;
+    if (v->rebuilt_from == INT64_MAX || stele_history_read(v->env, v->dir, note_lowest_cut, &lowest) != STELE_OK)
+        return INT64_MAX;
+    return stele_max_i64(lowest, v->rebuilt_from);
+}
+
 static void check_offset_entries(struct stele_verifying *v, const char *path, const uint8_t *bytes, size_t entries,
                                  int64_t base)
 {
+    const int64_t stale_from = stale_entries_from(v);
     int64_t last = -1;
     for (size_t i = 0; i < entries; i++) {
         const uint8_t *at = bytes + i * STELE_OFFSET_ENTRY_BYTES;
@@ -305,6 +324,7 @@ static void check_offset_entries(struct stele_verifying *v, const char *path, co
         /* Of a batch that a crash took it tells a place behind the others. */
         enum stele_finding_kind kind =
             pos >= v->sound_bytes ? stele_verify__kind_beyond(v, offset) : STELE_FINDING_DAMAGE;
+        kind = offset >= stale_from ? STELE_FINDING_CRASH : kind;
         if ((batch == NULL && !is_lost(v, offset)) || (batch != NULL && batch->pos != pos))
             stele_verify__found(v, kind, path, (int64_t)i * STELE_OFFSET_ENTRY_BYTES,
                                 "entry (offset %lld, position %lld) points at no batch that ends there",
@@ -319,6 +339,7 @@ static void check_offset_entries(struct stele_verifying *v, const char *path, co
 static void check_time_entries(struct stele_verifying *v, const char *path, const uint8_t *bytes, size_t entries,
                                int64_t base)
 {
+    const int64_t stale_from = stale_entries_from(v);
     int64_t last = -1, last_offset = -1;
     for (size_t i = 0; i < entries; i++) {
         const uint8_t *at = bytes + i * STELE_TIME_ENTRY_BYTES;
@@ -328,7 +349,8 @@ static void check_time_entries(struct stele_verifying *v, const char *path, cons
         v->report->index_entries++;
         /* Behind a batch that could not be read nobody knows the largest timestamp. */
         if (!is_right && (v->lost_from < 0 || offset < v->lost_from))
-            stele_verify__found(v, stele_verify__kind_beyond(v, offset), path, (int64_t)i * STELE_TIME_ENTRY_BYTES,
+            stele_verify__found(v, offset >= stale_from ? STELE_FINDING_CRASH : stele_verify__kind_beyond(v, offset),
+                                path, (int64_t)i * STELE_TIME_ENTRY_BYTES,
                                 "entry (timestamp %lld, offset %lld) is not the largest timestamp up to a batch that "
                                 "ends there",
                                 (long long)timestamp, (long long)offset);
