@@ -8,6 +8,7 @@ struct front {
     int64_t known_base;      /* of the first segment at the checkpoint */
     int64_t known_committed; /* the high watermark then */
     int64_t previous_base;   /* of the segment before it, or a lower bound */
+    int64_t previous_bytes;  /* its size, which identifies it if the entry of its roll was lost; 0: not known */
     int64_t deleted_base;    /* of the last segment deleted from the front; -1: none */
     int64_t live_base;       /* of the segment after that one */
     enum { FRONT_UNKNOWN, FRONT_EXISTED, FRONT_DELETED } state;
@@ -16,6 +17,10 @@ struct front {
 static void replay_front(void *arg, const struct stele_history_event *event)
 {
     struct front *front = arg;
+    if (event->kind == STELE_HISTORY_ROLL && event->offset == front->first_base)
+        front->previous_bytes = event->bytes;
+    else if (event->kind != STELE_HISTORY_DELETE && event->offset <= front->first_base)
+        front->previous_bytes = 0; /* it may have changed */
     if (event->kind == STELE_HISTORY_ROLL && event->offset <= front->first_base) {
         front->state = FRONT_EXISTED;
         if (event->offset < front->first_base)
@@ -32,7 +37,8 @@ static void replay_front(void *arg, const struct stele_history_event *event)
         front->deleted_base = stele_min_i64(front->deleted_base, event->offset - 1);
     } else if (stele_recovery_is_front_deletion(event)) {
         front->deleted_base = stele_max_i64(front->deleted_base, event->offset);
-        if (event->offset >= front->previous_base)
+        if (event->offset >= front->previous_base &&
+            (front->previous_bytes == 0 || front->previous_bytes == event->bytes))
             front->state = FRONT_DELETED;
     }
 }
@@ -95,6 +101,8 @@ static enum stele_err check_front(struct stele_recovery *rec)
     if (front.deleted_base < expected->first_base)
         return add_empty_segment(rec, expected->first_base);
     err = stele_history_read(rec->env, open->dir, find_live_base, &front);
+    if (front.live_base == first_base && front.previous_bytes > 0)
+        front.live_base = front.deleted_base + 1;
     return err == STELE_OK && front.live_base < first_base ? add_empty_segment(rec, front.live_base) : err;
 }
 

@@ -35,8 +35,9 @@ static bool is_rotten(const struct look *look, const struct cluster_log_place *p
     size_t bytes = 0;
     bool is_anywhere = sim_disk_stats(look->node->server.disk)->rotten > 0; /* by a script, not cluster_rot */
     if (look->replica->files == CLUSTER_FILES_UNNOTICED ||
-        (look->replica->files == CLUSTER_FILES_REFILLING && stele_log_damaged_count(look->of->log) > 0))
-        return true;
+        (look->replica->files == CLUSTER_FILES_REFILLING &&
+         (stele_log_damaged_count(look->of->log) > 0 || look->of->replica.role != STELE_REPLICA_LEADER)))
+        return true; /* check_refilled compares the whole log when it rejoins the ISR */
     if (known->end_offset <= look->partition->start_offset && stele_log_damaged_count(look->of->log) > 0)
         return true; /* it was deleted, and the replica takes that for a loss */
     if (!is_anywhere && look->node->rots == 0)
