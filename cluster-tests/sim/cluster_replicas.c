@@ -447,7 +447,8 @@ static void check_replica(struct look *look)
     if (begins_forced(look))
         lose_what_is_not_there(look);
     if (end_offset < replica->checked_to) {
-        if (!partition->was_forced && !begins_anew(look) && replica->files == CLUSTER_FILES_INTACT)
+        bool was_deleted = replica->checked_to <= partition->start_offset; /* all that it had */
+        if (!was_deleted && !partition->was_forced && !begins_anew(look) && replica->files == CLUSTER_FILES_INTACT)
             sim_world_fail(&look->run->world, "D23: %s is cut to %lld, and had what is committed up to %lld",
                            look->name, (long long)end_offset, (long long)replica->checked_to);
         replica->checked_to = end_offset;
