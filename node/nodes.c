@@ -145,13 +145,13 @@ static void nodes_arrived(struct stele_task *task)
 void stele_shard__send_nodes(struct stele_shard *shard, struct stele_nodes *nodes)
 {
     struct stele_nodes_note *note = &shard->nodes_note;
-    note->shard = shard;
     if (note->is_sent) {
         stele_nodes_unref(note->next);
         note->next = stele_nodes_ref(nodes);
         return;
     }
     note->is_sent = true;
+    note->shard = shard;
     note->sent = stele_nodes_ref(nodes);
     note->task.run = nodes_arrived;
     stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &note->task);
