@@ -2,15 +2,20 @@
  *
  * A connection starts in a client slot and moves to a peer slot when its hello says that it is a node. With no client
  * slot free, a connection on the peer listener is pending until its hello. A new pending connection replaces the
- * oldest one, so silent clients cannot keep a node out. */
+ * oldest one, so silent clients cannot keep a node out.
+ *
+ * When the client share shrinks to N, each net closes connections that took their slot while N or more were in use.
+ * At most N others are open, and they are the oldest, in whatever order the nets run. */
 #include "host/tcp_struct.h"
 
-static bool take(struct stele_slot_count *count)
+static bool take(struct stele_conn *conn, struct stele_slot_count *count)
 {
     int used = count->used;
     while (used < count->max) {
-        if (atomic_compare_exchange_weak(&count->used, &used, used + 1))
+        if (atomic_compare_exchange_weak(&count->used, &used, used + 1)) {
+            conn->slots_before = used;
             return true;
+        }
     }
     return false;
 }
@@ -45,7 +50,7 @@ bool stele_tcp__slot_take(struct stele_conn *conn, const struct stele_tcp_accept
     conn->refused_arg = accept->arg;
     if (conn->slots == NULL)
         return true;
-    if (take(&conn->slots->clients)) {
+    if (take(conn, &conn->slots->clients)) {
         conn->slot = &conn->slots->clients;
         return true;
     }
@@ -66,11 +71,11 @@ bool stele_tcp__admit(struct stele_conn *conn, bool is_peer)
     struct stele_slot_count *slot = NULL;
     if (slots == NULL || conn->is_dead)
         return true;
-    if (is_peer && take(&slots->peers))
+    if (is_peer && take(conn, &slots->peers))
         slot = &slots->peers;
     else if (conn->slot != NULL)
         return true;
-    else if (take(&slots->clients))
+    else if (take(conn, &slots->clients))
         slot = &slots->clients;
     if (slot == NULL) {
         report(conn);
@@ -89,7 +94,8 @@ void stele_tcp_shed(struct stele_tcp *tcp, struct stele_conn_slots *slots)
          at != &tcp->conns && (tcp->pending_count > 0 || clients->used > clients->max); at = at->prev) {
         struct stele_conn *conn = STELE_CONTAINER_OF(at, struct stele_conn, link);
         bool is_pending = !stele_list_is_empty(&conn->pending_link);
-        if (is_pending ? conn->is_overdue : conn->slot == clients && clients->used > clients->max && !conn->is_moving)
+        bool is_excess = conn->slot == clients && conn->slots_before >= clients->max && clients->used > clients->max;
+        if (is_pending ? conn->is_overdue : is_excess && !conn->is_moving)
             evict(conn);
         conn->is_overdue = is_pending;
     }

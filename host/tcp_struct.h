@@ -80,6 +80,7 @@ struct stele_conn {
     struct stele_conn_ip ip;
     struct stele_conn_slots *slots; /* NULL: no descriptor budget */
     struct stele_slot_count *slot;  /* in which it is counted, or NULL */
+    int slots_before;               /* how many were counted there when it took its slot */
     struct stele_list pending_link;
     bool is_overdue; /* it was pending at the last stele_tcp_shed */
     void (*refused)(void *arg, const char *peer, enum stele_conn_refusal why);

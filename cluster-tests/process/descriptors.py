@@ -163,6 +163,7 @@ def limit_lowered_below_use():
     producer = Producer(node)
     sockets = node.flood(300, hello=True)
     node.set_limit(256)
+    assert sockets[-1].recv(1) == b""
     producer.write(5)
     for sock in sockets:
         sock.close()

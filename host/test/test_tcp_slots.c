@@ -1,0 +1,132 @@
+/* The client share of the descriptor budget, used by two nets as by two shards. */
+#include "base/test/support.h"
+#include "host/conn_limits.h"
+#include "host/loop.h"
+#include "host/tcp.h"
+
+#include <arpa/inet.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum { NETS = 2, CLIENTS_MAX = 8, ROUNDS_MAX = 2000 };
+
+struct client {
+    int fd;
+    bool is_closed;
+};
+
+static struct {
+    struct stele_test_mem mem;
+    struct stele_loop *loop;
+    struct stele_tcp *nets[NETS];
+    int fds[NETS];
+    int32_t ports[NETS];
+    struct stele_conn_limits *limits;
+    struct stele_conn_slots slots;
+    struct client clients[CLIENTS_MAX];
+    int client_count;
+    uint8_t buffer[16];
+} world;
+
+static void on_space(void *arg, uint8_t **out_at, size_t *out_bytes)
+{
+    (void)arg;
+    *out_at = world.buffer;
+    *out_bytes = sizeof(world.buffer);
+}
+
+static void on_bytes(void *arg, size_t count)
+{
+    (void)arg;
+    (void)count;
+}
+
+static void on_closed(void *arg, enum stele_err why)
+{
+    (void)why;
+    ((struct client *)arg)->is_closed = true;
+}
+
+static enum stele_err on_accepted(void *arg, struct stele_conn *conn, const struct stele_conn_handler **out_handler,
+                                  void **out_arg)
+{
+    static const struct stele_conn_handler handler = {
+        .space = on_space, .received = on_bytes, .sent = on_bytes, .closed = on_closed};
+    (void)arg;
+    (void)conn;
+    *out_handler = &handler;
+    *out_arg = &world.clients[world.client_count++];
+    return STELE_OK;
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    memset(&world, 0, sizeof(world));
+    stele_test_mem_init(&world.mem);
+    world.loop = stele_loop_new(&(struct stele_loop_options){.mem = &world.mem.mem});
+    world.limits = stele_conn_limits_new(&world.mem.mem);
+    world.slots.clients.max = CLIENTS_MAX;
+    for (int i = 0; i < NETS; i++) {
+        struct stele_error error;
+        world.nets[i] = stele_tcp_new(world.loop);
+        assert_ok(stele_tcp_bind("127.0.0.1:0", &world.fds[i], &world.ports[i], &error));
+        assert_ok(stele_tcp_listen(world.fds[i]));
+        struct stele_tcp_accept accept = {
+            .fd = world.fds[i], .accepted = on_accepted, .limits = world.limits, .slots = &world.slots};
+        assert_ok(stele_tcp_serve(world.nets[i], &accept));
+    }
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    for (int i = 0; i < NETS; i++) {
+        stele_tcp_free(world.nets[i]);
+        close(world.fds[i]);
+    }
+    for (int i = 0; i < world.client_count; i++)
+        close(world.clients[i].fd);
+    stele_conn_limits_free(world.limits);
+    stele_loop_free(world.loop);
+    stele_test_mem_check_empty(&world.mem);
+    return 0;
+}
+
+static void connect_to(int net)
+{
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)world.ports[net])};
+    int index = world.client_count;
+    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    world.clients[index].fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(connect(world.clients[index].fd, (const struct sockaddr *)(const void *)&to, sizeof(to)), 0);
+    for (int round = 0; round < ROUNDS_MAX && world.client_count == index; round++)
+        stele_loop_run_once(world.loop, 5);
+    assert_int_equal(world.client_count, index + 1);
+}
+
+static void test_lower_limit_keeps_the_oldest_connections_of_all_nets(void **state)
+{
+    enum { KEPT = 3 };
+    (void)state;
+    for (int i = 0; i < CLIENTS_MAX; i++)
+        connect_to(i % NETS);
+    world.slots.clients.max = KEPT;
+    for (int i = 0; i < NETS; i++)
+        stele_tcp_shed(world.nets[i], &world.slots);
+    stele_loop_run_once(world.loop, 0);
+    assert_int_equal(world.slots.clients.used, KEPT);
+    for (int i = 0; i < CLIENTS_MAX; i++)
+        assert_int_equal(world.clients[i].is_closed, i >= KEPT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_lower_limit_keeps_the_oldest_connections_of_all_nets, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
