@@ -30,7 +30,7 @@ add_library(stele_flags INTERFACE)
 target_compile_options(stele_flags INTERFACE
     -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes -Wundef -Wvla -Wformat=2
     -Wcast-qual -Wwrite-strings -Wswitch-enum -fno-common -fno-omit-frame-pointer
-    # gcc 12 holds that stores through a list's members do not reach its head, and made a loop endless (node/isr_wishes.c).
+    # gcc 12 holds that stores through a list's members do not reach its head, and made a loop endless (node/broker/isr_wishes.c).
     -fno-strict-aliasing
     $<$<BOOL:${STELE_WERROR}>:-Werror>)
 target_compile_definitions(stele_flags INTERFACE _GNU_SOURCE $<$<BOOL:${STELE_DCHECKS}>:STELE_DCHECKS>
@@ -54,7 +54,8 @@ function(stele_module name)
     add_library(stele::${name} ALIAS stele_${name})
     target_link_libraries(stele_${name} PRIVATE stele_flags PUBLIC ${arg_DEPS})
     # Every header compiles alone.
-    file(GLOB headers CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} *.h)
+    file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} *.h)
+    list(FILTER headers EXCLUDE REGEX "/(test|examples)/")
     set(probes)
     foreach(header ${headers})
         string(MAKE_C_IDENTIFIER ${header} id)

@@ -34,7 +34,7 @@ struct stele_piece {
     size_t bytes;
 };
 
-/** An open file that a send queue may hold; counted by its owner (storage/file_cache.h embeds one). */
+/** An open file that a send queue may hold; counted by its owner (storage/segment/file_cache.h embeds one). */
 struct stele_send_file {
     struct stele_file *file;
     bool is_revoked; /* its bytes are to be cut away: a connection that comes to them closes instead of sending them */

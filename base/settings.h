@@ -1,6 +1,6 @@
 /* Settings as a table: each row has a name, type, default, bounds, unit, scope, whether it may change at run time,
  * synonyms and a sentence. The table gives parsing, checking, "did you mean", the reference page (docs/settings.md) and
- * the example file. The rows are node/settings.def.
+ * the example file. The rows are node/core/settings.def.
  *
  * Value text as Kafka's: integers in decimal; booleans "true" or "false"; enumerations by word; lists by comma.
  * Precedence of synonyms: the first in the list that was set wins, so log.retention.ms beats .minutes beats .hours. A

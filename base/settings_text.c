@@ -86,7 +86,7 @@ char *stele_settings_reference(struct stele_mem *mem, const struct stele_setting
     static const char *const scopes[] = {"node", "cluster", "topic"};
     struct page page = {.mem = mem};
     add(&page,
-        "# Settings\n\nMade from `node/settings.def` by `steled --settings-reference`; do not edit.\n\n"
+        "# Settings\n\nMade from `node/core/settings.def` by `steled --settings-reference`; do not edit.\n\n"
         "A topic's own value beats the node's. Of several names of one setting, the first listed that is set wins.\n\n"
         "| node setting | topic setting | default | values | scope | changes | what it does |\n"
         "|---|---|---|---|---|---|---|\n");
@@ -107,7 +107,7 @@ char *stele_settings_example(struct stele_mem *mem, const struct stele_setting_r
 {
     struct page page = {.mem = mem};
     add(&page, "# Example configuration of steled: every setting with its default, commented out.\n"
-               "# Made from node/settings.def by steled --settings-example; use it with steled --config FILE.\n");
+               "# Made from node/core/settings.def by steled --settings-example; use it with steled --config FILE.\n");
     for (int i = 0; i < count; i++) {
         add(&page, "\n# %s\n# ", rows[i].doc);
         add_bounds(&page, &rows[i]);

@@ -3,7 +3,7 @@
  * and 1 MB before compression. */
 #include "bench/bench_util.h"
 
-#include "storage/validate.h"
+#include "storage/log/validate.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * afterwards is the disk's time and is told apart. */
 #include "base/crc32c.h"
 #include "bench/bench_util.h"
-#include "storage/scan.h"
+#include "storage/segment/scan.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "host/heap.h"
 #include "host/jobs.h"
 #include "host/vfs_posix.h"
-#include "storage/validate.h"
+#include "storage/log/validate.h"
 
 #include <errno.h>
 #include <ftw.h>

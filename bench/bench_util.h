@@ -6,8 +6,8 @@
 
 #include "host/loop.h"
 #include "proto/record_batch.h"
-#include "storage/file_cache.h"
-#include "storage/log.h"
+#include "storage/log/log.h"
+#include "storage/segment/file_cache.h"
 
 #include <sys/types.h>
 

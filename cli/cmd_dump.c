@@ -9,11 +9,11 @@
 #include "host/loop.h"
 #include "host/vfs_posix.h"
 #include "proto/record_batch.h"
-#include "storage/checkpoint.h"
-#include "storage/producer_state.h"
-#include "storage/scan.h"
-#include "storage/segment.h"
-#include "storage/verify.h"
+#include "storage/files/checkpoint.h"
+#include "storage/inspect/verify.h"
+#include "storage/log/producer_state.h"
+#include "storage/segment/scan.h"
+#include "storage/segment/segment.h"
 
 #include <cjson/cJSON.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 
 #include "cli/help.h"
 #include "cli/options.h"
-#include "node/settings.h"
+#include "node/core/settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>

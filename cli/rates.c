@@ -2,7 +2,7 @@
 
 #include "base/types.h"
 #include "cli/format.h"
-#include "storage/history.h"
+#include "storage/files/history.h"
 
 #include <stdio.h>
 #include <string.h>

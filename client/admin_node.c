@@ -4,7 +4,7 @@
 static const char *api_name(int32_t api)
 {
     switch (api) {
-#define STELE_API(key, name, stem, version_min, version_max)                                                           \
+#define STELE_API(key, name, stem, version_min, version_max, ...)                                                      \
     case key:                                                                                                          \
         return #stem;
 #include "proto/api.def"

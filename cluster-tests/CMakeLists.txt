@@ -1,11 +1,11 @@
 # The simulator's parts; header checks come with the module.
 add_library(stele_sim STATIC
-    sim/sim_disk.c
-    sim/sim_disk_crash.c
-    sim/sim_disk_faults.c
-    sim/sim_file_loss.c
-    sim/sim_image.c
-    sim/sim_names.c)
+    sim/runtime/sim_disk.c
+    sim/runtime/sim_disk_crash.c
+    sim/runtime/sim_disk_faults.c
+    sim/runtime/sim_file_loss.c
+    sim/runtime/sim_image.c
+    sim/runtime/sim_names.c)
 add_library(stele::sim ALIAS stele_sim)
 target_link_libraries(stele_sim PRIVATE stele_flags PUBLIC stele::base)
 
@@ -16,51 +16,51 @@ stele_test(test/test_sim_disk_faults.c DEPS stele_disk_test_support)
 
 # The world: nodes and clients of the real core on virtual time.
 add_library(stele_sim_world STATIC
-    sim/cluster_log.c
-    sim/sim_client.c
-    sim/sim_net.c
-    sim/sim_net_faults.c
-    sim/sim_process.c
-    sim/sim_server.c
-    sim/sim_world.c)
+    sim/cluster/cluster_log.c
+    sim/runtime/sim_client.c
+    sim/runtime/sim_net.c
+    sim/runtime/sim_net_faults.c
+    sim/runtime/sim_process.c
+    sim/runtime/sim_server.c
+    sim/runtime/sim_world.c)
 add_library(stele::sim_world ALIAS stele_sim_world)
 target_link_libraries(stele_sim_world PRIVATE stele_flags PUBLIC stele::sim stele::node stele::client)
 
 add_executable(sim_log_crash
-    sim/log_model.c
-    sim/log_rot.c
-    sim/log_workload.c
-    sim/sim_log_crash.c)
+    sim/log/log_model.c
+    sim/log/log_rot.c
+    sim/log/log_workload.c
+    sim/log/sim_log_crash.c)
 target_link_libraries(sim_log_crash PRIVATE stele_flags stele_test_support stele::sim stele::storage)
 add_test(NAME sim_log_crash COMMAND sim_log_crash)
 set_tests_properties(sim_log_crash PROPERTIES LABELS sim TIMEOUT 600)
 
 set(sim_cluster_sources
-    sim/cluster_book.c
-    sim/cluster_client.c
-    sim/cluster_config.c
-    sim/cluster_faults.c
-    sim/cluster_file_loss.c
-    sim/cluster_operator.c
-    sim/cluster_plan.c
-    sim/cluster_quorum.c
-    sim/cluster_replace.c
-    sim/cluster_replicas.c
-    sim/cluster_rot.c
-    sim/cluster_script.c
-    sim/cluster_states.c
-    sim/cluster_try.c
-    sim/cluster_watch.c
-    sim/cluster_world.c
-    sim/node_admin.c
-    sim/node_faults.c
-    sim/node_model.c
-    sim/node_moves.c
-    sim/node_rot.c
-    sim/node_script.c
-    sim/node_synced.c
-    sim/sim_cluster.c
-    sim/sim_node.c)
+    sim/cluster/cluster_book.c
+    sim/cluster/cluster_client.c
+    sim/cluster/cluster_config.c
+    sim/cluster/cluster_faults.c
+    sim/cluster/cluster_file_loss.c
+    sim/cluster/cluster_operator.c
+    sim/cluster/cluster_plan.c
+    sim/cluster/cluster_quorum.c
+    sim/cluster/cluster_replace.c
+    sim/cluster/cluster_replicas.c
+    sim/cluster/cluster_rot.c
+    sim/cluster/cluster_script.c
+    sim/cluster/cluster_states.c
+    sim/cluster/cluster_try.c
+    sim/cluster/cluster_watch.c
+    sim/cluster/cluster_world.c
+    sim/node/node_admin.c
+    sim/node/node_faults.c
+    sim/node/node_model.c
+    sim/node/node_moves.c
+    sim/node/node_rot.c
+    sim/node/node_script.c
+    sim/node/node_synced.c
+    sim/cluster/sim_cluster.c
+    sim/node/sim_node.c)
 add_executable(sim_cluster ${sim_cluster_sources})
 target_link_libraries(sim_cluster PRIVATE stele_flags stele::sim_world stele::storage)
 set_target_properties(sim_cluster PROPERTIES OUTPUT_NAME stele-sim)
@@ -155,14 +155,14 @@ foreach(scenario
 endforeach()
 
 # Three nodes that replicate, the world their controller.
-add_library(stele_replica_world STATIC sim/replica_world.c)
+add_library(stele_replica_world STATIC sim/cluster/replica_world.c)
 target_link_libraries(stele_replica_world PRIVATE stele_flags PUBLIC stele::sim_world stele::storage)
-add_executable(sim_replicas sim/sim_replicas.c)
+add_executable(sim_replicas sim/cluster/sim_replicas.c)
 target_link_libraries(sim_replicas PRIVATE stele_flags stele_replica_world)
 add_test(NAME sim_replicas COMMAND sim_replicas)
 set_tests_properties(sim_replicas PROPERTIES LABELS sim TIMEOUT 600)
 stele_test(test/test_replicas.c DEPS stele_replica_world stele_test_support)
-add_library(stele_cluster_nodes STATIC sim/cluster_nodes.c)
+add_library(stele_cluster_nodes STATIC sim/cluster/cluster_nodes.c)
 target_link_libraries(stele_cluster_nodes PRIVATE stele_flags PUBLIC stele::sim_world stele::storage)
 add_library(stele_one_partition STATIC test/one_partition.c)
 target_link_libraries(stele_one_partition PRIVATE stele_flags PUBLIC stele_cluster_nodes stele_test_support)
@@ -183,7 +183,7 @@ stele_test(test/test_cluster_throttle.c DEPS stele_one_partition)
 stele_test(test/test_cluster_topics.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_voters.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_replaced.c DEPS stele_cluster_nodes stele_test_support)
-add_executable(sim_quorum sim/sim_quorum.c)
+add_executable(sim_quorum sim/cluster/sim_quorum.c)
 target_link_libraries(sim_quorum PRIVATE stele_flags stele::sim_world stele::storage)
 add_test(NAME sim_quorum COMMAND sim_quorum)
 set_tests_properties(sim_quorum PROPERTIES LABELS sim TIMEOUT 600)

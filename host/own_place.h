@@ -2,8 +2,8 @@
 #ifndef STELE_HOST_OWN_PLACE_H
 #define STELE_HOST_OWN_PLACE_H
 
-#include "node/listeners.h"
-#include "node/peer_list.h"
+#include "node/core/listeners.h"
+#include "node/core/peer_list.h"
 
 /** From 1: the entry whose host is an address of this machine; of several, that with the port of a listener. Names are
  * looked up, which may take a while. Errors: INVALID_CONFIG (none, or several); `error` says the way out. */

@@ -6,9 +6,9 @@
 #include "host/own_place.h"
 #include "host/server.h"
 #include "host/vfs_posix.h"
-#include "node/listeners.h"
+#include "node/core/listeners.h"
+#include "node/core/settings.h"
 #include "node/node.h"
-#include "node/settings.h"
 
 #include <ctype.h>
 #include <errno.h>

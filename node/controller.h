@@ -8,21 +8,21 @@
 #define STELE_NODE_CONTROLLER_H
 
 #include "base/timing_wheel.h"
-#include "node/active.h"
-#include "node/active_nodes.h"
-#include "node/active_recovery.h"
-#include "node/active_scan.h"
-#include "node/clock_monitor.h"
-#include "node/formation.h"
-#include "node/forward.h"
-#include "node/isr_wishes.h"
-#include "node/leader_search.h"
-#include "node/life.h"
-#include "node/metadata_log.h"
-#include "node/moves.h"
-#include "node/peers.h"
-#include "node/reconcile.h"
-#include "storage/log_dirs.h"
+#include "node/broker/forward.h"
+#include "node/broker/isr_wishes.h"
+#include "node/broker/life.h"
+#include "node/broker/moves.h"
+#include "node/broker/reconcile.h"
+#include "node/controller/active.h"
+#include "node/controller/active_nodes.h"
+#include "node/controller/active_recovery.h"
+#include "node/controller/active_scan.h"
+#include "node/quorum/clock_monitor.h"
+#include "node/quorum/formation.h"
+#include "node/quorum/leader_search.h"
+#include "node/quorum/metadata_log.h"
+#include "node/quorum/peers.h"
+#include "storage/dirs/log_dirs.h"
 
 struct stele_node;
 struct stele_partition;
@@ -38,7 +38,7 @@ enum stele_controller_state {
     STELE_CONTROLLER_STOPPED
 };
 
-/** Producer ids that were taken from the metadata log and are not given yet (node/handle_producer_id.c). */
+/** Producer ids that were taken from the metadata log and are not given yet (node/api/handle_producer_id.c). */
 struct stele_producer_ids {
     int64_t next, end;
     struct stele_list asking; /* for the next block */
@@ -156,7 +156,7 @@ void stele_controller_metadata_changed(struct stele_controller *control);
 /** Where a node's peer listener is, also of one that --peers does not name. False: not known. */
 bool stele_controller_peer_address(struct stele_controller *control, int32_t node_id,
                                    char out_address[STELE_ADDRESS_BYTES]);
-/** The change of voters under way ended (node/handle_voters.c). */
+/** The change of voters under way ended (node/api/handle_voters.c). */
 void stele_voters_call_ended(struct stele_controller *control, enum stele_err err);
 /** Looks at the fetches that wait. */
 void stele_quorum_calls_wake(struct stele_controller *control);

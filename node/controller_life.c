@@ -1,10 +1,10 @@
 /* Start: directories, metadata log, partitions. Stop: shards, checkpoints, markers. Each step is a job or a message to
  * the data shards, and the next one begins when it has ended. */
 #include "base/check.h"
+#include "node/broker/setting_shadows.h"
 #include "node/controller.h"
 #include "node/node_struct.h"
-#include "node/partition.h"
-#include "node/setting_shadows.h"
+#include "node/partition/partition.h"
 
 #include <stdio.h>
 #include <string.h>

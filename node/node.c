@@ -1,11 +1,11 @@
 #include "node/node.h"
 
 #include "base/check.h"
+#include "node/net/session.h"
 #include "node/node_struct.h"
-#include "node/observe.h"
-#include "node/partition.h"
-#include "node/replica_session.h"
-#include "node/session.h"
+#include "node/observe/observe.h"
+#include "node/partition/partition.h"
+#include "node/partition/replica_session.h"
 
 #include <string.h>
 

@@ -10,7 +10,7 @@
 #include "base/net.h"
 #include "base/settings.h"
 #include "base/uuid.h"
-#include "node/listeners.h"
+#include "node/core/listeners.h"
 
 struct stele_node;
 
@@ -28,7 +28,7 @@ struct stele_node_options {
     struct stele_env **envs;         /* [0] control, then data shards */
     struct stele_net **nets;         /* the same order */
     int shard_count;                 /* at least 2 */
-    struct stele_settings *settings; /* of node/settings.h; borrowed */
+    struct stele_settings *settings; /* of node/core/settings.h; borrowed */
     struct stele_uuid boot_id;       /* changes when the page cache of a log directory may be lost; zero: unknown */
     /* All are called on the control shard's loop. */
     /* Other nodes are needed and come: connections are taken from now on; clients are served after `ready`. Not called

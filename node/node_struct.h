@@ -3,8 +3,8 @@
 #define STELE_NODE_NODE_STRUCT_H
 
 #include "node/controller.h"
+#include "node/core/shard.h"
 #include "node/node.h"
-#include "node/shard.h"
 
 /** Read from the settings once; constant afterwards, but for what is atomic. */
 struct stele_node_limits {

@@ -13,7 +13,7 @@
 #include <stdbool.h>
 
 enum stele_api {
-#define STELE_API(key, name, stem, version_min, version_max) STELE_API_##name = (key),
+#define STELE_API(key, name, stem, version_min, version_max, ...) STELE_API_##name = (key),
 #include "proto/api.def"
 #undef STELE_API
 };

@@ -273,7 +273,7 @@ STELE_CODEC_MESSAGE(list_offsets_response, struct stele_list_offsets_response, S
 static enum stele_err check_version(int32_t api, int32_t version)
 {
     switch (api) {
-#define STELE_API(key, name, stem, version_min, version_max)                                                           \
+#define STELE_API(key, name, stem, version_min, version_max, ...)                                                      \
     case (key):                                                                                                        \
         return version >= (version_min) && version <= (version_max) ? STELE_OK : STELE_UNSUPPORTED_VERSION;
 #include "proto/api.def"
@@ -287,7 +287,7 @@ static enum stele_err request_body_get(struct stele_arena *arena, const Stele__W
                                        struct stele_request *out)
 {
     switch (out->header.api) {
-#define STELE_API(key, name, stem, version_min, version_max)                                                           \
+#define STELE_API(key, name, stem, version_min, version_max, ...)                                                      \
     case STELE_API_##name:                                                                                             \
         return message->stem != NULL ? stem##_request_get(arena, message->stem, &out->body.stem) : STELE_MALFORMED;
 #include "proto/api.def"
@@ -300,7 +300,7 @@ static enum stele_err response_body_get(struct stele_arena *arena, const Stele__
                                         struct stele_response *out)
 {
     switch (out->header.api) {
-#define STELE_API(key, name, stem, version_min, version_max)                                                           \
+#define STELE_API(key, name, stem, version_min, version_max, ...)                                                      \
     case STELE_API_##name:                                                                                             \
         return message->stem != NULL ? stem##_response_get(arena, message->stem, &out->body.stem) : STELE_MALFORMED;
 #include "proto/api.def"
@@ -373,7 +373,7 @@ static enum stele_err request_body_put(struct stele_arena *arena, const struct s
                                        Stele__Wire__Request *message)
 {
     switch (request->header.api) {
-#define STELE_API(key, name, stem, version_min, version_max)                                                           \
+#define STELE_API(key, name, stem, version_min, version_max, ...)                                                      \
     case STELE_API_##name:                                                                                             \
         message->stem = stele_arena_alloc(arena, sizeof(*message->stem));                                              \
         return message->stem != NULL ? stem##_request_put(arena, &request->body.stem, message->stem) : STELE_NO_MEMORY;
@@ -387,7 +387,7 @@ static enum stele_err response_body_put(struct stele_arena *arena, const struct 
                                         Stele__Wire__Response *message)
 {
     switch (response->header.api) {
-#define STELE_API(key, name, stem, version_min, version_max)                                                           \
+#define STELE_API(key, name, stem, version_min, version_max, ...)                                                      \
     case STELE_API_##name:                                                                                             \
         message->stem = stele_arena_alloc(arena, sizeof(*message->stem));                                              \
         return message->stem != NULL ? stem##_response_put(arena, &response->body.stem, message->stem)                 \

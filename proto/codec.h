@@ -11,7 +11,7 @@
 struct stele_request {
     struct stele_request_header header;
     union {
-#define STELE_API(key, name, stem, version_min, version_max) struct stele_##stem##_request stem;
+#define STELE_API(key, name, stem, version_min, version_max, ...) struct stele_##stem##_request stem;
 #include "proto/api.def"
 #undef STELE_API
     } body;
@@ -20,7 +20,7 @@ struct stele_request {
 struct stele_response {
     struct stele_response_header header;
     union {
-#define STELE_API(key, name, stem, version_min, version_max) struct stele_##stem##_response stem;
+#define STELE_API(key, name, stem, version_min, version_max, ...) struct stele_##stem##_response stem;
 #include "proto/api.def"
 #undef STELE_API
     } body;

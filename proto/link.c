@@ -118,14 +118,14 @@ static enum stele_err send_call(struct stele_link *link, struct stele_call *call
 static uint64_t api_bit(int32_t api)
 {
     enum {
-#define STELE_API(key, name, stem, version_min, version_max) BIT_##name,
+#define STELE_API(key, name, stem, version_min, version_max, ...) BIT_##name,
 #include "proto/api.def"
 #undef STELE_API
         BIT_COUNT
     };
     _Static_assert(BIT_COUNT <= 64, "apis are bits of a word");
     switch (api) {
-#define STELE_API(key, name, stem, version_min, version_max)                                                           \
+#define STELE_API(key, name, stem, version_min, version_max, ...)                                                      \
     case key:                                                                                                          \
         return UINT64_C(1) << BIT_##name;
 #include "proto/api.def"
@@ -202,7 +202,7 @@ static enum stele_err encode(struct stele_link_group *group, struct stele_call *
 static void say_hello(struct stele_link *link)
 {
     static const struct stele_api_range apis[] = {
-#define STELE_API(key, name, stem, version_min, version_max) {(key), (version_min), (version_max)},
+#define STELE_API(key, name, stem, version_min, version_max, ...) {(key), (version_min), (version_max)},
 #include "proto/api.def"
 #undef STELE_API
     };

@@ -1,6 +1,6 @@
 #include "base/test/support.h"
 #include "cli/rates.h"
-#include "storage/history.h"
+#include "storage/files/history.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -13,8 +13,8 @@
 #include "base/cursor.h"
 #include "cluster-tests/kafka/sample_files.h"
 #include "proto/record_batch.h"
-#include "storage/checkpoint.h"
-#include "storage/verify.h"
+#include "storage/files/checkpoint.h"
+#include "storage/inspect/verify.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 #include "cluster-tests/kafka/made_log.h"
-#include "storage/validate.h"
+#include "storage/log/validate.h"
 
 #include <stdlib.h>
 #include <string.h>

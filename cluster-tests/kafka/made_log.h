@@ -4,7 +4,7 @@
 #define STELE_CLUSTER_TESTS_KAFKA_MADE_LOG_H
 
 #include "base/test/support.h"
-#include "storage/log.h"
+#include "storage/log/log.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
 #define STELE_CLUSTER_TESTS_KAFKA_SAMPLE_FILES_H
 
 #include "base/test/support.h"
-#include "cluster-tests/sim/sim_disk.h"
+#include "cluster-tests/sim/runtime/sim_disk.h"
 
 /** A file of the real file system; NULL when it is missing. The caller frees. A zero byte follows the content. */
 uint8_t *sample_read(const char *path, size_t *out_count);

@@ -4,9 +4,9 @@
  * Kafka's did.
  */
 #include "cluster-tests/kafka/sample_files.h"
-#include "cluster-tests/sim/replica_world.h"
-#include "storage/checkpoint.h"
-#include "storage/history.h"
+#include "cluster-tests/sim/cluster/replica_world.h"
+#include "storage/files/checkpoint.h"
+#include "storage/files/history.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,8 +3,8 @@
 #include "cluster-tests/kafka/expected_dump.h"
 #include "cluster-tests/kafka/sample_files.h"
 #include "proto/api.h"
-#include "storage/log_dirs.h"
-#include "storage/verify.h"
+#include "storage/dirs/log_dirs.h"
+#include "storage/inspect/verify.h"
 
 #include <stdio.h>
 #include <stdlib.h>

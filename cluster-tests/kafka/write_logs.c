@@ -8,7 +8,7 @@
  * partition.metadata is to hold that id. Prints what a consumer must find (made_print). */
 #include "cluster-tests/kafka/made_log.h"
 #include "host/vfs_posix.h"
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdlib.h>
 #include <string.h>

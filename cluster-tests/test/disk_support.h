@@ -3,7 +3,7 @@
 #define STELE_CLUSTER_TESTS_TEST_DISK_SUPPORT_H
 
 #include "base/test/support.h"
-#include "cluster-tests/sim/sim_disk.h"
+#include "cluster-tests/sim/runtime/sim_disk.h"
 
 enum { PAGE = 4096, SECTOR = 512, SEEDS = 400 };
 

@@ -1,9 +1,9 @@
 /* Three nodes form a cluster on virtual time: they register, are unfenced, are fenced when they die, leave in order and
  * come back. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/sim_server.h"
+#include "cluster-tests/sim/runtime/sim_server.h"
 #include "node/node_struct.h"
-#include "node/partition.h"
+#include "node/partition/partition.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 #include "proto/record_batch.h"
-#include "storage/segment.h"
+#include "storage/segment/segment.h"
 
 #include <stdio.h>
 #include <stdlib.h>

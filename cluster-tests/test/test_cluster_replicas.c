@@ -1,9 +1,9 @@
 /* What becomes of partitions in a cluster of three whole nodes: who is in sync, who leads, which nodes hold them. */
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
-#include "node/replica_session.h"
-#include "storage/checkpoint.h"
-#include "storage/resync.h"
+#include "node/partition/replica_session.h"
+#include "storage/files/checkpoint.h"
+#include "storage/files/resync.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Replication of three nodes in one world, case by case; sim_replicas draws the rest. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/replica_world.h"
+#include "cluster-tests/sim/cluster/replica_world.h"
 
 enum { SEEDS = 4, SECOND_US = 1000000 };
 

@@ -1,6 +1,6 @@
 /* What base/vfs.h promises, asked of both implementations: the kernel's files and the simulated disk. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/sim_disk.h"
+#include "cluster-tests/sim/runtime/sim_disk.h"
 #include "host/vfs_posix.h"
 
 #include <stdio.h>

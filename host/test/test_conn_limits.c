@@ -2,7 +2,7 @@
 #include "host/conn_limits.h"
 
 #include "base/test/support.h"
-#include "node/settings.h"
+#include "node/core/settings.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

@@ -3,8 +3,8 @@
 #include "base/test/support.h"
 #include "host/dirty_files.h"
 #include "host/vfs_posix.h"
-#include "storage/file_cache.h"
-#include "storage/resync.h"
+#include "storage/files/resync.h"
+#include "storage/segment/file_cache.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Any bytes as the file of how far a disk is with its cluster: refused, or a state in its bounds. */
 #include "base/check.h"
-#include "node/formation_file.h"
+#include "node/quorum/formation_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count);
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/test/support.h"
-#include "node/metadata_log.h"
+#include "node/quorum/metadata_log.h"
 #include "proto/record_batch.h"
 
 #include <string.h>

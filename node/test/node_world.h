@@ -8,9 +8,9 @@
 #define STELE_NODE_TEST_NODE_WORLD_H
 
 #include "base/test/support.h"
-#include "cluster-tests/sim/sim_disk.h"
+#include "cluster-tests/sim/runtime/sim_disk.h"
+#include "node/core/settings.h"
 #include "node/node.h"
-#include "node/settings.h"
 #include "proto/codec.h"
 #include "proto/frame.h"
 #include "proto/record_batch.h"

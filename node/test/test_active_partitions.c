@@ -1,6 +1,6 @@
 /* What the active controller makes of partitions when leaders and people ask: ALTER_PARTITION, ELECT_LEADERS, REASSIGN,
  * and the look for preferred leaders. The nodes 2 to 5 are only registered; they never come. */
-#include "node/active.h"
+#include "node/controller/active.h"
 #include "node/node_struct.h"
 #include "node/test/node_world.h"
 

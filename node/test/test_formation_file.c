@@ -1,7 +1,7 @@
 /* How far a disk is with its cluster is read back as it was written, and never guessed. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/sim_disk.h"
-#include "node/formation_file.h"
+#include "cluster-tests/sim/runtime/sim_disk.h"
+#include "node/quorum/formation_file.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* The settings of listeners: what Kafka takes is taken, what Kafka refuses is refused with a way out. */
-#include "node/listeners.h"
+#include "node/core/listeners.h"
 
 #include "base/test/support.h"
-#include "node/settings.h"
+#include "node/core/settings.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The image of the metadata log: what records make of it, in order. */
-#include "node/metadata_image.h"
+#include "node/metadata/metadata_image.h"
 
 #include "base/test/support.h"
 

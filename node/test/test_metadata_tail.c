@@ -1,7 +1,7 @@
 /* Batches of the metadata log that wait to be applied: what is taken, what is refused, what a cut leaves. */
 #include "base/crc32c.h"
 #include "base/test/support.h"
-#include "node/metadata_log.h"
+#include "node/quorum/metadata_log.h"
 #include "proto/record_batch.h"
 
 #include <string.h>

@@ -1,10 +1,10 @@
 /* Replicas move between the log directories of a node, over the wire, in drawn orders of everything: nothing that was
  * acknowledged is lost, and a partition is in one place. The world's directories are a and b. */
 #include "node/node_struct.h"
-#include "node/partition.h"
+#include "node/partition/partition.h"
 #include "node/test/node_world.h"
-#include "storage/checkpoint.h"
-#include "storage/moved_file.h"
+#include "storage/files/checkpoint.h"
+#include "storage/files/moved_file.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* What the node tells of itself: status, the slow requests, the metrics and their text. */
-#include "node/observe.h"
+#include "node/observe/observe.h"
 #include "node/test/node_world.h"
 
 #include <ctype.h>

@@ -1,7 +1,7 @@
 /* Truncation of a partition beside requests: who holds what is cut loses his connection, nobody else does, and no
  * answer ever mixes what was there before with what came after. */
 #include "node/node_struct.h"
-#include "node/partition.h"
+#include "node/partition/partition.h"
 #include "node/test/node_world.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* The throttle of replication alone: lists of replicas, and the rate over its windows. */
-#include "node/throttle.h"
+#include "node/core/throttle.h"
 
 #include "base/test/support.h"
 #include "node/node_struct.h"

@@ -2,7 +2,7 @@
  * every call that fails, and broken off at every moment. */
 #include "node/test/topic_life.h"
 
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 #include <string.h>

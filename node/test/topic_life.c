@@ -1,6 +1,6 @@
 #include "node/test/topic_life.h"
 
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 #include <string.h>

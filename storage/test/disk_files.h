@@ -3,7 +3,7 @@
 #define STELE_STORAGE_TEST_DISK_FILES_H
 
 #include "base/test/support.h"
-#include "cluster-tests/sim/sim_disk.h"
+#include "cluster-tests/sim/runtime/sim_disk.h"
 
 /** The `at`-th call from now fails with `err`; 0: none. */
 void disk_fail(struct sim_disk *disk, int64_t at, enum stele_err err, bool is_lasting);

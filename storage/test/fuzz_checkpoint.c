@@ -1,6 +1,6 @@
 /* Any bytes as a checkpoint of offsets: refused, or what was read is written and read again unchanged. */
 #include "base/check.h"
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
 #include "storage/test/disk_files.h"
 
 #include <string.h>

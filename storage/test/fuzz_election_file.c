@@ -1,6 +1,6 @@
 /* Any bytes as the file of a node's promises: refused, or a state in its bounds. */
 #include "base/check.h"
-#include "storage/election_file.h"
+#include "storage/files/election_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count);
 

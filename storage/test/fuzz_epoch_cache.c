@@ -1,8 +1,8 @@
 /* Any bytes as a file of leader epochs: refused, or rising, answering and read again unchanged from what is written of
  * it. */
 #include "base/check.h"
-#include "storage/checkpoint.h"
-#include "storage/epoch_cache.h"
+#include "storage/files/checkpoint.h"
+#include "storage/log/epoch_cache.h"
 #include "storage/test/disk_files.h"
 
 #include <string.h>

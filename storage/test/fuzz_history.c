@@ -1,7 +1,7 @@
 /* Any bytes as a log's history: only whole lines that parse are told, and the next event is told after them whatever
  * the end of the file looked like. */
 #include "base/check.h"
-#include "storage/history.h"
+#include "storage/files/history.h"
 #include "storage/test/disk_files.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count);

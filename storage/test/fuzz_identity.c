@@ -1,7 +1,7 @@
 /* Any bytes as partition.metadata and as meta.properties: refused, or what was read is written and read again
  * unchanged. */
 #include "base/check.h"
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
 #include "storage/test/disk_files.h"
 
 #include <string.h>

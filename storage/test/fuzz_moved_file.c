@@ -1,7 +1,7 @@
 /* Any bytes as the lines of moves: refused, or a list in which each partition is named once. */
 #include "base/check.h"
 #include "base/test/support.h"
-#include "storage/moved_file.h"
+#include "storage/files/moved_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count);
 

@@ -3,7 +3,7 @@
 #include "base/crc32c.h"
 #include "base/cursor.h"
 #include "base/test/support.h"
-#include "storage/replica_checkpoint.h"
+#include "storage/files/replica_checkpoint.h"
 
 #include <stdlib.h>
 #include <string.h>

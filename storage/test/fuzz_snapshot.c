@@ -5,7 +5,7 @@
 #include "base/crc32c.h"
 #include "base/cursor.h"
 #include "base/test/support.h"
-#include "storage/producer_state.h"
+#include "storage/log/producer_state.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* Any bytes as a transaction index: it is refused, or what it holds is in order and survives a cut and an append. The
  * first byte says where to cut. */
 #include "base/check.h"
+#include "storage/segment/txn_index.h"
 #include "storage/test/memory_vfs.h"
-#include "storage/txn_index.h"
 
 #include <string.h>
 

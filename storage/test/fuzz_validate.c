@@ -3,7 +3,7 @@
  * the second time. The checksum, length, magic and base offset are mended first when the second byte says so. */
 #include "base/check.h"
 #include "base/test/support.h"
-#include "storage/validate.h"
+#include "storage/log/validate.h"
 
 #include <string.h>
 

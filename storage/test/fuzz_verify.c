@@ -6,10 +6,10 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/cursor.h"
-#include "storage/checkpoint.h"
-#include "storage/log.h"
+#include "storage/files/checkpoint.h"
+#include "storage/inspect/verify.h"
+#include "storage/log/log.h"
 #include "storage/test/disk_files.h"
-#include "storage/verify.h"
 
 #include <stdio.h>
 #include <stdlib.h>

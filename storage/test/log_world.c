@@ -1,6 +1,6 @@
 #include "storage/test/log_world.h"
 
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 #include <stdlib.h>

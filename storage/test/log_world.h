@@ -6,8 +6,8 @@
 #define STELE_STORAGE_TEST_LOG_WORLD_H
 
 #include "base/test/support.h"
-#include "cluster-tests/sim/sim_disk.h"
-#include "storage/log.h"
+#include "cluster-tests/sim/runtime/sim_disk.h"
+#include "storage/log/log.h"
 
 enum { WORLD_SEGMENT_BYTES = 600, WORLD_TIME = 1000000 };
 #define WORLD_DIR "log"

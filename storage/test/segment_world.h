@@ -2,7 +2,7 @@
 #ifndef STELE_STORAGE_TEST_SEGMENT_WORLD_H
 #define STELE_STORAGE_TEST_SEGMENT_WORLD_H
 
-#include "storage/segment.h"
+#include "storage/segment/segment.h"
 #include "storage/test/memory_vfs.h"
 
 enum { WORLD_BATCHES_MAX = 512, WORLD_RECORDS_MAX = 4 };

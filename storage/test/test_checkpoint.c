@@ -1,4 +1,4 @@
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
 #include "storage/test/disk_files.h"
 
 #include <stdio.h>

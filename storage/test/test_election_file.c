@@ -1,5 +1,5 @@
 /* What a node promised to the quorum is read back as it was written, and never guessed. */
-#include "storage/election_file.h"
+#include "storage/files/election_file.h"
 #include "storage/test/disk_files.h"
 
 #include "base/crc32c.h"

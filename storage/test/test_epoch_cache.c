@@ -1,5 +1,5 @@
-#include "storage/checkpoint.h"
-#include "storage/epoch_cache.h"
+#include "storage/files/checkpoint.h"
+#include "storage/log/epoch_cache.h"
 #include "storage/test/disk_files.h"
 
 #include <stdio.h>

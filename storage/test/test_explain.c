@@ -1,7 +1,7 @@
 /* What a log tells of itself, against what retention then does, what was appended, and what goes wrong meanwhile. */
 #include "storage/test/log_world.h"
 
-#include "storage/explain.h"
+#include "storage/inspect/explain.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "storage/file_cache.h"
+#include "storage/segment/file_cache.h"
 #include "storage/test/memory_vfs.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "storage/history.h"
+#include "storage/files/history.h"
 #include "storage/test/disk_files.h"
 
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #include "base/test/support.h"
 #include "host/vfs_posix.h"
 #include "proto/api.h"
-#include "storage/log.h"
+#include "storage/log/log.h"
 
 #include <dirent.h>
 #include <stdio.h>

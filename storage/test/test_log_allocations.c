@@ -1,8 +1,8 @@
 /* The append and the read path need no memory of their own, whatever a batch holds. */
 #include "base/test/support.h"
-#include "storage/log.h"
+#include "storage/log/log.h"
+#include "storage/log/validate.h"
 #include "storage/test/disk_files.h"
-#include "storage/validate.h"
 
 #include <string.h>
 

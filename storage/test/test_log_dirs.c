@@ -1,7 +1,7 @@
 #include "base/buf.h"
 #include "proto/metadata_record.h"
-#include "storage/log_dirs.h"
-#include "storage/resync.h"
+#include "storage/dirs/log_dirs.h"
+#include "storage/files/resync.h"
 #include "storage/test/disk_files.h"
 
 #include <stdio.h>

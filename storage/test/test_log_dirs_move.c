@@ -1,8 +1,8 @@
 /* Moves between log directories on the simulated disk: /m holds the metadata, a partition goes from /a to /b. */
 #include "base/buf.h"
 #include "proto/metadata_record.h"
-#include "storage/log_dirs.h"
-#include "storage/moved_file.h"
+#include "storage/dirs/log_dirs.h"
+#include "storage/files/moved_file.h"
 #include "storage/test/disk_files.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * FAILED or as it was, and then does what it was asked; nothing leaks; and a start, after the death of the process or a
  * loss of power, brings back all that was acknowledged. */
 #include "proto/api.h"
-#include "storage/explain.h"
+#include "storage/inspect/explain.h"
 #include "storage/test/log_world.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "storage/moved_file.h"
+#include "storage/files/moved_file.h"
 #include "storage/test/disk_files.h"
 
 #include <stdio.h>

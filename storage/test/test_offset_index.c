@@ -1,7 +1,7 @@
 /* Offset index, time index and the store behind them. */
-#include "storage/file_cache.h"
+#include "storage/segment/file_cache.h"
+#include "storage/segment/time_index.h"
 #include "storage/test/memory_vfs.h"
-#include "storage/time_index.h"
 
 #include <stdio.h>
 #include <stdlib.h>

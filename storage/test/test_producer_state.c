@@ -1,6 +1,6 @@
 #include "base/crc32c.h"
 #include "base/test/support.h"
-#include "storage/producer_state.h"
+#include "storage/log/producer_state.h"
 
 #include <stdio.h>
 #include <stdlib.h>

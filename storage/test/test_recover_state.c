@@ -1,5 +1,5 @@
 /* Opening a log: its producers, transactions and epochs, whatever their files say. */
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
 #include "storage/test/log_world.h"
 
 #include <string.h>

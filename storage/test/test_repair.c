@@ -1,7 +1,7 @@
 /* Damaged ranges filled again from a copy: by pieces of every size, whatever is damaged, and with a crash or a failure
  * at every step. What is sound is never lost, and in the end the log is what it was, to the byte and in all that is
  * derived from it. */
-#include "storage/repair.h"
+#include "storage/log/repair.h"
 
 #include "storage/test/log_world.h"
 

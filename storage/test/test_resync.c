@@ -2,8 +2,8 @@
  * before it is believed. */
 #include "base/test/support.h"
 #include "proto/record_batch.h"
-#include "storage/log.h"
-#include "storage/resync.h"
+#include "storage/files/resync.h"
+#include "storage/log/log.h"
 #include "storage/test/disk_files.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 #include "base/test/support.h"
-#include "storage/retention.h"
+#include "storage/log/retention.h"
 
 enum { SEGMENTS_MAX = 8 };
 

@@ -1,6 +1,6 @@
 /* Bit rot at rest in one file of a log: damage is named as narrowly as can be, all other records stay, and what carries
  * no checksum is held against what does. */
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
 #include "storage/test/log_world.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "storage/history.h"
+#include "storage/files/history.h"
 #include "storage/test/segment_world.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
+#include "storage/segment/txn_index.h"
 #include "storage/test/memory_vfs.h"
-#include "storage/txn_index.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 #include "base/test/support.h"
-#include "storage/validate.h"
+#include "storage/log/validate.h"
 
 #include <string.h>
 

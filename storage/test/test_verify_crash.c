@@ -1,9 +1,9 @@
 #include "base/buf.h"
 #include "base/cursor.h"
 #include "proto/record_batch.h"
-#include "storage/checkpoint.h"
+#include "storage/files/checkpoint.h"
+#include "storage/inspect/verify.h"
 #include "storage/test/disk_files.h"
-#include "storage/verify.h"
 
 #include <string.h>
 

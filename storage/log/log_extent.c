@@ -1,0 +1,39 @@
+/* Compares an open log with what was recorded of it, and with its files. */
+#include "storage/log/log_struct.h"
+
+struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max)
+{
+    struct stele_log_extent extent = {.is_known = true, .epoch = -1};
+    extent.end_offset = stele_min_i64(log->log_end_offset, offset_max);
+    extent.high_watermark = stele_min_i64(log->high_watermark, extent.end_offset);
+    extent.start_offset = extent.first_base = stele_min_i64(log->log_start_offset, extent.high_watermark);
+    if (log->segment_count > 0)
+        extent.first_base = stele_min_i64(extent.first_base, log->segments[0]->base_offset);
+    if (extent.high_watermark > extent.start_offset && log->damaged_count == 0)
+        extent.epoch = stele_epoch_cache_epoch_at(&log->epochs, extent.high_watermark - 1);
+    return extent;
+}
+
+bool stele_log_reaches(const struct stele_log *log, const struct stele_log_extent *extent)
+{
+    if (log->log_end_offset < extent->high_watermark)
+        return false;
+    return extent->high_watermark <= log->log_start_offset || extent->epoch < 0 ||
+           stele_epoch_cache_epoch_at(&log->epochs, extent->high_watermark - 1) == extent->epoch;
+}
+
+bool stele_log_has_lost_segment(const struct stele_log *log, int index)
+{
+    const struct stele_segment *seg = stele_log_segment(log, index);
+    struct stele_stat stat;
+    enum stele_err err = log->env->vfs->ops->stat(log->env->vfs, stele_cached_file_path(seg->file), &stat);
+    return err == STELE_NOT_FOUND || (err == STELE_OK && stat.bytes < seg->bytes);
+}
+
+bool stele_log_has_lost_files(const struct stele_log *log)
+{
+    bool has_lost = log->has_lost_file;
+    for (int i = log->segment_count - 1; i >= 0 && !has_lost; i--)
+        has_lost = stele_log_has_lost_segment(log, i);
+    return has_lost;
+}
