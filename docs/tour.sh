@@ -44,8 +44,7 @@ expect() {
 
 ! serves || die "something else serves on 127.0.0.1:7835"
 unset STELE_BOOTSTRAP
-programs='(make|steled?|export|printf|kill)'
-mapfile -t lines < <(sed -n '/^## Five minutes/,/^## The house/p' "$readme" | sed -nE "s/^    ($programs( .*)?)\$/\1/p")
+mapfile -t lines < <(sed -n '/^<!-- tour -->$/,/^```$/p' "$readme" | grep -vE '^(<!--|```|$)')
 [ ${#lines[@]} -ge 16 ] || die "the tour is gone from $readme"
 for line in "${lines[@]}"; do
     for skip; do [ "$line" != "$skip" ] || continue 2; done

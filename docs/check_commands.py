@@ -1,0 +1,96 @@
+#!/usr/bin/env python3
+"""Verifies that a check runs every command in README.md and docs/*.md. Needs no build.
+
+A command is:
+- every line of a fenced block marked sh, bash or shell; a trailing backslash continues the line;
+- a code span, an indented line or a line of an unmarked fenced block, if its first word is a program.
+
+Blocks with any other mark (text, python, ...) hold no commands. docs/tour.sh runs the blocks that follow a
+"<!-- tour -->" comment. Every other command needs a row in docs/commands.txt.
+"""
+
+import fnmatch
+import os
+import re
+import shutil
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+PROGRAMS = {"make", "stele", "steled", "stele-sim", "cc", "cmake", "ctest", "export", "kill", "apt-cache", "docker"}
+
+
+def starts_with_program(text: str, is_whole_line: bool) -> bool:
+    words = text.split()
+    while words and re.fullmatch(r"[A-Z_]+=\S*", words[0]):
+        words.pop(0)
+    if not words:
+        return False
+    first, has_arguments = words[0], len(words) > 1
+    if first.startswith("build/"):
+        return is_whole_line or has_arguments or "/bin/" in first
+    if "/" in first:
+        return (ROOT / first).is_file() and os.access(ROOT / first, os.X_OK)
+    if first in PROGRAMS:
+        return is_whole_line or has_arguments
+    # A word followed by a number is a row of figures, even if a program has that name.
+    return has_arguments and not words[1][0].isdigit() and first.islower() and shutil.which(first) is not None
+
+
+def commands(page: Path) -> Iterator[tuple[int, str, bool]]:
+    """Yields the line number and text of each command, and whether docs/tour.sh runs it."""
+    language = None  # of the open fenced block
+    is_toured = False
+    pending = ""
+    for number, raw in enumerate(page.read_text(encoding="utf-8").splitlines(), 1):
+        line = raw.strip()
+        text = re.sub(r"(^|\s+)#.*", "", line)
+        if line.startswith("```"):
+            is_toured = is_toured and language is None
+            language = line[3:] if language is None else None
+        elif language in ("sh", "bash", "shell", ""):
+            if text.endswith("\\"):
+                pending += text[:-1].rstrip() + " "
+                continue
+            text, pending = pending + text, ""
+            if text and (language or starts_with_program(text, True)):
+                yield number, text, is_toured
+        elif language is None:
+            is_toured = line == "<!-- tour -->"
+            if re.match(r"    \S", raw) and starts_with_program(text, True):
+                yield number, text, False
+            for span in re.findall(r"`([^`]+)`", line):
+                if starts_with_program(span, False):
+                    yield number, span, False
+
+
+def main() -> int:
+    table = (ROOT / "docs/commands.txt").read_text(encoding="utf-8").splitlines()
+    rows = [line.split(" | ", 2) for line in table if line and not line.startswith("#")]
+    found = [
+        (f"{page.name}:{number}", text, is_toured)
+        for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))]
+        for number, text, is_toured in commands(page)
+    ]
+    toured = {text for _, text, is_toured in found if is_toured}
+    errors, used = [], set()
+    for place, text, _ in found:
+        if text in toured:
+            continue
+        matches = [row[0] for row in rows if fnmatch.fnmatchcase(text, row[0].replace("[", "[[]"))]
+        if not matches:
+            errors.append(f"{place}: no check runs '{text}'; add a row to docs/commands.txt")
+        used.update(matches)
+    for pattern, file, text in rows:
+        if pattern not in used:
+            errors.append(f"docs/commands.txt: no page shows '{pattern}'; remove its row")
+        if file != "-" and not ((ROOT / file).is_file() and text in (ROOT / file).read_text(encoding="utf-8")):
+            errors.append(f"docs/commands.txt: {file} does not contain '{text}'")
+    exceptions = sum(row[1] == "-" for row in rows)
+    print("\n".join(errors) or f"{len(found)} commands; the tours run {len(toured)}; {exceptions} rows are exceptions")
+    return 1 if errors else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
