@@ -20,6 +20,10 @@ stele_module(base
         vfs.c
     DEPS PkgConfig::ISAL)
 
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
 add_library(stele_test_support STATIC test/support.c)
 target_link_libraries(stele_test_support PRIVATE stele_flags PUBLIC stele::base PkgConfig::CMOCKA)
 

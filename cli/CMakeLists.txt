@@ -34,6 +34,10 @@ stele_module(cli
 add_executable(stele stele.c)
 target_link_libraries(stele PRIVATE stele_flags stele::cli)
 
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
 stele_test(test/test_format.c DEPS stele::cli)
 stele_test(test/test_line.c DEPS stele::cli)
 stele_test(test/test_rates.c DEPS stele::cli)

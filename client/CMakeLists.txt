@@ -25,6 +25,10 @@ stele_module(client
         refresh.c
     DEPS stele::proto)
 
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
 add_library(stele_client_peer STATIC test/peer.c test/producer_world.c)
 target_link_libraries(stele_client_peer PRIVATE stele_flags PUBLIC stele::client stele_test_support)
 

@@ -3,7 +3,7 @@
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-add_library(stele_client_host OBJECT ${CMAKE_SOURCE_DIR}/host/client_host.c)
+add_library(stele_client_host OBJECT ${PROJECT_SOURCE_DIR}/host/client_host.c)
 target_link_libraries(stele_client_host PRIVATE stele_flags stele::host)
 
 set(map ${CMAKE_CURRENT_SOURCE_DIR}/libstele.map)
@@ -14,13 +14,13 @@ if(NOT STELE_SANITIZE) # a sanitizer's symbols are the program's
     target_link_options(stele_shared PRIVATE -Wl,-z,defs)
 endif()
 set_target_properties(stele_shared PROPERTIES OUTPUT_NAME stele VERSION ${PROJECT_VERSION} SOVERSION 0
-    EXPORT_NAME stele LINK_DEPENDS ${map} LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib LINKER_LANGUAGE C)
+    EXPORT_NAME stele LINK_DEPENDS ${map} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib LINKER_LANGUAGE C)
 target_include_directories(stele_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 # One object in which only the public names are left, so that a program's own names cannot meet ours.
-set(static ${CMAKE_BINARY_DIR}/lib/libstele.a)
+set(static ${PROJECT_BINARY_DIR}/lib/libstele.a)
 set(object ${CMAKE_CURRENT_BINARY_DIR}/libstele.o)
 add_custom_command(OUTPUT ${static}
-    COMMAND ${CMAKE_COMMAND} -E make_directory ${CMAKE_BINARY_DIR}/lib
+    COMMAND ${CMAKE_COMMAND} -E make_directory ${PROJECT_BINARY_DIR}/lib
     COMMAND ${CMAKE_C_COMPILER} -r -nostdlib -o ${object} $<TARGET_OBJECTS:stele_client>
         $<TARGET_OBJECTS:stele_client_host> -Wl,--start-group $<TARGET_FILE:stele_host> $<TARGET_FILE:stele_proto>
         $<TARGET_FILE:proto_messages> $<TARGET_FILE:stele_base> -Wl,--end-group
@@ -30,6 +30,8 @@ add_custom_command(OUTPUT ${static}
     DEPENDS stele_client stele_client_host stele_host stele_proto proto_messages stele_base
     COMMAND_EXPAND_LISTS VERBATIM)
 add_custom_target(stele_static ALL DEPENDS ${static})
+
+add_custom_target(stele_product DEPENDS steled stele stele_shared stele_static)
 
 foreach(dir LIBDIR INCLUDEDIR)
     if(IS_ABSOLUTE ${CMAKE_INSTALL_${dir}})
@@ -48,13 +50,13 @@ install(TARGETS steled stele RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(TARGETS stele_shared EXPORT stele-targets LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(EXPORT stele-targets NAMESPACE stele:: DESTINATION ${package})
 install(FILES ${static} DESTINATION ${CMAKE_INSTALL_LIBDIR})
-install(FILES ${CMAKE_SOURCE_DIR}/client/stele.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install(FILES ${PROJECT_SOURCE_DIR}/client/stele.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/stele.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/stele-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/stele-config-version.cmake
     DESTINATION ${package})
-install(DIRECTORY ${CMAKE_SOURCE_DIR}/client/examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(FILES ${CMAKE_CURRENT_SOURCE_DIR}/steled.conf.example DESTINATION ${CMAKE_INSTALL_DOCDIR})
-file(GLOB manuals CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/man/*.1)
+file(GLOB manuals CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/docs/man/*.1)
 install(FILES ${manuals} DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 file(GLOB completions CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/completion/*.bash)
 foreach(completion ${completions})

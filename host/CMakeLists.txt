@@ -29,6 +29,11 @@ stele_module(host
 
 add_executable(steled steled.c)
 target_link_libraries(steled PRIVATE stele_flags stele::host)
+
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
 stele_test(test/test_cache_id.c DEPS stele::host)
 target_link_options(host_cache_id PRIVATE -Wl,--wrap=statx)
 stele_test(test/test_conn_limits.c DEPS stele::host)

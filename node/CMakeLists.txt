@@ -96,6 +96,10 @@ stele_module(node
         quorum/peers.c
     DEPS stele::storage stele::replication)
 
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
 # A node with its shards, jobs and connections in drawn order, for the tests.
 add_library(stele_node_world STATIC
     test/node_script.c
@@ -110,7 +114,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     add_library(stele_guarded OBJECT test/guarded.c)
     foreach(module replication node)
         get_target_property(sources stele_${module} SOURCES)
-        list(TRANSFORM sources PREPEND ${CMAKE_SOURCE_DIR}/${module}/)
+        list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/${module}/)
         target_sources(stele_guarded PRIVATE ${sources})
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)

@@ -25,6 +25,10 @@ stele_module(proto
         xxh32.c
     DEPS stele::base proto_messages PkgConfig::ZLIB PkgConfig::LZ4 PkgConfig::ZSTD ${SNAPPY_LIBRARY})
 
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
 stele_test(test/test_batch_builder.c DEPS stele::proto)
 stele_test(test/test_compress.c DEPS stele::proto)
 stele_test(test/test_record_batch.c DEPS stele::proto)

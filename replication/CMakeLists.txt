@@ -24,6 +24,10 @@ stele_module(replication
         types.c
     DEPS stele::base)
 
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
 add_library(stele_replication_test OBJECT test/partition_text.c)
 target_link_libraries(stele_replication_test PRIVATE stele_flags stele_test_support stele::replication)
 

@@ -47,6 +47,10 @@ stele_module(storage
         segment/txn_index.c
     DEPS stele::proto)
 
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
 # Shared by the folder's tests: files in memory with faults, segments of known batches, small files on a simulated disk.
 add_library(stele_storage_test_support STATIC test/memory_vfs.c test/segment_world.c)
 target_link_libraries(stele_storage_test_support PRIVATE stele_flags PUBLIC stele_test_support stele::storage)

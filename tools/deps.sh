@@ -4,7 +4,7 @@
 # docker: what deploy/test.sh needs, and nothing else.
 set -euo pipefail
 
-build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libcmocka-dev libisal-dev
+build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev uthash-dev libcjson-dev python3 zstd)
 test=(clang clang-format clang-tidy shellcheck python3-venv libclang-rt-14-dev binutils tar)
 
@@ -14,8 +14,10 @@ if [ "${1:-build}" = docker ]; then
     want=(debootstrap)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
+elif [ "${1:-build}" = dev ]; then
+    want+=(libcmocka-dev)
 elif [ "${1:-build}" != build ]; then
-    want+=("${test[@]}")
+    want+=(libcmocka-dev "${test[@]}")
     command -v javac >/dev/null || want+=(openjdk-17-jdk-headless)
     command -v mvn >/dev/null || want+=(maven)
 fi

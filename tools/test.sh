@@ -6,7 +6,7 @@
 tests() { build "$1" && ctest --preset "$1" -LE 'fuzz|sim|long' -j "$jobs"; }
 
 check format bash -c "git ls-files '*.c' '*.h' | xargs clang-format --dry-run --Werror"
-check release-build make build
+check release-build bash -c 'cmake --preset release-checked && make test-programs && cmake --build build/release --target all header_probes'
 check floors tools/floors.sh build/release
 check clang-build build clang
 check lint tools/lint.sh
