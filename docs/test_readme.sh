@@ -9,16 +9,20 @@ die() { echo "test_readme: $*"; exit 1; }
 
 "$root/docs/check_commands.py"
 
-# The tour, on installed programs.
+# The tours, on installed programs. They use fixed ports, so only one runs at a time.
 make -s -C "$root" install PREFIX="$work/prefix" >"$work/log" 2>&1 || { cat "$work/log"; die "make install fails"; }
-mkdir -p "$work/home/build"
-ln -s "$work/prefix/bin" "$work/home/build/bin"
-exec 9>"${TMPDIR:-/tmp}/stele-tour.lock" # it serves on the default port: one at a time
-flock -w 120 9
-(cd "$work/home" && timeout 120 "$root/docs/tour.sh" "$root/README.md" "make build" 9>&-)
+bin=$work/prefix/bin
+exec 9>"${TMPDIR:-/tmp}/stele-tour.lock"
+flock -w 300 9
+grep -lx '<!-- tour -->' "$root/README.md" "$root"/docs/*.md | while read -r page; do
+    home=$(mktemp -d -p "$work")
+    mkdir "$home/build"
+    ln -s "$bin" "$home/build/bin"
+    (cd "$home" && PATH=$bin:$PATH timeout 120 "$root/docs/tour.sh" "$page" "make build" 9>&- </dev/null)
+done
+exec 9>&-
 
 # What it says of --help.
-bin=$work/prefix/bin
 "$bin/steled" --help | grep -q -- '--listen' || die "steled --help"
 for command in $("$bin/stele" --help | sed -n '/^commands:/,/^$/s/^  \([a-z]*\) .*/\1/p' | sort -u); do
     "$bin/stele" "$command" --help | grep -q "^usage: stele $command" || die "stele $command --help"

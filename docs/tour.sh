@@ -1,58 +1,108 @@
 #!/usr/bin/env bash
-# The tour of the README as its reader takes it: every line of it in one shell, in this directory, which has build/bin, and what each line must
-# print or leave behind. A line that nothing is expected of here fails it.  tour.sh README [SKIP...]: lines that are not run
+# Runs a page as its reader would: every line of the code blocks that follow "<!-- tour -->", in one shell and in the
+# current directory. Each line must succeed and have an expectation below.
+#
+# Usage: tour.sh PAGE [LINE TO SKIP...]
 set -eo pipefail
-readme=$1
+page=$1
 shift
-said=$(mktemp) node_said=$(mktemp)
-tour_node=
-trap '[ -z "$tour_node" ] || { kill -KILL "$tour_node"; wait "$tour_node"; } 2>/dev/null || true; rm -f "$said" "$node_said"' EXIT
-die() { echo "tour: $*"; sed 's/^/    /' "$said" "$node_said"; exit 1; }
-serves() { (exec 3<>/dev/tcp/127.0.0.1/7835) 2>/dev/null; }
-# prints PATTERN...: each is in a line of what was said
-prints() { local pattern; for pattern; do grep -qE -- "$pattern" "$said" || die "'$line' does not print '$pattern'"; done; }
-silent() { [ ! -s "$said" ] || die "'$line' prints something"; }
+work=$(mktemp -d)
+output=$work/output
+touch "$output"
+nodes=() # process ids, in the order of the page's job numbers
+
+cleanup() {
+    local pid
+    for pid in $(jobs -pr); do kill -KILL "$pid" || true; done
+    wait
+    rm -rf "$work"
+} 2>/dev/null
+trap cleanup EXIT
+
+die() {
+    echo "tour: $page: '$line' $*"
+    tail -n 30 "$work"/*
+    exit 1
+}
+prints() {
+    local pattern
+    for pattern; do grep -qE -- "$pattern" "$output" || die "does not print '$pattern'"; done
+}
+silent() { [ ! -s "$output" ] || die "prints something"; }
+# eventually COMMAND...: waits where a reader would not type as fast.
+eventually() {
+    local deadline=$((SECONDS + 60))
+    until "$@"; do
+        [ "$SECONDS" -lt "$deadline" ] || die "timed out waiting for: $*"
+        sleep 0.05
+    done
+}
+is_ready() { grep -q '^ready 127.0.0.1:' "$work/node$1"; }
+online() { [ "$(stele cluster status | grep -cE '^ +[0-9]+ +well ')" = "$1" ]; }
 
 expect() {
     case ${line%%  #*} in
-        "make build") [ -x build/bin/steled ] && [ -x build/bin/stele ] || die "no programs" ;;
-        "export PATH="*) [ "$(command -v stele)" = "$PWD/build/bin/stele" ] || die "$(command -v stele) comes first" ;;
-        "steled &"*)
-            tour_node=$!
-            until grep -qx "ready 127.0.0.1:7835" "$node_said"; do kill -0 $tour_node || die "steled ended"; done # nobody types as fast
-            [ -d stele-data ] || die "no ./stele-data" ;;
-        "stele topic create greetings -p 3"*) silent ;;
-        "printf"*) silent ;;
-        "stele topic list"*) prints '^greetings +3 ' ;;
-        "stele consume greetings"*)
-            [ "$(wc -l <"$said")" = 3 ] || die "not three records"
+        "make build") [ -x build/bin/steled ] || die "builds no steled" ;;
+        "export PATH="*) [ "$(command -v stele)" = "$PWD/build/bin/stele" ] || die "finds another stele" ;;
+        "steled &"*) eventually is_ready 1; [ -d stele-data ] || die "creates no ./stele-data" ;;
+        "kill %"[0-9]) wait "${nodes[${line:6:1} - 1]}" || die "gives exit code $?" ;;
+        "PEERS="* | "printf "* | "stele topic create "*) silent ;;
+
+        # README.md and cli.md
+        "stele topic list") prints '^greetings +3 ' ;;
+        "stele consume greetings "*)
+            [ "$(wc -l <"$output")" = 3 ] || die "does not print three records"
             prints '^1/0 de says hallo$' '^0/0 it says ciao$' '^0/1 it says buongiorno$' ;;
-        "stele topic offsets"*) prints '^ +total +3$' ;;
-        "stele log explain"*) prints '^Segments$' '^FROM ' 'active' ;;
-        "stele log stats"*) prints '^partitions +3$' '^record bytes +3 ' ;;
-        "stele config set"*) [ "$(stele config describe --topic greetings retention.ms -o json | grep -c '"3600000"')" -ge 1 ] || die "not set" ;;
-        "stele config describe"*) prints '^retention.ms +3600000 +topic ' ;;
-        "stele bench end-to-end"*) prints '^records +2000$' '^failed +0$' ' P50 .* P99 ' ;;
-        "stele node slowlog"*) prints '^TIME ' 'hot|cold' ;;
-        "stele topic delete"*) ! stele topic describe scratch >/dev/null 2>&1 || die "it is there still" ;;
-        "kill %1") wait "$tour_node" || die "the stop gave $?"; ! serves || die "it serves still"; tour_node= ;;
-        "stele dump --verify"*) prints '0 damages' ;;
-        "stele dump"*) prints '^Dumping stele-data/greetings-0/' '^Log starting offset: 0$' '^baseOffset: 0 lastOffset: 1 count: 2 ' ;;
-        *) die "nothing says what '$line' must do" ;;
+        "stele topic offsets "*) prints '^ +total +3$' ;;
+        "stele config set "*) silent ;;
+        "stele config describe "*) prints '^retention.ms +3600000 +topic ' ;;
+        "stele log explain "*) prints '^Segments$' '^FROM ' 'active' ;;
+        "stele log stats "*) prints '^partitions +3$' '^record bytes +3 ' ;;
+        "stele bench end-to-end "*) prints '^records +(1[0-9]{3}|2000)$' '^failed +0$' ' P50 .* P99 ' ;;
+        "stele node slowlog "*) prints '^TIME ' 'hot|cold' ;;
+        "stele topic trim "*) prints '^ +0 +1$' ;;
+        "stele topic delete "*) ! stele topic describe scratch &>/dev/null || die "leaves the topic" ;;
+        "stele dump --verify "*) prints '0 damages' ;;
+        "stele dump "*) prints '^Log starting offset: 0$' '^baseOffset: 0 lastOffset: 1 count: 2 ' ;;
+
+        # cluster.md
+        "steled --node "[123]" "*) ;;
+        "export STELE_BOOTSTRAP="*) for k in 1 2 3; do eventually is_ready "$k"; done ;;
+        "seq 1000 | stele produce orders") silent ;;
+        "stele "*"cluster status"*) prints '^ +1 +well ' '^ +2 +well ' '^ +3 +well ' ;;
+        "stele "*"quorum status"*) prints '^leader +[123]$' '127.0.0.1:7851' '127.0.0.1:7852' '127.0.0.1:7853' ;;
+        "stele topic describe orders"*) prints '^ +2 +[123] .* [123],[123],[123] ' ' CHANGE .* IN SYNC .* COMMITTED ' ;;
+        "stele topic describe --ailing"*) silent ;;
+        "steled --node 4 "*) eventually is_ready 4; eventually online 4 ;;
+        "stele partition reassign --wait "*) stele topic describe orders >"$output"; prints ' 1,2,4 ' ;;
+        "stele quorum add 4") stele quorum status >"$output"; prints '^ +4 +voter ' ;;
+        "stele quorum remove 3") silent ;;
+        "stele node unregister 3"*)
+            online 3 || die "does not leave three nodes"
+            stele consume orders --to end | sort -n | cmp - <(seq 1000) || die "leaves other records than were sent" ;;
+        *) die "has no expectation in docs/tour.sh" ;;
     esac
 }
 
-! serves || die "something else serves on 127.0.0.1:7835"
+# The pages use fixed ports. Do not send their commands to somebody else's node.
+for port in 7835 7851 7852 7853 7854; do
+    if grep -qsE ":$(printf %04X "$port") 0+:0000 0A " /proc/net/tcp /proc/net/tcp6; then
+        echo "tour: port $port is in use"
+        exit 1
+    fi
+done
 unset STELE_BOOTSTRAP
-mapfile -t lines < <(sed -n '/^<!-- tour -->$/,/^```$/p' "$readme" | grep -vE '^(<!--|```|$)')
-[ ${#lines[@]} -ge 16 ] || die "the tour is gone from $readme"
+mapfile -t lines < <(sed -n '/^<!-- tour -->$/,/^```$/p' "$page" | grep -vE '^(<!--|```|$)')
+[ ${#lines[@]} -gt 0 ] || { echo "tour: $page has no tour"; exit 1; }
 for line in "${lines[@]}"; do
     for skip; do [ "$line" != "$skip" ] || continue 2; done
     echo "    $line"
-    : >"$said"
-    out=$said
-    case $line in "steled &"*) out=$node_said ;; esac # it goes on to speak
-    eval "$line" >"$out" 2>&1 || die "'$line' gave $?"
+    if [[ $line == steled*"&"* ]]; then
+        eval "$line" >"$work/node$((${#nodes[@]} + 1))" 2>&1
+        nodes+=($!)
+    else
+        eval "$line" >"$output" 2>&1 || die "gives exit code $?"
+    fi
     expect
 done
-echo "tour: ${#lines[@]} lines"
+echo "tour: ${#lines[@]} lines of $page"

@@ -1,0 +1,92 @@
+#!/usr/bin/env python3
+"""Compares README.md and docs/*.md with each other and with the source. Needs no build."""
+
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))]
+SOURCE_PATH = r"(?:base|bench|cli|client|cluster-tests|deploy|docs|host|node|proto|replication|storage|tools)/[\w./-]*"
+LABEL = r"\b(?:(?:KL|[BDKLMRS])[0-9]{1,2}|T[0-9]{2})\b"
+
+
+def read(path: Path | str) -> str:
+    return (ROOT / path).read_text(encoding="utf-8")
+
+
+def prose(page: Path) -> str:
+    return re.sub(r"^ *```.*?^ *```", "", read(page), flags=re.M | re.S)
+
+
+def anchors(page: Path) -> set[str]:
+    headings = re.findall(r"^#+ (.*)", prose(page), re.M)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def broken_references() -> Iterator[str]:
+    for page in PAGES:
+        for link in re.findall(r"\]\((?!https?:)([^)]+)\)", prose(page)):
+            name, _, anchor = link.partition("#")
+            target = page.parent / name if name else page
+            if not target.exists() or (anchor and anchor not in anchors(target)):
+                yield f"{page.name}: broken link to {link}"
+        for path in re.findall(f"`({SOURCE_PATH})`", prose(page)):
+            if not (ROOT / path).exists():
+                yield f"{page.name}: {path} does not exist"
+    for page in PAGES[1:]:
+        if f"(docs/{page.name})" not in read("README.md"):
+            yield f"README.md: no link to docs/{page.name}"
+
+
+def undefined_labels() -> Iterator[str]:
+    """A table row that starts with a label, or with a range such as B67-B72, defines it."""
+    defined: set[str] = set()
+    for page in PAGES:
+        for kind, first, last in re.findall(r"^\| ([A-Z]+)(\d+)(?:-[A-Z]+(\d+))? \|", read(page), re.M):
+            defined.update(f"{kind}{n:0{len(first)}}" for n in range(int(first), int(last or first) + 1))
+    files = ["*.c", "*.h", "*.def", "*.proto", "*.script", "*.sh", "*CMakeLists.txt"]
+    for pattern in (LABEL, r"STELE_GUARD\([0-9]+\)"):
+        for line in subprocess.check_output(["git", "grep", "-noP", pattern, *files], cwd=ROOT, text=True).splitlines():
+            place, cited = line.rsplit(":", 1)
+            label = re.sub(r"STELE_GUARD\((\d+)\)", r"M\1", cited)
+            if label not in defined:
+                yield f"{place}: no page defines {label}; see docs/invariants.md"
+
+
+def proto_fields(text: str) -> dict[tuple[str, str], tuple[str, ...]]:
+    """Maps (message, field) to its number, cardinality, type and default."""
+    fields: dict[tuple[str, str], tuple[str, ...]] = {}
+    for message, body in re.findall(r"^message (\w+) \{(.*?)^\}", re.sub(r"//.*", "", text), re.M | re.S):
+        for rule, kind, name, number, options in re.findall(r"(optional|repeated) (\w+) (\w+) = (\d+)([^;]*);", body):
+            fields[message, name] = (number, rule, kind, *re.findall(r"default = (-?\w+)", options))
+    return fields
+
+
+def protocol_differences() -> Iterator[str]:
+    page = read("docs/protocol.md")
+    fields = proto_fields(read("proto/stele.proto"))
+    for key, field in proto_fields(page).items():
+        if fields.get(key) != field:
+            yield f"protocol.md: {'.'.join(key)} differs from proto/stele.proto"
+
+    apis = re.findall(r"^STELE_API\((\d+),\s*\w+,\s*(\w+),\s*(\d+),\s*(\d+)", read("proto/api.def"), re.M)
+    expected = {
+        f"| {key} | `{body}` | {fields['Request', body][0]} | {low if low == high else f'{low}-{high}'} |"
+        for key, body, low, high in apis
+    }
+    listed = set(re.findall(r"^\| \d+ \| `[a-z_]+` \| \d+ \| [\d-]+ \|", page, re.M))
+    yield from (f"protocol.md: the API table lacks the row {row}" for row in sorted(expected - listed))
+    yield from (f"protocol.md: proto/api.def has no API for the row {row}" for row in sorted(listed - expected))
+
+    for code, name in re.findall(r"^\| (\d+) \| `([A-Z_]+)` \|", page, re.M):
+        if f"STELE_ERR({name}, {code}," not in read("base/err.def"):
+            yield f"protocol.md: error {code} {name} differs from base/err.def"
+
+
+if __name__ == "__main__":
+    errors = [*broken_references(), *undefined_labels(), *protocol_differences()]
+    print("\n".join(errors) or f"{len(PAGES)} pages: links, paths, labels and the protocol match the source")
+    sys.exit(1 if errors else 0)
