@@ -16,7 +16,7 @@ stele_test(test/test_sim_disk_faults.c DEPS stele_disk_test_support)
 
 # The world: nodes and clients of the real core on virtual time.
 add_library(stele_sim_world STATIC
-    sim/cluster/cluster_log.c
+    sim/runtime/cluster_log.c
     sim/runtime/sim_client.c
     sim/runtime/sim_net.c
     sim/runtime/sim_net_faults.c
@@ -162,7 +162,7 @@ target_link_libraries(sim_replicas PRIVATE stele_flags stele_replica_world)
 add_test(NAME sim_replicas COMMAND sim_replicas)
 set_tests_properties(sim_replicas PROPERTIES LABELS sim TIMEOUT 600)
 stele_test(test/test_replicas.c DEPS stele_replica_world stele_test_support)
-add_library(stele_cluster_nodes STATIC sim/cluster/cluster_nodes.c)
+add_library(stele_cluster_nodes STATIC test/cluster_nodes.c)
 target_link_libraries(stele_cluster_nodes PRIVATE stele_flags PUBLIC stele::sim_world stele::storage)
 add_library(stele_one_partition STATIC test/one_partition.c)
 target_link_libraries(stele_one_partition PRIVATE stele_flags PUBLIC stele_cluster_nodes stele_test_support)

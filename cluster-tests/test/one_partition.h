@@ -2,7 +2,7 @@
 #ifndef STELE_CLUSTER_TESTS_TEST_ONE_PARTITION_H
 #define STELE_CLUSTER_TESTS_TEST_ONE_PARTITION_H
 
-#include "cluster-tests/sim/cluster/cluster_nodes.h"
+#include "cluster-tests/test/cluster_nodes.h"
 #include "node/partition/partition.h"
 
 enum { SECOND_US = 1000000 };

@@ -1,7 +1,7 @@
 /* One replica loses files or unsynced data, and no committed record is lost with it.
  * In the build with guards that can be switched off, an argument names the guard. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/cluster/cluster_log.h"
+#include "cluster-tests/sim/runtime/cluster_log.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/test/one_partition.h"
 #include "replication/guard.h"

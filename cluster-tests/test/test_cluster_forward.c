@@ -1,6 +1,6 @@
 /* Requests for the controller that come to any of three nodes. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/cluster/cluster_nodes.h"
+#include "cluster-tests/test/cluster_nodes.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Nodes find the metadata quorum after voters of the original --peers list were replaced. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/cluster/cluster_nodes.h"
+#include "cluster-tests/test/cluster_nodes.h"
 
 #include <stdio.h>
 #include <string.h>

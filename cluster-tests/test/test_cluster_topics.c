@@ -2,7 +2,7 @@
  * partitions that the metadata name it for and with no other directory, also when it was down meanwhile, or short of
  * memory. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/cluster/cluster_nodes.h"
+#include "cluster-tests/test/cluster_nodes.h"
 #include "node/partition/partition.h"
 #include "storage/files/checkpoint.h"
 

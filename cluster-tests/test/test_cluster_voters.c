@@ -1,6 +1,6 @@
 /* Who is of a cluster of three nodes, who votes in it, and what of that can be changed from any node. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/cluster/cluster_nodes.h"
+#include "cluster-tests/test/cluster_nodes.h"
 
 #include <string.h>
 

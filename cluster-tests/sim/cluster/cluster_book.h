@@ -13,7 +13,7 @@
 
 #include "base/uuid.h"
 #include "client/stele.h"
-#include "cluster-tests/sim/cluster/cluster_log.h"
+#include "cluster-tests/sim/runtime/cluster_log.h"
 #include "replication/types.h"
 
 enum {

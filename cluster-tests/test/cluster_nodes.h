@@ -1,7 +1,7 @@
 /* Three whole nodes that are a cluster, on virtual time, and a program that asks any of them anything: for tests of
  * what nodes do for each other. No faults but those that the test makes. */
-#ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_NODES_H
-#define STELE_CLUSTER_TESTS_SIM_CLUSTER_NODES_H
+#ifndef STELE_CLUSTER_TESTS_TEST_CLUSTER_NODES_H
+#define STELE_CLUSTER_TESTS_TEST_CLUSTER_NODES_H
 
 #include "cluster-tests/sim/runtime/sim_server.h"
 #include "node/node_struct.h"

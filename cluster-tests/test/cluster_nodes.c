@@ -1,4 +1,4 @@
-#include "cluster-tests/sim/cluster/cluster_nodes.h"
+#include "cluster-tests/test/cluster_nodes.h"
 
 #include "base/check.h"
 

@@ -1,4 +1,4 @@
-#include "cluster-tests/sim/cluster/cluster_log.h"
+#include "cluster-tests/sim/runtime/cluster_log.h"
 
 #include "cluster-tests/sim/runtime/sim_image.h"
 
