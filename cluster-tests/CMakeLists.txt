@@ -154,14 +154,7 @@ foreach(scenario
     endif()
 endforeach()
 
-# Three nodes that replicate, the world their controller.
-add_library(stele_replica_world STATIC sim/cluster/replica_world.c)
-target_link_libraries(stele_replica_world PRIVATE stele_flags PUBLIC stele::sim_world stele::storage)
-add_executable(sim_replicas sim/cluster/sim_replicas.c)
-target_link_libraries(sim_replicas PRIVATE stele_flags stele_replica_world)
-add_test(NAME sim_replicas COMMAND sim_replicas)
-set_tests_properties(sim_replicas PROPERTIES LABELS sim TIMEOUT 600)
-stele_test(test/test_replicas.c DEPS stele_replica_world stele_test_support)
+# Unit tests on three simulated nodes.
 add_library(stele_cluster_nodes STATIC test/cluster_nodes.c)
 target_link_libraries(stele_cluster_nodes PRIVATE stele_flags PUBLIC stele::sim_world stele::storage)
 add_library(stele_one_partition STATIC test/one_partition.c)
@@ -183,10 +176,7 @@ stele_test(test/test_cluster_throttle.c DEPS stele_one_partition)
 stele_test(test/test_cluster_topics.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_voters.c DEPS stele_cluster_nodes stele_test_support)
 stele_test(test/test_cluster_replaced.c DEPS stele_cluster_nodes stele_test_support)
-add_executable(sim_quorum sim/cluster/sim_quorum.c)
-target_link_libraries(sim_quorum PRIVATE stele_flags stele::sim_world stele::storage)
-add_test(NAME sim_quorum COMMAND sim_quorum)
-set_tests_properties(sim_quorum PROPERTIES LABELS sim TIMEOUT 600)
+stele_test(test/test_replicas.c DEPS stele_one_partition TIMEOUT 600)
 stele_test(test/test_cluster_life.c DEPS stele::sim_world stele::storage stele_test_support)
 stele_test(test/test_vfs.c DEPS stele::sim stele::host)
 
@@ -203,7 +193,7 @@ set_tests_properties(kafka_samples_unpack PROPERTIES FIXTURES_SETUP samples LABE
 add_library(stele_samples STATIC kafka/expected_dump.c kafka/sample_files.c)
 target_link_libraries(stele_samples PRIVATE stele_flags PUBLIC stele_test_support stele::sim)
 stele_test(kafka/test_samples.c DEPS stele_samples stele::storage ARGS ${samples})
-stele_test(kafka/test_diverged.c DEPS stele_samples stele_replica_world ARGS ${samples})
+stele_test(kafka/test_diverged.c DEPS stele_samples stele_one_partition ARGS ${samples})
 set_tests_properties(cluster-tests_samples cluster-tests_diverged PROPERTIES FIXTURES_REQUIRED samples)
 add_executable(flips
     kafka/flip_fields.c

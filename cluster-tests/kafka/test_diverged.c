@@ -4,7 +4,7 @@
  * Kafka's did.
  */
 #include "cluster-tests/kafka/sample_files.h"
-#include "cluster-tests/sim/cluster/replica_world.h"
+#include "cluster-tests/test/one_partition.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/history.h"
 
@@ -12,22 +12,39 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SEEDS = 4, SECOND_US = 1000000, FORK = 60, END = 110, LEADER_EPOCH = 1, NAMES_BYTES = 1024 };
+enum { SEEDS = 4, FORK = 60, END = 110, LEADER_EPOCH = 1, NAMES_BYTES = 1024 };
 
 #define PARTITION_DIR "a/t-0"
 #define LOG_FILE "00000000000000000000.log"
 
-static const char *samples; /* where they were unpacked */
-static struct replica_world world;
-static int64_t cuts[REPLICA_NODES], cut_at;
+static const char *samples;             /* where they were unpacked */
+static int32_t node_ids[CLUSTER_NODES]; /* ours, in the order of Kafka's nodes */
+static int64_t cuts[CLUSTER_NODES], cut_at;
+
+static struct sim_server *server_of(int node)
+{
+    return &cluster.nodes[node_ids[node] - 1];
+}
 
 static void on_traced(struct sim_server *server, const struct stele_trace_event *event)
 {
-    int node = (int)(STELE_CONTAINER_OF(server, struct replica_node, server) - world.nodes);
-    if (event->kind != STELE_TRACE_LOG_TRUNCATED)
+    if (event->kind != STELE_TRACE_LOG_TRUNCATED || strstr(event->subject, "t-0") == NULL)
         return;
-    cuts[node]++;
+    for (int node = 0; node < CLUSTER_NODES; node++)
+        cuts[node] += server == server_of(node);
     cut_at = event->a;
+}
+
+/* The controller chooses the topic id, so ours replaces Kafka's in partition.metadata. */
+static void replace_topic_id(char *text)
+{
+    static const char key[] = "topic_id: ";
+    char ours[STELE_UUID_TEXT_BYTES], *id = strstr(text, key);
+    assert_non_null(id);
+    id += strlen(key);
+    stele_uuid_text(&topic_id, ours);
+    assert_int_equal(strcspn(id, "\n"), sizeof(ours) - 1);
+    memcpy(id, ours, sizeof(ours) - 1);
 }
 
 static uint8_t *kafka_file(const char *set, const char *name, size_t *out_count)
@@ -36,6 +53,8 @@ static uint8_t *kafka_file(const char *set, const char *name, size_t *out_count)
     (void)snprintf(path, sizeof(path), "%.2000s/diverged/%s/%s", samples, set, name);
     uint8_t *bytes = sample_read(path, out_count);
     assert_non_null(bytes);
+    if (strcmp(name, STELE_PARTITION_METADATA_FILE) == 0)
+        replace_topic_id((char *)bytes);
     return bytes;
 }
 
@@ -43,7 +62,7 @@ static uint8_t *our_file(int node, const char *name, size_t *out_count)
 {
     char path[STELE_PATH_BYTES];
     (void)snprintf(path, sizeof(path), PARTITION_DIR "/%s", name);
-    return sample_get(world.nodes[node].server.disk, path, out_count);
+    return sample_get(server_of(node)->disk, path, out_count);
 }
 
 static void check_same(int node, const char *set, const char *name)
@@ -55,18 +74,6 @@ static void check_same(int node, const char *set, const char *name)
     assert_memory_equal(bytes, want, want_count);
     free(want);
     free(bytes);
-}
-
-/* The topic as the samples have it, with their id. */
-static void take_topic_id(void)
-{
-    static const char key[] = "topic_id: ";
-    size_t count = 0;
-    char *text = (char *)kafka_file("n1-before", "partition.metadata", &count), *id = strstr(text, key);
-    assert_non_null(id);
-    id += strlen(key);
-    assert_ok(stele_uuid_parse(id, strcspn(id, "\n"), &world.topic_id));
-    free(text);
 }
 
 static enum stele_err remove_file(void *arg, const char *name)
@@ -81,49 +88,49 @@ static enum stele_err remove_file(void *arg, const char *name)
 static void give(int node, const char *set)
 {
     char from[STELE_PATH_BYTES];
-    struct sim_disk *disk = world.nodes[node].server.disk;
+    struct sim_disk *disk = server_of(node)->disk;
     struct stele_vfs *vfs = sim_disk_vfs(disk);
     assert_ok(vfs->ops->list(vfs, PARTITION_DIR, remove_file, disk));
     assert_ok(vfs->ops->rmdir(vfs, PARTITION_DIR));
     (void)snprintf(from, sizeof(from), "%.2000s/diverged/%s", samples, set);
     sample_load(disk, from, PARTITION_DIR);
+    size_t count = 0;
+    uint8_t *metadata = kafka_file(set, STELE_PARTITION_METADATA_FILE, &count);
+    sample_put(disk, PARTITION_DIR "/" STELE_PARTITION_METADATA_FILE, metadata, count);
+    free(metadata);
     assert_ok(vfs->ops->sync_dir(vfs, "a"));
 }
 
-static bool is_down(const struct replica_world *in)
+static bool is_led_by_second(struct cluster_nodes *nodes)
 {
-    bool is_all = true;
-    for (int i = 0; i < REPLICA_NODES; i++)
-        is_all = is_all && in->nodes[i].server.state == SIM_SERVER_DOWN && in->nodes[i].node_epoch < 0;
-    return is_all;
+    return is_led(nodes) && partition()->leader_id == node_ids[1];
 }
 
-/* Three nodes that know the topic, down: the first was killed, as Kafka's was; the others stopped in order. */
-static void make_nodes(uint64_t seed)
+static void stop(int node)
 {
-    replica_world_init(&world, seed, getenv("REPLICA_VERBOSE") != NULL);
-    take_topic_id();
-    replica_world_set(&world, "min.insync.replicas", "1");
-    replica_world_set(&world, "log.retention.ms", "-1"); /* the samples grow old */
-    replica_client_stop(&world);
-    replica_world_begin(&world);
-    replica_world_until(&world, replica_world_is_whole, "a topic without a record");
-    replica_node_die(&world.nodes[0], SIM_DEATH_KILL);
-    sim_server_stop(&world.nodes[1].server);
-    sim_server_stop(&world.nodes[2].server);
-    replica_world_until(&world, is_down, "all are down, and known to be");
+    sim_server_stop(server_of(node));
+    for (int i = 0; i < 60 && server_of(node)->state != SIM_SERVER_DOWN; i++)
+        cluster_nodes_run(&cluster, SECOND_US);
+    assert_int_equal(server_of(node)->state, SIM_SERVER_DOWN);
 }
 
-/* As it was when Kafka's node 1 came back. */
-static void be_kafka(void)
+/* Repeats Kafka's history on an empty topic: the first leader is killed and the second node is elected. Then the other
+ * two stop, and all three get Kafka's files. */
+static void set_up(uint64_t seed)
 {
+    const int replicas[] = {1, 2, 0};
+    begin_nodes(seed, "log.dirs", "a");
+    cluster_nodes_set(&cluster, "log.retention.ms", "-1"); /* the samples grow old */
+    begin_topic(replicas, 3, "1");
+    memcpy(node_ids, partition()->replicas.ids, sizeof(node_ids));
+    kill_node(node_ids[0], SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, is_led_by_second, "the second node leads");
+    assert_int_equal(partition()->leader_epoch, LEADER_EPOCH);
+    stop(2);
+    stop(1);
     give(0, "n1-before");
     give(1, "n2");
     give(2, "n3");
-    world.states[0].leader_id = 2;
-    world.states[0].leader_epoch = LEADER_EPOCH;
-    world.states[0].isr = (struct stele_node_set){.ids = {2, 3}, .count = 2};
-    world.states[0].partition_epoch++;
 }
 
 static int64_t number_at(int64_t offset)
@@ -135,7 +142,7 @@ static int64_t number_at(int64_t offset)
  * leader, 1001 to 1040 by the second while the first was away, 2001 to 2010 after it was back. None of 61 to 90. */
 static void check_records(int node)
 {
-    struct stele_mem *mem = &world.client.process.mem;
+    struct stele_mem *mem = &cluster.process.mem;
     size_t count = 0;
     uint8_t *bytes = our_file(node, LOG_FILE, &count);
     int64_t offset = 0;
@@ -164,10 +171,9 @@ static void check_records(int node)
     free(bytes);
 }
 
-static bool has_caught_up(const struct replica_world *in)
+static bool has_caught_up(struct cluster_nodes *nodes)
 {
-    struct stele_partition *partition = replica_node_partition(&in->nodes[0], 0);
-    return replica_world_is_whole(in) && stele_log_high_watermark(partition->log) == END;
+    return is_whole(nodes) && stele_log_high_watermark(replica(node_ids[0])->log) == END;
 }
 
 static enum stele_err add_name(void *arg, const char *name)
@@ -186,7 +192,7 @@ static void check_directory(int node)
     static const char *const same[] = {"00000000000000000000.index",     LOG_FILE,
                                        "00000000000000000000.timeindex", "00000000000000000110.snapshot",
                                        STELE_LEADER_EPOCH_FILE,          STELE_PARTITION_METADATA_FILE};
-    struct stele_vfs *vfs = sim_disk_vfs(world.nodes[node].server.disk);
+    struct stele_vfs *vfs = sim_disk_vfs(server_of(node)->disk);
     char names[NAMES_BYTES] = "", want[NAMES_BYTES] = "";
     assert_ok(vfs->ops->list(vfs, PARTITION_DIR, add_name, names));
     for (size_t i = 0; i < STELE_ARRAY_LEN(same); i++) {
@@ -203,28 +209,24 @@ static void test_old_leader_comes_back(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        make_nodes(seed);
-        be_kafka();
+        set_up(seed);
         memset(cuts, 0, sizeof(cuts));
-        for (int i = 0; i < REPLICA_NODES; i++) {
-            world.nodes[i].server.traced = on_traced;
-            replica_node_start(&world.nodes[i]);
-        }
-        replica_world_until(&world, has_caught_up, "the old leader is in sync");
+        for (int i = 0; i < CLUSTER_NODES; i++)
+            server_of(i)->traced = on_traced;
+        cluster_nodes_start(&cluster);
+        cluster_nodes_until(&cluster, has_caught_up, "the old leader is in sync");
         assert_int_equal(cuts[0], 1);
         assert_int_equal(cut_at, FORK);
         assert_int_equal(cuts[1] + cuts[2], 0);
-        assert_int_equal(world.states[0].leader_id, 2);
-        assert_int_equal(world.states[0].leader_epoch, LEADER_EPOCH);
-        for (int i = 0; i < REPLICA_NODES; i++) {
+        assert_int_not_equal(partition()->leader_id, node_ids[0]);
+        assert_int_equal(partition()->unclean_epoch, 0);
+        for (int i = 0; i < CLUSTER_NODES; i++) {
             check_records(i);
             check_same(i, "n1-after", LOG_FILE);
         }
-        sim_server_stop(&world.nodes[0].server);
-        replica_world_run(&world, 3 * SECOND_US);
-        assert_int_equal(world.nodes[0].server.state, SIM_SERVER_DOWN);
+        stop(0);
         check_directory(0);
-        replica_world_deinit(&world);
+        end();
     }
 }
 

@@ -38,7 +38,9 @@ static void test_shrink_and_grow(void **state)
             }
             assert_int_equal(partition()->leader_id, leader_id);
             assert_int_equal(partition()->leader_epoch, leader_epoch);
+            int64_t end_offset = stele_log_end_offset(replica(leader_id)->log);
             assert_int_equal(put(-1, 1), STELE_NOT_ENOUGH_REPLICAS);
+            assert_int_equal(stele_log_end_offset(replica(leader_id)->log), end_offset);
             assert_ok(put(1, 1));
             cut(leader_id, others[1], false);
             cluster_nodes_until(&cluster, is_whole, "the follower is back");

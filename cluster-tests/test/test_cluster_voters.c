@@ -352,6 +352,113 @@ static void test_hurry(void **state)
     }
 }
 
+static bool all_down(struct cluster_nodes *cluster)
+{
+    for (int i = 0; i < CLUSTER_NODES; i++) {
+        if (cluster->nodes[i].state != SIM_SERVER_DOWN)
+            return false;
+    }
+    return true;
+}
+
+static bool any_serves(void)
+{
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        if (cluster_nodes_control(&nodes, id) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Starts three empty nodes on a network that loses connects and splits messages. Returns false if a node serves within
+ * `events` events. */
+static bool run_formation(uint64_t seed, int64_t events)
+{
+    static const struct sim_net_rates rates = {.latency_us_min = 20,
+                                               .latency_us_max = 5000,
+                                               .refused = 100,
+                                               .blackholed = 100,
+                                               .pipe_bytes_min = 64,
+                                               .pipe_bytes_max = 4096};
+    cluster_nodes_init(&nodes, seed);
+    sim_net_set_rates(&nodes.world, &rates);
+    for (int i = 0; i < CLUSTER_NODES; i++)
+        sim_server_start(&nodes.nodes[i]);
+    while (nodes.world.events < events && !any_serves())
+        assert_true(sim_world_step(&nodes.world));
+    return !any_serves();
+}
+
+/* One node or all three crash at points throughout formation. They still form one cluster with three voters, which
+ * keeps an acknowledged setting over a clean restart of all nodes. */
+static void test_crash_during_formation(void **state)
+{
+    static const enum sim_death deaths[] = {SIM_DEATH_KILL, SIM_DEATH_POWER_ORDERED, SIM_DEATH_POWER_ADVERSARIAL};
+    enum { POINTS = 96 };
+    (void)state;
+    for (int point = 0; point < POINTS; point++) {
+        const uint64_t seed = 1 + (uint64_t)point;
+        assert_false(run_formation(seed, INT64_MAX));
+        const int64_t events = nodes.world.events * point / POINTS;
+        cluster_nodes_deinit(&nodes);
+        assert_true(run_formation(seed, events));
+        for (int i = 0; i < CLUSTER_NODES; i++) {
+            if (point % 4 == i || point % 4 == CLUSTER_NODES)
+                sim_server_die(&nodes.nodes[i], deaths[point % 3]);
+        }
+        cluster_nodes_run(&nodes, SECOND_US);
+        sim_net_heal(&nodes.world);
+        cluster_nodes_start(&nodes);
+        change_something(1, "100001");
+        for (int i = 0; i < CLUSTER_NODES; i++)
+            sim_server_stop(&nodes.nodes[i]);
+        cluster_nodes_until(&nodes, all_down, "all nodes stop");
+        cluster_nodes_start(&nodes);
+        cluster_nodes_run(&nodes, SECOND_US);
+        for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+            const struct stele_node *node = nodes.nodes[id - 1].node;
+            assert_string_equal(node->cluster_id, nodes.nodes[0].node->cluster_id);
+            assert_int_equal(stele_settings_int(node->settings, "message.max.bytes"), 100001);
+            assert_true(stele_quorum_is_voter(quorum_of(id)));
+            assert_int_equal(stele_quorum_voters(quorum_of(id))->count, CLUSTER_NODES);
+        }
+        cluster_nodes_deinit(&nodes);
+    }
+}
+
+static int stale_disk_refusals;
+
+static void count_refusals(struct sim_server *server, const struct stele_trace_event *event)
+{
+    (void)server;
+    stale_disk_refusals += event->kind == STELE_TRACE_PEER_REFUSED && strstr(event->text, "older copy") != NULL;
+}
+
+/* A voter returns with an older copy of its disk. The leader refuses it, the voter exits, and the others continue. */
+static void test_stale_disk(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        begin(seed);
+        const int32_t leader = cluster_nodes_leader(&nodes), stale = other_than(leader);
+        struct sim_server *server = &nodes.nodes[stale - 1];
+        struct sim_disk *backup = sim_disk_copy(server->disk);
+        change_something(stale, "100001");
+        cluster_nodes_run(&nodes, SECOND_US);
+        sim_server_die(server, SIM_DEATH_KILL);
+        cluster_nodes_run(&nodes, 1000);
+        sim_server_restore(server, backup);
+        stale_disk_refusals = 0;
+        nodes.nodes[leader - 1].traced = count_refusals;
+        sim_server_start(server);
+        cluster_nodes_run(&nodes, 3 * SECOND_US);
+        assert_true(stale_disk_refusals > 0);
+        assert_int_equal(server->state, SIM_SERVER_DOWN);
+        change_something(leader, "100002");
+        cluster_nodes_deinit(&nodes);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -359,7 +466,8 @@ int main(void)
         cmocka_unit_test(test_remove_leader),   cmocka_unit_test(test_too_early),
         cmocka_unit_test(test_describe),        cmocka_unit_test(test_level),
         cmocka_unit_test(test_level_of_others), cmocka_unit_test(test_hurry),
-        cmocka_unit_test(test_wiped_majority),
+        cmocka_unit_test(test_wiped_majority),  cmocka_unit_test(test_crash_during_formation),
+        cmocka_unit_test(test_stale_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

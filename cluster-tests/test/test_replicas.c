@@ -1,341 +1,392 @@
-/* Replication of three nodes in one world, case by case; sim_replicas draws the rest. */
+/* Replication of one partition under load: what an acknowledgement means, truncation, and the follower's fetches. */
 #include "base/test/support.h"
-#include "cluster-tests/sim/cluster/replica_world.h"
+#include "cluster-tests/sim/runtime/cluster_log.h"
+#include "cluster-tests/test/one_partition.h"
 
-enum { SEEDS = 4, SECOND_US = 1000000 };
+#include <stdio.h>
+#include <string.h>
 
-static struct replica_world world;
-static int64_t truncations;
+enum { SEEDS = 4, POWER_SEEDS = 32, IN_FLIGHT_MAX = 8, SEND_INTERVAL_US = 10000, SENT_MAX = 4096 };
 
-static void on_traced(struct sim_server *server, const struct stele_trace_event *event)
+/* One batch of one record, identified by its CRC. */
+struct sent_batch {
+    struct stele_produce_partition part;
+    struct cluster_ask *ask; /* NULL once it has a result */
+    int64_t offset;
+    uint32_t crc;
+    enum stele_durability durability; /* NONE unless acknowledged */
+};
+
+static struct sent_batch sent[SENT_MAX];
+static int sent_count, acknowledged;
+static int32_t leader; /* the last one that the controller named */
+
+/* others[0] leads. Nothing is synced unless `flush_before_ack` is "true". */
+static void set_up(uint64_t seed, size_t replica_count, const char *flush_before_ack)
 {
-    (void)server;
-    truncations += event->kind == STELE_TRACE_LOG_TRUNCATED;
+    const int replicas[] = {1, 2, 0};
+    const struct sim_disk_rates disk = {.cold = 50000, .short_read = 1000, .short_write = 1000};
+    begin_nodes(seed, "log.flush.before.ack", flush_before_ack);
+    cluster.world.job_us_max = 50000; /* slow syncs leave unsynced data for a power loss to take */
+    for (int i = 0; i < CLUSTER_NODES; i++)
+        sim_disk_set_rates(cluster.nodes[i].disk, &disk);
+    begin_topic(replicas, replica_count, replica_count > 2 ? "2" : "1");
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL));
+    cluster_nodes_run(&cluster, SECOND_US);
+    sent_count = acknowledged = 0;
+    leader = others[0];
 }
 
-static void begin_as_set(void)
+static struct sent_batch *send_batch(int32_t node_id)
 {
-    for (int i = 0; i < REPLICA_NODES; i++)
-        world.nodes[i].server.traced = on_traced;
-    replica_world_begin(&world);
-    replica_world_until(&world, replica_world_is_led, "a leader of each partition");
-    replica_world_run(&world, SECOND_US);
-    assert_true(world.acked_count > 0);
+    assert_true(sent_count < SENT_MAX);
+    struct sent_batch *batch = &sent[sent_count++];
+    struct stele_buf *records = batch_of(1, sent_count);
+    struct stele_batch_header header;
+    assert_ok(stele_batch_header_read(records->bytes, records->count, &header));
+    *batch = (struct sent_batch){.part = {.topic_id = topic_id, .records_bytes = (uint32_t)records->count},
+                                 .crc = header.crc};
+    const struct stele_request request = {
+        .header.api = STELE_API_PRODUCE,
+        .body.produce = {.acks = -1, .timeout_ms = 5000, .partitions = &batch->part, .partition_count = 1}};
+    batch->ask = cluster_nodes_send(&cluster, node_id, &request);
+    batch->ask->records = records;
+    return batch;
 }
 
-static void begin(uint64_t seed, bool is_synced)
+/* Records the results that have arrived. Returns the number of requests still in flight. */
+static int collect_results(void)
 {
-    replica_world_init(&world, seed, getenv("REPLICA_VERBOSE") != NULL);
-    replica_world_set(&world, "log.flush.before.ack", is_synced ? "true" : "false");
-    begin_as_set();
+    int in_flight = 0;
+    for (struct sent_batch *batch = sent; batch < sent + sent_count; batch++) {
+        in_flight += batch->ask != NULL && !batch->ask->is_done;
+        if (batch->ask == NULL || !batch->ask->is_done)
+            continue;
+        const struct stele_produce_result *result = batch->ask->response.body.produce.results;
+        if (batch->ask->err == STELE_OK && result->err == STELE_OK) {
+            batch->offset = result->base_offset;
+            batch->durability = result->durability;
+            acknowledged++;
+        }
+        cluster_ask_end(batch->ask);
+        batch->ask = NULL;
+    }
+    return in_flight;
 }
 
-static void end(void)
+/* Produces with acks=all for `us`, and returns with requests in flight. */
+static void produce_for(int64_t us)
 {
-    for (int i = 0; i < REPLICA_NODES; i++)
-        replica_node_start(&world.nodes[i]);
-    world.sends_to = 0;
-    replica_world_run(&world, 3 * SECOND_US);
-    replica_client_stop(&world);
-    replica_world_until(&world, replica_world_is_whole, "all in sync, and equal");
-    replica_world_check(&world);
-    replica_world_deinit(&world);
+    for (const int64_t end_us = cluster.world.now_us + us; cluster.world.now_us < end_us;) {
+        if (partition() != NULL && partition()->leader_id != STELE_NO_NODE)
+            leader = partition()->leader_id;
+        if (collect_results() < IN_FLIGHT_MAX)
+            (void)send_batch(leader);
+        cluster_nodes_run(&cluster, SEND_INTERVAL_US);
+    }
+    (void)collect_results();
 }
 
-static int64_t high_watermark(int partition)
+static void expect_durability(int first, enum stele_durability durability)
 {
-    return stele_log_high_watermark(replica_node_partition(replica_world_leader(&world, partition), partition)->log);
+    int count = 0;
+    for (int i = first; i < sent_count; i++) {
+        assert_true(sent[i].durability == STELE_DURABILITY_NONE || sent[i].durability == durability);
+        count += sent[i].durability != STELE_DURABILITY_NONE;
+    }
+    assert_true(count > 0);
 }
 
-static int64_t end_offset(int32_t node_id, int partition)
+static int64_t high_watermark(int32_t node_id)
 {
-    return stele_log_end_offset(replica_node_partition(&world.nodes[node_id - 1], partition)->log);
+    return stele_log_high_watermark(replica(node_id)->log);
 }
 
-static void kill_followers(void)
+static bool has_converged(struct cluster_nodes *nodes)
 {
-    for (int i = 0; i < REPLICA_NODES; i++) {
-        if (&world.nodes[i] != replica_world_leader(&world, 0))
-            replica_node_die(&world.nodes[i], SIM_DEATH_KILL);
+    bool is_so = all_answered(nodes) && is_whole(nodes);
+    for (int32_t i = 0; is_so && i < partition()->replicas.count; i++) {
+        const struct stele_partition *it = replica(partition()->replicas.ids[i]);
+        is_so = it != NULL && stele_log_end_offset(it->log) == high_watermark(partition()->leader_id);
+    }
+    return is_so;
+}
+
+static struct stele_batch_header batch_on_disk(int32_t node_id, struct cluster_log_place *place, int64_t offset)
+{
+    struct stele_batch_header header = {.crc = 0};
+    assert_true(cluster_log_find(cluster.nodes[node_id - 1].disk, replica(node_id)->path, place, offset, &header));
+    assert_int_equal(header.base_offset, offset);
+    return header;
+}
+
+/* Starts all nodes. Their logs must become equal and hold every batch that was acknowledged with `kept` or higher. */
+static void verify_and_end(enum stele_durability kept)
+{
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, has_converged, "all replicas are in the ISR and end at the high watermark");
+    (void)collect_results();
+    leader = partition()->leader_id;
+    for (int32_t i = 0; i < partition()->replicas.count; i++) {
+        const int32_t id = partition()->replicas.ids[i];
+        struct cluster_log_place place = {.is_known = false}, leader_place = {.is_known = false};
+        for (int64_t offset = 0; offset < high_watermark(leader); offset++)
+            assert_int_equal(batch_on_disk(id, &place, offset).crc, batch_on_disk(leader, &leader_place, offset).crc);
+    }
+    for (int i = 0; i < sent_count; i++) {
+        struct cluster_log_place place = {.is_known = false};
+        if (sent[i].durability >= kept)
+            assert_int_equal(batch_on_disk(leader, &place, sent[i].offset).crc, sent[i].crc);
+    }
+    end();
+}
+
+/* Cuts the power right after the next acknowledgement. Then min.insync.replicas disks must hold each batch that was
+ * acknowledged as SYNCED. */
+static void lose_all_power(void)
+{
+    char paths[CLUSTER_NODES][STELE_PATH_BYTES];
+    for (const struct cluster_ask *last = send_batch(leader)->ask; !last->is_done;)
+        assert_true(sim_world_step(&cluster.world));
+    for (int i = 0; i < CLUSTER_NODES; i++) {
+        (void)snprintf(paths[i], sizeof(paths[i]), "%s", replica(i + 1)->path);
+        sim_server_die(&cluster.nodes[i], i % 2 ? SIM_DEATH_POWER_ORDERED : SIM_DEATH_POWER_ADVERSARIAL);
+    }
+    cluster_nodes_run(&cluster, SECOND_US);
+    (void)collect_results();
+    for (const struct sent_batch *batch = sent; batch < sent + sent_count; batch++) {
+        int copies = 0;
+        for (int i = 0; i < CLUSTER_NODES; i++) {
+            struct cluster_log_place place = {.is_known = false};
+            struct stele_batch_header header;
+            copies += cluster_log_find(cluster.nodes[i].disk, paths[i], &place, batch->offset, &header) &&
+                      header.crc == batch->crc;
+        }
+        assert_true(batch->durability != STELE_DURABILITY_SYNCED || copies >= 2);
     }
 }
 
-static void lead_both(int32_t node_id)
-{
-    for (int i = 0; i < REPLICA_PARTITIONS; i++) {
-        if (world.states[i].leader_id != node_id)
-            replica_world_elect(&world, i, node_id);
-    }
-    replica_world_until(&world, replica_world_is_led, "the new leader");
-}
-
-/* With acks=all nothing is acknowledged, and nobody sees it, that only the leader has: while the controller still
- * counts the dead followers in, it waits; below min.insync.replicas it is refused; with one follower back it goes on.
- */
+/* While dead followers are still in the ISR, nothing is acknowledged and the high watermark stands still. One returning
+ * follower is enough to continue. */
 static void test_followers_commit(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        begin(seed, false);
-        lead_both(1);
-        replica_world_run(&world, SECOND_US);
-        kill_followers();
-        replica_world_run(&world, 1);
-        for (int i = 1; i < REPLICA_NODES; i++) /* nobody notices */
-            sim_event_cancel(&world.world, &world.nodes[i].fence);
-        int64_t acked = world.acked_count, before = high_watermark(0);
-        replica_world_run(&world, SECOND_US / 2);
-        /* What both had got may be answered still. */
-        assert_true(world.acked_count <= acked + 2 * REPLICA_PUTS_MAX);
-        assert_true(high_watermark(0) <= before + REPLICA_PUTS_MAX);
-        acked = world.acked_count;
-        before = high_watermark(0);
-        replica_world_run(&world, SECOND_US);
-        assert_int_equal(world.acked_count, acked);
-        assert_int_equal(high_watermark(0), before);
-        replica_node_start(&world.nodes[1]);
-        replica_world_run(&world, 4 * SECOND_US);
-        assert_true(world.acked_count > acked);
-        end();
+        set_up(seed, 3, "false");
+        produce_for(SECOND_US);
+        kill_node(controller, SIM_DEATH_KILL); /* no quorum is left to change the ISR */
+        kill_node(others[1], SIM_DEATH_KILL);
+        const int64_t replicated = stele_log_end_offset(replica(leader)->log);
+        produce_for(SECOND_US / 2);
+        const int before = acknowledged;
+        produce_for(3 * SECOND_US);
+        assert_int_equal(acknowledged, before);
+        assert_true(stele_log_end_offset(replica(leader)->log) > replicated);
+        assert_true(high_watermark(leader) <= replicated);
+        sim_server_start(&cluster.nodes[others[1] - 1]);
+        for (int i = 0; i < 30 && acknowledged == before; i++)
+            produce_for(SECOND_US);
+        assert_true(acknowledged > before);
+        expect_durability(0, STELE_DURABILITY_REPLICATED);
+        verify_and_end(STELE_DURABILITY_REPLICATED);
     }
 }
 
-/* Below min.insync.replicas: refused before it is appended. */
-static void test_min_insync(void **state)
+static int truncations;
+
+static void count_truncations(struct sim_server *server, const struct stele_trace_event *event)
 {
-    (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        begin(seed, false);
-        lead_both(1);
-        kill_followers();
-        replica_world_run(&world, 3 * SECOND_US); /* fenced, and every wait is over */
-        assert_int_equal(world.states[0].isr.count, 1);
-        int64_t ended = end_offset(1, 0), acked = world.acked_count;
-        replica_world_run(&world, SECOND_US);
-        assert_int_equal(world.last_error, STELE_NOT_ENOUGH_REPLICAS);
-        assert_int_equal(end_offset(1, 0), ended);
-        assert_int_equal(world.acked_count, acked);
-        world.client.acks = 1; /* who does not ask for it gets no guarantee */
-        replica_world_run(&world, SECOND_US);
-        assert_true(world.acked_count > acked);
-        world.client.acks = -1;
-        end();
-    }
+    (void)server;
+    truncations += event->kind == STELE_TRACE_LOG_TRUNCATED && strstr(event->subject, "t-0") != NULL;
 }
 
-/* KIP-101 and KIP-279: two nodes lead in turn, each alone and each writing what the other never gets. Whoever follows
- * at last cuts back over as many epochs as it takes, and all logs are equal. */
+/* KIP-101 and KIP-279: two replicas take turns to lead alone, and each appends records that the other never gets. The
+ * final follower needs several rounds of truncation. */
 static void test_divergence(void **state)
 {
+    const struct stele_partition_name name = {"t", 0};
+    const struct stele_request elect = {
+        .header.api = STELE_API_ELECT_LEADERS,
+        .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        begin(seed, false);
-        world.client.acks = 1;
-        for (int turn = 0; turn < 5; turn++) {
-            int32_t id = 1 + turn % 2;
-            for (int i = 0; i < REPLICA_NODES; i++) {
-                if (i != id - 1)
-                    replica_node_die(&world.nodes[i], SIM_DEATH_KILL);
-            }
-            replica_world_run(&world, SECOND_US); /* fenced */
-            replica_node_start(&world.nodes[id - 1]);
-            replica_world_run(&world, SECOND_US);
-            for (int i = 0; i < REPLICA_PARTITIONS; i++)
-                replica_world_elect(&world, i, id);
-            replica_world_run(&world, SECOND_US);
+        set_up(seed, 2, "false");
+        assert_ok(put(-1, 1));
+        kill_node(others[1], SIM_DEATH_KILL);
+        cluster_nodes_until(&cluster, lacks_second_other, "the follower leaves the ISR");
+        assert_ok(put(1, 1));
+        for (int round = 0; round < 4; round++) {
+            kill_node(others[round % 2], SIM_DEATH_KILL);
+            sim_server_start(&cluster.nodes[others[1 - round % 2] - 1]);
+            cluster_nodes_run(&cluster, 20 * SECOND_US);
+            assert_ok(ask(&elect)->body.elect_leaders.results[0].err);
+            cluster_nodes_until(&cluster, is_led, "the other replica leads");
+            assert_ok(put(1, 1));
         }
-        assert_int_not_equal(world.states[0].leader_id, STELE_NO_NODE);
         truncations = 0;
-        end();
-        assert_true(truncations >= 2 * REPLICA_PARTITIONS); /* the second node asks, cuts, asks and cuts again */
+        cluster.nodes[others[1] - 1].traced = count_truncations;
+        verify_and_end(STELE_DURABILITY_REPLICATED);
+        assert_true(truncations >= 2);
     }
 }
 
-/* With flush.before.ack an answer says SYNCED, and no loss of all power takes what was acknowledged. */
+/* With flush.before.ack every response says SYNCED, and acknowledged records survive a power loss on all nodes. */
 static void test_blackout(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 4 * SEEDS; seed++) {
-        begin(seed, true);
-        replica_world_run(&world, (int64_t)seed * 10000);
-        for (int64_t i = 0; i < world.sent_count; i++) {
-            if (world.sent[i].is_acked)
-                assert_int_equal(world.sent[i].durability, STELE_DURABILITY_SYNCED);
-        }
-        for (int i = 0; i < REPLICA_NODES; i++)
-            replica_node_die(&world.nodes[i], i % 2 ? SIM_DEATH_POWER_ORDERED : SIM_DEATH_POWER_ADVERSARIAL);
-        replica_world_run(&world, SECOND_US);
-        end();
+    for (uint64_t seed = 1; seed <= POWER_SEEDS; seed++) {
+        set_up(seed, 3, "true");
+        produce_for((int64_t)seed * SEND_INTERVAL_US);
+        lose_all_power();
+        expect_durability(0, STELE_DURABILITY_SYNCED);
+        verify_and_end(STELE_DURABILITY_SYNCED);
     }
 }
 
-static bool is_all_in_sync(const struct replica_world *in)
+static bool all_flush(void)
 {
-    bool is_all = true;
-    for (int i = 0; i < REPLICA_PARTITIONS; i++)
-        is_all = is_all && in->states[i].isr.count == REPLICA_NODES;
-    return is_all;
+    bool is_so = true;
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        is_so = is_so && stele_log_config(replica(id)->log)->flush_before_ack;
+    return is_so;
 }
 
-/* On a node's every partition, as a change of the setting does. */
-static void switch_on(struct replica_node *node)
-{
-    for (int i = 0; i < REPLICA_PARTITIONS; i++) {
-        struct stele_partition *partition = replica_node_partition(node, i);
-        struct stele_log_config config = *stele_log_config(partition->log);
-        config.flush_before_ack = true;
-        stele_partition_send_config(partition, &config);
-    }
-}
-
-/* Switched on under load, on one node after another: nobody leaves the set in sync for it; from then on every answer
- * says SYNCED; and of all that any answer said so of, no loss of all power takes a record, however early it comes. */
+/* flush.before.ack is switched on under load and reaches one follower late. No replica leaves the ISR, later responses
+ * say SYNCED, and a power loss on all nodes takes no record that was acknowledged as SYNCED, however soon it comes. */
 static void test_switched_on(void **state)
 {
+    const struct stele_altered_setting setting = {"flush.before.ack", "true"};
+    const struct stele_request request = {
+        .header.api = STELE_API_ALTER_SETTINGS,
+        .body.alter_settings = {.kind = STELE_SUBJECT_TOPIC, .subject = "t", .settings = &setting, .setting_count = 1}};
     (void)state;
-    for (uint64_t seed = 1; seed <= 4 * SEEDS; seed++) {
-        replica_world_init(&world, seed, getenv("REPLICA_VERBOSE") != NULL);
-        replica_world_set(&world, "replica.lag.time.max.ms", "1000");
-        begin_as_set();
-        replica_world_run(&world, 3 * SECOND_US);
-        replica_world_until(&world, is_all_in_sync, "all in sync");
-        int64_t watermark = high_watermark(0), changes = world.isr_changes;
-        for (int i = 0; i < REPLICA_NODES; i++) {
-            switch_on(&world.nodes[(i + (int)seed) % REPLICA_NODES]);
-            replica_world_run(&world, (int64_t)(seed % 4) * 20000);
+    for (uint64_t seed = 1; seed <= POWER_SEEDS; seed++) {
+        set_up(seed, 3, "false");
+        produce_for(SECOND_US / 5);
+        const int64_t committed = high_watermark(leader);
+        const int32_t late = others[seed / 8 % 2];
+        cut(controller, late, true);
+        (void)cluster_nodes_send(&cluster, controller, &request);
+        produce_for((int64_t)(seed % 4) * 40000);
+        cut(controller, late, false);
+        for (int i = 0; i < 300 && !all_flush(); i++)
+            produce_for(SEND_INTERVAL_US);
+        assert_true(all_flush());
+        assert_true(high_watermark(leader) >= committed);
+        const int first = sent_count;
+        for (int i = 0; i < 200 && seed % 3 == 0; i++) {
+            produce_for(SEND_INTERVAL_US);
+            assert_int_equal(partition()->isr.count, CLUSTER_NODES);
         }
-        replica_world_run(&world, SECOND_US / 1000);
-        assert_true(high_watermark(0) >= watermark);
-        int64_t sent = world.sent_count;
-        if (seed % 2 == 0) {
-            replica_world_run(&world, 3 * SECOND_US);
-            assert_int_equal(world.isr_changes, changes);
-            assert_true(world.sent_count > sent);
-        }
-        for (int i = 0; i < REPLICA_NODES; i++)
-            replica_node_die(&world.nodes[i], i % 2 ? SIM_DEATH_POWER_ORDERED : SIM_DEATH_POWER_ADVERSARIAL);
-        for (int64_t i = 0; i < world.sent_count; i++) {
-            struct replica_sent *one = &world.sent[i];
-            if (i >= sent && one->is_acked)
-                assert_int_equal(one->durability, STELE_DURABILITY_SYNCED);
-            one->is_acked = one->is_acked && one->durability == STELE_DURABILITY_SYNCED;
-        }
-        replica_world_set(&world, "log.flush.before.ack", "true");
-        replica_world_run(&world, SECOND_US);
-        end();
+        if (seed % 3 == 0)
+            expect_durability(first, STELE_DURABILITY_SYNCED);
+        lose_all_power();
+        verify_and_end(STELE_DURABILITY_SYNCED);
     }
 }
 
-/* Without it the answer says how far it had got: in the page caches of those in sync. */
-static void test_durability(void **state)
-{
-    (void)state;
-    begin(1, false);
-    for (int64_t i = 0; i < world.sent_count; i++) {
-        if (world.sent[i].is_acked)
-            assert_int_equal(world.sent[i].durability, STELE_DURABILITY_REPLICATED);
-    }
-    end();
-}
-
-/* Who asks a follower is told who leads, in which epoch, and where that is. */
+/* A follower's response to a produce names the leader, its epoch and its address. */
 static void test_hints(void **state)
 {
     (void)state;
-    begin(1, false);
-    lead_both(2);
-    replica_world_run(&world, SECOND_US);
-    world.sends_to = 3;
-    replica_world_run(&world, SECOND_US);
-    assert_int_equal(world.last_error, STELE_NOT_LEADER_OR_FOLLOWER);
-    assert_int_equal(world.hint.node_id, 2);
-    assert_int_equal(world.hint.port, 2);
-    assert_int_equal(world.hint_epoch, world.states[1].leader_epoch);
+    set_up(1, 3, "false");
+    kill_node(others[0], SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, is_led, "another replica leads");
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_int_equal(partition()->leader_id, others[1]);
+    const struct stele_produce_response *response = &send_batch(controller)->ask->response.body.produce;
+    cluster_nodes_until(&cluster, all_answered, "the follower responds");
+    assert_int_equal(response->results[0].err, STELE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(response->results[0].current_leader_id, others[1]);
+    assert_int_equal(response->results[0].current_leader_epoch, 1);
+    assert_int_equal(response->node_count, 1);
+    assert_int_equal(response->nodes[0].node_id, others[1]);
+    char address[STELE_ADDRESS_BYTES];
+    (void)snprintf(address, sizeof(address), "%s:%d", response->nodes[0].host, (int)response->nodes[0].port);
+    assert_string_equal(address, cluster.nodes[others[1] - 1].address);
     end();
 }
 
-/* A clean stop and start of every node in turn, under load. */
+/* A rolling restart under load stops every node cleanly and loses no acknowledged record. */
 static void test_rolling(void **state)
 {
     (void)state;
-    begin(3, false);
-    for (int i = 0; i < REPLICA_NODES; i++) {
-        sim_server_stop(&world.nodes[i].server);
-        replica_world_run(&world, 3 * SECOND_US);
-        assert_int_equal(world.nodes[i].server.state, SIM_SERVER_DOWN);
-        assert_true(world.nodes[i].server.is_stop_clean);
-        replica_node_start(&world.nodes[i]);
-        replica_world_run(&world, 3 * SECOND_US);
+    set_up(3, 3, "false");
+    produce_for(SECOND_US);
+    for (struct sim_server *server = cluster.nodes; server < cluster.nodes + CLUSTER_NODES; server++) {
+        const int before = acknowledged;
+        sim_server_stop(server);
+        produce_for(3 * SECOND_US);
+        assert_int_equal(server->state, SIM_SERVER_DOWN);
+        assert_true(server->is_stop_clean);
+        sim_server_start(server);
+        produce_for(3 * SECOND_US);
+        assert_true(acknowledged > before);
     }
-    end();
+    verify_and_end(STELE_DURABILITY_REPLICATED);
 }
 
-/* The array of those that the leader is to forget, when it is made. */
-enum { LEAST = 16 * sizeof(struct stele_forgotten_partition) };
-static int refusals;
-static struct stele_mem_source own_memory;
+/* The size of the first allocation of a fetcher's list of forgotten partitions. */
+enum { FORGOTTEN_BYTES = 16 * sizeof(struct stele_forgotten_partition) };
+static int failed_allocations;
+static struct stele_mem_source real_memory;
 
-static void *resize(void *ctx, void *ptr, size_t bytes)
+static void *fail_forgotten_list(void *ctx, void *ptr, size_t bytes)
 {
     (void)ctx;
-    if (ptr != NULL || bytes <= LEAST || bytes > LEAST + 16)
-        return own_memory.resize(own_memory.ctx, ptr, bytes);
-    refusals++;
+    if (ptr != NULL || bytes <= FORGOTTEN_BYTES || bytes > FORGOTTEN_BYTES + 16)
+        return real_memory.resize(real_memory.ctx, ptr, bytes);
+    failed_allocations++;
     return NULL;
 }
 
-/* A follower whose leader was elected again leaves the leader's session and enters it anew. Out of memory it cannot say
- * the one for a while: said later than the other it would take the partition out of the session for good. */
+/* In a new epoch of the same leader, a follower removes the partition from its fetch session and adds it again. If it
+ * has no memory for the removal, it must not send the removal later: the partition would leave the session for good. */
 static void test_forgets_before_it_asks(void **state)
 {
     (void)state;
-    struct replica_node *node = &world.nodes[1];
-    begin(1, false);
-    lead_both(1);
-    replica_node_die(node, SIM_DEATH_KILL); /* so that it never had anything to forget */
-    replica_world_run(&world, 2 * SECOND_US);
-    replica_node_start(node);
-    own_memory = node->server.process.mem.source;
-    node->server.process.mem.source = (struct stele_mem_source){.resize = resize};
-    replica_world_until(&world, is_all_in_sync, "all in sync");
-    world.client.pause_us = 6 * SECOND_US;
-    replica_world_run(&world, SECOND_US);
-    for (int i = 0; i < REPLICA_PARTITIONS; i++)
-        replica_world_elect(&world, i, 1);
-    replica_world_run(&world, SECOND_US);
-    assert_true(refusals > 0);
-    node->server.process.mem.source = own_memory;
-    replica_world_run(&world, SECOND_US);
-    world.client.pause_us = 20000;
-    replica_world_run(&world, 10 * SECOND_US);
-    end();
+    set_up(1, 3, "false");
+    struct stele_mem *mem = &cluster.nodes[others[1] - 1].process.mem;
+    real_memory = mem->source;
+    mem->source = (struct stele_mem_source){.resize = fail_forgotten_list};
+    /* Removing a replica starts a new leader epoch. */
+    const struct stele_reassigned_partition target = {.topic = "t", .replicas = others, .replica_count = 2};
+    const struct stele_request request = {.header.api = STELE_API_REASSIGN,
+                                          .body.reassign = {.partitions = &target, .partition_count = 1}};
+    assert_ok(ask(&request)->body.reassign.results[0].err);
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_true(failed_allocations > 0);
+    mem->source = real_memory;
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_ok(put(-1, 1));
+    verify_and_end(STELE_DURABILITY_REPLICATED);
 }
 
-/* The last high watermark comes in an answer of its own. A follower that cannot take it then, as at the end of a move
- * between directories, asks again and hears it again, though nothing more is written. */
+static void hold_after_append(struct sim_server *server)
+{
+    struct stele_partition *follower = replica(others[1]);
+    if (stele_log_end_offset(follower->log) > 0) {
+        follower->is_held = true;
+        server->stepped = NULL;
+    }
+}
+
+/* The last high watermark arrives in a response of its own. A follower that cannot apply it then, as at the end of a
+ * move between log directories, must get it again although nothing more is produced. */
 static void test_watermark_that_was_not_taken(void **state)
 {
     (void)state;
     int missed = 0;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        begin(seed, false);
-        lead_both(1);
-        replica_world_run(&world, SECOND_US);
-        replica_client_stop(&world);
-        replica_world_until(&world, replica_world_is_whole, "all in sync, and equal");
-        for (int i = 0; i < REPLICA_PARTITIONS; i++)
-            replica_node_partition(&world.nodes[1], i)->is_held = true;
-        replica_world_run(&world, 2 * SECOND_US);
-        for (int i = 0; i < REPLICA_PARTITIONS; i++) {
-            struct stele_partition *follower = replica_node_partition(&world.nodes[1], i);
-            missed += stele_log_high_watermark(follower->log) < high_watermark(i);
-            follower->is_held = false;
-        }
-        replica_world_run(&world, 3 * SECOND_US);
-        for (int i = 0; i < REPLICA_PARTITIONS; i++)
-            assert_int_equal(stele_log_high_watermark(replica_node_partition(&world.nodes[1], i)->log),
-                             high_watermark(i));
-        end();
+        set_up(seed, 3, "false");
+        cluster.nodes[others[1] - 1].stepped = hold_after_append;
+        (void)send_batch(leader);
+        cluster_nodes_run(&cluster, 2 * SECOND_US); /* longer than replica.fetch.wait.max.ms */
+        missed += high_watermark(others[1]) < high_watermark(leader);
+        replica(others[1])->is_held = false;
+        cluster_nodes_run(&cluster, 3 * SECOND_US);
+        assert_int_equal(high_watermark(others[1]), 1);
+        verify_and_end(STELE_DURABILITY_REPLICATED);
     }
     assert_true(missed > 0);
 }
@@ -344,14 +395,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_followers_commit),
-        cmocka_unit_test(test_min_insync),
         cmocka_unit_test(test_divergence),
         cmocka_unit_test(test_blackout),
         cmocka_unit_test(test_switched_on),
-        cmocka_unit_test(test_durability),
         cmocka_unit_test(test_hints),
-        cmocka_unit_test(test_forgets_before_it_asks),
         cmocka_unit_test(test_rolling),
+        cmocka_unit_test(test_forgets_before_it_asks),
         cmocka_unit_test(test_watermark_that_was_not_taken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
