@@ -28,7 +28,7 @@ if(NOT STELE_BUILD_TESTS)
     return()
 endif()
 
-add_library(stele_replication_test OBJECT test/partition_text.c)
+add_library(stele_replication_test OBJECT test/partition_rules.c test/partition_text.c)
 target_link_libraries(stele_replication_test PRIVATE stele_flags stele_test_support stele::replication)
 
 stele_test(test/test_alter_partition.c DEPS stele_replication_test stele::replication)
@@ -44,10 +44,6 @@ target_compile_definitions(replication_membership_model PRIVATE STELE_MUTATIONS)
 stele_test(test/test_node_life.c DEPS stele::replication)
 target_sources(replication_node_life PRIVATE node_life.c) # built anew, with the guards that can be off
 target_compile_definitions(replication_node_life PRIVATE STELE_MUTATIONS)
-stele_test(test/test_partition_model.c)
-target_sources(replication_partition_model PRIVATE
-    alter_partition.c election.c log_choice.c reassignment.c types.c) # built anew, with the guards that can be off
-target_compile_definitions(replication_partition_model PRIVATE STELE_MUTATIONS)
 stele_test(test/test_leader.c DEPS stele::replication)
 stele_test(test/test_placement.c DEPS stele::replication)
 stele_test(test/test_registry.c DEPS stele::replication)
@@ -68,6 +64,7 @@ add_library(partition_world OBJECT
     test/partition_faults.c
     test/partition_log.c
     test/partition_node.c
+    test/partition_rules.c
     test/partition_run.c)
 target_compile_definitions(partition_world PRIVATE STELE_MUTATIONS STELE_DCHECKS)
 target_compile_options(partition_world PRIVATE -O2)

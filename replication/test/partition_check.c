@@ -136,29 +136,6 @@ void pw_check_watermark(struct pw_world *world, struct pw_node *node, int64_t ol
     }
 }
 
-void pw_check_state(struct pw_world *world, const struct stele_partition_state *old)
-{
-    const struct stele_partition_state *state = &world->state;
-    if (!stele_partition_state_is_sound(state)) {
-        pw_fail(world, "D13: the state is not sound");
-    }
-    if (state->elr.count > 0 && state->isr.count >= stele_partition_min_isr(world->config.min_isr, state)) {
-        pw_fail(world, "D13: eligible ones beside a full set in sync");
-    }
-    if (state->partition_epoch < old->partition_epoch || state->leader_epoch < old->leader_epoch) {
-        pw_fail(world, "D28: epochs of the committed state fall");
-    }
-    if (state->leader_id != old->leader_id && state->leader_epoch <= old->leader_epoch && state->partition_epoch > 0) {
-        pw_fail(world, "D29: another leader in the same epoch");
-    }
-    for (int i = 0; i < state->isr.count; i++) {
-        if (!world->registered[state->isr.ids[i]].status.is_active) {
-            pw_fail(world, "D16: fenced node %d is in sync", state->isr.ids[i]);
-        }
-    }
-    pw_check_members(world, 0);
-}
-
 void pw_check_proposal(struct pw_world *world, struct pw_node *node, const struct stele_isr_change *change)
 {
     const struct stele_leader *leader = &node->leader;
@@ -256,6 +233,9 @@ static void check_converged(struct pw_world *world)
     struct pw_node *leader = &world->nodes[state->leader_id];
     if (state->isr.count != state->replicas.count) {
         pw_fail(world, "L2: %d of %d replicas in sync", state->isr.count, state->replicas.count);
+    }
+    if (state->adding.count + state->removing.count > 0) {
+        pw_fail(world, "L7: a reassignment is still in progress");
     }
     if (leader->leader.isr_state != STELE_ISR_COMMITTED) {
         pw_fail(world, "L4: a change of the set is still under way");

@@ -1,5 +1,6 @@
 /* The controller: the product's rules of change (replication/election.h) over a registry of a few lines, and a metadata
  * log whose records are committed as they are written. */
+#include "partition_rules.h"
 #include "partition_world.h"
 
 static struct stele_partition_view view_of(const struct pw_world *world)
@@ -55,14 +56,27 @@ static void write_state(struct pw_world *world, const struct stele_partition_sta
     pw_say(world, "controller: leader %d epoch %d/%d isr %d elr %d of %d (%d come, %d go)", next->leader_id,
            next->leader_epoch, next->partition_epoch, next->isr.count, next->elr.count, next->replicas.count,
            next->adding.count, next->removing.count);
-    pw_check_state(world, &old);
+    pw_check_members(world, 0);
+}
+
+static void check_outcome(struct pw_world *world, const struct stele_partition_change *change,
+                          const struct stele_partition_view *view, const struct stele_partition_outcome *outcome)
+{
+    const char *violation = partition_change_violation(&world->state, change, view, outcome);
+    if (violation != NULL) {
+        pw_fail(world, "%s", violation);
+    }
 }
 
 bool pw_controller_change(struct pw_world *world, const struct stele_partition_change *change)
 {
     struct stele_partition_view view = view_of(world);
     struct stele_partition_outcome outcome;
-    if (stele_partition_change(&world->state, change, &view, &outcome) != STELE_OK || outcome.changed == 0) {
+    if (stele_partition_change(&world->state, change, &view, &outcome) != STELE_OK) {
+        return false;
+    }
+    check_outcome(world, change, &view, &outcome);
+    if (outcome.changed == 0) {
         return false;
     }
     if (outcome.changed & STELE_CHANGED_UNCLEAN) {
@@ -226,8 +240,13 @@ static void take_alter(struct pw_world *world, const struct pw_event *event)
         struct stele_partition_view view = view_of(world);
         struct stele_partition_outcome outcome;
         answer.err = stele_alter_partition(&world->state, &request, &view, &outcome);
-        if ((answer.err == STELE_OK || answer.err == STELE_NEW_LEADER_ELECTED) && outcome.changed != 0) {
-            write_state(world, &outcome.next);
+        if (answer.err == STELE_OK || answer.err == STELE_NEW_LEADER_ELECTED) {
+            const struct stele_partition_change change = {
+                .has_isr = true, .isr = wish->isr, .lost_tail = wish->damaged};
+            check_outcome(world, &change, &view, &outcome);
+            if (outcome.changed != 0) {
+                write_state(world, &outcome.next);
+            }
         }
         answer.leader_epoch = world->state.leader_epoch;
         answer.partition_epoch = world->state.partition_epoch;

@@ -103,12 +103,7 @@ static void reassign(struct pw_world *world)
         change.target.ids[change.target.count++] = (first + i) % config->node_count;
     }
     change.reassign = pw_chance(world, 200) ? STELE_REASSIGN_CANCEL : STELE_REASSIGN_START;
-    int32_t copies = world->state.isr.count + world->state.elr.count;
     if (pw_controller_change(world, &change)) {
-        int32_t left = world->state.isr.count + world->state.elr.count;
-        if (left < copies && left < config->min_isr) {
-            pw_fail(world, "4.9.4: a reassignment leaves %d copies of what was committed", left);
-        }
         world->stats.reassigns++;
     }
 }

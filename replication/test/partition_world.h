@@ -299,7 +299,6 @@ void pw_clients_begin(struct pw_world *world);
 /* partition_check.c */
 void pw_check_append(struct pw_world *world, struct pw_node *node, int64_t base, int64_t end);
 void pw_check_watermark(struct pw_world *world, struct pw_node *node, int64_t old_hw);
-void pw_check_state(struct pw_world *world, const struct stele_partition_state *old);
 void pw_check_proposal(struct pw_world *world, struct pw_node *node, const struct stele_isr_change *change);
 void pw_check_ack(struct pw_world *world, const struct pw_event *event);
 void pw_check_node(struct pw_world *world, struct pw_node *node);

@@ -1,5 +1,7 @@
 /* Every rule of a partition change, by its number in the facts about Kafka's replication. */
+#include "base/prng.h"
 #include "replication/reassignment.h"
+#include "replication/test/partition_rules.h"
 #include "replication/test/partition_text.h"
 
 struct change_case {
@@ -368,9 +370,101 @@ static void test_no_cancel_takes_the_isr_below_the_minimum(void **unused)
     assert_true(accepted > 0 && refused > 0);
 }
 
+static struct stele_node_set random_replicas(struct stele_prng *prng)
+{
+    struct stele_node_set set = {.count = 0};
+    for (const int64_t count = stele_prng_range(prng, 1, 4); set.count < count;)
+        assert_true(stele_node_set_add(&set, (int32_t)stele_prng_range(prng, 1, 5)));
+    return set;
+}
+
+/* Changes the view or returns a change to ask for. */
+static struct stele_partition_change random_change(struct stele_prng *prng, const struct stele_partition_state *state,
+                                                   struct stele_partition_view *view)
+{
+    struct stele_partition_change change = {.unclean_leader_id = STELE_NO_NODE};
+    const int32_t id = state->replicas.ids[stele_prng_below(prng, (uint64_t)state->replicas.count)];
+    struct stele_replica_view *node = &view->nodes[stele_partition_view_find(view, id) - view->nodes];
+    const uint64_t kind = stele_prng_below(prng, 16);
+    if (kind < 2) {
+        node->is_active = false;
+    } else if (kind < 6) {
+        node->is_active = true;
+        node->is_offline = false;
+    } else if (kind == 6) { /* an unclean restart, or a failed log directory */
+        node->is_active = node->is_offline = stele_prng_chance(prng, 1, 3);
+        assert_true(stele_node_set_add(&change.lost_tail, id));
+    } else if (kind == 7) {
+        const int32_t min_isr = (int32_t)stele_prng_below(prng, 4);
+        view->min_isr = min_isr == 0 ? STELE_MIN_ISR_DEFAULT : min_isr;
+    } else if (kind == 8) {
+        change.mode = stele_prng_chance(prng, 1, 2) ? STELE_ELECT_PREFERRED : STELE_ELECT_UNCLEAN;
+    } else if (kind < 11) {
+        change.reassign = stele_prng_chance(prng, 1, 4) ? STELE_REASSIGN_CANCEL : STELE_REASSIGN_START;
+        change.target = random_replicas(prng);
+        change.may_lose_isr = stele_prng_chance(prng, 1, 16);
+    } else if (state->leader_id != STELE_NO_NODE) { /* the leader expands or shrinks the ISR */
+        change.has_isr = change.has_recovered = true;
+        change.isr = state->isr;
+        if (kind == 11 && id != state->leader_id)
+            stele_node_set_remove(&change.isr, id);
+        else if (stele_partition_view_accepts(view, id))
+            assert_true(stele_node_set_add(&change.isr, id));
+    }
+    return change;
+}
+
+/* Applies the change unless it is refused, and returns its STELE_CHANGED_ bits. */
+static uint32_t apply_checked(struct stele_partition_state *state, const struct stele_partition_change *change,
+                              const struct stele_partition_view *view)
+{
+    struct stele_partition_outcome outcome;
+    if (stele_partition_change(state, change, view, &outcome) != STELE_OK)
+        return 0;
+    const char *violation = partition_change_violation(state, change, view, &outcome);
+    if (violation != NULL) {
+        char before[PARTITION_TEXT_BYTES], after[PARTITION_TEXT_BYTES];
+        state_text(state, before);
+        state_text(&outcome.next, after);
+        fail_msg("%s: from %s to %s", violation, before, after);
+    }
+    *state = outcome.next;
+    return outcome.changed;
+}
+
+/* Covers what partition_sim does not draw: one or two replicas, a change of the replication factor or of
+ * min.insync.replicas, offline directories and forced reassignments. Once all nodes are back the partition recovers. */
+static void test_random_changes(void **unused)
+{
+    const uint32_t expected = FROM_ELR | UNCLEAN | SOLE | DONE | CANCELLED | EPOCH;
+    uint32_t reached = 0;
+    (void)unused;
+    for (uint64_t seed = 1; seed <= 2000; seed++) {
+        struct stele_prng prng;
+        struct stele_partition_state state;
+        struct stele_partition_view view = view_of_text("12345", STELE_MIN_ISR_DEFAULT);
+        stele_prng_init(&prng, seed, 0);
+        const struct stele_node_set replicas = random_replicas(&prng);
+        assert_ok(stele_partition_create(&replicas, &view, &state));
+        for (int i = 0; i < 100; i++) {
+            const struct stele_partition_change change = random_change(&prng, &state, &view);
+            reached |= apply_checked(&state, &change, &view);
+        }
+        view = view_of_text("12345", view.min_isr);
+        const struct stele_partition_change elect = change_of_text("u");
+        (void)apply_checked(&state, &elect, &view);
+        assert_int_not_equal(state.leader_id, STELE_NO_NODE);
+        const struct stele_partition_change expand = {.has_isr = true, .isr = state.replicas, .has_recovered = true};
+        (void)apply_checked(&state, &expand, &view);
+        assert_int_equal(state.isr.count, state.replicas.count);
+        assert_int_equal(state.adding.count + state.removing.count, 0);
+    }
+    assert_int_equal(reached & expected, expected);
+}
+
 int main(void)
 {
-    struct CMUnitTest tests[2 * STELE_ARRAY_LEN(CASES) + STELE_ARRAY_LEN(ELECTIONS) + 6];
+    struct CMUnitTest tests[2 * STELE_ARRAY_LEN(CASES) + STELE_ARRAY_LEN(ELECTIONS) + 7];
     size_t count = 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(CASES); i++) {
         void *initial = (void *)(uintptr_t)&CASES[i];
@@ -388,5 +482,6 @@ int main(void)
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_wants);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_soundness);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_no_cancel_takes_the_isr_below_the_minimum);
+    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_random_changes);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
