@@ -54,7 +54,7 @@ for line in table.splitlines():
         for name in re.findall(r"`([^`]+)`", cells[-1]):
             if why := look(match[1], name):
                 wrong.append(f"{match[1]}: {why}")
-        if len(cells) != 3 or not ("`" in cells[-1] or cells[-1].startswith("not of this ")):
+        if len(cells) != 3 or not ("`" in cells[-1] or cells[-1].startswith(("Not implemented: ", "Not applicable: "))):
             wrong.append(f"{match[1]}: no check, and no reason why not")
 for number in [f"S{i}" for i in range(1, 43)] + [f"B{i}" for i in range(1, 73)]:
     if number not in rows:
