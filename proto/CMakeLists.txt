@@ -22,8 +22,9 @@ stele_module(proto
         unpack.c
         unpack_lz4.c
         wire_strings.c
-        xxh32.c
     DEPS stele::base proto_messages PkgConfig::ZLIB PkgConfig::LZ4 PkgConfig::ZSTD ${SNAPPY_LIBRARY})
+find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED) # used header-only
+target_include_directories(stele_proto SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})
 
 if(NOT STELE_BUILD_TESTS)
     return()

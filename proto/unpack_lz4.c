@@ -14,10 +14,11 @@
  *   .   4  xxh32 of the content, only with its flag */
 #include "base/cursor.h"
 #include "proto/unpacked.h"
-#include "proto/xxh32.h"
 
 #include <lz4.h>
 #include <string.h>
+#define XXH_INLINE_ALL /* programs that link libstele.a need no -lxxhash */
+#include <xxhash.h>
 
 #define LZ4_MAGIC 0x184D2204U
 #define BLOCK_IS_STORED 0x80000000U
@@ -62,7 +63,7 @@ static bool read_header(struct frame *frame)
         (void)stele_read_bytes(reader, CONTENT_SIZE_BYTES);
     size_t descriptor_bytes = (size_t)(reader->at - descriptor);
     uint8_t check = stele_read_u8(reader);
-    if (reader->failed || check != (uint8_t)(stele_xxh32(descriptor, descriptor_bytes) >> 8))
+    if (reader->failed || check != (uint8_t)(XXH32(descriptor, descriptor_bytes, 0) >> 8))
         return false;
     if ((frame->flags & FLAG_VERSION_MASK) != FLAG_VERSION || (frame->flags & FLAG_INDEPENDENT) == 0)
         return false;
@@ -114,7 +115,7 @@ static enum stele_err append_block(struct stele_unpacked *out, struct frame *fra
     const uint8_t *bytes = stele_read_bytes(reader, count);
     bool has_checksum = (frame->flags & FLAG_BLOCK_CHECKSUM) != 0;
     uint32_t checksum = has_checksum ? read_le32(reader) : 0;
-    if (reader->failed || (has_checksum && checksum != stele_xxh32(bytes, count)))
+    if (reader->failed || (has_checksum && checksum != XXH32(bytes, count, 0)))
         return STELE_CORRUPT;
     return (size & BLOCK_IS_STORED) != 0 ? append_stored(out, bytes, count) : append_packed(out, frame, bytes, count);
 }

@@ -1,6 +1,5 @@
 #include "base/test/support.h"
 #include "proto/compress.h"
-#include "proto/xxh32.h"
 
 #include <string.h>
 
@@ -154,23 +153,6 @@ static void test_streams(void **state)
         else
             check_unpacks(c->codec, bytes, count, c->want, strlen(c->want));
     }
-}
-
-/* The checksum of LZ4 frames: below a stripe, of a whole stripe and more. */
-static void test_xxh32(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *text;
-        uint32_t hash;
-    } cases[] = {
-        {"", 0x02CC5D05U},
-        {"a", 0x550D7456U},
-        {"abc", 0x32D153FFU},
-        {ABC12, 0xE8FD894FU},
-    };
-    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++)
-        assert_true(stele_xxh32((const uint8_t *)cases[i].text, strlen(cases[i].text)) == cases[i].hash);
 }
 
 /* What we write begins and is cut into blocks as Kafka's writers do it. */
@@ -397,7 +379,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_streams, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_xxh32, setup, teardown),
         cmocka_unit_test_setup_teardown(test_formats, setup, teardown),
         cmocka_unit_test_setup_teardown(test_round_trip, setup, teardown),
         cmocka_unit_test_setup_teardown(test_levels, setup, teardown),
