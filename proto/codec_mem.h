@@ -1,4 +1,4 @@
-/* What packing and unpacking share: memory for the codecs' libraries, and the constants of two formats. */
+/* What packing and unpacking share: memory for the codecs' libraries, and the constants of the formats. */
 #ifndef STELE_PROTO_CODEC_MEM_H
 #define STELE_PROTO_CODEC_MEM_H
 
@@ -6,6 +6,9 @@
 
 /* zlib's largest window, with gzip's header and trailer around it. */
 enum { STELE_GZIP_WINDOW_BITS = 15 + 16, STELE_SNAPPY_MAGIC_BYTES = 8 };
+
+/* The high bit of an LZ4 block's size: the block is not compressed. */
+#define STELE_LZ4_BLOCK_IS_STORED 0x80000000U
 
 /* Magic, version 1, oldest compatible version 1. */
 static const uint8_t stele_snappy_header[16] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1};

@@ -4,8 +4,8 @@
 #include "base/cursor.h"
 #include "proto/codec_mem.h"
 
-#define LZ4F_STATIC_LINKING_ONLY
-#include <lz4frame.h>
+#include <lz4.h>
+#include <lz4hc.h>
 #include <snappy-c.h>
 #include <string.h>
 #include <zlib.h>
@@ -15,6 +15,7 @@
 enum {
     SNAPPY_BLOCK_BYTES = 32768,
     GZIP_LEVEL_MAX = 9,
+    LZ4_BLOCK_BYTES = 65536,
     LZ4_LEVEL_FAST = 9, /* Kafka's default; every other level of Kafka's is the high compressor */
     LZ4_LEVEL_HIGH_MIN = 3,
     ZSTD_LEVEL = 3,
@@ -36,11 +37,6 @@ enum stele_codec stele_codec_from_name(const char *name)
             return (enum stele_codec)codec;
     }
     return STELE_CODEC_COUNT;
-}
-
-static void *lz4_zeroed(void *mem, size_t bytes)
-{
-    return stele_mem_alloc(mem, STELE_MEM_CODEC, bytes);
 }
 
 /* Packing: each packer writes at most `capacity` bytes, which is its bound, and sets *out_count. */
@@ -96,39 +92,47 @@ static enum stele_err pack_snappy(const struct pack *pack, size_t *out_count)
     return STELE_OK;
 }
 
-static LZ4F_preferences_t lz4_preferences(int level)
+/* Magic, version 1 with independent blocks, blocks of up to 64 KiB, header checksum. See unpack_lz4.c. */
+static const uint8_t lz4_header[] = {0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82};
+
+/* The header, a size for each block, the input uncompressed, and the end mark. */
+static size_t lz4_bound(size_t count)
 {
-    LZ4F_preferences_t preferences = {0};
-    preferences.frameInfo.blockSizeID = LZ4F_max64KB;
-    preferences.frameInfo.blockMode = LZ4F_blockIndependent;
-    if (level != STELE_CODEC_LEVEL_DEFAULT && level != LZ4_LEVEL_FAST)
-        preferences.compressionLevel = level < LZ4_LEVEL_HIGH_MIN ? LZ4_LEVEL_HIGH_MIN : level;
-    return preferences;
+    return sizeof(lz4_header) + (count / LZ4_BLOCK_BYTES + 1) * 4 + count + 4;
 }
 
+static void put_le32(uint8_t *at, uint32_t value)
+{
+    stele_put_i32(at, (int32_t)__builtin_bswap32(value));
+}
+
+/* Writes the frame around the block API: the frame API accepts an allocator only through a function that upstream's
+ * shared library does not export. */
 static enum stele_err pack_lz4(const struct pack *pack, size_t *out_count)
 {
-    LZ4F_preferences_t preferences = lz4_preferences(pack->level);
-    LZ4F_CustomMem custom = {.customAlloc = stele_codec_alloc,
-                             .customCalloc = lz4_zeroed,
-                             .customFree = stele_codec_free,
-                             .opaqueState = pack->mem};
-    LZ4F_cctx *context = LZ4F_createCompressionContext_advanced(custom, LZ4F_VERSION);
-    if (context == NULL)
+    bool is_fast = pack->level == STELE_CODEC_LEVEL_DEFAULT || pack->level == LZ4_LEVEL_FAST;
+    int level = pack->level < LZ4_LEVEL_HIGH_MIN ? LZ4_LEVEL_HIGH_MIN : pack->level;
+    void *state = stele_codec_alloc(pack->mem, (size_t)(is_fast ? LZ4_sizeofState() : LZ4_sizeofStateHC()));
+    if (state == NULL)
         return STELE_NO_MEMORY;
-    size_t used = LZ4F_compressBegin(context, pack->out, pack->capacity, &preferences);
-    size_t last = used;
-    if (!LZ4F_isError(last)) {
-        last = LZ4F_compressUpdate(context, pack->out + used, pack->capacity - used, pack->bytes, pack->count, NULL);
-        used += LZ4F_isError(last) ? 0 : last;
+    uint8_t *at = pack->out;
+    memcpy(at, lz4_header, sizeof(lz4_header));
+    at += sizeof(lz4_header);
+    for (size_t done = 0; done < pack->count; done += LZ4_BLOCK_BYTES) {
+        const char *from = (const char *)pack->bytes + done;
+        char *to = (char *)at + 4;
+        int block = (int)stele_min_size(pack->count - done, LZ4_BLOCK_BYTES);
+        int packed = is_fast ? LZ4_compress_fast_extState(state, from, to, block, block - 1, 1)
+                             : LZ4_compress_HC_extStateHC(state, from, to, block, block - 1, level);
+        if (packed == 0) /* the block does not shrink */
+            memcpy(to, from, (size_t)block);
+        put_le32(at, packed == 0 ? (uint32_t)block | STELE_LZ4_BLOCK_IS_STORED : (uint32_t)packed);
+        at += 4 + (packed == 0 ? block : packed);
     }
-    if (!LZ4F_isError(last)) {
-        last = LZ4F_compressEnd(context, pack->out + used, pack->capacity - used, NULL);
-        used += LZ4F_isError(last) ? 0 : last;
-    }
-    (void)LZ4F_freeCompressionContext(context);
-    *out_count = used;
-    return LZ4F_isError(last) ? STELE_NO_MEMORY : STELE_OK;
+    stele_codec_free(pack->mem, state);
+    put_le32(at, 0);
+    *out_count = (size_t)(at + 4 - pack->out);
+    return STELE_OK;
 }
 
 static enum stele_err pack_zstd(const struct pack *pack, size_t *out_count)
@@ -144,17 +148,15 @@ static enum stele_err pack_zstd(const struct pack *pack, size_t *out_count)
     return ZSTD_isError(packed) ? STELE_NO_MEMORY : STELE_OK;
 }
 
-static size_t pack_bound(enum stele_codec codec, int level, size_t count)
+static size_t pack_bound(enum stele_codec codec, size_t count)
 {
-    LZ4F_preferences_t preferences;
     switch (codec) {
     case STELE_CODEC_GZIP:
         return compressBound(count) + 32; /* header and trailer of a gzip member instead of zlib's */
     case STELE_CODEC_SNAPPY:
         return snappy_bound(count);
     case STELE_CODEC_LZ4:
-        preferences = lz4_preferences(level);
-        return LZ4F_compressFrameBound(count, &preferences) + 64;
+        return lz4_bound(count);
     case STELE_CODEC_ZSTD:
         return ZSTD_compressBound(count);
     case STELE_CODEC_NONE:
@@ -189,7 +191,7 @@ enum stele_err stele_compress(struct stele_mem *mem, enum stele_codec codec, int
 {
     if (count > INT32_MAX)
         return STELE_TOO_LARGE;
-    size_t bound = pack_bound(codec, level, count);
+    size_t bound = pack_bound(codec, count);
     struct stele_buf *buf = stele_buf_new(mem, STELE_MEM_CODEC, prefix_bytes + bound);
     if (buf == NULL)
         return STELE_NO_MEMORY;

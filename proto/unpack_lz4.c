@@ -13,6 +13,7 @@
  *   .   4  0: end
  *   .   4  xxh32 of the content, only with its flag */
 #include "base/cursor.h"
+#include "proto/codec_mem.h"
 #include "proto/unpacked.h"
 
 #include <lz4.h>
@@ -21,7 +22,6 @@
 #include <xxhash.h>
 
 #define LZ4_MAGIC 0x184D2204U
-#define BLOCK_IS_STORED 0x80000000U
 
 enum {
     FLAG_DICTIONARY = 0x01,
@@ -109,7 +109,7 @@ static enum stele_err append_packed(struct stele_unpacked *out, const struct fra
 static enum stele_err append_block(struct stele_unpacked *out, struct frame *frame, uint32_t size)
 {
     struct stele_reader *reader = &frame->reader;
-    size_t count = size & ~BLOCK_IS_STORED;
+    size_t count = size & ~STELE_LZ4_BLOCK_IS_STORED;
     if (count > frame->block_bytes_max)
         return STELE_CORRUPT;
     const uint8_t *bytes = stele_read_bytes(reader, count);
@@ -117,7 +117,8 @@ static enum stele_err append_block(struct stele_unpacked *out, struct frame *fra
     uint32_t checksum = has_checksum ? read_le32(reader) : 0;
     if (reader->failed || (has_checksum && checksum != XXH32(bytes, count, 0)))
         return STELE_CORRUPT;
-    return (size & BLOCK_IS_STORED) != 0 ? append_stored(out, bytes, count) : append_packed(out, frame, bytes, count);
+    return (size & STELE_LZ4_BLOCK_IS_STORED) != 0 ? append_stored(out, bytes, count)
+                                                   : append_packed(out, frame, bytes, count);
 }
 
 enum stele_err stele_unpack_lz4(struct stele_unpacked *out, const uint8_t *bytes, size_t count)

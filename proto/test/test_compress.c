@@ -1,6 +1,7 @@
 #include "base/test/support.h"
 #include "proto/compress.h"
 
+#include <lz4frame.h>
 #include <string.h>
 
 enum { PLAIN_BYTES_MAX = 300000, KIB = 1024, MIB = 1024 * 1024 };
@@ -253,6 +254,38 @@ static void test_levels(void **state)
     }
 }
 
+static void check_lz4_reference_reads(const struct stele_buf *packed, size_t want_count)
+{
+    static uint8_t out[PLAIN_BYTES_MAX];
+    size_t out_count = sizeof(out), count = packed->count;
+    LZ4F_dctx *context;
+    assert_false(LZ4F_isError(LZ4F_createDecompressionContext(&context, LZ4F_VERSION)));
+    assert_int_equal(LZ4F_decompress(context, out, &out_count, packed->bytes, &count, NULL), 0);
+    (void)LZ4F_freeDecompressionContext(context);
+    assert_int_equal(count, packed->count);
+    assert_int_equal(out_count, want_count);
+    assert_memory_equal(out, plain, want_count);
+}
+
+/* We write LZ4 frames ourselves. The library's frame decoder reads them, from the fast and the high compressor. */
+static void test_lz4_frames(void **state)
+{
+    (void)state;
+    static const int levels[] = {STELE_CODEC_LEVEL_DEFAULT, 3};
+    for (int fill = 0; fill < FILL_COUNT; fill++) {
+        fill_plain((enum fill)fill, PLAIN_BYTES_MAX);
+        for (size_t level = 0; level < STELE_ARRAY_LEN(levels); level++) {
+            for (size_t i = 0; i < STELE_ARRAY_LEN(sizes); i++) {
+                struct stele_buf *packed = pack(STELE_CODEC_LZ4, levels[level], sizes[i]);
+                check_lz4_reference_reads(packed, sizes[i]);
+                if (fill == ZEROS && sizes[i] >= 100)
+                    assert_true(packed->count < sizes[i] / 2);
+                stele_buf_unref(packed);
+            }
+        }
+    }
+}
+
 /* A stream cut anywhere is refused; only between blocks of snappy, which has no end mark, it is a shorter one. */
 static void test_truncation(void **state)
 {
@@ -382,6 +415,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_formats, setup, teardown),
         cmocka_unit_test_setup_teardown(test_round_trip, setup, teardown),
         cmocka_unit_test_setup_teardown(test_levels, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_lz4_frames, setup, teardown),
         cmocka_unit_test_setup_teardown(test_truncation, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bombs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_claims, setup, teardown),
