@@ -1,11 +1,20 @@
 # Generated code: a target of its own without stele_flags. Its assertions repeat the compiler's type checks.
 find_program(PROTOC_C protoc-c REQUIRED)
+find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
 set(proto_out ${CMAKE_CURRENT_BINARY_DIR})
+set(generator ${PROJECT_SOURCE_DIR}/tools/generate_messages.py)
+set(generated ${proto_out}/stele.pb-c.c ${proto_out}/stele.pb-c.h ${proto_out}/stele_messages.h
+    ${proto_out}/private/stele_messages_codec.h)
 add_custom_command(
-    OUTPUT ${proto_out}/stele.pb-c.c ${proto_out}/stele.pb-c.h
-    COMMAND ${PROTOC_C} --c_out=${proto_out} -I ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/stele.proto
-    DEPENDS stele.proto VERBATIM)
-add_library(proto_messages STATIC ${proto_out}/stele.pb-c.c)
+    OUTPUT ${generated}
+    BYPRODUCTS ${proto_out}/stele.desc
+    COMMAND ${PROTOC_C} --c_out=${proto_out} --descriptor_set_out=${proto_out}/stele.desc --include_source_info
+        -I ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/stele.proto
+    COMMAND Python3::Interpreter ${generator} ${proto_out}/stele.desc ${proto_out}/stele_messages.h
+        ${proto_out}/private/stele_messages_codec.h
+    DEPENDS stele.proto ${generator} VERBATIM)
+# A target gets the generated headers, and waits for them, by linking stele::proto.
+add_library(proto_messages STATIC ${generated})
 target_include_directories(proto_messages SYSTEM PUBLIC ${proto_out})
 target_compile_definitions(proto_messages PRIVATE NDEBUG)
 target_link_libraries(proto_messages PUBLIC PkgConfig::PROTOBUF_C)
@@ -23,6 +32,7 @@ stele_module(proto
         unpack_lz4.c
         wire_strings.c
     DEPS stele::base proto_messages PkgConfig::ZLIB PkgConfig::LZ4 PkgConfig::ZSTD ${SNAPPY_LIBRARY})
+target_include_directories(stele_proto PRIVATE ${proto_out}/private)
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED) # used header-only
 target_include_directories(stele_proto SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})
 
@@ -37,7 +47,9 @@ stele_test(test/test_codec.c DEPS stele::proto)
 stele_test(test/test_frame.c DEPS stele::proto)
 add_test(NAME proto_lz4_symbols COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test/test_lz4_symbols.sh
     $<TARGET_FILE:stele_proto> ${CMAKE_C_COMPILER} ${LZ4_CFLAGS})
-set_tests_properties(proto_lz4_symbols PROPERTIES LABELS unit)
+add_test(NAME proto_generate_messages
+    COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/test/test_generate_messages.py ${PROTOC_C} ${generator})
+set_tests_properties(proto_lz4_symbols proto_generate_messages PROPERTIES LABELS unit)
 stele_fuzz(test/fuzz_frame.c DEPS stele::proto CORPUS test/corpus/frame)
 stele_fuzz(test/fuzz_metadata_record.c DEPS stele::proto CORPUS test/corpus/metadata_record)
 stele_fuzz(test/fuzz_record_batch.c DEPS stele::proto CORPUS test/corpus/record_batch)

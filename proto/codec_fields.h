@@ -1,15 +1,6 @@
-/* One row a field of stele.proto: how it goes between the plain struct and the generated one. codec.c and
- * metadata_record.c write a list of rows for each message and STELE_CODEC_MESSAGE makes both directions of it.
- * Row kinds: F(kind, field) for single values, F(list...) below for repeated ones; a field has one name everywhere.
- *
- *   int      integer, bool                     text     string, absent is ""
- *   err      enum stele_err <-> Kafka's number text0    string, absent is NULL
- *   choice   enum, refused beyond its last     uuid     16 bytes, absent is zero
- *   ints     int32 array (borrowed)            texts    array of strings (borrowed)
- *   list     array of messages                 int0     integer, 0 is left out
- *
- * In the made functions: `arena`, `plain` and `message` are the parameters; `status` is the
- * first failure (NO_MEMORY, MALFORMED), after which nothing more is followed. */
+/* Helpers for the conversions between plain structs and protobuf-c's, which tools/generate_messages.py writes to
+ * stele_messages_codec.h. Each message has <stem>_put (plain to protobuf-c) and <stem>_get (the reverse). Both borrow
+ * strings and integer arrays, and return NO_MEMORY or MALFORMED on failure. */
 #ifndef STELE_PROTO_CODEC_FIELDS_H
 #define STELE_PROTO_CODEC_FIELDS_H
 
@@ -57,65 +48,12 @@ static inline enum stele_err stele_codec_uuid_get(const ProtobufCBinaryData *dat
     return STELE_OK;
 }
 
-/* Plain to message. */
-#define STELE_PUT(kind, ...) STELE_PUT_##kind(__VA_ARGS__)
-#define STELE_PUT_int(field) (message->has_##field = 1, message->field = (__typeof__(message->field))plain->field);
-#define STELE_PUT_int0(field) (message->has_##field = plain->field != 0, message->field = plain->field);
-#define STELE_PUT_err(field) (message->has_##field = 1, message->field = stele_err_wire(plain->field));
-#define STELE_PUT_choice(field, last) STELE_PUT_int(field)
-#define STELE_PUT_text(field) message->field = stele_codec_borrow(plain->field != NULL ? plain->field : "");
-#define STELE_PUT_text0(field) message->field = stele_codec_borrow(plain->field);
-#define STELE_PUT_uuid(field) stele_codec_uuid_put(&message->field, &message->has_##field, &plain->field);
-#define STELE_PUT_ints(field, count)                                                                                   \
-    (message->field = stele_codec_borrow(plain->field), message->n_##field = plain->count);
-#define STELE_PUT_texts(field, count) STELE_PUT_ints(field, count)
-#define STELE_PUT_list(field, count, stem)                                                                             \
-    if (status == STELE_OK)                                                                                            \
-        status = stem##_put_all(arena, plain->field, plain->count, &message->field, &message->n_##field);
+static inline enum stele_err stele_codec_err_get(int32_t code)
+{
+    return code >= INT16_MIN && code <= INT16_MAX ? stele_err_from_wire((int16_t)code) : STELE_UNKNOWN_SERVER_ERROR;
+}
 
-/* Message to plain. */
-#define STELE_GET(kind, ...) STELE_GET_##kind(__VA_ARGS__)
-#define STELE_GET_int(field) plain->field = (__typeof__(plain->field))message->field;
-#define STELE_GET_int0(field) STELE_GET_int(field)
-#define STELE_GET_err(field)                                                                                           \
-    plain->field = message->field >= INT16_MIN && message->field <= INT16_MAX                                          \
-                       ? stele_err_from_wire((int16_t)message->field)                                                  \
-                       : STELE_UNKNOWN_SERVER_ERROR;
-#define STELE_GET_choice(field, last)                                                                                  \
-    if (message->field < 0 || message->field > (int32_t)(last))                                                        \
-        status = STELE_MALFORMED;                                                                                      \
-    plain->field = (__typeof__(plain->field))message->field;
-#define STELE_GET_text(field) plain->field = message->field != NULL ? message->field : "";
-#define STELE_GET_text0(field) plain->field = message->field;
-#define STELE_GET_uuid(field)                                                                                          \
-    if (status == STELE_OK)                                                                                            \
-        status = stele_codec_uuid_get(&message->field, message->has_##field, &plain->field);
-#define STELE_GET_ints(field, count) (plain->field = message->field, plain->count = message->n_##field);
-#define STELE_GET_texts(field, count)                                                                                  \
-    (plain->field = (const char *const *)message->field, plain->count = message->n_##field);
-#define STELE_GET_list(field, count, stem)                                                                             \
-    if (status == STELE_OK)                                                                                            \
-        status = stem##_get_all(arena, message->field, message->n_##field, &plain->field, &plain->count);
-
-/* Both directions of one message. */
-#define STELE_CODEC_MESSAGE(stem, Plain, Message, FIELDS)                                                              \
-    static inline enum stele_err stem##_put(struct stele_arena *arena, const Plain *plain, Message *message)           \
-    {                                                                                                                  \
-        enum stele_err status = STELE_OK;                                                                              \
-        (void)arena;                                                                                                   \
-        stele__wire__##stem##__init(message);                                                                          \
-        FIELDS(STELE_PUT)                                                                                              \
-        return status;                                                                                                 \
-    }                                                                                                                  \
-    static inline enum stele_err stem##_get(struct stele_arena *arena, const Message *message, Plain *plain)           \
-    {                                                                                                                  \
-        enum stele_err status = STELE_OK;                                                                              \
-        (void)arena;                                                                                                   \
-        FIELDS(STELE_GET)                                                                                              \
-        return status;                                                                                                 \
-    }
-
-/* Both directions of an array of it. The generated array is of pointers into one block of messages. */
+/* Both directions of an array of messages. The generated array is of pointers into one block of messages. */
 #define STELE_CODEC_ARRAY(stem, Plain, Message)                                                                        \
     static inline enum stele_err stem##_put_all(struct stele_arena *arena, const Plain *plains, size_t count,          \
                                                 Message ***out_messages, size_t *out_count)                            \

@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/vfs.h"
 #include "node/core/peer_list.h"
-#include "proto/api_peer.h"
+#include "proto/api.h"
 
 #define STELE_FORMATION_FILE "cluster-formation"
 

@@ -1,4 +1,4 @@
-/* Samples of the messages of proto/api_peer.h. */
+/* Samples of the messages between nodes and for cluster administration. */
 #ifndef STELE_PROTO_TEST_SAMPLES_PEER_H
 #define STELE_PROTO_TEST_SAMPLES_PEER_H
 

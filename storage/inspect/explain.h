@@ -5,7 +5,7 @@
 #define STELE_STORAGE_EXPLAIN_H
 
 #include "base/arena.h"
-#include "proto/api_admin.h"
+#include "proto/api.h"
 #include "storage/log/log.h"
 #include "storage/log/retention.h"
 
