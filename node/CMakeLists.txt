@@ -1,11 +1,16 @@
 stele_module(node
     SOURCES
         api/dispatch.c
+        api/forward_call.c
         api/handle_admin.c
+        api/handle_alter_partition.c
         api/handle_delete_records.c
         api/handle_describe_cluster.c
         api/handle_describe_topic.c
+        api/handle_elect_leaders.c
         api/handle_fetch.c
+        api/handle_form.c
+        api/handle_hello.c
         api/handle_list_offsets.c
         api/handle_log.c
         api/handle_log_dirs.c
@@ -14,16 +19,17 @@ stele_module(node
         api/handle_produce.c
         api/handle_producer_id.c
         api/handle_quorum.c
+        api/handle_reassign.c
         api/handle_replica_fetch.c
         api/handle_settings.c
         api/handle_status.c
         api/handle_update_level.c
         api/handle_voters.c
         api/turn_call.c
-        broker/controller_rounds.c
-        broker/controller_settings.c
+        broker/broker.c
+        broker/broker_rounds.c
+        broker/broker_settings.c
         broker/forward.c
-        broker/forward_api.c
         broker/isr_wishes.c
         broker/life.c
         broker/moves.c
@@ -33,12 +39,11 @@ stele_module(node
         broker/removal.c
         broker/setting_shadows.c
         broker/told_nodes.c
+        broker/topic_change.c
         controller.c
         controller/active.c
-        controller/active_elections.c
         controller/active_nodes.c
         controller/active_partitions.c
-        controller/active_reassign.c
         controller/active_recovery.c
         controller/active_scan.c
         controller/log_inquiry.c
@@ -46,22 +51,27 @@ stele_module(node
         controller/topic_place.c
         controller/topic_remove.c
         controller_life.c
+        core/context.c
         core/listeners.c
         core/nodes.c
         core/peer_list.c
+        core/route.c
         core/settings.c
         core/shard.c
         core/slowlog.c
+        core/stages.c
         core/throttle.c
         metadata/metadata_image.c
         metadata/metadata_image_cluster.c
         metadata/metadata_image_settings.c
+        metadata/metadata_replay.c
         metadata/metadata_snapshot.c
         metadata/metadata_tail.c
         net/authorize.c
         net/departure.c
         net/session.c
         node.c
+        node_status.c
         observe/metrics_text.c
         observe/observe.c
         observe/observe_cluster.c
@@ -73,6 +83,7 @@ stele_module(node
         partition/partition_doubt.c
         partition/partition_flush.c
         partition/partition_follow.c
+        partition/partition_handle.c
         partition/partition_integrity.c
         partition/partition_move.c
         partition/partition_name.c
@@ -82,6 +93,7 @@ stele_module(node
         partition/partition_replica.c
         partition/partition_suspend.c
         partition/partition_truncate.c
+        partition/partitions.c
         partition/replica_fetcher.c
         partition/replica_session.c
         quorum/clock_monitor.c
@@ -89,10 +101,11 @@ stele_module(node
         quorum/formation_file.c
         quorum/leader_search.c
         quorum/metadata_install.c
+        quorum/metadata_load.c
         quorum/metadata_log.c
         quorum/metadata_quorum.c
-        quorum/metadata_replay.c
         quorum/metadata_serve.c
+        quorum/peer_address.c
         quorum/peers.c
     DEPS stele::storage stele::replication)
 

@@ -4,7 +4,7 @@
 #include "node/broker/setting_shadows.h"
 #include "node/controller.h"
 #include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/partition/partitions.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -17,40 +17,41 @@ static struct stele_controller *control_of(struct stele_job *job)
 static void run(struct stele_controller *control, void (*work)(struct stele_job *), void (*done)(struct stele_job *))
 {
     control->job = (struct stele_job){.work = work, .done = done};
-    stele_controller_job(control, &control->job);
+    stele_node_dirs_job(control->node, &control->job);
 }
 
 static void start_failed(struct stele_controller *control, enum stele_err err)
 {
-    struct stele_node *node = control->node;
+    struct stele_node_context *node = control->node;
     if (control->error.text[0] == 0)
         (void)stele_error_set(&control->error, err, "the node cannot start: %s", stele_err_text(err));
     control->error.err = err;
-    control->state = STELE_CONTROLLER_FAILED;
+    control->node->phase = STELE_PHASE_FAILED;
     node->options.ready(node->options.arg, err, &control->error);
 }
 
 /* Step 5: everything that could be opened is open. */
 static void serve(struct stele_controller *control)
 {
-    struct stele_node *node = control->node;
-    control->state = STELE_CONTROLLER_SERVING;
-    stele_clock_monitor_start(&control->clock, control);
-    stele_life_serve(&control->life);
+    struct stele_node_context *node = control->node;
+    control->node->phase = STELE_PHASE_SERVING;
+    stele_clock_monitor_start(&control->clock, &control->mlog, &control->peers);
+    stele_life_serve(&control->broker.life);
     node->has_cluster_id = true;
     node->is_ready = true;
-    stele_controller_begin_rounds(control);
-    stele_controller_take_new_settings(control); /* of records that came meanwhile */
-    stele_setting_shadows_log(control);
-    stele_reconcile_stir(&control->reconcile);
-    stele_moves_resume(control);
+    stele_broker_begin_rounds(&control->broker);
+    stele_broker_take_new_settings(&control->broker); /* of records that came meanwhile */
+    stele_setting_shadows_log(&control->broker);
+    stele_reconcile_stir(&control->broker.reconcile);
+    stele_moves_resume(&control->broker);
     node->options.ready(node->options.arg, STELE_OK, NULL);
     if (control->wants_stop)
         stele_controller_stop(control);
 }
 
-static void partitions_opened(struct stele_controller *control, enum stele_err err)
+static void partitions_opened(struct stele_broker *broker, enum stele_err err)
 {
+    struct stele_controller *control = STELE_CONTAINER_OF(broker, struct stele_controller, broker);
     if (err == STELE_OK)
         serve(control);
     else
@@ -65,35 +66,35 @@ static void format_done(struct stele_job *job)
         start_failed(control, control->job_err);
         return;
     }
-    stele_life_begin(&control->life);
-    stele_reconcile_begin(&control->reconcile, partitions_opened);
+    stele_life_begin(&control->broker.life);
+    stele_reconcile_begin(&control->broker.reconcile, partitions_opened);
 }
 
 static void format_work(struct stele_job *job)
 {
     struct stele_controller *control = control_of(job);
-    const struct stele_node *node = control->node;
-    control->job_err = stele_log_dirs_format(control->dirs, node->cluster_id, node->node_id);
+    const struct stele_node_context *node = control->node;
+    control->job_err = stele_log_dirs_format(control->node->log_dirs, node->cluster_id, node->node_id);
 }
 
 /* Step 3: the image holds all that was ever committed, a FORMAT record at least. */
 static void formatted(struct stele_controller *control)
 {
-    struct stele_node *node = control->node;
+    struct stele_node_context *node = control->node;
     struct stele_meta_properties properties;
     const char *cluster_id = control->mlog.image.cluster_id;
-    bool has_identity = stele_log_dirs_identity(control->dirs, &properties);
+    bool has_identity = stele_log_dirs_identity(control->node->log_dirs, &properties);
     if (has_identity && strcmp(properties.cluster_id, cluster_id) != 0) {
-        start_failed(control,
-                     stele_error_set(&control->error, STELE_FOREIGN,
-                                     "%s belongs to cluster %s, and the metadata log in it to cluster %s: it "
-                                     "was put together from two; restore the one or the other from a copy",
-                                     stele_log_dirs_path(control->dirs, 0), properties.cluster_id, cluster_id));
+        start_failed(control, stele_error_set(&control->error, STELE_FOREIGN,
+                                              "%s belongs to cluster %s, and the metadata log in it to cluster %s: it "
+                                              "was put together from two; restore the one or the other from a copy",
+                                              stele_log_dirs_path(control->node->log_dirs, 0), properties.cluster_id,
+                                              cluster_id));
         return;
     }
     if (strcmp(node->cluster_id, cluster_id) != 0) /* who forms a cluster tells it already, on every shard */
         (void)snprintf(node->cluster_id, sizeof(node->cluster_id), "%s", cluster_id);
-    stele_controller_take_settings(control);
+    stele_broker_take_settings(&control->broker);
     run(control, format_work, format_done);
 }
 
@@ -116,13 +117,13 @@ static bool draw_ids(struct stele_controller *control, struct stele_uuid *out_di
 {
     struct stele_env *env = control->shard->env;
     struct stele_meta_properties properties;
-    bool has_identity = stele_log_dirs_identity(control->dirs, &properties), is_usable = false;
+    bool has_identity = stele_log_dirs_identity(control->node->log_dirs, &properties), is_usable = false;
     if (has_identity && control->mlog.image.cluster_id == NULL) {
         start_failed(control, stele_error_set(&control->error, STELE_CORRUPT,
                                               "%s has a " STELE_META_PROPERTIES_FILE
                                               " but no metadata log: restore " STELE_METADATA_TOPIC_NAME
                                               "-0 from a copy, or choose another directory",
-                                              stele_log_dirs_path(control->dirs, 0)));
+                                              stele_log_dirs_path(control->node->log_dirs, 0)));
         return false;
     }
     if (has_identity &&
@@ -134,7 +135,7 @@ static bool draw_ids(struct stele_controller *control, struct stele_uuid *out_di
         *out_directory_id = stele_uuid_make(high, low, &is_usable);
     }
     if (!has_identity)
-        stele_log_dirs_set_id(control->dirs, 0, out_directory_id);
+        stele_log_dirs_set_id(control->node->log_dirs, 0, out_directory_id);
     is_usable = control->mlog.image.cluster_id != NULL;
     while (!is_usable) {
         uint64_t high = env->ops->random(env), low = env->ops->random(env);
@@ -170,8 +171,8 @@ static void take_part(struct stele_controller *control)
                                        .cluster_id = file->cluster_id};
     for (int i = 0; i < file->peers.count; i++)
         start.peers.ids[start.peers.count++] = i + 1;
-    if (!stele_log_dirs_identity(control->dirs, &properties))
-        stele_log_dirs_set_id(control->dirs, 0, &file->directory_id);
+    if (!stele_log_dirs_identity(control->node->log_dirs, &properties))
+        stele_log_dirs_set_id(control->node->log_dirs, 0, &file->directory_id);
     if (control->begin.history_count == 0) /* it was not formed when the log was read: the log is empty */
         control->begin.history[control->begin.history_count++] =
             (struct stele_voters_at){.offset = -1, .voters = file->voters};
@@ -181,7 +182,7 @@ static void take_part(struct stele_controller *control)
 
 void stele_controller_formed(struct stele_controller *control)
 {
-    struct stele_node *node = control->node;
+    struct stele_node_context *node = control->node;
     const struct stele_formation_file *file = &control->formation.file;
     stele_uuid_text(&file->cluster_id, node->cluster_id);
     node->has_cluster_id = true;
@@ -201,14 +202,14 @@ static bool may_form(struct stele_controller *control)
 {
     struct stele_meta_properties properties;
     const struct stele_formation_file *file = &control->formation.file;
-    bool has_identity = stele_log_dirs_identity(control->dirs, &properties);
+    bool has_identity = stele_log_dirs_identity(control->node->log_dirs, &properties);
     bool is_used = has_identity || control->begin.has_election || stele_log_end_offset(control->mlog.log) > 0;
     if (file->stage == STELE_FORM_FORMED || !is_used)
         return true;
     start_failed(control, stele_error_set(&control->error, STELE_FOREIGN,
                                           "%s holds a node that was started without --peers: start it so, or give an "
                                           "empty directory with --data",
-                                          stele_log_dirs_path(control->dirs, 0)));
+                                          stele_log_dirs_path(control->node->log_dirs, 0)));
     return false;
 }
 
@@ -217,17 +218,18 @@ static void peer_changed(struct stele_peers *peers, struct stele_peer *peer, boo
     struct stele_controller *control = STELE_CONTAINER_OF(peers, struct stele_controller, peers);
     stele_active_nodes_peer_changed(&control->active_nodes, peer, was_up);
     if (!peer->is_up)
-        stele_life_shaken(&control->life, peer->node_id);
+        stele_life_shaken(&control->broker.life, peer->node_id);
 }
 
 static void join_cluster(struct stele_controller *control)
 {
-    struct stele_node *node = control->node;
+    struct stele_node_context *node = control->node;
     if (!may_form(control))
         return;
+    node->is_clustered = true;
     stele_peers_init(&control->peers, control->shard, &control->mlog, &control->formation.file.peers);
-    stele_isr_wishes_begin(&control->wishes, control);
-    stele_forward_open(&control->forward, control);
+    stele_isr_wishes_begin(&control->broker.wishes, &control->broker);
+    stele_forward_open(&control->forward, &control->active);
     control->peers.changed = peer_changed;
     if (node->options.open != NULL)
         node->options.open(node->options.arg);
@@ -240,7 +242,7 @@ static void join_cluster(struct stele_controller *control)
 static void trace_leader(struct stele_controller *control)
 {
     const struct stele_election_state *election = &control->mlog.quorum.election;
-    if (!control->mlog.is_running || control->peers.shard == NULL || election->leader_id == STELE_NO_NODE ||
+    if (!control->mlog.is_running || !control->node->is_clustered || election->leader_id == STELE_NO_NODE ||
         control->traced_epoch == election->epoch)
         return;
     control->traced_epoch = election->epoch;
@@ -256,15 +258,15 @@ void stele_controller_metadata_changed(struct stele_controller *control)
     stele_active_look(&control->active);
     stele_active_scan_look(&control->scan);
     stele_active_recovery_look(&control->recovery);
-    stele_isr_wishes_look(&control->wishes);
+    stele_isr_wishes_look(&control->broker.wishes);
     stele_active_nodes_look(&control->active_nodes);
-    stele_life_look(&control->life);
-    if (control->state == STELE_CONTROLLER_SERVING) {
-        stele_controller_take_new_settings(control);
-        stele_reconcile_stir(&control->reconcile);
+    stele_life_look(&control->broker.life);
+    if (control->node->phase == STELE_PHASE_SERVING) {
+        stele_broker_take_new_settings(&control->broker);
+        stele_reconcile_stir(&control->broker.reconcile);
     }
     stele_forward_look(&control->forward); /* last: who is answered finds everything taken over */
-    if (control->state != STELE_CONTROLLER_STARTING || control->is_formatted ||
+    if (control->node->phase != STELE_PHASE_STARTING || control->is_formatted ||
         !stele_metadata_log_is_current(&control->mlog))
         return;
     control->is_formatted = true;
@@ -275,12 +277,12 @@ void stele_controller_metadata_changed(struct stele_controller *control)
 void stele_controller_metadata_failed(struct stele_controller *control, enum stele_err err)
 {
     stele_metadata_log_halt(&control->mlog);
-    if (control->state == STELE_CONTROLLER_STARTING && !control->is_formatted) {
+    if (control->node->phase == STELE_PHASE_STARTING && !control->is_formatted) {
         if (control->mlog.apply_error.text[0] != 0)
             (void)stele_error_set(&control->error, err, "%s", control->mlog.apply_error.text);
         start_failed(control, err);
     } else {
-        stele_controller_fatal(control, err, "the metadata log " STELE_METADATA_TOPIC_NAME "-0 failed");
+        stele_node_fatal(control->node, err, "the metadata log " STELE_METADATA_TOPIC_NAME "-0 failed");
     }
 }
 
@@ -307,8 +309,8 @@ static enum stele_err open_metadata(struct stele_controller *control)
         .env = control->shard->env, .dir = path, .name = STELE_METADATA_TOPIC_NAME "-0", .was_clean = true};
     open.high_watermark = -1;
     bool is_found = false, is_named = false;
-    for (int i = 0; i < stele_log_dirs_found_count(control->dirs); i++) {
-        const struct stele_found_log *found = stele_log_dirs_found(control->dirs, i);
+    for (int i = 0; i < stele_log_dirs_found_count(control->node->log_dirs); i++) {
+        const struct stele_found_log *found = stele_log_dirs_found(control->node->log_dirs, i);
         if (strcmp(found->topic, STELE_METADATA_TOPIC_NAME) != 0 || found->partition != 0 || found->dir != 0)
             continue;
         is_found = true;
@@ -320,8 +322,9 @@ static enum stele_err open_metadata(struct stele_controller *control)
     }
     struct stele_uuid topic_id = stele_metadata_topic_id();
     enum stele_err err =
-        is_found ? stele_path_join(path, stele_log_dirs_path(control->dirs, 0), STELE_METADATA_TOPIC_NAME "-0")
-                 : stele_log_dirs_create(control->dirs, 0, STELE_METADATA_TOPIC_NAME, 0, &topic_id, path);
+        is_found
+            ? stele_path_join(path, stele_log_dirs_path(control->node->log_dirs, 0), STELE_METADATA_TOPIC_NAME "-0")
+            : stele_log_dirs_create(control->node->log_dirs, 0, STELE_METADATA_TOPIC_NAME, 0, &topic_id, path);
     stele_metadata_log_config(&open.config);
     if (err == STELE_OK && !is_named) /* before a recovery point says so */
         err = stele_partition_metadata_write(control->shard->env->vfs, path, &topic_id, true);
@@ -339,29 +342,30 @@ static enum stele_err open_metadata(struct stele_controller *control)
     if (err == STELE_OK && stele_log_recovery_point(control->opened) < stele_log_end_offset(control->opened))
         err = stele_log_flush(control->opened);
     if (err == STELE_OK) /* the directory's entry, before anything rests on it */
-        err = control->shard->env->vfs->ops->sync_dir(control->shard->env->vfs, stele_log_dirs_path(control->dirs, 0));
+        err = control->shard->env->vfs->ops->sync_dir(control->shard->env->vfs,
+                                                      stele_log_dirs_path(control->node->log_dirs, 0));
     return err;
 }
 
 static void open_work(struct stele_job *job)
 {
     struct stele_controller *control = control_of(job);
-    struct stele_node *node = control->node;
+    struct stele_node_context *node = control->node;
     struct stele_log_dirs_options options = {.env = control->shard->env,
                                              .paths = (const char *const *)node->dir_paths,
                                              .count = node->dir_count,
                                              .reserve_bytes = node->limits.reserve_bytes,
                                              .node_id = node->node_id};
     control->error.text[0] = 0;
-    control->job_err = stele_log_dirs_open(&options, &control->dirs, &control->error);
+    control->job_err = stele_log_dirs_open(&options, &control->node->log_dirs, &control->error);
     if (control->job_err == STELE_OK)
         control->job_err = open_metadata(control);
 }
 
 void stele_controller_start(struct stele_controller *control)
 {
-    STELE_ASSERT(control->state == STELE_CONTROLLER_NEW);
-    control->state = STELE_CONTROLLER_STARTING;
+    STELE_ASSERT(control->node->phase == STELE_PHASE_NEW);
+    control->node->phase = STELE_PHASE_STARTING;
     run(control, open_work, open_done);
 }
 
@@ -370,29 +374,30 @@ void stele_controller_start(struct stele_controller *control)
 static void stopped(struct stele_job *job)
 {
     struct stele_controller *control = control_of(job);
-    struct stele_node *node = control->node;
-    control->state = STELE_CONTROLLER_STOPPED;
-    stele_log_dirs_close(control->dirs);
-    control->dirs = NULL;
+    struct stele_node_context *node = control->node;
+    control->node->phase = STELE_PHASE_STOPPED;
+    stele_log_dirs_close(control->node->log_dirs);
+    control->node->log_dirs = NULL;
     node->options.stopped(node->options.arg, control->job_err);
 }
 
 static void mark_work(struct stele_job *job)
 {
     struct stele_controller *control = control_of(job);
-    struct stele_node *node = control->node;
+    struct stele_node_context *node = control->node;
     for (int i = 0; i < node->dir_count; i++) {
-        if (node->dirs[i].has_failed_log || stele_log_dirs_is_offline(control->dirs, i))
+        if (node->dirs[i].has_failed_log || stele_log_dirs_is_offline(control->node->log_dirs, i))
             continue;
-        enum stele_err err = stele_log_dirs_mark_clean(control->dirs, i, node->node_epoch);
+        enum stele_err err = stele_log_dirs_mark_clean(control->node->log_dirs, i, node->node_epoch);
         if (err != STELE_OK)
             control->job_err = err;
     }
 }
 
 /* The marker says that nothing needs to be recovered: never without the checkpoints. */
-static void last_checkpoint_done(struct stele_controller *control, enum stele_err err)
+static void last_checkpoint_done(struct stele_broker *broker, enum stele_err err)
 {
+    struct stele_controller *control = STELE_CONTAINER_OF(broker, struct stele_controller, broker);
     control->job_err = err;
     if (err == STELE_OK) {
         run(control, mark_work, stopped);
@@ -429,7 +434,7 @@ static void stop_taken(struct stele_quorum_input *input, const struct stele_quor
 static void resign(struct stele_controller *control)
 {
     control->has_told_stop = true;
-    if (control->peers.shard == NULL || !control->mlog.is_running)
+    if (!control->node->is_clustered || !control->mlog.is_running)
         return;
     control->has_told_stop = false;
     control->stop_input = (struct stele_quorum_input){.event = {.kind = STELE_QUORUM_STOP}, .done = stop_taken};
@@ -440,32 +445,55 @@ static void resign(struct stele_controller *control)
 static bool has_resigned(const struct stele_controller *control)
 {
     return control->has_told_stop &&
-           (control->has_waited || control->peers.shard == NULL || control->mlog.quorum.role != STELE_QUORUM_RESIGNED ||
+           (control->has_waited || !control->node->is_clustered || control->mlog.quorum.role != STELE_QUORUM_RESIGNED ||
             control->mlog.quorum.end_retry_ms == INT64_MAX);
 }
 
-static void shard_stopped(struct stele_shard *shard)
+static void shard_stopped(struct stele_task *task)
 {
-    struct stele_controller *control = &shard->node->control;
+    struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_shard, stop_task);
+    struct stele_controller *control = &STELE_CONTAINER_OF(shard->node, struct stele_node, context)->control;
     control->stopping_shards--;
     stele_controller_check_stopped(control);
 }
 
+void stele_controller_check_shard_stopped(struct stele_shard *shard)
+{
+    if (shard->session_count > 0 || !stele_list_is_empty(&shard->departures) || !stele_partitions_close(shard))
+        return;
+    shard->stop_task.run = shard_stopped;
+    stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &shard->stop_task);
+}
+
+/* On a data shard: refuses new work, lets what is under way end, then closes connections and logs. */
+static void stop_shard(struct stele_task *task)
+{
+    struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_shard, stop_task);
+    shard->is_stopping = true;
+    stele_partitions_stop(shard);
+    struct stele_list *at = shard->sessions.next;
+    while (at != &shard->sessions) {
+        struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);
+        at = at->next; /* only this session can go away in the call */
+        stele_session_stop(session);
+    }
+    stele_shard_check_stopped(shard);
+}
+
 void stele_controller_check_stopped(struct stele_controller *control)
 {
-    if (control->state != STELE_CONTROLLER_STOPPING || control->stopping_shards > 0 || control->round != NULL ||
-        control->is_measuring || !stele_reconcile_is_idle(&control->reconcile) ||
-        !stele_metadata_log_is_idle(&control->mlog) || control->formation.is_writing || control->is_closing ||
-        !has_resigned(control))
+    if (control->node->phase != STELE_PHASE_STOPPING || control->stopping_shards > 0 ||
+        !stele_broker_is_idle(&control->broker) || !stele_metadata_log_is_idle(&control->mlog) ||
+        control->formation.is_writing || control->is_closing || !has_resigned(control))
         return;
     control->is_closing = true;
     stele_timer_cancel(control->shard->wheel, &control->stop_timer);
     stele_metadata_log_halt(&control->mlog);
     stele_active_scan_end(&control->scan);
     stele_active_recovery_stop(&control->recovery);
-    stele_isr_wishes_end(&control->wishes);
+    stele_isr_wishes_end(&control->broker.wishes);
     stele_forward_end(&control->forward);
-    stele_life_end(&control->life);
+    stele_life_end(&control->broker.life);
     stele_active_nodes_end(&control->active_nodes);
     stele_leader_search_end(&control->search);
     stele_clock_monitor_stop(&control->clock);
@@ -476,36 +504,39 @@ void stele_controller_check_stopped(struct stele_controller *control)
         stopped(&control->job);
         return;
     }
-    bool has_begun = stele_controller_checkpoint(control, last_checkpoint_done);
+    bool has_begun = stele_broker_checkpoint(&control->broker, last_checkpoint_done);
     STELE_ASSERT(has_begun);
 }
 
 void stele_controller_stop(struct stele_controller *control)
 {
-    struct stele_node *node = control->node;
-    if (control->state == STELE_CONTROLLER_STARTING)
+    struct stele_node_context *node = control->node;
+    if (control->node->phase == STELE_PHASE_STARTING)
         control->wants_stop = true;
     /* A start that waits for other nodes may be given up at any time, another at its end. */
-    if ((control->state != STELE_CONTROLLER_SERVING && !control->is_joining) || control->is_leaving)
+    if ((control->node->phase != STELE_PHASE_SERVING && !control->is_joining) || control->is_leaving)
         return;
     control->is_joining = false;
     control->is_leaving = true;
     stele_formation_end(&control->formation);
     stele_trace(control->shard->env, STELE_TRACE_NODE_STOPPING, NULL, "it was asked to", node->node_id, 0, 0);
-    stele_life_leave(&control->life);
+    stele_life_leave(&control->broker.life);
 }
 
-void stele_controller_left(struct stele_controller *control)
+void stele_controller_left(struct stele_broker *broker)
 {
-    struct stele_node *node = control->node;
-    control->state = STELE_CONTROLLER_STOPPING;
-    stele_timer_cancel(control->shard->wheel, &control->checkpoint_timer);
-    stele_timer_cancel(control->shard->wheel, &control->space_timer);
+    struct stele_controller *control = STELE_CONTAINER_OF(broker, struct stele_controller, broker);
+    struct stele_node_context *node = control->node;
+    control->node->phase = STELE_PHASE_STOPPING;
+    stele_timer_cancel(control->shard->wheel, &control->broker.checkpoint_timer);
+    stele_timer_cancel(control->shard->wheel, &control->broker.space_timer);
     stele_forward_stop(&control->forward);
-    stele_timer_cancel(control->shard->wheel, &control->settings_timer);
+    stele_timer_cancel(control->shard->wheel, &control->broker.settings_timer);
     control->stopping_shards = node->shard_count - 1;
-    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++)
-        stele_shard_stop(&node->shards[i], shard_stopped);
-    stele_reconcile_stop(&control->reconcile);
+    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {
+        node->shards[i].stop_task.run = stop_shard;
+        stele_shard_send(control->shard, &node->shards[i], &node->shards[i].stop_task);
+    }
+    stele_reconcile_stop(&control->broker.reconcile);
     resign(control);
 }

@@ -6,48 +6,10 @@
 #ifndef STELE_NODE_NODE_H
 #define STELE_NODE_NODE_H
 
-#include "base/env.h"
-#include "base/net.h"
-#include "base/settings.h"
-#include "base/uuid.h"
 #include "node/core/listeners.h"
+#include "node/core/options.h"
 
 struct stele_node;
-
-enum { STELE_SHARD_CONTROL = 0, STELE_SHARD_DATA = 1 }; /* data shards are 1..n */
-
-/** What only the host can know of the process and the machine; -1 where it does not. */
-struct stele_host_stats {
-    int64_t resident_bytes, anonymous_bytes, peak_bytes; /* RSS; of it no file's; the largest ever */
-    int64_t page_cache_bytes;                            /* of the control group, or of the machine */
-    int64_t descriptors;
-    int64_t cpu_us;
-};
-
-struct stele_node_options {
-    struct stele_env **envs;         /* [0] control, then data shards */
-    struct stele_net **nets;         /* the same order */
-    int shard_count;                 /* at least 2 */
-    struct stele_settings *settings; /* of node/core/settings.h; borrowed */
-    struct stele_uuid boot_id;       /* changes when the page cache of a log directory may be lost; zero: unknown */
-    /* All are called on the control shard's loop. */
-    /* Other nodes are needed and come: connections are taken from now on; clients are served after `ready`. Not called
-     * for a node that is alone. NULL: nobody listens before `ready`. */
-    void (*open)(void *arg);
-    void (*ready)(void *arg, enum stele_err err, const struct stele_error *error); /* OK: serving; else start failed */
-    void (*stopped)(void *arg, enum stele_err err);
-    /* The metadata log or a checkpoint failed: the process must end with `exit_code`. */
-    void (*fatal)(void *arg, int exit_code, const struct stele_error *error);
-    void (*host_stats)(void *arg, struct stele_host_stats *out_stats); /* NULL: nothing is known */
-    /* Of settings that would hold: what only the host can say of them. NULL: nothing. Errors: INVALID_CONFIG. */
-    enum stele_err (*check_settings)(void *arg, const struct stele_settings *settings, struct stele_error *error);
-    /* They hold from now on; the first time before `ready`. NULL: nobody wants to know. */
-    void (*settings_changed)(void *arg, const struct stele_settings *settings);
-    void *arg;
-};
-
-/* Exit codes of steled (steled --help names them). */
-enum { STELE_EXIT_OK = 0, STELE_EXIT_FAILED = 1, STELE_EXIT_USAGE = 2, STELE_EXIT_DIR = 3, STELE_EXIT_STORAGE = 4 };
 
 STELE_MUST_CHECK enum stele_err stele_node_new(const struct stele_node_options *options, struct stele_node **out_node);
 void stele_node_start(struct stele_node *node);

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Proves the floors of the house (docs/house.md):  floors.sh BUILD_DIR
+# Checks the layers (docs/architecture.md):  floors.sh BUILD_DIR
 #  1. A folder includes only its own floor and those below.
 #  2. The core's archives use no socket, thread, clock, random, file or libevent symbol, and no allocator but ours.
 #  3. They hold no writable globals.
 #  4. Generated protobuf types appear only in proto's codec files.
+#  5. A sub-folder includes and calls only itself and those before it. The files at the top of node/ come last.
+#  6. Only node/partition sees the inside of a partition, and only the top of node/ that of a node.
 set -uo pipefail
 build=${1:?usage: floors.sh BUILD_DIR}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -48,5 +50,46 @@ while read -r file; do
     case $file in proto/codec*.[ch] | proto/metadata_record.c) ;; *) complain "$file knows generated protobuf types" ;; esac
 done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication client node host cli 2>/dev/null)
 
-[ $bad -eq 0 ] && echo "floors: the core is pure and the house stands"
+# check_order FOLDER SUB-FOLDER...: "." stands for the files directly in FOLDER.
+check_order() {
+    local folder=$1 archive=$build/$1/libstele_$1.a findings
+    shift
+    findings=$({
+        find "$folder" -name '*.[ch]' -not -path '*/test/*' -printf 'file %p\n'
+        grep -rE "^#include \"$folder/" "$folder" --include='*.[ch]' --exclude-dir=test |
+            sed -E 's/^([^:]*):[^"]*"([^"]*)".*/include \1 \2/'
+        [ ! -f "$archive" ] || nm -A "$archive" | sed -nE 's/^[^:]*:([^:]*)\.o:.* ([TRDU]) (.*)/\2 \1 \3/p'
+    } | awk -v folder="$folder/" -v order="$*" '
+        function layer(path, parts) { return split(substr(path, length(folder) + 1), parts, "/") > 1 ? rank[parts[1]] : rank["."] }
+        BEGIN { for (i = split(order, names, " "); i > 0; i--) rank[names[i]] = i }
+        $1 == "file" {
+            name = $2; sub(".*/", "", name)
+            if (!layer($2)) print $2 " is in no layer"
+            if (name in path) print $2 " has the name of " path[name]
+            path[name] = $2
+        }
+        $1 == "include" && layer($3) > layer($2) { print $2 " includes " $3 ", which is in a higher layer" }
+        $1 ~ /^[TRD]$/ { home[$3] = path[$2] }
+        $1 == "U" { uses[path[$2] " " $3] }
+        END {
+            for (use in uses) {
+                split(use, pair, " ")
+                if (pair[2] in home && layer(home[pair[2]]) > layer(pair[1]))
+                    print pair[1] " uses " pair[2] " of " home[pair[2]] ", which is in a higher layer"
+            }
+        }') || complain "cannot check the layers of $folder"
+    [ -z "$findings" ] || while read -r line; do complain "$line"; done <<<"$findings"
+}
+check_order storage files segment log dirs inspect
+check_order node core metadata quorum partition controller broker net observe api .
+
+while read -r file; do
+    complain "$file includes the inside of a partition: use partition.h, partitions.h or operation.h"
+done < <(grep -rlE '^#include "node/partition/(partition_(struct|replica|integrity|repair)|replica_fetcher)\.h"' \
+    --include='*.[ch]' --exclude-dir=test --exclude-dir=partition node host cli)
+while read -r file; do
+    complain "$file includes the inside of a node: use node/node.h"
+done < <(grep -rlE '^#include "node/(node_struct|controller)\.h"' --include='*.[ch]' --exclude-dir=test host cli)
+
+[ $bad -eq 0 ] && echo "floors: every layer keeps to those below it"
 exit $bad

@@ -30,7 +30,7 @@ bool are(const struct stele_node_set *set, const int32_t *ids, int count)
 struct stele_partition *replica(int32_t node_id)
 {
     struct sim_server *server = &cluster.nodes[node_id - 1];
-    struct stele_list *all = server->state == SIM_SERVER_SERVING ? &server->node->partitions : NULL;
+    struct stele_list *all = server->state == SIM_SERVER_SERVING ? &server->node->context.partitions : NULL;
     for (struct stele_list *at = all != NULL ? all->next : NULL; at != all; at = at->next) {
         struct stele_partition *found = STELE_CONTAINER_OF(at, struct stele_partition, all);
         if (stele_uuid_equal(&found->key.topic_id, &topic_id) && found->log != NULL)

@@ -3,7 +3,7 @@
 #define STELE_CLUSTER_TESTS_TEST_ONE_PARTITION_H
 
 #include "cluster-tests/test/cluster_nodes.h"
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 
 enum { SECOND_US = 1000000 };
 

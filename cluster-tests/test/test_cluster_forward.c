@@ -33,7 +33,7 @@ static struct stele_request alter(const char *value)
 
 static int64_t bytes_of(int32_t node_id)
 {
-    return stele_settings_int(nodes.nodes[node_id - 1].node->settings, "message.max.bytes");
+    return stele_settings_int(nodes.nodes[node_id - 1].node->context.settings, "message.max.bytes");
 }
 
 static int64_t seen_then;

@@ -3,7 +3,7 @@
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_server.h"
 #include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -82,7 +82,7 @@ static bool serves(int at)
     const struct stele_controller *control = control_of(at);
     const struct stele_image_member *known = member(at);
     return known != NULL && !known->is_fenced && !known->is_shutting_down && control != NULL &&
-           control->life.machine.state == STELE_LIFE_RUNNING && control->node->node_epoch == known->node_epoch;
+           control->broker.life.machine.state == STELE_LIFE_RUNNING && control->node->node_epoch == known->node_epoch;
 }
 
 static bool all_serve(void)
@@ -227,7 +227,7 @@ static void test_leave(void **state)
         (void)await(is_fenced, "it is fenced");
         sim_server_start(&servers[victim]);
         (void)await(is_back, "it serves again");
-        assert_int_equal(control_of(victim)->life.request.previous_epoch, epoch);
+        assert_int_equal(control_of(victim)->broker.life.request.previous_epoch, epoch);
         assert_true(member(victim)->node_epoch > epoch);
         end();
     }
@@ -459,7 +459,7 @@ static int count_of_role(int at, enum stele_replica_role role)
     int count = 0;
     for (int i = 0; i < 6 && control != NULL; i++) {
         struct stele_partition_key key = {.topic_id = topic_ids[i / 3], .number = i % 3};
-        const struct stele_local *local = stele_reconcile_find(&control->reconcile, &key);
+        const struct stele_local *local = stele_reconcile_find(&control->broker.reconcile, &key);
         count += local != NULL && local->partition != NULL && local->partition->replica.role == role;
     }
     return count;
@@ -494,7 +494,7 @@ static void test_quick_return(void **state)
         for (; took_ms < 12000 && !serves(victim); took_ms++) {
             run(MS_US);
             const struct stele_controller *control = control_of(victim);
-            if (control == NULL || stele_life_is_known(&control->life))
+            if (control == NULL || stele_life_is_known(&control->broker.life))
                 continue;
             unknown++;
             assert_int_equal(count_of_role(victim, STELE_REPLICA_LEADER), 0);
@@ -583,7 +583,7 @@ static int64_t register_ninth(uint8_t incarnation, uint8_t boot, int64_t previou
                                              .feature_max = 9}};
     if (id_of_ninth != 9) /* others are told where they are */
         (void)snprintf(registration.node.listeners[0].name, sizeof(registration.node.listeners[0].name), "%s",
-                       servers[0].node->listeners.items[0].name);
+                       servers[0].node->context.listeners.items[0].name);
     ask_controller(&ask);
     assert_int_equal(ask.err == STELE_OK, ask.node_epoch >= 0);
     return ask.err == STELE_OK ? ask.node_epoch : -(int64_t)ask.err;

@@ -11,7 +11,7 @@ static int64_t highest_start;
 
 static const struct stele_partition *find(const struct sim_server *server)
 {
-    const struct stele_list *all = server->state == SIM_SERVER_SERVING ? &server->node->partitions : NULL;
+    const struct stele_list *all = server->state == SIM_SERVER_SERVING ? &server->node->context.partitions : NULL;
     for (struct stele_list *at = all != NULL ? all->next : NULL; at != all; at = at->next) {
         const struct stele_partition *found = STELE_CONTAINER_OF(at, struct stele_partition, all);
         if (stele_uuid_equal(&found->key.topic_id, &topic_id))

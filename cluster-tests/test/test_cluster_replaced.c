@@ -100,7 +100,7 @@ static bool is_unfenced(struct cluster_nodes *unused)
 {
     (void)unused;
     return server_of(awaited)->state == SIM_SERVER_SERVING &&
-           control_of(awaited)->life.machine.state == STELE_LIFE_RUNNING;
+           control_of(awaited)->broker.life.machine.state == STELE_LIFE_RUNNING;
 }
 
 /* Unfencing a node takes a leader and a commit by the majority. */
@@ -206,7 +206,7 @@ static void test_observer_restarts(void **state)
         cluster_nodes_run(&nodes, 5 * SECOND_US);
         /* Registrations are readable without a quorum too: 0.3 could add a voter without its address. */
         char address[STELE_ADDRESS_BYTES];
-        assert_true(stele_controller_peer_address(control_of(5), 7, address));
+        assert_true(stele_formation_peer_address(&control_of(5)->formation, 7, address));
         assert_string_equal(address, "n7:7835");
         start(6, ORIGINAL);
         await_serving(7);

@@ -646,8 +646,8 @@ static int kept_entries(int32_t node_id)
 {
     struct stele_node *node = cluster.nodes[node_id - 1].node;
     int count = 0;
-    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {
-        struct stele_list *all = &node->shards[i].replica_sessions;
+    for (int i = STELE_SHARD_DATA; i < node->context.shard_count; i++) {
+        struct stele_list *all = &node->context.shards[i].replica_sessions;
         for (struct stele_list *at = all->next; at != all; at = at->next) {
             const struct stele_replica_session *session = STELE_CONTAINER_OF(at, struct stele_replica_session, link);
             for (int k = 0; k < session->part_count; k++)
@@ -766,7 +766,7 @@ static void test_shared_settings(void **state)
         bool flushes_first = stele_settings_bool(cluster.nodes[maker - 1].settings, "log.flush.before.ack");
         for (int round = 0; round < 3; round++) {
             for (int i = 0; i < CLUSTER_NODES; i++) {
-                const struct stele_settings *in_force = cluster.nodes[i].node->settings;
+                const struct stele_settings *in_force = cluster.nodes[i].node->context.settings;
                 assert_int_equal(stele_settings_int(in_force, "min.insync.replicas"), min_isr);
                 assert_int_equal(stele_settings_bool(in_force, "log.flush.before.ack"), flushes_first);
             }
@@ -801,7 +801,7 @@ static bool is_settled(struct cluster_nodes *nodes)
 static bool flushes(void)
 {
     const struct stele_active *active = &cluster_nodes_control(&cluster, controller)->active;
-    return stele_active_flushes(active, stele_image_topic_named(&active->control->mlog.image, "t"));
+    return stele_active_flushes(active, stele_image_topic_named(&active->mlog->image, "t"));
 }
 
 /* flush.before.ack that is switched on says nothing of what was acknowledged before it: until all in sync have that on

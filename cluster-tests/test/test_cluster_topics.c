@@ -3,7 +3,7 @@
  * memory. */
 #include "base/test/support.h"
 #include "cluster-tests/test/cluster_nodes.h"
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 #include "storage/files/checkpoint.h"
 
 #include <stdio.h>
@@ -60,7 +60,7 @@ static bool has_all(const struct stele_controller *control)
         for (int32_t i = 0; i < topic->partition_count; i++) {
             struct stele_partition_key key = {.topic_id = topic->topic_id, .number = i};
             const struct stele_partition_state *state = &topic->partitions[i].state;
-            const struct stele_local *local = stele_reconcile_find(&control->reconcile, &key);
+            const struct stele_local *local = stele_reconcile_find(&control->broker.reconcile, &key);
             if (!stele_node_set_has(&state->replicas, control->node->node_id))
                 continue;
             if (local == NULL || local->state != STELE_LOCAL_OPEN || local->partition->state != STELE_PARTITION_OPEN ||
@@ -69,7 +69,7 @@ static bool has_all(const struct stele_controller *control)
                 return false;
         }
     }
-    return (int)HASH_CNT(hh, control->reconcile.locals) == wanted_count(control);
+    return (int)HASH_CNT(hh, control->broker.reconcile.locals) == wanted_count(control);
 }
 
 static bool are_settled(struct cluster_nodes *all)
@@ -79,7 +79,7 @@ static bool are_settled(struct cluster_nodes *all)
         const struct stele_controller *control = cluster_nodes_control(all, id);
         if (control == NULL ||
             control->mlog.applied_offset != cluster_nodes_control(all, leader)->mlog.applied_offset ||
-            control->reconcile.is_posted || control->reconcile.is_placing || !has_all(control))
+            control->broker.reconcile.is_posted || control->broker.reconcile.is_placing || !has_all(control))
             return false;
     }
     return leader != 0 && all_serve(all);

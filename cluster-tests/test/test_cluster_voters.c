@@ -192,7 +192,7 @@ static void test_describe(void **state)
             const struct stele_describe_cluster_response *response =
                 &cluster_nodes_ask(&nodes, id, &request)->body.describe_cluster;
             assert_int_equal(response->err, STELE_OK);
-            assert_string_equal(response->cluster_id, nodes.nodes[0].node->cluster_id);
+            assert_string_equal(response->cluster_id, nodes.nodes[0].node->context.cluster_id);
             assert_int_equal(response->controller_id, leader);
             assert_int_equal(response->level, STELE_METADATA_LEVEL);
             assert_true(response->metadata_offset > 0);
@@ -329,7 +329,7 @@ static void test_hurry(void **state)
                                                        .max_bytes = 1000,
                                                        .partitions = &partition,
                                                        .partition_count = 1,
-                                                       .cluster_id = nodes.nodes[0].node->cluster_id,
+                                                       .cluster_id = nodes.nodes[0].node->context.cluster_id,
                                                        .replica_epoch = -1,
                                                        .session_epoch = -1,
                                                        .rack = ""}};
@@ -417,8 +417,8 @@ static void test_crash_during_formation(void **state)
         cluster_nodes_run(&nodes, SECOND_US);
         for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
             const struct stele_node *node = nodes.nodes[id - 1].node;
-            assert_string_equal(node->cluster_id, nodes.nodes[0].node->cluster_id);
-            assert_int_equal(stele_settings_int(node->settings, "message.max.bytes"), 100001);
+            assert_string_equal(node->context.cluster_id, nodes.nodes[0].node->context.cluster_id);
+            assert_int_equal(stele_settings_int(node->context.settings, "message.max.bytes"), 100001);
             assert_true(stele_quorum_is_voter(quorum_of(id)));
             assert_int_equal(stele_quorum_voters(quorum_of(id))->count, CLUSTER_NODES);
         }

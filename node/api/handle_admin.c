@@ -1,17 +1,14 @@
 /* Topics are created, grown and deleted: the call goes to the control shard, is carried out there
- * (node/controller/topic_ops.h), and comes back. */
-#include "node/controller/topic_ops.h"
-#include "node/net/server_call.h"
-#include "node/node.h"
-#include "node/node_struct.h"
+ * (node/broker/topic_change.h), and comes back. */
+#include "node/api/services.h"
+#include "node/broker/topic_change.h"
 
 #include <string.h>
 
 struct admin {
     struct stele_task task;
     struct stele_server_call *call; /* its arena is ours until the task goes home */
-    struct stele_topic_make make;
-    struct stele_topic_remove remove;
+    struct stele_topic_change change;
 };
 
 static void home(struct stele_task *task)
@@ -30,8 +27,7 @@ static void send_home(struct admin *admin)
 static void release(struct stele_server_call *call)
 {
     struct admin *admin = call->state;
-    stele_topic_make_drop(&admin->make);
-    stele_topic_remove_drop(&admin->remove);
+    stele_topic_change_drop(&admin->change);
 }
 
 static void begin(struct stele_server_call *call, void (*arrived)(struct stele_task *task))
@@ -55,9 +51,10 @@ static const char *text_of(const struct stele_error *error)
 
 /* Create. */
 
-static void created(struct stele_topic_make *make)
+static void created(struct stele_topic_change *change)
 {
-    struct admin *admin = STELE_CONTAINER_OF(make, struct admin, make);
+    struct admin *admin = STELE_CONTAINER_OF(change, struct admin, change);
+    const struct stele_topic_make *make = &change->make;
     admin->call->response.body.create_topic =
         (struct stele_create_topic_response){.err = make->error.err,
                                              .message = text_of(&make->error),
@@ -72,18 +69,17 @@ static void create_arrived(struct stele_task *task)
     struct admin *admin = STELE_CONTAINER_OF(task, struct admin, task);
     struct stele_server_call *call = admin->call;
     const struct stele_create_topic_request *request = &call->request.body.create_topic;
-    admin->make = (struct stele_topic_make){.control = &call->shard->node->control,
-                                            .name = request->name,
-                                            .validate_only = request->validate_only,
-                                            .partition_count = request->partition_count,
-                                            .replication_factor = request->replication_factor,
-                                            .settings = request->settings,
-                                            .setting_count = request->setting_count,
-                                            .assignments = request->assignments,
-                                            .assignment_count = request->assignment_count,
-                                            .timeout_ms = request->timeout_ms,
-                                            .done = created};
-    stele_topic_make(&admin->make);
+    admin->change = (struct stele_topic_change){.make = {.name = request->name,
+                                                         .validate_only = request->validate_only,
+                                                         .partition_count = request->partition_count,
+                                                         .replication_factor = request->replication_factor,
+                                                         .settings = request->settings,
+                                                         .setting_count = request->setting_count,
+                                                         .assignments = request->assignments,
+                                                         .assignment_count = request->assignment_count},
+                                                .timeout_ms = request->timeout_ms,
+                                                .done = created};
+    stele_topic_change_begin(&admin->change, stele_services_of(call->session)->broker);
 }
 
 void stele_handle_create_topic(struct stele_server_call *call)
@@ -93,9 +89,10 @@ void stele_handle_create_topic(struct stele_server_call *call)
 
 /* Grow. */
 
-static void grown(struct stele_topic_make *make)
+static void grown(struct stele_topic_change *change)
 {
-    struct admin *admin = STELE_CONTAINER_OF(make, struct admin, make);
+    struct admin *admin = STELE_CONTAINER_OF(change, struct admin, change);
+    const struct stele_topic_make *make = &change->make;
     admin->call->response.body.create_partitions =
         (struct stele_create_partitions_response){.err = make->error.err, .message = text_of(&make->error)};
     send_home(admin);
@@ -106,17 +103,16 @@ static void grow_arrived(struct stele_task *task)
     struct admin *admin = STELE_CONTAINER_OF(task, struct admin, task);
     struct stele_server_call *call = admin->call;
     const struct stele_create_partitions_request *request = &call->request.body.create_partitions;
-    admin->make = (struct stele_topic_make){.control = &call->shard->node->control,
-                                            .name = request->name,
-                                            .is_growth = true,
-                                            .validate_only = request->validate_only,
-                                            .partition_count = request->partition_count,
-                                            .replication_factor = -1,
-                                            .assignments = request->assignments,
-                                            .assignment_count = request->assignment_count,
-                                            .timeout_ms = request->timeout_ms,
-                                            .done = grown};
-    stele_topic_make(&admin->make);
+    admin->change = (struct stele_topic_change){.make = {.name = request->name,
+                                                         .is_growth = true,
+                                                         .validate_only = request->validate_only,
+                                                         .partition_count = request->partition_count,
+                                                         .replication_factor = -1,
+                                                         .assignments = request->assignments,
+                                                         .assignment_count = request->assignment_count},
+                                                .timeout_ms = request->timeout_ms,
+                                                .done = grown};
+    stele_topic_change_begin(&admin->change, stele_services_of(call->session)->broker);
 }
 
 void stele_handle_create_partitions(struct stele_server_call *call)
@@ -126,9 +122,10 @@ void stele_handle_create_partitions(struct stele_server_call *call)
 
 /* Delete. */
 
-static void deleted(struct stele_topic_remove *remove)
+static void deleted(struct stele_topic_change *change)
 {
-    struct admin *admin = STELE_CONTAINER_OF(remove, struct admin, remove);
+    struct admin *admin = STELE_CONTAINER_OF(change, struct admin, change);
+    const struct stele_topic_remove *remove = &change->remove;
     admin->call->response.body.delete_topic = (struct stele_delete_topic_response){
         .err = remove->error.err,
         .message = text_of(&remove->error),
@@ -143,13 +140,12 @@ static void delete_arrived(struct stele_task *task)
     struct admin *admin = STELE_CONTAINER_OF(task, struct admin, task);
     struct stele_server_call *call = admin->call;
     const struct stele_delete_topic_request *request = &call->request.body.delete_topic;
-    admin->remove = (struct stele_topic_remove){.control = &call->shard->node->control,
-                                                .arena = &call->arena,
-                                                .name = request->name,
-                                                .topic_id = request->topic_id,
-                                                .timeout_ms = request->timeout_ms,
-                                                .done = deleted};
-    stele_topic_remove(&admin->remove);
+    admin->change = (struct stele_topic_change){
+        .is_removal = true,
+        .remove = {.arena = &call->arena, .name = request->name, .topic_id = request->topic_id},
+        .timeout_ms = request->timeout_ms,
+        .done = deleted};
+    stele_topic_change_begin(&admin->change, stele_services_of(call->session)->broker);
 }
 
 void stele_handle_delete_topic(struct stele_server_call *call)

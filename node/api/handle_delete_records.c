@@ -1,8 +1,7 @@
 /* Delete records: an operation on every partition moves its start, then the checkpoints are written, which makes that
  * last, then it is answered. Retention deletes the segments. */
-#include "node/net/server_call.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/api/services.h"
+#include "node/partition/operation.h"
 
 struct delete_records {
     struct stele_task task;
@@ -65,7 +64,7 @@ static void written(struct stele_checkpoint_wait *wait, enum stele_err err)
     for (size_t i = 0; i < all->count; i++) {
         struct trim_part *part = &all->parts[i];
         bool is_own = err != STELE_OK && wait->has_written && part->trim.op.err == STELE_OK;
-        part->wait_err = is_own ? stele_log_dirs_checkpoint_err(shard->node->control.dirs, part->trim.dir) : err;
+        part->wait_err = is_own ? stele_log_dirs_checkpoint_err(shard->node->log_dirs, part->trim.dir) : err;
     }
     all->task.run = home;
     stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &all->task);
@@ -75,7 +74,7 @@ static void write_arrived(struct stele_task *task)
 {
     struct delete_records *all = STELE_CONTAINER_OF(task, struct delete_records, task);
     all->wait.done = written;
-    stele_controller_await_checkpoint(&all->call->shard->node->control, &all->wait);
+    stele_broker_await_checkpoint(stele_services_of(all->call->session)->broker, &all->wait);
 }
 
 static void all_trimmed(struct delete_records *all)

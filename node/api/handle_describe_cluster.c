@@ -1,13 +1,12 @@
 /* The nodes of the cluster, as this node's image has them or as the active controller knows them. */
-#include "node/net/server_call.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
 
 #include <string.h>
 
 struct described {
     struct stele_task task;
     struct stele_server_call *call; /* its arena is ours until the task goes home */
-    struct stele_controller *control;
+    struct stele_services *services;
     bool has_no_memory;
 };
 
@@ -37,7 +36,7 @@ static void *array(struct described *described, size_t count, size_t bytes)
 static void fill_member(struct described *described, const struct stele_image_member *member,
                         struct stele_described_node *out)
 {
-    const struct stele_active *active = &described->control->active;
+    const struct stele_active *active = described->services->active;
     bool is_local = described->call->request.body.describe_cluster.is_local;
     int64_t contact_ms =
         active->is_active && !is_local ? stele_registry_contact_ms(&active->registry, member->node_id) : -1;
@@ -59,14 +58,14 @@ static void fill_member(struct described *described, const struct stele_image_me
         .directory_count = member->directory_count,
         .is_fenced = member->is_fenced,
         .is_shutting_down = member->is_shutting_down,
-        .last_contact_ms = contact_ms < 0 ? -1 : stele_env_mono_ms(described->control->shard->env) - contact_ms,
+        .last_contact_ms = contact_ms < 0 ? -1 : stele_env_mono_ms(described->services->shard->env) - contact_ms,
         .software_version = copy(described, member->software_version)};
 }
 
 /* A node that is alone is not registered. */
 static void fill_self(struct described *described, struct stele_described_node *out)
 {
-    const struct stele_node *node = described->control->node;
+    const struct stele_node_context *node = described->services->node;
     struct stele_listener_address *listeners = array(described, (size_t)node->listeners.count, sizeof(*listeners));
     for (int i = 0; i < node->listeners.count && listeners != NULL; i++)
         listeners[i] = (struct stele_listener_address){.name = node->listeners.items[i].name,
@@ -82,8 +81,8 @@ static void fill_self(struct described *described, struct stele_described_node *
 
 static void fill_nodes(struct described *described, struct stele_describe_cluster_response *response)
 {
-    const struct stele_image *image = &described->control->mlog.image;
-    bool is_alone = described->control->peers.shard == NULL;
+    const struct stele_image *image = &described->services->mlog->image;
+    bool is_alone = !described->services->node->is_clustered;
     size_t count = is_alone ? 1 : 0, at = 0;
     for (const struct stele_image_member *member = image->members; member != NULL; member = member->next)
         count++;
@@ -102,21 +101,21 @@ static void arrived(struct stele_task *task)
 {
     struct described *described = STELE_CONTAINER_OF(task, struct described, task);
     struct stele_server_call *call = described->call;
-    struct stele_controller *control = described->control;
-    const struct stele_metadata_log *mlog = &control->mlog;
+    struct stele_services *services = described->services;
+    const struct stele_metadata_log *mlog = services->mlog;
     struct stele_describe_cluster_response *response = &call->response.body.describe_cluster;
     *response = (struct stele_describe_cluster_response){.message = "",
-                                                         .cluster_id = control->node->cluster_id,
+                                                         .cluster_id = services->node->cluster_id,
                                                          .controller_id = mlog->quorum.election.leader_id,
                                                          .level = mlog->image.level,
                                                          .metadata_offset = mlog->applied_offset};
-    if (!call->request.body.describe_cluster.is_local && !control->active.is_active) {
+    if (!call->request.body.describe_cluster.is_local && !services->active->is_active) {
         response->err = STELE_NOT_CONTROLLER;
         response->message = "this node is not the controller: ask the one that is, or locally";
     }
     fill_nodes(described, response);
     described->task.run = home;
-    stele_shard_send(control->shard, call->shard, &described->task);
+    stele_shard_send(services->shard, call->shard, &described->task);
 }
 
 void stele_handle_describe_cluster(struct stele_server_call *call)
@@ -127,7 +126,7 @@ void stele_handle_describe_cluster(struct stele_server_call *call)
         return;
     }
     described->call = call;
-    described->control = &call->shard->node->control;
+    described->services = stele_services_of(call->session);
     described->task.run = arrived;
-    stele_shard_send(call->shard, described->control->shard, &described->task);
+    stele_shard_send(call->shard, described->services->shard, &described->task);
 }

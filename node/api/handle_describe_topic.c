@@ -1,7 +1,5 @@
 /* Describe topic: the call goes to the control shard, is answered from the image there, and comes back. */
-#include "node/net/server_call.h"
-#include "node/node.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
 
 #include <string.h>
 
@@ -119,7 +117,7 @@ static void arrived(struct stele_task *task)
 {
     struct describe *describe = STELE_CONTAINER_OF(task, struct describe, task);
     struct stele_server_call *call = describe->call;
-    describe->has_no_memory = !fill(call, &call->shard->node->control.mlog.image);
+    describe->has_no_memory = !fill(call, &stele_services_of(call->session)->mlog->image);
     task->run = home;
     stele_shard_send(&call->shard->node->shards[STELE_SHARD_CONTROL], call->shard, task);
 }

@@ -3,12 +3,10 @@
  *
  * States of a fetch: READING -> answered | PARKED, PARKED -> CANCELLING (woken, timer, hurried) -> READING. */
 #include "base/check.h"
-#include "node/net/server_call.h"
-#include "node/net/session.h"
-#include "node/node.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
+#include "node/core/route.h"
 #include "node/partition/fetch_hold.h"
-#include "node/partition/partition.h"
+#include "node/partition/operation.h"
 
 #include <string.h>
 
@@ -330,7 +328,7 @@ static bool prepare(struct fetch *all)
 
 void stele_handle_fetch(struct stele_server_call *call)
 {
-    if (stele_is_metadata_fetch(call)) {
+    if (stele_is_metadata_fetch(&call->request.body.fetch)) {
         stele_handle_metadata_fetch(call);
         return;
     }

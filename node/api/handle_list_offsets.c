@@ -1,5 +1,5 @@
-#include "node/net/server_call.h"
-#include "node/partition/partition.h"
+#include "node/api/services.h"
+#include "node/partition/operation.h"
 
 struct list_offsets {
     struct stele_server_call *call;

@@ -1,8 +1,6 @@
 /* Describe log: an operation a partition, a few at a time: each may hold much memory and read much. */
-#include "node/net/server_call.h"
-#include "node/net/session.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/api/services.h"
+#include "node/partition/operation.h"
 
 enum { SLOTS = 4, ARENA_BYTES_MAX = 64 << 20 };
 

@@ -1,8 +1,7 @@
 /* Log directories: which replica lies where, how far moves are, and the wish that one move (KIP-113). Both are of the
  * node that answers. */
-#include "node/net/server_call.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/api/services.h"
+#include "node/partition/partitions.h"
 
 #include <string.h>
 
@@ -60,7 +59,7 @@ static bool is_same_path(const char *a, const char *b)
     return bytes == other && memcmp(a, b, bytes) == 0;
 }
 
-static int find_dir(const struct stele_node *node, const char *path)
+static int find_dir(const struct stele_node_context *node, const char *path)
 {
     for (int i = 0; i < node->dir_count; i++) {
         if (is_same_path(node->dir_paths[i], path))
@@ -71,11 +70,12 @@ static int find_dir(const struct stele_node *node, const char *path)
 
 static void ask(struct alter *all, size_t at)
 {
-    struct stele_node *node = all->call->shard->node;
+    struct stele_node_context *node = all->call->shard->node;
     const struct stele_moved_replica *in = &all->call->request.body.alter_log_dirs.replicas[at];
     struct stele_alter_log_dirs_result *result = &all->results[at];
     struct wish *wish = &all->wishes[at];
-    struct stele_image *image = &node->control.mlog.image;
+    struct stele_broker *broker = stele_services_of(all->call->session)->broker;
+    struct stele_image *image = &broker->mlog->image;
     const struct stele_image_topic *topic = stele_image_topic_named(image, in->topic);
     *result = (struct stele_alter_log_dirs_result){.message = "", .topic = in->topic, .partition = in->partition};
     *wish = (struct wish){.all = all, .ask = {.dir = find_dir(node, in->directory), .done = asked}};
@@ -87,7 +87,7 @@ static void ask(struct alter *all, size_t at)
         result->err = STELE_UNKNOWN_TOPIC_OR_PARTITION;
     } else {
         wish->ask.key = (struct stele_partition_key){.topic_id = topic->topic_id, .number = in->partition};
-        stele_moves_ask(&node->control, &wish->ask);
+        stele_moves_ask(broker, &wish->ask);
         return;
     }
     one_done(all);
@@ -162,7 +162,7 @@ struct describe {
 static void described(struct describe *all)
 {
     struct stele_server_call *call = all->call;
-    const struct stele_node *node = call->shard->node;
+    const struct stele_node_context *node = call->shard->node;
     for (int i = 0; i < node->dir_count && !all->has_no_memory; i++) {
         struct stele_described_log_dir *dir = &all->dirs[i];
         struct stele_described_replica *replicas =
@@ -208,8 +208,11 @@ static bool is_asked_for(const struct stele_describe_log_dirs_request *request, 
     return request->topic_count == 0;
 }
 
-static void describe_one(struct describe *all, const struct stele_partition *partition)
+static void describe_one(void *arg, const struct stele_partition_status *partition)
 {
+    struct describe *all = arg;
+    if (all->has_no_memory || !is_asked_for(&all->call->request.body.describe_log_dirs, partition->topic))
+        return;
     const struct stele_log *log = partition->log;
     struct stele_described_replica replica = {.topic_id = partition->key.topic_id,
                                               .partition = partition->key.number,
@@ -226,28 +229,23 @@ static void describe_one(struct describe *all, const struct stele_partition *par
         replica.offset_lag = stele_max_i64(stele_log_high_watermark(log) - replica.log_end_offset, 0);
     }
     add(all, partition->dir, &replica);
-    if (partition->mover == NULL || partition->mover->state == STELE_MOVER_OPENING || log == NULL)
+    if (partition->copy_dir < 0 || log == NULL)
         return;
     int64_t start_offset = stele_log_start_offset(log), end_offset = replica.log_end_offset;
-    replica.bytes = partition->mover->copied_bytes;
-    replica.log_end_offset = stele_max_i64(partition->mover->copy_end, start_offset);
+    replica.bytes = partition->copy_bytes;
+    replica.log_end_offset = stele_max_i64(partition->copy_end_offset, start_offset);
     replica.offset_lag = end_offset - replica.log_end_offset;
     replica.is_future = true;
-    add(all, partition->mover->dir, &replica);
+    add(all, partition->copy_dir, &replica);
 }
 
 static void describe_arrived(struct stele_task *task)
 {
     struct describe *all = STELE_CONTAINER_OF(task, struct describe, task);
     struct stele_server_call *call = all->call;
-    struct stele_node *node = call->shard->node;
+    struct stele_node_context *node = call->shard->node;
     struct stele_shard *shard = &node->shards[all->at];
-    struct stele_partition *partition, *next;
-    HASH_ITER(hh, shard->partitions, partition, next)
-    {
-        if (!all->has_no_memory && is_asked_for(&call->request.body.describe_log_dirs, partition->topic))
-            describe_one(all, partition);
-    }
+    stele_partitions_visit(shard, describe_one, all);
     if (++all->at < node->shard_count) {
         stele_shard_send(shard, &node->shards[all->at], task);
         return;
@@ -258,7 +256,7 @@ static void describe_arrived(struct stele_task *task)
 
 void stele_handle_describe_log_dirs(struct stele_server_call *call)
 {
-    struct stele_node *node = call->shard->node;
+    struct stele_node_context *node = call->shard->node;
     size_t count = (size_t)node->dir_count;
     struct describe *all = stele_arena_alloc(&call->arena, sizeof(*all));
     struct stele_described_log_dir *dirs = stele_arena_array(&call->arena, count, sizeof(*dirs));
@@ -274,11 +272,11 @@ void stele_handle_describe_log_dirs(struct stele_server_call *call)
         return;
     }
     for (int i = 0; i < node->dir_count; i++) {
-        bool is_offline = stele_log_dirs_is_offline(node->control.dirs, i);
-        dirs[i] = (struct stele_described_log_dir){
-            .err = is_offline ? STELE_KAFKA_STORAGE_ERROR : STELE_OK,
-            .path = node->dir_paths[i],
-            .free_bytes = is_offline ? 0 : stele_log_dirs_free_bytes(node->control.dirs, i)};
+        bool is_offline = stele_log_dirs_is_offline(node->log_dirs, i);
+        dirs[i] = (struct stele_described_log_dir){.err = is_offline ? STELE_KAFKA_STORAGE_ERROR : STELE_OK,
+                                                   .path = node->dir_paths[i],
+                                                   .free_bytes =
+                                                       is_offline ? 0 : stele_log_dirs_free_bytes(node->log_dirs, i)};
         entries[i] = NULL;
     }
     *all = (struct describe){.call = call, .dirs = dirs, .entries = entries, .at = STELE_SHARD_DATA};

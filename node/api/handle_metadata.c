@@ -1,10 +1,7 @@
 /* Metadata: the call goes to the control shard, is answered from the image there, and comes back. Where a client lets
  * topics be made that it names (auto.create.topics.enable), those that are missing are made first. */
-#include "node/controller/topic_ops.h"
-#include "node/net/server_call.h"
-#include "node/net/session.h"
-#include "node/node.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
+#include "node/broker/topic_change.h"
 
 #include <string.h>
 
@@ -18,7 +15,7 @@ struct metadata {
 
 /* A topic that is made because it was named: by the controller, which may be another node. */
 struct auto_make {
-    struct stele_topic_make make;
+    struct stele_topic_change change;
     struct metadata *metadata;
     struct stele_forward_ask ask;
     struct stele_request request;
@@ -64,7 +61,7 @@ static bool fill_topic(struct stele_arena *arena, const struct stele_image_topic
 /* What there is to say of a topic that is missing: why it could not be made. */
 static enum stele_err missing_error(const struct metadata *metadata, size_t at)
 {
-    enum stele_err err = metadata->makes != NULL ? metadata->makes[at].make.error.err : STELE_OK;
+    enum stele_err err = metadata->makes != NULL ? metadata->makes[at].change.make.error.err : STELE_OK;
     return err == STELE_OK || err == STELE_TOPIC_ALREADY_EXISTS ? STELE_UNKNOWN_TOPIC_OR_PARTITION : err;
 }
 
@@ -108,17 +105,17 @@ static const struct stele_image_listener *told_by(const struct stele_image_membe
 /* Those in service. A node that is alone, or does not know of any yet, tells of itself. */
 static bool fill_nodes(struct stele_server_call *call, struct stele_metadata_response *response)
 {
-    const struct stele_node *node = call->shard->node;
+    const struct stele_node_context *node = call->shard->node;
     const struct stele_listener *listener = call->session->listener;
     size_t count = 1, at = 0;
-    for (const struct stele_image_member *member = node->control.mlog.image.members; member != NULL;
-         member = member->next)
+    for (const struct stele_image_member *member = stele_services_of(call->session)->mlog->image.members;
+         member != NULL; member = member->next)
         count++;
     struct stele_metadata_node *nodes = stele_arena_array(&call->arena, count, sizeof(*nodes));
     if (nodes == NULL)
         return false;
-    for (const struct stele_image_member *member = node->control.mlog.image.members; member != NULL;
-         member = member->next) {
+    for (const struct stele_image_member *member = stele_services_of(call->session)->mlog->image.members;
+         member != NULL; member = member->next) {
         const struct stele_image_listener *told = member->is_fenced ? NULL : told_by(member, listener->name);
         if (told == NULL)
             continue;
@@ -142,13 +139,13 @@ static bool fill_nodes(struct stele_server_call *call, struct stele_metadata_res
 static bool fill(struct metadata *metadata)
 {
     struct stele_server_call *call = metadata->call;
-    const struct stele_node *node = call->shard->node;
+    const struct stele_node_context *node = call->shard->node;
     struct stele_metadata_response *response = &call->response.body.metadata;
-    const struct stele_quorum *quorum = &node->control.mlog.quorum;
-    *response = (struct stele_metadata_response){
-        .cluster_id = node->cluster_id,
-        .controller_id = node->control.peers.shard != NULL ? quorum->election.leader_id : node->node_id};
-    return fill_nodes(call, response) && fill_topics(metadata, &node->control.mlog.image);
+    const struct stele_quorum *quorum = &stele_services_of(call->session)->mlog->quorum;
+    *response = (struct stele_metadata_response){.cluster_id = node->cluster_id,
+                                                 .controller_id =
+                                                     node->is_clustered ? quorum->election.leader_id : node->node_id};
+    return fill_nodes(call, response) && fill_topics(metadata, &stele_services_of(call->session)->mlog->image);
 }
 
 static void metadata_home(struct stele_task *task)
@@ -176,20 +173,19 @@ static void one_ended(struct metadata *metadata)
         send_home(metadata);
 }
 
-static void made(struct stele_topic_make *make)
+static void made(struct stele_topic_change *change)
 {
-    one_ended(STELE_CONTAINER_OF(make, struct auto_make, make)->metadata);
+    one_ended(STELE_CONTAINER_OF(change, struct auto_make, change)->metadata);
 }
 
-static struct stele_controller *control_of(const struct metadata *metadata)
+static struct stele_services *services_of(const struct metadata *metadata)
 {
-    return &metadata->call->shard->node->control;
+    return stele_services_of(metadata->call->session);
 }
 
 static void make_here(struct auto_make *one)
 {
-    one->make.control = control_of(one->metadata);
-    stele_topic_make(&one->make);
+    stele_topic_change_begin(&one->change, services_of(one->metadata)->broker);
 }
 
 static void asked(struct stele_forward_ask *ask, enum stele_forward_end how)
@@ -199,34 +195,35 @@ static void asked(struct stele_forward_ask *ask, enum stele_forward_end how)
         make_here(one);
         return;
     }
-    one->make.error.err = how == STELE_FORWARD_NO_MEMORY ? STELE_NO_MEMORY : one->response.body.create_topic.err;
+    one->change.make.error.err = how == STELE_FORWARD_NO_MEMORY ? STELE_NO_MEMORY : one->response.body.create_topic.err;
     one_ended(one->metadata);
 }
 
 static void make_one(struct auto_make *one)
 {
-    struct stele_controller *control = control_of(one->metadata);
-    if (!control->forward.is_open) {
+    struct stele_services *services = services_of(one->metadata);
+    if (!services->forward->is_open) {
         make_here(one);
         return;
     }
     one->request = (struct stele_request){
         .header = {.api = STELE_API_CREATE_TOPIC},
-        .body.create_topic = {.name = one->make.name, .partition_count = -1, .replication_factor = -1}};
+        .body.create_topic = {.name = one->change.make.name, .partition_count = -1, .replication_factor = -1}};
     one->ask = (struct stele_forward_ask){
         .request = &one->request, .response = &one->response, .arena = &one->metadata->call->arena, .done = asked};
-    stele_forward_take(&control->forward, &one->ask);
+    stele_forward_take(services->forward, &one->ask);
 }
 
 static bool may_make(const struct metadata *metadata)
 {
     const struct stele_metadata_request *request = &metadata->call->request.body.metadata;
-    const struct stele_node *node = metadata->call->shard->node;
-    if (!request->allow_auto_topic_creation || request->all_topics || node->control.state != STELE_CONTROLLER_SERVING ||
+    const struct stele_node_context *node = metadata->call->shard->node;
+    if (!request->allow_auto_topic_creation || request->all_topics || node->phase != STELE_PHASE_SERVING ||
         !stele_settings_bool(node->settings, "auto.create.topics.enable"))
         return false;
     for (size_t i = 0; i < request->topic_count; i++) {
-        if (stele_image_topic_named(&node->control.mlog.image, request->topics[i]) == NULL)
+        if (stele_image_topic_named(&stele_services_of(metadata->call->session)->mlog->image, request->topics[i]) ==
+            NULL)
             return true;
     }
     return false;
@@ -240,14 +237,14 @@ static void release(struct stele_server_call *call)
         if (metadata->makes[i].metadata == NULL)
             continue;
         stele_forward_drop(&metadata->makes[i].ask);
-        stele_topic_make_drop(&metadata->makes[i].make);
+        stele_topic_change_drop(&metadata->makes[i].change);
     }
 }
 
 static void make_missing(struct metadata *metadata)
 {
     struct stele_server_call *call = metadata->call;
-    struct stele_controller *control = &call->shard->node->control;
+    struct stele_services *services = stele_services_of(call->session);
     const struct stele_metadata_request *request = &call->request.body.metadata;
     metadata->makes = stele_arena_array(&call->arena, request->topic_count, sizeof(*metadata->makes));
     if (metadata->makes == NULL) {
@@ -257,11 +254,11 @@ static void make_missing(struct metadata *metadata)
     metadata->make_count = request->topic_count;
     for (size_t i = 0; i < request->topic_count; i++) {
         struct auto_make *one = &metadata->makes[i];
-        if (stele_image_topic_named(&control->mlog.image, request->topics[i]) != NULL)
+        if (stele_image_topic_named(&services->mlog->image, request->topics[i]) != NULL)
             continue;
         one->metadata = metadata;
-        one->make = (struct stele_topic_make){
-            .name = request->topics[i], .partition_count = -1, .replication_factor = -1, .done = made};
+        one->change = (struct stele_topic_change){
+            .make = {.name = request->topics[i], .partition_count = -1, .replication_factor = -1}, .done = made};
         metadata->pending++;
         make_one(one);
     }

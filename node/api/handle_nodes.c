@@ -1,8 +1,6 @@
 /* What nodes ask of the active controller about themselves, and a person about a node: to the control shard, there as
  * node/controller/active_nodes.h says, and back. */
-#include "node/net/server_call.h"
-#include "node/net/session.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +8,7 @@
 struct node_call {
     struct stele_task task;
     struct stele_server_call *call;
-    struct stele_controller *control;
+    struct stele_services *services;
     struct stele_node_ask ask;
     struct stele_node_request registration;
     int32_t leader_id; /* with NOT_CONTROLLER */
@@ -28,11 +26,11 @@ static void life_told(struct stele_task *task)
 static void life_closed(struct stele_task *task)
 {
     struct stele_session *session = STELE_CONTAINER_OF(task, struct stele_session, life_task);
-    struct stele_shard *control = &session->shard->node->shards[STELE_SHARD_CONTROL];
-    stele_active_nodes_suspect(&control->node->control.active_nodes, session->life_node_id, session->life_node_epoch,
-                               session->life_heard_ms);
+    struct stele_shard *shard = &session->shard->node->shards[STELE_SHARD_CONTROL];
+    stele_active_nodes_suspect(stele_services_of(session)->active->nodes, session->life_node_id,
+                               session->life_node_epoch, session->life_heard_ms);
     task->run = life_told;
-    stele_shard_send(control, session->shard, task);
+    stele_shard_send(shard, session->shard, task);
 }
 
 void stele_session_life_closed(struct stele_session *session)
@@ -59,7 +57,7 @@ static struct node_call *node_call_new(struct stele_server_call *call)
         return NULL;
     }
     asked->call = call;
-    asked->control = &call->shard->node->control;
+    asked->services = stele_services_of(call->session);
     asked->leader_id = STELE_NO_NODE;
     asked->ask.message = "";
     call->state = asked;
@@ -100,11 +98,11 @@ static void call_home(struct stele_task *task)
 
 static void go_home(struct node_call *asked)
 {
-    const struct stele_metadata_log *mlog = &asked->control->mlog;
+    const struct stele_metadata_log *mlog = asked->services->mlog;
     if (asked->ask.err == STELE_NOT_CONTROLLER && mlog->is_running)
         asked->leader_id = mlog->quorum.election.leader_id;
     asked->task.run = call_home;
-    stele_shard_send(asked->control->shard, asked->call->shard, &asked->task);
+    stele_shard_send(asked->services->shard, asked->call->shard, &asked->task);
 }
 
 static void answered(struct stele_node_ask *ask)
@@ -117,14 +115,14 @@ static void arrived(struct stele_task *task)
     struct node_call *asked = STELE_CONTAINER_OF(task, struct node_call, task);
     asked->ask.done = answered;
     if (asked->ask.kind == STELE_ASK_HEARTBEAT)
-        asked->call->session->life_heard_ms = stele_env_mono_ms(asked->control->shard->env);
-    stele_active_nodes_ask(&asked->control->active_nodes, &asked->ask);
+        asked->call->session->life_heard_ms = stele_env_mono_ms(asked->services->shard->env);
+    stele_active_nodes_ask(asked->services->active->nodes, &asked->ask);
 }
 
 static void go_there(struct node_call *asked)
 {
     asked->task.run = arrived;
-    stele_shard_send(asked->call->shard, asked->control->shard, &asked->task);
+    stele_shard_send(asked->call->shard, asked->services->shard, &asked->task);
 }
 
 static void refuse(struct node_call *asked, const char *why)
@@ -182,17 +180,9 @@ static bool take_registration(const struct stele_register_node_request *from, st
     return true;
 }
 
-static bool is_of_peer(struct stele_server_call *call)
-{
-    if (call->session->listener->is_peer)
-        return true;
-    stele_server_call_fail(call, "a request between nodes, on a listener that is not theirs");
-    return false;
-}
-
 void stele_handle_register_node(struct stele_server_call *call)
 {
-    struct node_call *asked = is_of_peer(call) ? node_call_new(call) : NULL;
+    struct node_call *asked = node_call_new(call);
     if (asked == NULL)
         return;
     asked->ask.kind = STELE_ASK_REGISTER;
@@ -206,7 +196,7 @@ void stele_handle_register_node(struct stele_server_call *call)
 void stele_handle_node_heartbeat(struct stele_server_call *call)
 {
     const struct stele_node_heartbeat_request *request = &call->request.body.node_heartbeat;
-    struct node_call *asked = is_of_peer(call) ? node_call_new(call) : NULL;
+    struct node_call *asked = node_call_new(call);
     if (asked == NULL)
         return;
     struct stele_node_ask *ask = &asked->ask;

@@ -1,8 +1,6 @@
 /* Produce: one operation a batch, each to the shard of its partition; answered when the last one is back. */
-#include "node/net/server_call.h"
-#include "node/net/session.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/api/services.h"
+#include "node/partition/operation.h"
 
 struct produce {
     struct stele_server_call *call;

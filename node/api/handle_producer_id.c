@@ -1,8 +1,6 @@
 /* Producer ids: given on the control shard from a block that was written to the metadata log and synced before, so that
  * none is given twice, also after a crash; what a crash leaves of a block is never given. */
-#include "node/net/server_call.h"
-#include "node/node.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
 
 enum { BLOCK_IDS = 1000 };
 
@@ -28,9 +26,9 @@ static void answer(struct asking *asking, enum stele_err err, const char *messag
 
 static void give(struct stele_producer_ids *ids);
 
-static struct stele_controller *control_of(struct stele_producer_ids *ids)
+static struct stele_services *services_of(struct stele_producer_ids *ids)
 {
-    return STELE_CONTAINER_OF(ids, struct stele_controller, producer_ids);
+    return STELE_CONTAINER_OF(ids, struct stele_services, producer_ids);
 }
 
 static void refuse_all(struct stele_producer_ids *ids, enum stele_err err)
@@ -50,7 +48,7 @@ static void block_taken(struct stele_active_turn *turn, enum stele_err err)
         refuse_all(ids, err);
         return;
     }
-    ids->epoch = control_of(ids)->active.epoch;
+    ids->epoch = services_of(ids)->active->epoch;
     ids->end = ids->taken_end;
     ids->next = ids->end - BLOCK_IDS;
     give(ids);
@@ -60,7 +58,7 @@ static void block_taken(struct stele_active_turn *turn, enum stele_err err)
 static void take_block(struct stele_active_turn *turn)
 {
     struct stele_producer_ids *ids = STELE_CONTAINER_OF(turn, struct stele_producer_ids, turn);
-    ids->taken_end = control_of(ids)->mlog.image.next_producer_id + BLOCK_IDS;
+    ids->taken_end = services_of(ids)->mlog->image.next_producer_id + BLOCK_IDS;
     enum stele_err err =
         stele_active_add(turn, &(struct stele_metadata_record){.kind = STELE_METADATA_PRODUCER_IDS,
                                                                .u.producer_ids = {.next_producer_id = ids->taken_end}});
@@ -75,8 +73,8 @@ static void take_block(struct stele_active_turn *turn)
 
 static void give(struct stele_producer_ids *ids)
 {
-    struct stele_controller *control = control_of(ids);
-    if (!control->active.is_active || control->active.epoch != ids->epoch)
+    struct stele_services *services = services_of(ids);
+    if (!services->active->is_active || services->active->epoch != ids->epoch)
         ids->next = ids->end; /* another leads, or did: what was left of the block is left for good */
     while (ids->next < ids->end && !stele_list_is_empty(&ids->asking)) {
         struct asking *asking = STELE_CONTAINER_OF(ids->asking.next, struct asking, link);
@@ -87,19 +85,19 @@ static void give(struct stele_producer_ids *ids)
         return;
     ids->is_taking = true;
     ids->turn = (struct stele_active_turn){.begin = take_block, .done = block_taken};
-    stele_active_take(&control->active, &ids->turn);
+    stele_active_take(services->active, &ids->turn);
 }
 
 static void arrived(struct stele_task *task)
 {
     struct asking *asking = STELE_CONTAINER_OF(task, struct asking, task);
-    struct stele_controller *control = &asking->call->shard->node->control;
-    if (control->state != STELE_CONTROLLER_SERVING) {
+    struct stele_services *services = stele_services_of(asking->call->session);
+    if (services->node->phase != STELE_PHASE_SERVING) {
         answer(asking, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back", -1);
         return;
     }
-    stele_list_push(&control->producer_ids.asking, &asking->link);
-    give(&control->producer_ids);
+    stele_list_push(&services->producer_ids.asking, &asking->link);
+    give(&services->producer_ids);
 }
 
 /* Only when the node ends in the middle does it still ask. */

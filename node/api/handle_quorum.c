@@ -1,8 +1,6 @@
 /* The messages of the metadata quorum between nodes. Each goes to the control shard, waits there for its turn with the
  * quorum's machine, and comes back with what the machine said. A fetch that finds nothing waits in a list there. */
-#include "node/net/server_call.h"
-#include "node/net/session.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
 
 #include <string.h>
 
@@ -11,7 +9,7 @@ enum { CHUNK_BYTES_MAX = 4 << 20, FETCH_BYTES_MAX = 8 << 20, WAIT_MS_MAX = 5000 
 struct quorum_call {
     struct stele_task task;
     struct stele_server_call *call; /* its arena is ours until the task goes home */
-    struct stele_controller *control;
+    struct stele_services *services;
     struct stele_quorum_input input;
     struct stele_list link; /* of the fetches that wait */
     struct stele_timer timer;
@@ -31,7 +29,7 @@ static void release(struct stele_server_call *call)
     struct quorum_call *asked = call->state;
     /* In lists and armed only when the node ends in the middle. */
     if (asked->is_parked)
-        stele_timer_cancel(asked->control->shard->wheel, &asked->timer);
+        stele_timer_cancel(asked->services->shard->wheel, &asked->timer);
     stele_list_remove(&asked->link);
     stele_list_remove(&asked->input.link);
     stele_buf_unref(asked->piece.buf);
@@ -62,7 +60,7 @@ static void go_home(struct quorum_call *asked)
         call->piece_bytes = asked->piece.bytes;
     }
     asked->task.run = call_home;
-    stele_shard_send(asked->control->shard, call->shard, &asked->task);
+    stele_shard_send(asked->services->shard, call->shard, &asked->task);
 }
 
 static void fired(struct stele_timer *timer);
@@ -75,7 +73,7 @@ static struct quorum_call *quorum_call_new(struct stele_server_call *call)
         return NULL;
     }
     asked->call = call;
-    asked->control = &call->shard->node->control;
+    asked->services = stele_services_of(call->session);
     stele_list_init(&asked->link);
     stele_list_init(&asked->input.link);
     stele_timer_init(&asked->timer, fired);
@@ -87,7 +85,7 @@ static struct quorum_call *quorum_call_new(struct stele_server_call *call)
 static void go_there(struct quorum_call *asked, void (*arrived)(struct stele_task *task))
 {
     asked->task.run = arrived;
-    stele_shard_send(asked->call->shard, asked->control->shard, &asked->task);
+    stele_shard_send(asked->call->shard, asked->services->shard, &asked->task);
 }
 
 /* Requests as the machine has them. */
@@ -164,7 +162,7 @@ static bool take_fetch_snapshot(const struct stele_fetch_snapshot_request *from,
 
 static void fill_fetch(struct quorum_call *asked, const struct stele_quorum_answer *answer)
 {
-    const struct stele_metadata_log *mlog = &asked->control->mlog;
+    const struct stele_metadata_log *mlog = asked->services->mlog;
     struct stele_fetch_result *result = &asked->result;
     *result = (struct stele_fetch_result){STELE_FETCH_RESULT_PLAIN,
                                           .err = answer->err,
@@ -229,7 +227,7 @@ static void fill(struct quorum_call *asked, const struct stele_quorum_answer *an
 static enum stele_err read_records(struct quorum_call *asked)
 {
     const struct stele_fetch_request *request = &asked->call->request.body.fetch;
-    struct stele_metadata_log *mlog = &asked->control->mlog;
+    struct stele_metadata_log *mlog = asked->services->mlog;
     int64_t bytes = stele_min_i64(stele_min_i64(request->max_bytes, request->partitions[0].max_bytes), FETCH_BYTES_MAX);
     enum stele_err err = stele_metadata_log_read(mlog, request->partitions[0].fetch_offset,
                                                  (size_t)stele_max_i64(bytes, 0), &asked->piece.buf);
@@ -247,8 +245,8 @@ static void park(struct quorum_call *asked)
     stele_buf_unref(asked->piece.buf);
     asked->piece = (struct stele_piece){.buf = NULL};
     asked->is_parked = asked->was_parked = true;
-    stele_list_push(&asked->control->parked, &asked->link);
-    stele_shard_arm(asked->control->shard, &asked->timer, asked->deadline_ms);
+    stele_list_push(&asked->services->parked, &asked->link);
+    stele_shard_arm(asked->services->shard, &asked->timer, asked->deadline_ms);
 }
 
 static void fetched(struct quorum_call *asked, struct stele_quorum_answer *answer)
@@ -259,8 +257,8 @@ static void fetched(struct quorum_call *asked, struct stele_quorum_answer *answe
         answer->err = read_records(asked);
     bool is_empty = is_valid && answer->err == STELE_OK && asked->piece.bytes == 0 &&
                     answer->u.fetch.high_watermark <= partition->known_high_watermark;
-    if (is_empty && stele_env_mono_ms(asked->control->shard->env) < asked->deadline_ms &&
-        asked->control->state != STELE_CONTROLLER_STOPPING)
+    if (is_empty && stele_env_mono_ms(asked->services->shard->env) < asked->deadline_ms &&
+        asked->services->node->phase != STELE_PHASE_STOPPING)
         park(asked);
     else
         fill(asked, answer);
@@ -273,7 +271,7 @@ static void snapshot_fetched(struct quorum_call *asked, struct stele_quorum_answ
     struct stele_metadata_chunk chunk = {.bytes = NULL};
     if (answer->err == STELE_OK) {
         size_t bytes = (size_t)stele_min_i64(stele_max_i64(request->max_bytes, 1), CHUNK_BYTES_MAX);
-        answer->err = stele_metadata_log_read_snapshot(&asked->control->mlog, &at, request->position, bytes, &chunk);
+        answer->err = stele_metadata_log_read_snapshot(asked->services->mlog, &at, request->position, bytes, &chunk);
     }
     if (answer->err == STELE_OK) {
         asked->piece = (struct stele_piece){.buf = chunk.bytes, .at = chunk.bytes->bytes, .bytes = chunk.bytes->count};
@@ -287,7 +285,7 @@ static void snapshot_fetched(struct quorum_call *asked, struct stele_quorum_answ
 static void tell_refusal(const struct quorum_call *asked)
 {
     const struct stele_fetch_request *request = &asked->call->request.body.fetch;
-    stele_trace(asked->control->shard->env, STELE_TRACE_PEER_REFUSED, "a voter of the metadata quorum",
+    stele_trace(asked->services->shard->env, STELE_TRACE_PEER_REFUSED, "a voter of the metadata quorum",
                 "it asks for less of the metadata log than its disk had acknowledged. A request came late; or, if the "
                 "node ends now, an older copy of the disk was put back, or it lost what it had synced",
                 request->replica_id, request->partitions[0].fetch_offset, 0);
@@ -316,7 +314,7 @@ static void prepare(struct stele_metadata_log *mlog, struct stele_quorum_input *
     const struct stele_quorum_request *request = &event->u.request.request;
     if (request->kind == STELE_QUORUM_BEGIN && request->epoch >= mlog->quorum.election.epoch &&
         stele_uuid_equal(&request->cluster_id, &mlog->quorum.cluster_id))
-        stele_peers_learn_leader(&asked->control->peers, request->from.node_id,
+        stele_peers_learn_leader(asked->services->peers, request->from.node_id,
                                  asked->call->request.body.begin_quorum_epoch.leader_address);
     if (request->kind != STELE_QUORUM_FETCH)
         return;
@@ -326,7 +324,7 @@ static void prepare(struct stele_metadata_log *mlog, struct stele_quorum_input *
 
 static void feed(struct quorum_call *asked)
 {
-    struct stele_metadata_log *mlog = &asked->control->mlog;
+    struct stele_metadata_log *mlog = asked->services->mlog;
     if (!mlog->is_running) {
         struct stele_quorum_answer none = {.kind = asked->input.event.u.request.request.kind,
                                            .err = STELE_BROKER_NOT_AVAILABLE,
@@ -344,7 +342,7 @@ static void unpark(struct quorum_call *asked)
 {
     asked->is_parked = false;
     stele_list_remove(&asked->link);
-    stele_timer_cancel(asked->control->shard->wheel, &asked->timer);
+    stele_timer_cancel(asked->services->shard->wheel, &asked->timer);
     feed(asked);
 }
 
@@ -368,7 +366,7 @@ static void hurry_arrived(struct stele_task *task)
     if (asked->is_parked)
         unpark(asked);
     task->run = hurry_home;
-    stele_shard_send(asked->control->shard, asked->call->shard, task);
+    stele_shard_send(asked->services->shard, asked->call->shard, task);
 }
 
 static void hurry_fetch(struct stele_server_call *call)
@@ -378,15 +376,15 @@ static void hurry_fetch(struct stele_server_call *call)
         return;
     asked->was_hurried = asked->is_hurrying = true;
     asked->hurry.run = hurry_arrived;
-    stele_shard_send(call->shard, asked->control->shard, &asked->hurry);
+    stele_shard_send(call->shard, asked->services->shard, &asked->hurry);
 }
 
-void stele_quorum_calls_wake(struct stele_controller *control)
+void stele_quorum_calls_wake(struct stele_services *services)
 {
     struct stele_list woken;
     stele_list_init(&woken);
-    while (!stele_list_is_empty(&control->parked)) { /* those that wait again are not met again */
-        struct stele_list *first = control->parked.next;
+    while (!stele_list_is_empty(&services->parked)) { /* those that wait again are not met again */
+        struct stele_list *first = services->parked.next;
         stele_list_remove(first);
         stele_list_push(&woken, first);
     }
@@ -399,23 +397,15 @@ static void arrived(struct stele_task *task)
     struct quorum_call *asked = STELE_CONTAINER_OF(task, struct quorum_call, task);
     if (asked->input.event.u.request.request.kind == STELE_QUORUM_FETCH) {
         int64_t wait_ms = stele_min_i64(asked->call->request.body.fetch.max_wait_ms, WAIT_MS_MAX);
-        asked->deadline_ms = stele_env_mono_ms(asked->control->shard->env) + stele_max_i64(wait_ms, 0);
+        asked->deadline_ms = stele_env_mono_ms(asked->services->shard->env) + stele_max_i64(wait_ms, 0);
     }
     feed(asked);
-}
-
-static bool is_of_peer(struct stele_server_call *call)
-{
-    if (call->session->listener->is_peer)
-        return true;
-    stele_server_call_fail(call, "a request between nodes, on a listener that is not theirs");
-    return false;
 }
 
 #define HANDLER(stem)                                                                                                  \
     void stele_handle_##stem(struct stele_server_call *call)                                                           \
     {                                                                                                                  \
-        struct quorum_call *asked = is_of_peer(call) ? quorum_call_new(call) : NULL;                                   \
+        struct quorum_call *asked = quorum_call_new(call);                                                             \
         if (asked == NULL)                                                                                             \
             return;                                                                                                    \
         if (take_##stem(&call->request.body.stem, &asked->input.event.u.request.request))                              \
@@ -431,21 +421,10 @@ HANDLER(begin_quorum_epoch)
 HANDLER(end_quorum_epoch)
 HANDLER(fetch_snapshot)
 
-bool stele_is_metadata_fetch(const struct stele_server_call *call)
-{
-    const struct stele_fetch_request *request = &call->request.body.fetch;
-    struct stele_uuid metadata = stele_metadata_topic_id();
-    for (size_t i = 0; i < request->partition_count; i++) {
-        if (stele_uuid_equal(&request->partitions[i].topic_id, &metadata))
-            return true;
-    }
-    return false;
-}
-
 void stele_handle_metadata_fetch(struct stele_server_call *call)
 {
     const struct stele_fetch_request *request = &call->request.body.fetch;
-    struct quorum_call *asked = is_of_peer(call) ? quorum_call_new(call) : NULL;
+    struct quorum_call *asked = quorum_call_new(call);
     if (asked == NULL)
         return;
     if (request->partition_count == 1 && request->partitions[0].partition == 0 &&
@@ -466,8 +445,8 @@ static const char *const roles[] = {
 static struct stele_described_voter describe(struct quorum_call *asked, const struct stele_replica_key *key,
                                              const struct stele_quorum_progress *progress)
 {
-    struct stele_metadata_log *mlog = &asked->control->mlog;
-    int64_t now_ms = stele_env_mono_ms(asked->control->shard->env);
+    struct stele_metadata_log *mlog = asked->services->mlog;
+    int64_t now_ms = stele_env_mono_ms(asked->services->shard->env);
     bool is_self = stele_replica_key_equal(key, &mlog->quorum.self);
     struct stele_described_voter out = {.node_id = key->node_id,
                                         .directory_id = key->directory_id,
@@ -476,7 +455,7 @@ static struct stele_described_voter describe(struct quorum_call *asked, const st
                                         .last_fetch_ms = is_self ? 0 : -1,
                                         .last_caught_up_ms = is_self ? 0 : -1};
     char host[STELE_HOST_BYTES], address[STELE_ADDRESS_BYTES];
-    if (stele_controller_peer_address(asked->control, key->node_id, address) &&
+    if (stele_formation_peer_address(asked->services->formation, key->node_id, address) &&
         stele_address_split(address, host, &out.port) == STELE_OK) {
         const char *kept = stele_arena_string(&asked->call->arena, host, strlen(host));
         asked->has_no_memory = asked->has_no_memory || kept == NULL;
@@ -494,11 +473,11 @@ static void describe_arrived(struct stele_task *task)
 {
     struct quorum_call *asked = STELE_CONTAINER_OF(task, struct quorum_call, task);
     struct stele_server_call *call = asked->call;
-    const struct stele_quorum *quorum = &asked->control->mlog.quorum;
+    const struct stele_quorum *quorum = &asked->services->mlog->quorum;
     struct stele_describe_quorum_response *response = &call->response.body.describe_quorum;
-    bool is_running = asked->control->mlog.is_running, is_leader = quorum->role == STELE_QUORUM_LEADER;
+    bool is_running = asked->services->mlog->is_running, is_leader = quorum->role == STELE_QUORUM_LEADER;
     *response = (struct stele_describe_quorum_response){
-        .message = "", .node_id = asked->control->node->node_id, .role = "", .leader_id = STELE_NO_NODE};
+        .message = "", .node_id = asked->services->node->node_id, .role = "", .leader_id = STELE_NO_NODE};
     if (!is_running || (!is_leader && !call->request.body.describe_quorum.is_local)) {
         response->err = is_running ? STELE_NOT_CONTROLLER : STELE_BROKER_NOT_AVAILABLE;
         response->message = is_running ? "this node does not lead the quorum: ask the one that does, or locally"

@@ -3,9 +3,7 @@
  *
  * States of a fetch: WAITING (behind another of its connection) -> ASKING (parts have it) -> answered. */
 #include "base/check.h"
-#include "node/net/session.h"
-#include "node/node.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
 #include "node/partition/replica_session.h"
 
 #include <string.h>

@@ -1,11 +1,9 @@
 /* Settings, on the control shard: what holds and where it comes from, and changes at run time: all of a request are
  * checked, then written to the metadata log in one batch, then taken over, then answered. */
+#include "node/api/services.h"
 #include "node/broker/setting_shadows.h"
 #include "node/controller/active_partitions.h"
 #include "node/core/settings.h"
-#include "node/net/server_call.h"
-#include "node/node.h"
-#include "node/node_struct.h"
 #include "replication/min_isr.h"
 #include "replication/placement.h"
 
@@ -20,7 +18,7 @@ enum { SUBJECT_BYTES = 16 };
 struct settings_call {
     struct stele_task task;
     struct stele_server_call *call; /* its arena is ours until the task goes home */
-    struct stele_controller *control;
+    struct stele_services *services;
     enum stele_subject_kind kind;
     const char *subject; /* as the records name it */
     char node_text[SUBJECT_BYTES];
@@ -45,7 +43,7 @@ static void call_home(struct stele_task *task)
 static void go_home(struct settings_call *settings)
 {
     settings->task.run = call_home;
-    stele_shard_send(settings->control->shard, settings->call->shard, &settings->task);
+    stele_shard_send(settings->services->shard, settings->call->shard, &settings->task);
 }
 
 static void go_there(struct stele_server_call *call, void (*arrived)(struct stele_task *task))
@@ -56,23 +54,23 @@ static void go_there(struct stele_server_call *call, void (*arrived)(struct stel
         return;
     }
     settings->call = call;
-    settings->control = &call->shard->node->control;
+    settings->services = stele_services_of(call->session);
     call->state = settings;
     settings->task.run = arrived;
     stele_shard_send(call->shard, &call->shard->node->shards[STELE_SHARD_CONTROL], &settings->task);
 }
 
 /* One that is registered, or of the peers. The controller changes the settings of every node. */
-static bool is_of_cluster(struct stele_controller *control, const char *subject)
+static bool is_of_cluster(struct stele_services *services, const char *subject)
 {
     char text[SUBJECT_BYTES];
-    for (const struct stele_image_member *at = control->mlog.image.members; at != NULL; at = at->next) {
+    for (const struct stele_image_member *at = services->mlog->image.members; at != NULL; at = at->next) {
         (void)snprintf(text, sizeof(text), "%d", (int)at->node_id);
         if (strcmp(text, subject) == 0)
             return true;
     }
-    for (int i = 0; i < control->peers.count; i++) {
-        (void)snprintf(text, sizeof(text), "%d", (int)control->peers.items[i].node_id);
+    for (int i = 0; i < services->peers->count; i++) {
+        (void)snprintf(text, sizeof(text), "%d", (int)services->peers->items[i].node_id);
         if (strcmp(text, subject) == 0)
             return true;
     }
@@ -82,7 +80,7 @@ static bool is_of_cluster(struct stele_controller *control, const char *subject)
 /* Whose settings are asked for. */
 static enum stele_err find_subject(struct settings_call *settings, const char *subject, struct stele_error *error)
 {
-    struct stele_controller *control = settings->control;
+    struct stele_services *services = settings->services;
     settings->subject = subject;
     switch (settings->kind) {
     case STELE_SUBJECT_CLUSTER:
@@ -90,16 +88,16 @@ static enum stele_err find_subject(struct settings_call *settings, const char *s
                                : stele_error_set(error, STELE_INVALID_REQUEST,
                                                  "the cluster's settings have no subject, '%.100s' was given", subject);
     case STELE_SUBJECT_NODE:
-        if (settings->is_alter && is_of_cluster(control, subject))
+        if (settings->is_alter && is_of_cluster(services, subject))
             return STELE_OK;
-        (void)snprintf(settings->node_text, sizeof(settings->node_text), "%d", (int)control->node->node_id);
+        (void)snprintf(settings->node_text, sizeof(settings->node_text), "%d", (int)services->node->node_id);
         settings->subject = settings->node_text;
         return subject[0] == 0 || strcmp(subject, settings->node_text) == 0
                    ? STELE_OK
                    : stele_error_set(error, STELE_INVALID_REQUEST, "this is node %s, not node '%.100s': ask that one",
                                      settings->node_text, subject);
     case STELE_SUBJECT_TOPIC:
-        settings->topic = stele_image_topic_named(&control->mlog.image, subject);
+        settings->topic = stele_image_topic_named(&services->mlog->image, subject);
         return settings->topic != NULL
                    ? STELE_OK
                    : stele_error_set(error, STELE_UNKNOWN_TOPIC_OR_PARTITION, "there is no topic '%.250s'", subject);
@@ -147,7 +145,7 @@ static const char *warning_of(struct view *view, const struct stele_setting_row 
 static void view_default_min_isr(struct view *view, struct stele_described_setting *out)
 {
     const struct stele_image_topic *topic = view->settings->topic;
-    int32_t voters = stele_quorum_voters(&view->settings->control->mlog.quorum)->count;
+    int32_t voters = stele_quorum_voters(&view->settings->services->mlog->quorum)->count;
     int32_t lowest =
         stele_default_min_isr(topic != NULL ? STELE_REPLICAS_MAX : stele_default_replication_factor(voters));
     char number[STELE_SETTING_NUMBER_BYTES];
@@ -165,7 +163,7 @@ static void view_default_min_isr(struct view *view, struct stele_described_setti
 static void view_row(struct view *view, const struct stele_setting_row *row, const struct stele_log_config *config)
 {
     struct settings_call *settings = view->settings;
-    struct stele_node *node = settings->control->node;
+    struct stele_node_context *node = settings->services->node;
     struct stele_described_setting *out = &view->out[view->count++];
     char number[STELE_SETTING_NUMBER_BYTES];
     const char *origin = NULL, *value = stele_settings_in_force(node->settings, row, number, &origin);
@@ -194,7 +192,7 @@ static void view_row(struct view *view, const struct stele_setting_row *row, con
         out->origin = STELE_SETTING_OF_TOPIC;
         out->origin_detail = "";
     }
-    if (strcmp(row->name, MIN_ISR) == 0 && settings->control->mlog.image.level >= STELE_FEATURE_DEFAULT_MIN_ISR)
+    if (strcmp(row->name, MIN_ISR) == 0 && settings->services->mlog->image.level >= STELE_FEATURE_DEFAULT_MIN_ISR)
         view_default_min_isr(view, out);
 }
 
@@ -215,14 +213,14 @@ static bool is_wanted(const struct view *view, const struct stele_setting_row *r
         return false;
     /* Of the cluster: what was changed for all nodes. */
     return settings->kind != STELE_SUBJECT_CLUSTER ||
-           stele_image_setting(&settings->control->mlog.image.cluster, row->name) != NULL;
+           stele_image_setting(&settings->services->mlog->image.cluster, row->name) != NULL;
 }
 
 static bool view_changes(struct view *view, struct stele_describe_settings_response *response)
 {
     const struct settings_call *settings = view->settings;
     const struct stele_image_settings *of =
-        stele_image_settings_of(&settings->control->mlog.image, settings->kind, settings->subject);
+        stele_image_settings_of(&settings->services->mlog->image, settings->kind, settings->subject);
     size_t count = 0;
     for (struct stele_list *at = of == NULL ? NULL : of->history.next; at != NULL && at != &of->history; at = at->next)
         count++;
@@ -266,7 +264,7 @@ static bool find_shadows(struct settings_call *settings, const struct stele_alte
 {
     const struct stele_alter_settings_request change = {
         .kind = settings->kind, .subject = settings->subject, .settings = altered, .setting_count = count};
-    return stele_setting_shadows_find(settings->control, &change, !settings->is_alter, &settings->call->arena,
+    return stele_setting_shadows_find(settings->services->broker, &change, !settings->is_alter, &settings->call->arena,
                                       &settings->shadows) == STELE_OK;
 }
 
@@ -281,9 +279,9 @@ static bool view_all(struct view *view, struct stele_describe_settings_response 
         return false;
     enum stele_err err = STELE_OK;
     if (settings->topic != NULL)
-        err = stele_controller_topic_config(settings->control, settings->topic, &config);
+        err = stele_broker_topic_config(settings->services->broker, settings->topic, &config);
     if (err != STELE_OK || settings->topic == NULL)
-        stele_node_log_config(settings->control->node->settings, &config);
+        stele_node_log_config(settings->services->node->settings, &config);
     for (int i = 0; i < count; i++) {
         if (is_wanted(view, &rows[i]))
             view_row(view, &rows[i], &config);
@@ -387,7 +385,7 @@ static enum stele_err try_topic(const struct settings_call *settings, struct ste
         names[count] = request->settings[k].name;
         values[count++] = request->settings[k].value;
     }
-    return stele_settings_overlay(settings->control->node->settings, names, values, count, out, error);
+    return stele_settings_overlay(settings->services->node->settings, names, values, count, out, error);
 }
 
 /* It is the cluster's or a topic's, never a node's (node/core/settings.h). */
@@ -396,14 +394,14 @@ static bool is_shared(const struct settings_call *settings, const char *name)
     int at = 0;
     while (stele_node_shared_setting(at) != NULL && strcmp(stele_node_shared_setting(at), name) != 0)
         at++;
-    return settings->control->peers.shard != NULL && stele_node_shared_setting(at) != NULL;
+    return settings->services->node->is_clustered && stele_node_shared_setting(at) != NULL;
 }
 
 static enum stele_err try_node(const struct settings_call *settings, struct stele_settings **out,
                                struct stele_error *error)
 {
     const struct stele_alter_settings_request *request = &settings->call->request.body.alter_settings;
-    enum stele_err err = stele_settings_copy(settings->control->node->settings, settings->control->node->mem, out);
+    enum stele_err err = stele_settings_copy(settings->services->node->settings, settings->services->node->mem, out);
     for (size_t i = 0; i < request->setting_count && err == STELE_OK; i++) {
         if (request->settings[i].value == NULL && is_shared(settings, request->settings[i].name))
             stele_settings_unset(*out, request->settings[i].name);
@@ -415,7 +413,7 @@ static enum stele_err try_node(const struct settings_call *settings, struct stel
 
 static void take_shared(struct settings_call *settings, const struct stele_settings *trial)
 {
-    settings->min_isr = stele_node_min_isr(trial, settings->control->mlog.image.level);
+    settings->min_isr = stele_node_min_isr(trial, settings->services->mlog->image.level);
     settings->flushes = stele_settings_bool(trial, FLUSH);
 }
 
@@ -452,7 +450,7 @@ static enum stele_err check_alter(struct settings_call *settings, struct stele_e
         take_shared(settings, trial);
     if (err == STELE_OK)
         err = check_shared(settings, error);
-    const struct stele_node_options *options = &settings->control->node->options;
+    const struct stele_node_options *options = &settings->services->node->options;
     if (err == STELE_OK && options->check_settings != NULL)
         err = options->check_settings(options->arg, trial, error);
     stele_settings_free(trial);
@@ -462,19 +460,19 @@ static enum stele_err check_alter(struct settings_call *settings, struct stele_e
 static void turn_done(struct stele_active_turn *turn, enum stele_err err)
 {
     struct settings_call *settings = STELE_CONTAINER_OF(turn, struct settings_call, turn);
-    struct stele_controller *control = settings->control;
+    struct stele_services *services = settings->services;
     const struct stele_alter_settings_request *request = &settings->call->request.body.alter_settings;
     struct stele_error error = {.text = ""};
     if (err != STELE_OK) {
-        stele_active_explain(&control->active, err, &error);
+        stele_active_explain(services->active, err, &error);
         answer_alter(settings, err, error.text);
         return;
     }
     for (size_t i = 0; i < request->setting_count; i++)
-        stele_trace(control->shard->env, STELE_TRACE_SETTING_CHANGED, settings->subject, request->settings[i].name, 0,
+        stele_trace(services->shard->env, STELE_TRACE_SETTING_CHANGED, settings->subject, request->settings[i].name, 0,
                     0, 0);
-    stele_controller_take_new_settings(control);
-    stele_reconcile_look(&control->reconcile);
+    stele_broker_take_new_settings(services->broker);
+    stele_reconcile_look(&services->broker->reconcile);
     answer_alter(settings, STELE_OK, "");
 }
 
@@ -486,14 +484,14 @@ static bool has_own(const struct stele_image_topic *topic, const char *name)
 
 static enum stele_err settle_topic(struct settings_call *settings, const struct stele_image_topic *topic)
 {
-    const struct stele_active *active = &settings->control->active;
+    const struct stele_active *active = settings->services->active;
     bool is_of_topic = settings->kind == STELE_SUBJECT_TOPIC;
     struct stele_topic_settled settled = {.min_isr = settings->min_isr};
     bool flushed = stele_active_flushes(active, topic);
     bool flushes = is_of_topic || !has_own(topic, FLUSH) ? settings->flushes : flushed;
     if (!is_of_topic && has_own(topic, MIN_ISR))
         settled.min_isr = stele_active_min_isr(active, topic);
-    settled.is_unsynced = flushes && !flushed && settings->control->peers.shard != NULL;
+    settled.is_unsynced = flushes && !flushed && settings->services->node->is_clustered;
     return stele_active_settle(&settings->turn, topic, &settled);
 }
 
@@ -503,7 +501,7 @@ static enum stele_err settle_topics(struct settings_call *settings)
     enum stele_err err = STELE_OK;
     if (settings->kind == STELE_SUBJECT_TOPIC)
         return settle_topic(settings, settings->topic);
-    for (const struct stele_image_topic *topic = settings->control->mlog.image.by_name;
+    for (const struct stele_image_topic *topic = settings->services->mlog->image.by_name;
          topic != NULL && settings->kind == STELE_SUBJECT_CLUSTER && err == STELE_OK; topic = topic->by_name.next)
         err = settle_topic(settings, topic);
     return err;
@@ -531,7 +529,7 @@ static void turn_begins(struct stele_active_turn *turn)
     const struct stele_alter_settings_request *request = &settings->call->request.body.alter_settings;
     struct stele_error error = {.text = ""};
     enum stele_err err =
-        settings->control->state == STELE_CONTROLLER_SERVING
+        settings->services->node->phase == STELE_PHASE_SERVING
             ? find_subject(settings, request->subject, &error)
             : stele_error_set(&error, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
     if (err == STELE_OK)
@@ -555,7 +553,7 @@ static void alter_arrived(struct stele_task *task)
     settings->kind = settings->call->request.body.alter_settings.kind;
     settings->is_alter = true;
     settings->turn = (struct stele_active_turn){.begin = turn_begins, .done = turn_done};
-    stele_active_take(&settings->control->active, &settings->turn);
+    stele_active_take(settings->services->active, &settings->turn);
 }
 
 static void release(struct stele_server_call *call)

@@ -1,6 +1,5 @@
 /* Node status: an observation, copied into the answer. */
-#include "node/net/server_call.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
 #include "node/observe/observe.h"
 
 #include <stdio.h>
@@ -119,7 +118,7 @@ static void observed(struct stele_observation *observation)
 {
     struct status *status = STELE_CONTAINER_OF(observation, struct status, observation);
     struct stele_server_call *call = status->call;
-    const struct stele_node *node = call->shard->node;
+    const struct stele_node_context *node = call->shard->node;
     const struct stele_views *views = &observation->views;
     struct stele_node_status_response *response = &call->response.body.node_status;
     *response = (struct stele_node_status_response){.err = observation->err,
@@ -160,6 +159,7 @@ void stele_handle_node_status(struct stele_server_call *call)
     }
     status->call = call;
     status->observation.home = call->shard;
+    status->observation.active = stele_services_of(call->session)->active;
     status->observation.done = observed;
     status->observation.with_slow = request->slow_requests_max > 0;
     status->observation.topics_max = request->with_metrics ? call->shard->node->limits.metrics_topics_max : 0;

@@ -1,14 +1,13 @@
 /* The level of the cluster's records: raised by a turn, when every registered node can run it. It never goes back, for
  * the records that a level brought stay in the log. */
-#include "node/net/server_call.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
 
 #include <string.h>
 
 struct level_call {
     struct stele_task task;
     struct stele_server_call *call; /* its arena is ours until the task goes home */
-    struct stele_controller *control;
+    struct stele_services *services;
     struct stele_active_turn turn;
 };
 
@@ -24,15 +23,15 @@ static void answer(struct level_call *level, enum stele_err err, const char *mes
     call->response.body.update_level =
         (struct stele_update_level_response){.err = err, .message = kept != NULL ? kept : ""};
     level->task.run = home;
-    stele_shard_send(level->control->shard, call->shard, &level->task);
+    stele_shard_send(level->services->shard, call->shard, &level->task);
 }
 
 /* Who votes reads every record, and says what it can run when it registers. */
 static enum stele_err check_voters(const struct level_call *level, struct stele_error *error)
 {
-    const struct stele_metadata_log *mlog = &level->control->mlog;
+    const struct stele_metadata_log *mlog = level->services->mlog;
     const struct stele_voters *voters = stele_quorum_voters(&mlog->quorum);
-    for (int32_t i = 0; i < voters->count && level->control->peers.shard != NULL; i++) {
+    for (int32_t i = 0; i < voters->count && level->services->node->is_clustered; i++) {
         if (stele_image_member_of(&mlog->image, voters->keys[i].node_id) == NULL)
             return stele_error_set(error, STELE_FEATURE_UPDATE_FAILED,
                                    "node %d votes and has not registered, so nobody knows which levels it runs: start "
@@ -44,7 +43,7 @@ static enum stele_err check_voters(const struct level_call *level, struct stele_
 
 static enum stele_err check(const struct level_call *level, int32_t wanted, struct stele_error *error)
 {
-    const struct stele_image *image = &level->control->mlog.image;
+    const struct stele_image *image = &level->services->mlog->image;
     if (wanted < image->level)
         return stele_error_set(error, STELE_FEATURE_UPDATE_FAILED,
                                "the cluster is at level %d: a level never goes back, not to %d", (int)image->level,
@@ -70,7 +69,7 @@ static void begin(struct stele_active_turn *turn)
     int32_t wanted = level->call->request.body.update_level.level;
     struct stele_error error = {.text = ""};
     enum stele_err err = check(level, wanted, &error);
-    if (err == STELE_OK && wanted != level->control->mlog.image.level)
+    if (err == STELE_OK && wanted != level->services->mlog->image.level)
         err = stele_active_add(
             turn, &(struct stele_metadata_record){.kind = STELE_METADATA_LEVEL_CHANGE, .u.level = {.level = wanted}});
     if (err == STELE_OK) {
@@ -89,10 +88,10 @@ static void done(struct stele_active_turn *turn, enum stele_err err)
 static void arrived(struct stele_task *task)
 {
     struct level_call *level = STELE_CONTAINER_OF(task, struct level_call, task);
-    if (level->control->state != STELE_CONTROLLER_SERVING)
+    if (level->services->node->phase != STELE_PHASE_SERVING)
         answer(level, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
     else
-        stele_active_take(&level->control->active, &level->turn);
+        stele_active_take(level->services->active, &level->turn);
 }
 
 /* Only when the node ends in the middle is it still in turn. */
@@ -110,10 +109,10 @@ void stele_handle_update_level(struct stele_server_call *call)
         return;
     }
     level->call = call;
-    level->control = &call->shard->node->control;
+    level->services = stele_services_of(call->session);
     level->turn = (struct stele_active_turn){.begin = begin, .done = done};
     call->state = level;
     call->release = release;
     level->task.run = arrived;
-    stele_shard_send(call->shard, level->control->shard, &level->task);
+    stele_shard_send(call->shard, level->services->shard, &level->task);
 }

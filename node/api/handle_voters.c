@@ -1,8 +1,7 @@
 /* Who votes in the metadata quorum: one is added, removed or readmitted with another disk (KIP-853). The quorum's
  * machine decides and has the records written; what it refuses because it is too early for it is tried again until the
  * request's time is over: the node is to have all of the log, and one change is made at a time. */
-#include "node/net/server_call.h"
-#include "node/node_struct.h"
+#include "node/api/services.h"
 
 #include <string.h>
 
@@ -11,7 +10,7 @@ enum { TIME_OUT_MS = 10000, TIME_OUT_MS_MAX = 600000, RETRY_MS = 100 };
 struct stele_voters_call {
     struct stele_task task;
     struct stele_server_call *call; /* its arena is ours until the task goes home */
-    struct stele_controller *control;
+    struct stele_services *services;
     struct stele_quorum_input input;
     struct stele_timer timer; /* the next try */
     int64_t deadline_ms;
@@ -27,7 +26,7 @@ static void answer(struct stele_voters_call *voters, enum stele_err err, const c
     struct stele_server_call *call = voters->call;
     call->response.body.alter_voters = (struct stele_alter_voters_response){.err = err, .message = message};
     voters->task.run = home;
-    stele_shard_send(voters->control->shard, call->shard, &voters->task);
+    stele_shard_send(voters->services->shard, call->shard, &voters->task);
 }
 
 static enum stele_quorum_change_kind kind_of(enum stele_voter_change change)
@@ -48,7 +47,7 @@ static enum stele_quorum_change_kind kind_of(enum stele_voter_change change)
 static bool find_key(const struct stele_voters_call *voters, struct stele_replica_key *out_key)
 {
     const struct stele_alter_voters_request *request = &voters->call->request.body.alter_voters;
-    const struct stele_quorum *quorum = &voters->control->mlog.quorum;
+    const struct stele_quorum *quorum = &voters->services->mlog->quorum;
     const struct stele_voters *all = stele_quorum_voters(quorum);
     int64_t contact_ms = -1;
     *out_key = (struct stele_replica_key){.node_id = request->node_id, .directory_id = request->directory_id};
@@ -99,18 +98,18 @@ static void end(struct stele_voters_call *voters, enum stele_err err, bool is_wr
 
 static void try_later(struct stele_voters_call *voters)
 {
-    struct stele_controller *control = voters->control;
-    int64_t now_ms = stele_env_mono_ms(control->shard->env);
+    struct stele_services *services = voters->services;
+    int64_t now_ms = stele_env_mono_ms(services->shard->env);
     if (now_ms >= voters->deadline_ms)
         end(voters, STELE_REQUEST_TIMED_OUT, false);
     else
-        stele_shard_arm(control->shard, &voters->timer, stele_min_i64(voters->deadline_ms, now_ms + RETRY_MS));
+        stele_shard_arm(services->shard, &voters->timer, stele_min_i64(voters->deadline_ms, now_ms + RETRY_MS));
 }
 
-void stele_voters_call_ended(struct stele_controller *control, enum stele_err err)
+void stele_voters_call_ended(struct stele_services *services, enum stele_err err)
 {
-    struct stele_voters_call *voters = control->voters_call;
-    control->voters_call = NULL;
+    struct stele_voters_call *voters = services->voters_call;
+    services->voters_call = NULL;
     if (voters != NULL) /* NULL: its node ends, or it began under another leader's life */
         end(voters, err, true);
 }
@@ -118,10 +117,10 @@ void stele_voters_call_ended(struct stele_controller *control, enum stele_err er
 static void fed(struct stele_quorum_input *input, const struct stele_quorum_answer *none)
 {
     struct stele_voters_call *voters = STELE_CONTAINER_OF(input, struct stele_voters_call, input);
-    const struct stele_quorum_update *update = &voters->control->mlog.update;
+    const struct stele_quorum_update *update = &voters->services->mlog->update;
     (void)none;
     if (!update->has_change_refused)
-        voters->control->voters_call = voters;
+        voters->services->voters_call = voters;
     else if (update->change_err == STELE_REQUEST_TIMED_OUT)
         try_later(voters);
     else
@@ -130,9 +129,9 @@ static void fed(struct stele_quorum_input *input, const struct stele_quorum_answ
 
 static void feed(struct stele_voters_call *voters)
 {
-    struct stele_controller *control = voters->control;
+    struct stele_services *services = voters->services;
     struct stele_replica_key key;
-    if (control->state != STELE_CONTROLLER_SERVING || !control->active.is_active) {
+    if (services->node->phase != STELE_PHASE_SERVING || !services->active->is_active) {
         answer(voters, STELE_NOT_CONTROLLER, "this node is not the controller any more, and nothing was changed");
         return;
     }
@@ -145,13 +144,13 @@ static void feed(struct stele_voters_call *voters)
     }
     enum stele_quorum_change_kind kind = kind_of(voters->call->request.body.alter_voters.change);
     char address[STELE_ADDRESS_BYTES];
-    if (kind == STELE_QUORUM_ADD_VOTER && !stele_controller_peer_address(control, key.node_id, address)) {
+    if (kind == STELE_QUORUM_ADD_VOTER && !stele_formation_peer_address(services->formation, key.node_id, address)) {
         try_later(voters); /* it fetches before it registers, and the voters record must hold its address */
         return;
     }
     voters->input = (struct stele_quorum_input){
         .event = {.kind = STELE_QUORUM_CHANGE, .u.change = {.kind = kind, .key = key}}, .done = fed};
-    stele_metadata_log_feed(&control->mlog, &voters->input);
+    stele_metadata_log_feed(services->mlog, &voters->input);
 }
 
 static void fired(struct stele_timer *timer)
@@ -163,7 +162,7 @@ static void arrived(struct stele_task *task)
 {
     struct stele_voters_call *voters = STELE_CONTAINER_OF(task, struct stele_voters_call, task);
     int64_t wait_ms = voters->call->request.body.alter_voters.timeout_ms;
-    voters->deadline_ms = stele_env_mono_ms(voters->control->shard->env) +
+    voters->deadline_ms = stele_env_mono_ms(voters->services->shard->env) +
                           (wait_ms > 0 ? stele_min_i64(wait_ms, TIME_OUT_MS_MAX) : TIME_OUT_MS);
     feed(voters);
 }
@@ -172,13 +171,13 @@ static void arrived(struct stele_task *task)
 static void release(struct stele_server_call *call)
 {
     struct stele_voters_call *voters = call->state;
-    struct stele_controller *control = voters->control;
-    if (!control->node->is_freeing)
+    struct stele_services *services = voters->services;
+    if (!services->node->is_freeing)
         return;
-    stele_timer_cancel(control->shard->wheel, &voters->timer);
+    stele_timer_cancel(services->shard->wheel, &voters->timer);
     stele_list_remove(&voters->input.link);
-    if (control->voters_call == voters)
-        control->voters_call = NULL;
+    if (services->voters_call == voters)
+        services->voters_call = NULL;
 }
 
 void stele_handle_alter_voters(struct stele_server_call *call)
@@ -189,11 +188,11 @@ void stele_handle_alter_voters(struct stele_server_call *call)
         return;
     }
     voters->call = call;
-    voters->control = &call->shard->node->control;
+    voters->services = stele_services_of(call->session);
     stele_list_init(&voters->input.link);
     stele_timer_init(&voters->timer, fired);
     call->state = voters;
     call->release = release;
     voters->task.run = arrived;
-    stele_shard_send(call->shard, voters->control->shard, &voters->task);
+    stele_shard_send(call->shard, voters->services->shard, &voters->task);
 }

@@ -1,6 +1,6 @@
 #include "node/api/turn_call.h"
 
-#include "node/node_struct.h"
+#include "node/api/services.h"
 
 struct stele_turn_call *stele_turn_call_of(struct stele_active_turn *turn)
 {
@@ -19,12 +19,12 @@ static void came_home(struct stele_task *task)
 void stele_turn_call_home(struct stele_turn_call *turn_call)
 {
     turn_call->task.run = came_home;
-    stele_shard_send(turn_call->control->shard, turn_call->call->shard, &turn_call->task);
+    stele_shard_send(turn_call->services->shard, turn_call->call->shard, &turn_call->task);
 }
 
 void stele_turn_call_take(struct stele_turn_call *turn_call)
 {
-    stele_active_take(&turn_call->control->active, &turn_call->turn);
+    stele_active_take(turn_call->services->active, &turn_call->turn);
 }
 
 static void came(struct stele_task *task)
@@ -46,9 +46,9 @@ static void release(struct stele_server_call *call)
 void stele_turn_call_begin(struct stele_turn_call *turn_call, struct stele_server_call *call)
 {
     turn_call->call = call;
-    turn_call->control = &call->shard->node->control;
+    turn_call->services = stele_services_of(call->session);
     call->state = turn_call;
     call->release = release;
     turn_call->task.run = came;
-    stele_shard_send(call->shard, turn_call->control->shard, &turn_call->task);
+    stele_shard_send(call->shard, turn_call->services->shard, &turn_call->task);
 }

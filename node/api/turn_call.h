@@ -3,13 +3,13 @@
 #ifndef STELE_NODE_TURN_CALL_H
 #define STELE_NODE_TURN_CALL_H
 
+#include "node/api/services.h"
 #include "node/controller/active.h"
-#include "node/net/server_call.h"
 
 /** In the arena of its call, which is the control shard's from `arrived` on until it goes home. */
 struct stele_turn_call {
     struct stele_server_call *call;
-    struct stele_controller *control;
+    struct stele_services *services;
     struct stele_active_turn turn;
     /* On the control shard; NULL: the turn is taken at once. */
     void (*arrived)(struct stele_turn_call *turn_call);

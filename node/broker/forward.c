@@ -1,10 +1,8 @@
 #include "node/broker/forward.h"
 
 #include "base/check.h"
-#include "node/net/server_call.h"
-#include "node/net/session.h"
-#include "node/node_struct.h"
-#include "node/quorum/peers.h"
+#include "node/core/context.h"
+#include "node/core/route.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -28,12 +26,24 @@ static const char stopping[] = "the node stops, and nothing was done: ask anothe
 
 static int64_t now_ms_of(const struct stele_forward *forward)
 {
-    return stele_env_mono_ms(forward->control->shard->env);
+    return stele_env_mono_ms(forward->active->shard->env);
 }
 
-static bool is_controller(const struct stele_controller *control)
+static bool is_change(const struct stele_forward_ask *ask)
 {
-    return control->state == STELE_CONTROLLER_SERVING && control->active.is_active;
+    return (stele_route_of(ask->request).flags & STELE_ROUTE_CHANGES) != 0;
+}
+
+static int64_t time_out_ms(const struct stele_forward_ask *ask)
+{
+    enum { DEFAULT_MS = 10000, MAX_MS = 600000 };
+    int64_t ms = stele_route_of(ask->request).timeout_ms;
+    return ms > 0 ? stele_min_i64(ms, MAX_MS) : DEFAULT_MS;
+}
+
+bool stele_forward_is_controller(const struct stele_forward *forward)
+{
+    return forward->active->node->phase == STELE_PHASE_SERVING && forward->active->is_active;
 }
 
 /* Ends. */
@@ -48,7 +58,7 @@ static void finish(struct stele_forward_ask *ask, enum stele_forward_end how)
 
 static void finish_with(struct stele_forward_ask *ask, enum stele_err err, const char *message)
 {
-    stele_forward__answer_with(ask->response, ask->request->header.api, err, message);
+    stele_response_set_error(ask->response, ask->request->header.api, err, message);
     finish(ask, STELE_FORWARD_ANSWERED);
 }
 
@@ -66,7 +76,7 @@ static void wait_again(struct stele_forward_ask *ask)
 /* What it leaves may be done or not. */
 static void lost(struct stele_forward_ask *ask)
 {
-    if (stele_forward__is_change(ask->request))
+    if (is_change(ask))
         finish_with(ask, STELE_REQUEST_TIMED_OUT, not_known);
     else
         wait_again(ask);
@@ -86,7 +96,7 @@ static void answered(struct stele_forward_ask *ask, const struct stele_answer *a
         finish(ask, STELE_FORWARD_NO_MEMORY); /* the link could decode it */
         return;
     }
-    if (stele_forward__err_of(ask->response, ask->request->header.api) ==
+    if (stele_response_error(ask->response, ask->request->header.api) ==
         STELE_NOT_CONTROLLER) { /* it lost that in the middle */
         forward->retry_ms = now_ms + REFUSED_MS;
         lost(ask);
@@ -94,7 +104,7 @@ static void answered(struct stele_forward_ask *ask, const struct stele_answer *a
     }
     ask->apply_offset = ask->response->header.metadata_offset;
     ask->response->header.metadata_offset = 0;
-    if (!stele_forward__is_change(ask->request) || ask->apply_offset <= forward->control->mlog.applied_offset) {
+    if (!is_change(ask) || ask->apply_offset <= forward->active->mlog->applied_offset) {
         finish(ask, STELE_FORWARD_ANSWERED);
         return;
     }
@@ -121,14 +131,14 @@ static void call_done(struct stele_call *call, enum stele_err err, const struct 
 
 static int32_t leader_of(const struct stele_forward *forward)
 {
-    const struct stele_metadata_log *mlog = &forward->control->mlog;
+    const struct stele_metadata_log *mlog = forward->active->mlog;
     return mlog->is_running ? mlog->quorum.election.leader_id : STELE_NO_NODE;
 }
 
 static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS_BYTES])
 {
     struct stele_forward_link *of = STELE_CONTAINER_OF(link, struct stele_forward_link, link);
-    const struct stele_peer *peer = stele_peers_find(&of->forward->control->peers, of->node_id);
+    const struct stele_peer *peer = stele_peers_find(of->forward->active->peers, of->node_id);
     STELE_ASSERT(peer != NULL);
     memcpy(out_address, peer->address, sizeof(peer->address));
 }
@@ -185,7 +195,7 @@ static void finish_applied(struct stele_forward *forward, int64_t now_ms)
     while (at != &forward->applying) {
         struct stele_forward_ask *ask = STELE_CONTAINER_OF(at, struct stele_forward_ask, link);
         at = at->next;
-        if (ask->apply_offset <= forward->control->mlog.applied_offset || ask->deadline_ms <= now_ms)
+        if (ask->apply_offset <= forward->active->mlog->applied_offset || ask->deadline_ms <= now_ms)
             finish(ask, STELE_FORWARD_ANSWERED);
     }
 }
@@ -206,12 +216,12 @@ static void send_waiting(struct stele_forward *forward, int64_t now_ms)
     int32_t leader_id = leader_of(forward);
     while (!stele_list_is_empty(&forward->waiting)) {
         struct stele_forward_ask *ask = STELE_CONTAINER_OF(forward->waiting.next, struct stele_forward_ask, link);
-        if (is_controller(forward->control)) {
+        if (stele_forward_is_controller(forward)) {
             finish(ask, STELE_FORWARD_HERE);
             continue;
         }
         struct stele_forward_link *on = idle_link(forward);
-        if (on == NULL || now_ms < forward->retry_ms || stele_peers_find(&forward->control->peers, leader_id) == NULL)
+        if (on == NULL || now_ms < forward->retry_ms || stele_peers_find(forward->active->peers, leader_id) == NULL)
             return;
         send_on(on, ask, leader_id);
     }
@@ -231,14 +241,14 @@ static void arm(struct stele_forward *forward)
                 stele_min_i64(deadline_ms, STELE_CONTAINER_OF(at, struct stele_forward_ask, link)->deadline_ms);
     }
     if (deadline_ms == INT64_MAX)
-        stele_timer_cancel(forward->control->shard->wheel, &forward->timer);
+        stele_timer_cancel(forward->active->shard->wheel, &forward->timer);
     else
-        stele_shard_arm(forward->control->shard, &forward->timer, deadline_ms);
+        stele_shard_arm(forward->active->shard, &forward->timer, deadline_ms);
 }
 
 void stele_forward_look(struct stele_forward *forward)
 {
-    if (!forward->is_open || forward->is_looking || forward->control->node->is_freeing)
+    if (!forward->is_open || forward->is_looking || forward->active->node->is_freeing)
         return;
     forward->is_looking = true;
     int64_t now_ms = now_ms_of(forward);
@@ -270,11 +280,11 @@ void stele_forward_take(struct stele_forward *forward, struct stele_forward_ask 
     STELE_ASSERT(forward->is_open && ask->forward == NULL);
     ask->forward = forward;
     forward->count++;
-    ask->deadline_ms = now_ms_of(forward) + stele_forward__time_out_ms(ask->request);
+    ask->deadline_ms = now_ms_of(forward) + time_out_ms(ask);
     stele_list_init(&ask->link);
     if (forward->is_stopping) {
         finish_with(ask, STELE_NOT_CONTROLLER, stopping);
-    } else if (is_controller(forward->control)) {
+    } else if (stele_forward_is_controller(forward)) {
         finish(ask, STELE_FORWARD_HERE);
     } else if (forward->count > STELE_FORWARD_MAX) {
         finish_with(ask, STELE_THROTTLING_QUOTA_EXCEEDED,
@@ -301,18 +311,18 @@ void stele_forward_drop(struct stele_forward_ask *ask)
 
 /* Life. */
 
-void stele_forward_open(struct stele_forward *forward, struct stele_controller *control)
+void stele_forward_open(struct stele_forward *forward, struct stele_active *active)
 {
-    *forward = (struct stele_forward){.control = control, .is_open = true};
+    *forward = (struct stele_forward){.active = active, .is_open = true};
     stele_list_init(&forward->waiting);
     stele_list_init(&forward->applying);
     stele_timer_init(&forward->timer, fired);
-    stele_link_group_init(&forward->group, control->shard->env, control->shard->net, STELE_MEM_METADATA);
+    stele_link_group_init(&forward->group, active->shard->env, active->shard->net, STELE_MEM_METADATA);
     forward->group.client_id = "forward";
     forward->group.software_name = "steled";
     forward->group.role = STELE_ROLE_NODE;
-    forward->group.node_id = control->node->node_id;
-    forward->group.cluster_id = control->peers.cluster_id;
+    forward->group.node_id = active->node->node_id;
+    forward->group.cluster_id = active->peers->cluster_id;
     forward->group.request_timeout_ms = FOREVER_MS; /* each ask has a time-out of its own */
     forward->group.set_up_timeout_ms = SET_UP_TIMEOUT_MS;
     forward->group.backoff_ms = BACKOFF_MS;
@@ -357,120 +367,6 @@ void stele_forward_end(struct stele_forward *forward)
     forward->is_open = false;
     for (int i = 0; i < STELE_FORWARD_LINKS; i++)
         stele_link_close(&forward->links[i].link);
-    stele_timer_cancel(forward->control->shard->wheel, &forward->timer);
+    stele_timer_cancel(forward->active->shard->wheel, &forward->timer);
     stele_link_group_deinit(&forward->group);
-}
-
-/* Calls. */
-
-struct forwarded {
-    struct stele_task task;
-    struct stele_server_call *call; /* its arena is the control shard's until the task goes home */
-    void (*handle)(struct stele_server_call *call);
-    struct stele_forward_ask ask;
-    enum stele_forward_end how;
-};
-
-static void release(struct stele_server_call *call)
-{
-    struct forwarded *forwarded = call->state;
-    stele_forward_drop(&forwarded->ask); /* only when the node ends in the middle */
-}
-
-static void home(struct stele_task *task)
-{
-    struct forwarded *forwarded = STELE_CONTAINER_OF(task, struct forwarded, task);
-    struct stele_server_call *call = forwarded->call;
-    call->release = NULL;
-    call->state = NULL;
-    switch (forwarded->how) {
-    case STELE_FORWARD_HERE:
-        forwarded->handle(call);
-        break;
-    case STELE_FORWARD_ANSWERED:
-        stele_server_call_done(call);
-        break;
-    case STELE_FORWARD_NO_MEMORY:
-        stele_server_call_fail(call, "memory ran out");
-        break;
-    }
-}
-
-static void go_home(struct forwarded *forwarded, enum stele_forward_end how)
-{
-    struct stele_server_call *call = forwarded->call;
-    forwarded->how = how;
-    forwarded->task.run = home;
-    stele_shard_send(call->shard->node->control.shard, call->shard, &forwarded->task);
-}
-
-static void refuse(struct stele_server_call *call)
-{
-    stele_forward__answer_with(&call->response, call->request.header.api, STELE_NOT_CONTROLLER,
-                               "this node is not the controller, and nothing was done");
-    call->response.header.is_refused = true;
-}
-
-static void ask_done(struct stele_forward_ask *ask, enum stele_forward_end how)
-{
-    go_home(STELE_CONTAINER_OF(ask, struct forwarded, ask), how);
-}
-
-static void arrived(struct stele_task *task)
-{
-    struct forwarded *forwarded = STELE_CONTAINER_OF(task, struct forwarded, task);
-    struct stele_server_call *call = forwarded->call;
-    struct stele_controller *control = &call->shard->node->control;
-    if (!call->session->is_of_node) {
-        stele_forward_take(&control->forward, &forwarded->ask);
-    } else if (is_controller(control)) {
-        call->tells_offset = true;
-        go_home(forwarded, STELE_FORWARD_HERE);
-    } else {
-        refuse(call);
-        go_home(forwarded, STELE_FORWARD_ANSWERED);
-    }
-}
-
-/* To the controller this node is another one. */
-static bool name_self(struct stele_server_call *call)
-{
-    struct stele_alter_settings_request *request = &call->request.body.alter_settings;
-    char text[16];
-    if (call->request.header.api != STELE_API_ALTER_SETTINGS || request->kind != STELE_SUBJECT_NODE ||
-        request->subject[0] != 0)
-        return true;
-    (void)snprintf(text, sizeof(text), "%d", (int)call->shard->node->node_id);
-    request->subject = stele_arena_string(&call->arena, text, strlen(text));
-    return request->subject != NULL;
-}
-
-bool stele_forward_call(struct stele_server_call *call, void (*handle)(struct stele_server_call *call))
-{
-    struct stele_node *node = call->shard->node;
-    /* Whether there are peers is constant once the node is ready. */
-    if (!node->is_ready || node->control.peers.shard == NULL || !stele_forward__is_for_controller(&call->request))
-        return false;
-    struct forwarded *forwarded = stele_arena_alloc(&call->arena, sizeof(*forwarded));
-    if (forwarded == NULL || !name_self(call)) {
-        stele_server_call_fail(call, "memory ran out");
-        return true;
-    }
-    *forwarded = (struct forwarded){.task = {.run = arrived}, .call = call, .handle = handle};
-    forwarded->ask = (struct stele_forward_ask){
-        .request = &call->request, .response = &call->response, .arena = &call->arena, .done = ask_done};
-    stele_list_init(&forwarded->ask.link);
-    call->state = forwarded;
-    call->release = release;
-    stele_shard_send(call->shard, node->control.shard, &forwarded->task);
-    return true;
-}
-
-bool stele_forward_refuse(struct stele_server_call *call)
-{
-    if (!call->session->is_of_node || !stele_forward__is_for_controller(&call->request))
-        return false;
-    refuse(call);
-    stele_server_call_done(call);
-    return true;
 }

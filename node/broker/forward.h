@@ -12,12 +12,11 @@
 #define STELE_NODE_FORWARD_H
 
 #include "base/timing_wheel.h"
+#include "node/controller/active.h"
 #include "proto/link.h"
 
-struct stele_controller;
 struct stele_forward;
 struct stele_forward_link;
-struct stele_server_call;
 
 enum { STELE_FORWARD_LINKS = 4, STELE_FORWARD_MAX = 256 /* at a time */ };
 
@@ -52,7 +51,7 @@ struct stele_forward_link {
 };
 
 struct stele_forward {
-    struct stele_controller *control;
+    struct stele_active *active;
     struct stele_link_group group;
     struct stele_forward_link links[STELE_FORWARD_LINKS];
     struct stele_list waiting, applying;
@@ -63,7 +62,7 @@ struct stele_forward {
 };
 
 /** All zero before: it is not open, and takes nothing. */
-void stele_forward_open(struct stele_forward *forward, struct stele_controller *control);
+void stele_forward_open(struct stele_forward *forward, struct stele_active *active);
 /** Asks, until the request's time is over. */
 void stele_forward_take(struct stele_forward *forward, struct stele_forward_ask *ask);
 /** At the end of the node: takes it out wherever it is; also one that was never taken, or has ended. */
@@ -75,23 +74,7 @@ void stele_forward_stop(struct stele_forward *forward);
 /** Drops the connections; nothing may be under way. */
 void stele_forward_end(struct stele_forward *forward);
 
-/** False: the call is not for the controller alone, or the node is alone; its handler goes on. True: it is taken, and
- * the handler is called later if this node is the controller. */
-bool stele_forward_call(
-    struct stele_server_call *call,
-    void (*handle)(struct stele_server_call *call)); /** While the node does not serve yet: another node is told that
-                                                        nothing was done. False: it is no request for that. */
-bool stele_forward_refuse(struct stele_server_call *call);
-
-/* Of requests and answers (node/broker/forward_api.c). */
-
-bool stele_forward__is_for_controller(const struct stele_request *request);
-/** It changes what the image holds: doing it twice may do harm. */
-bool stele_forward__is_change(const struct stele_request *request);
-int64_t stele_forward__time_out_ms(const struct stele_request *request);
-/** `message` lives as long as the response. */
-void stele_forward__answer_with(struct stele_response *response, enum stele_api api, enum stele_err err,
-                                const char *message);
-enum stele_err stele_forward__err_of(const struct stele_response *response, enum stele_api api);
+/** This node is the active controller and serves requests. `forward` must have been opened. */
+bool stele_forward_is_controller(const struct stele_forward *forward);
 
 #endif

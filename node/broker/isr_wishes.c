@@ -1,7 +1,7 @@
 #include "node/broker/isr_wishes.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/broker/broker.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition.h"
 
@@ -14,7 +14,7 @@ static struct stele_isr_wish *wish_at(struct stele_list *held)
 
 static struct stele_shard *shard_of(const struct stele_isr_wishes *wishes)
 {
-    return wishes->control->shard;
+    return wishes->broker->shard;
 }
 
 static void post(struct stele_isr_wishes *wishes)
@@ -47,12 +47,12 @@ static void take_back(struct stele_isr_wishes *wishes)
 
 /* Replicas that failed. */
 
-static bool is_to_be_told(const struct stele_isr_wishes *wishes, const struct stele_partition *partition)
+static bool is_to_be_told(const struct stele_isr_wishes *wishes, const struct stele_local *local)
 {
-    const struct stele_image *image = &wishes->control->mlog.image;
+    const struct stele_image *image = &wishes->broker->mlog->image;
     const struct stele_image_partition *known =
-        stele_image_partition_of(stele_image_topic_of(image, &partition->key.topic_id), partition->key.number);
-    int32_t self = wishes->control->node->node_id;
+        stele_image_partition_of(stele_image_topic_of(image, &local->key.topic_id), local->key.number);
+    int32_t self = wishes->broker->node->node_id;
     return known != NULL && stele_node_set_has(&known->state.replicas, self) &&
            !stele_node_set_has(&known->state.offline, self);
 }
@@ -61,18 +61,18 @@ static size_t count_failed(const struct stele_isr_wishes *wishes)
 {
     size_t count = 0;
     for (struct stele_list *at = wishes->failed.next; at != &wishes->failed; at = at->next)
-        count += is_to_be_told(wishes, STELE_CONTAINER_OF(at, struct stele_partition, failed_link));
+        count += is_to_be_told(wishes, STELE_CONTAINER_OF(at, struct stele_local, failed_link));
     return count;
 }
 
 /* Damaged replicas. */
 
-static bool is_damage_to_be_told(const struct stele_isr_wishes *wishes, const struct stele_partition *partition)
+static bool is_damage_to_be_told(const struct stele_isr_wishes *wishes, const struct stele_local *local)
 {
-    const struct stele_image *image = &wishes->control->mlog.image;
+    const struct stele_image *image = &wishes->broker->mlog->image;
     const struct stele_image_partition *known =
-        stele_image_partition_of(stele_image_topic_of(image, &partition->key.topic_id), partition->key.number);
-    int32_t self = wishes->control->node->node_id;
+        stele_image_partition_of(stele_image_topic_of(image, &local->key.topic_id), local->key.number);
+    int32_t self = wishes->broker->node->node_id;
     if (known == NULL)
         return false;
     bool is_in_sync = stele_node_set_has(&known->state.isr, self);
@@ -83,7 +83,7 @@ static size_t count_damaged(const struct stele_isr_wishes *wishes)
 {
     size_t count = 0;
     for (struct stele_list *at = wishes->damaged.next; at != &wishes->damaged; at = at->next)
-        count += is_damage_to_be_told(wishes, STELE_CONTAINER_OF(at, struct stele_partition, damaged_link));
+        count += is_damage_to_be_told(wishes, STELE_CONTAINER_OF(at, struct stele_local, damaged_link));
     return count;
 }
 
@@ -96,10 +96,10 @@ static enum stele_err fill_damaged(struct stele_isr_wishes *wishes)
     if (damaged == NULL && count > 0)
         return STELE_NO_MEMORY;
     for (struct stele_list *at = wishes->damaged.next; at != &wishes->damaged; at = at->next) {
-        const struct stele_partition *partition = STELE_CONTAINER_OF(at, struct stele_partition, damaged_link);
-        if (is_damage_to_be_told(wishes, partition) && request->damaged_count < PARTITIONS_MAX)
+        const struct stele_local *local = STELE_CONTAINER_OF(at, struct stele_local, damaged_link);
+        if (is_damage_to_be_told(wishes, local) && request->damaged_count < PARTITIONS_MAX)
             damaged[request->damaged_count++] =
-                (struct stele_offline_replica){.topic_id = partition->key.topic_id, .partition = partition->key.number};
+                (struct stele_offline_replica){.topic_id = local->key.topic_id, .partition = local->key.number};
     }
     request->damaged = damaged;
     return STELE_OK;
@@ -114,10 +114,10 @@ static enum stele_err fill_failed(struct stele_isr_wishes *wishes)
     if (failed == NULL && count > 0)
         return STELE_NO_MEMORY;
     for (struct stele_list *at = wishes->failed.next; at != &wishes->failed; at = at->next) {
-        const struct stele_partition *partition = STELE_CONTAINER_OF(at, struct stele_partition, failed_link);
-        if (is_to_be_told(wishes, partition) && request->offline_count < PARTITIONS_MAX)
+        const struct stele_local *local = STELE_CONTAINER_OF(at, struct stele_local, failed_link);
+        if (is_to_be_told(wishes, local) && request->offline_count < PARTITIONS_MAX)
             failed[request->offline_count++] =
-                (struct stele_offline_replica){.topic_id = partition->key.topic_id, .partition = partition->key.number};
+                (struct stele_offline_replica){.topic_id = local->key.topic_id, .partition = local->key.number};
     }
     request->offline = failed;
     return STELE_OK;
@@ -227,12 +227,12 @@ static enum stele_err fill(struct stele_isr_wishes *wishes, int64_t node_epoch)
     }
     wishes->request =
         (struct stele_request){.header = {.api = STELE_API_ALTER_PARTITION},
-                               .body.alter_partition = {.node_id = wishes->control->node->node_id,
+                               .body.alter_partition = {.node_id = wishes->broker->node->node_id,
                                                         .node_epoch = node_epoch,
                                                         .partitions = partitions,
                                                         .partition_count = count,
                                                         .request_number = wishes->last_number + 1,
-                                                        .quorum_epoch = wishes->control->mlog.quorum.election.epoch}};
+                                                        .quorum_epoch = wishes->broker->mlog->quorum.election.epoch}};
     if (err == STELE_OK)
         err = fill_damaged(wishes);
     return err == STELE_OK ? fill_failed(wishes) : err;
@@ -240,8 +240,8 @@ static enum stele_err fill(struct stele_isr_wishes *wishes, int64_t node_epoch)
 
 static enum stele_err ask(struct stele_isr_wishes *wishes, int64_t node_epoch)
 {
-    struct stele_controller *control = wishes->control;
-    stele_arena_init(&wishes->arena, control->shard->env->mem, STELE_MEM_METADATA, ARENA_BYTES_MAX);
+    struct stele_broker *broker = wishes->broker;
+    stele_arena_init(&wishes->arena, broker->shard->env->mem, STELE_MEM_METADATA, ARENA_BYTES_MAX);
     enum stele_err err = fill(wishes, node_epoch);
     if (err == STELE_OK && wishes->peer != NULL) {
         wishes->call = (struct stele_call){.done = call_done};
@@ -249,7 +249,7 @@ static enum stele_err ask(struct stele_isr_wishes *wishes, int64_t node_epoch)
     } else if (err == STELE_OK) {
         wishes->alter = (struct stele_partition_alter){
             .request = &wishes->request.body.alter_partition, .arena = &wishes->arena, .done = alter_done};
-        stele_partition_alter_take(&control->active, &wishes->alter);
+        stele_partition_alter_take(broker->active, &wishes->alter);
     }
     if (err != STELE_OK) {
         take_back(wishes);
@@ -273,20 +273,20 @@ static int64_t due_ms(const struct stele_isr_wishes *wishes)
 
 static void go_on(struct stele_isr_wishes *wishes)
 {
-    struct stele_controller *control = wishes->control;
-    if (control == NULL || wishes->is_asking)
+    struct stele_broker *broker = wishes->broker;
+    if (broker == NULL || wishes->is_asking)
         return;
     int64_t at_ms = due_ms(wishes);
-    stele_timer_cancel(control->shard->wheel, &wishes->timer);
-    if (at_ms > stele_env_mono_ms(control->shard->env)) {
+    stele_timer_cancel(broker->shard->wheel, &wishes->timer);
+    if (at_ms > stele_env_mono_ms(broker->shard->env)) {
         if (at_ms != INT64_MAX)
-            stele_shard_arm(control->shard, &wishes->timer, at_ms);
+            stele_shard_arm(broker->shard, &wishes->timer, at_ms);
         return;
     }
-    int32_t leader_id = control->mlog.is_running ? control->mlog.quorum.election.leader_id : STELE_NO_NODE;
-    int64_t node_epoch = control->node->node_epoch;
-    bool is_self = leader_id == control->node->node_id;
-    wishes->peer = is_self ? NULL : stele_peers_find(&control->peers, leader_id);
+    int32_t leader_id = broker->mlog->is_running ? broker->mlog->quorum.election.leader_id : STELE_NO_NODE;
+    int64_t node_epoch = broker->node->node_epoch;
+    bool is_self = leader_id == broker->node->node_id;
+    wishes->peer = is_self ? NULL : stele_peers_find(broker->peers, leader_id);
     if (node_epoch < 0 || (!is_self && wishes->peer == NULL) || ask(wishes, node_epoch) != STELE_OK)
         try_later(wishes);
 }
@@ -305,7 +305,7 @@ static void go_on_later(struct stele_timer *timer)
 
 static void wish_came(void *arg, struct stele_isr_wish *wish)
 {
-    struct stele_isr_wishes *wishes = &((struct stele_controller *)arg)->wishes;
+    struct stele_isr_wishes *wishes = &((struct stele_broker *)arg)->wishes;
     bool is_first = stele_list_is_empty(&wishes->waiting) && !wishes->is_asking;
     stele_list_push(&wishes->waiting, &wish->held);
     if (is_first) /* as a message: those that come at the same time go with it */
@@ -314,38 +314,40 @@ static void wish_came(void *arg, struct stele_isr_wish *wish)
 
 static void partition_failed(void *arg, struct stele_partition *partition)
 {
-    struct stele_isr_wishes *wishes = &((struct stele_controller *)arg)->wishes;
-    stele_list_push(&wishes->failed, &partition->failed_link);
+    struct stele_isr_wishes *wishes = &((struct stele_broker *)arg)->wishes;
+    struct stele_local *local = stele_reconcile_find(&wishes->broker->reconcile, stele_partition_key_of(partition));
+    stele_list_push(&wishes->failed, &local->failed_link);
     wishes->tell_failed_ms = INT64_MIN;
     post(wishes);
 }
 
 static void partition_damaged(void *arg, struct stele_partition *partition, bool is_damaged)
 {
-    struct stele_isr_wishes *wishes = &((struct stele_controller *)arg)->wishes;
-    if (is_damaged && !stele_list_is_empty(&partition->damaged_link))
+    struct stele_isr_wishes *wishes = &((struct stele_broker *)arg)->wishes;
+    struct stele_local *local = stele_reconcile_find(&wishes->broker->reconcile, stele_partition_key_of(partition));
+    if (is_damaged && !stele_list_is_empty(&local->damaged_link))
         return; /* it is said again and again */
-    stele_list_remove(&partition->damaged_link);
+    stele_list_remove(&local->damaged_link);
     if (!is_damaged)
         return;
-    stele_list_push(&wishes->damaged, &partition->damaged_link);
+    stele_list_push(&wishes->damaged, &local->damaged_link);
     wishes->tell_failed_ms = INT64_MIN;
     post(wishes);
 }
 
 void stele_isr_wishes_look(struct stele_isr_wishes *wishes)
 {
-    if (wishes->control != NULL && (!stele_list_is_empty(&wishes->failed) || !stele_list_is_empty(&wishes->damaged)))
+    if (wishes->broker != NULL && (!stele_list_is_empty(&wishes->failed) || !stele_list_is_empty(&wishes->damaged)))
         post(wishes);
 }
 
 /* Life. */
 
-void stele_isr_wishes_begin(struct stele_isr_wishes *wishes, struct stele_controller *control)
+void stele_isr_wishes_begin(struct stele_isr_wishes *wishes, struct stele_broker *broker)
 {
-    struct stele_cluster_hooks *hooks = &control->node->hooks;
-    STELE_ASSERT(wishes->control == NULL);
-    *wishes = (struct stele_isr_wishes){.control = control, .task = {.run = go_on_now}};
+    struct stele_cluster_hooks *hooks = &broker->node->hooks;
+    STELE_ASSERT(wishes->broker == NULL);
+    *wishes = (struct stele_isr_wishes){.broker = broker, .task = {.run = go_on_now}};
     stele_list_init(&wishes->waiting);
     stele_list_init(&wishes->sent);
     stele_list_init(&wishes->failed);
@@ -355,16 +357,15 @@ void stele_isr_wishes_begin(struct stele_isr_wishes *wishes, struct stele_contro
     hooks->isr_wish = wish_came;
     hooks->partition_failed = partition_failed;
     hooks->partition_damaged = partition_damaged;
-    hooks->arg = control;
 }
 
 static void take_part_no_longer(struct stele_isr_wishes *wishes)
 {
-    struct stele_controller *control = wishes->control;
-    stele_timer_cancel(control->shard->wheel, &wishes->timer);
-    control->node->hooks.isr_wish = NULL;
-    control->node->hooks.partition_failed = NULL;
-    control->node->hooks.partition_damaged = NULL;
+    struct stele_broker *broker = wishes->broker;
+    stele_timer_cancel(broker->shard->wheel, &wishes->timer);
+    broker->node->hooks.isr_wish = NULL;
+    broker->node->hooks.partition_failed = NULL;
+    broker->node->hooks.partition_damaged = NULL;
     while (!stele_list_is_empty(&wishes->failed))
         stele_list_remove(wishes->failed.next);
     while (!stele_list_is_empty(&wishes->damaged))
@@ -377,13 +378,13 @@ static void take_part_no_longer(struct stele_isr_wishes *wishes)
         stele_arena_deinit(&wishes->arena);
     wishes->is_asking = false;
     take_back(wishes);
-    wishes->control = NULL;
+    wishes->broker = NULL;
 }
 
 void stele_isr_wishes_end(struct stele_isr_wishes *wishes)
 {
     struct stele_isr_answer answer = {.err = STELE_NOT_CONTROLLER};
-    if (wishes->control == NULL)
+    if (wishes->broker == NULL)
         return;
     take_part_no_longer(wishes);
     while (!stele_list_is_empty(&wishes->waiting)) {
@@ -395,7 +396,7 @@ void stele_isr_wishes_end(struct stele_isr_wishes *wishes)
 
 void stele_isr_wishes_drop(struct stele_isr_wishes *wishes)
 {
-    if (wishes->control == NULL)
+    if (wishes->broker == NULL)
         return;
     take_part_no_longer(wishes);
     while (!stele_list_is_empty(&wishes->waiting))

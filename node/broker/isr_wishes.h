@@ -17,9 +17,11 @@
 #include "node/controller/active_partitions.h"
 #include "node/quorum/peers.h"
 
+struct stele_broker;
+
 struct stele_isr_wishes {
-    struct stele_controller *control; /* NULL: it does not take part */
-    struct stele_list waiting, sent;  /* `held` of the wishes */
+    struct stele_broker *broker;     /* NULL: it does not take part */
+    struct stele_list waiting, sent; /* `held` of the wishes */
     size_t sent_count;
     int64_t last_number; /* of a request */
     struct stele_task task;
@@ -40,7 +42,7 @@ struct stele_isr_wishes {
 };
 
 /** From now on this node's wishes go to the controller of its cluster. */
-void stele_isr_wishes_begin(struct stele_isr_wishes *wishes, struct stele_controller *control);
+void stele_isr_wishes_begin(struct stele_isr_wishes *wishes, struct stele_broker *broker);
 /** The image has more: it may be that a failed replica is one of a partition only now. */
 void stele_isr_wishes_look(struct stele_isr_wishes *wishes);
 /** It takes part no longer: what waits is answered NOT_CONTROLLER, and what comes. */

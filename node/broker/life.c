@@ -1,7 +1,7 @@
 #include "node/broker/life.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/broker/broker.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -24,7 +24,7 @@ static void step(struct stele_life *life, struct stele_life_event event);
 
 static struct stele_env *env_of(const struct stele_life *life)
 {
-    return life->control->shard->env;
+    return life->broker->shard->env;
 }
 
 /* Answers. */
@@ -42,7 +42,7 @@ static void tell_refusal(struct stele_life *life, enum stele_err err, const char
                   err != STELE_REQUEST_TIMED_OUT;
     if (is_odd && life->told_err != err)
         stele_trace(env_of(life), STELE_TRACE_LIFE_REFUSED, NULL, message[0] != 0 ? message : stele_err_text(err),
-                    life->control->node->node_id, life->machine.controller_id, 0);
+                    life->broker->node->node_id, life->machine.controller_id, 0);
     if (err == STELE_OK || is_odd)
         life->told_err = err;
 }
@@ -108,7 +108,7 @@ static void own_ask(struct life_call *call, const struct stele_life_update *upda
         if ((update->heartbeat.offline_directories & UINT32_C(1) << i) != 0)
             ask->offline[ask->offline_count++] = node->directories[i];
     }
-    stele_active_nodes_ask(&life->control->active_nodes, ask);
+    stele_active_nodes_ask(life->broker->active->nodes, ask);
 }
 
 static enum stele_err send_registration(struct life_call *call)
@@ -124,7 +124,7 @@ static enum stele_err send_registration(struct life_call *call)
         directories[i] = (struct stele_node_directory_id){.directory_id = node->directories[i],
                                                           .served_epoch = life->request.served_epochs[i]};
     struct stele_request request = {.header.api = STELE_API_REGISTER_NODE,
-                                    .body.register_node = {.cluster_id = life->control->node->cluster_id,
+                                    .body.register_node = {.cluster_id = life->broker->node->cluster_id,
                                                            .node_id = node->node_id,
                                                            .incarnation_id = node->incarnation_id,
                                                            .previous_node_epoch = life->request.previous_epoch,
@@ -163,7 +163,7 @@ static enum stele_err send_heartbeat(struct life_call *call, const struct stele_
 /* Errors: NO_MEMORY; nothing was asked. */
 static enum stele_err send(struct stele_life *life, struct stele_life_update *update)
 {
-    struct stele_controller *control = life->control;
+    struct stele_broker *broker = life->broker;
     struct life_call *call = stele_mem_alloc(env_of(life)->mem, STELE_MEM_METADATA, sizeof(*call));
     if (call == NULL)
         return STELE_NO_MEMORY;
@@ -176,11 +176,11 @@ static enum stele_err send(struct stele_life *life, struct stele_life_update *up
                                              .request_id = update->request_id,
                                              .incarnation_id = life->request.node.incarnation_id};
     stele_list_push(&life->calls, &call->link);
-    if (life->machine.controller_id == control->node->node_id) {
+    if (life->machine.controller_id == broker->node->node_id) {
         own_ask(call, update);
         return STELE_OK;
     }
-    call->peer = stele_peers_find(&control->peers, life->machine.controller_id);
+    call->peer = stele_peers_find(broker->peers, life->machine.controller_id);
     enum stele_err err = call->peer == NULL           ? STELE_NOT_CONTROLLER
                          : update->sends_registration ? send_registration(call)
                                                       : send_heartbeat(call, &update->heartbeat);
@@ -200,13 +200,13 @@ static void tell_state(const struct stele_life *life)
         [STELE_LIFE_LEAVING] = "leaves",
         [STELE_LIFE_STOPPED] = "has left",
     };
-    stele_trace(env_of(life), STELE_TRACE_LIFE_CHANGED, NULL, texts[life->machine.state], life->control->node->node_id,
+    stele_trace(env_of(life), STELE_TRACE_LIFE_CHANGED, NULL, texts[life->machine.state], life->broker->node->node_id,
                 life->machine.node_epoch, 0);
 }
 
 static void fail(struct stele_life *life, enum stele_err err)
 {
-    struct stele_node *node = life->control->node;
+    struct stele_node_context *node = life->broker->node;
     struct stele_error error;
     (void)stele_error_set(&error, err, "the controller, node %d, does not take this node, %d, into the cluster: %s%s",
                           (int)life->machine.controller_id, (int)node->node_id, stele_err_text(err),
@@ -218,15 +218,15 @@ static void arm(struct stele_life *life)
 {
     int64_t deadline_ms = stele_node_life_deadline(&life->machine);
     if (deadline_ms == INT64_MAX)
-        stele_timer_cancel(life->control->shard->wheel, &life->timer);
+        stele_timer_cancel(life->broker->shard->wheel, &life->timer);
     else
-        stele_shard_arm(life->control->shard, &life->timer, deadline_ms);
+        stele_shard_arm(life->broker->shard, &life->timer, deadline_ms);
 }
 
 /* What it changed: atomically, for other shards look at it (node/partition/replica_fetcher.c). */
 static void take_state(struct stele_life *life, const struct stele_life_update *update)
 {
-    life->control->node->node_epoch = life->machine.node_epoch;
+    life->broker->node->node_epoch = life->machine.node_epoch;
     if (!update->has_state)
         return;
     if (update->failure != STELE_OK) {
@@ -235,14 +235,14 @@ static void take_state(struct stele_life *life, const struct stele_life_update *
     }
     tell_state(life);
     if (life->machine.state == STELE_LIFE_STOPPED)
-        stele_controller_left(life->control);
+        life->broker->left(life->broker);
 }
 
 bool stele_life_is_known(const struct stele_life *life)
 {
-    const struct stele_controller *control = life->control;
-    const struct stele_image_member *self = stele_image_member_of(&control->mlog.image, control->node->node_id);
-    return control->peers.shard == NULL ||
+    const struct stele_broker *broker = life->broker;
+    const struct stele_image_member *self = stele_image_member_of(&broker->mlog->image, broker->node->node_id);
+    return !broker->node->is_clustered ||
            (life->machine.node_epoch >= 0 && self != NULL && self->node_epoch == life->machine.node_epoch);
 }
 
@@ -252,7 +252,7 @@ static void tell_known(struct stele_life *life)
     if (is_known == life->is_known)
         return;
     life->is_known = is_known;
-    stele_reconcile_see_all(&life->control->reconcile);
+    stele_reconcile_see_all(&life->broker->reconcile);
 }
 
 /* The epoch of this life in the directories. */
@@ -262,20 +262,20 @@ static void mark(struct stele_life *life);
 static void mark_work(struct stele_job *job)
 {
     struct stele_life *life = STELE_CONTAINER_OF(job, struct stele_life, mark_job);
-    life->mark_err = stele_log_dirs_mark_served(life->control->dirs, life->marking_epoch);
+    life->mark_err = stele_log_dirs_mark_served(life->broker->node->log_dirs, life->marking_epoch);
 }
 
 static void mark_done(struct stele_job *job)
 {
     struct stele_life *life = STELE_CONTAINER_OF(job, struct stele_life, mark_job);
-    struct stele_controller *control = life->control;
+    struct stele_broker *broker = life->broker;
     life->is_marking = false;
     if (life->mark_err != STELE_OK)
-        stele_controller_look_for_failed(control, life->mark_err, "the epoch of this life cannot be written");
+        stele_broker_look_for_failed(broker, life->mark_err, "the epoch of this life cannot be written");
     if (!life->is_begun)
         return;
     if (life->mark_err == STELE_NO_SPACE || life->mark_err == STELE_NO_MEMORY) {
-        stele_shard_arm(control->shard, &life->mark_timer, stele_env_mono_ms(env_of(life)) + MARK_RETRY_MS);
+        stele_shard_arm(broker->shard, &life->mark_timer, stele_env_mono_ms(env_of(life)) + MARK_RETRY_MS);
         return;
     }
     life->marked_epoch = life->marking_epoch; /* in all that work */
@@ -294,7 +294,7 @@ static void mark(struct stele_life *life)
     life->is_marking = true;
     life->marking_epoch = epoch;
     life->mark_job = (struct stele_job){.work = mark_work, .done = mark_done};
-    stele_controller_job(life->control, &life->mark_job);
+    stele_node_dirs_job(life->broker->node, &life->mark_job);
 }
 
 static void mark_again(struct stele_timer *timer)
@@ -360,7 +360,7 @@ static bool is_awaited(const struct stele_image *image)
 
 void stele_life_look(struct stele_life *life)
 {
-    const struct stele_metadata_log *mlog = &life->control->mlog;
+    const struct stele_metadata_log *mlog = life->broker->mlog;
     int32_t controller_id = mlog->is_running ? mlog->quorum.election.leader_id : STELE_NO_NODE;
     if (!life->is_begun)
         return;
@@ -377,14 +377,14 @@ void stele_life_look(struct stele_life *life)
 
 void stele_life_look_at_directories(struct stele_life *life)
 {
-    const struct stele_controller *control = life->control;
+    const struct stele_broker *broker = life->broker;
     const struct stele_node_registration *node = &life->request.node;
     uint32_t offline = 0;
     if (!life->is_begun)
         return;
-    for (int i = 0; i < stele_log_dirs_count(control->dirs); i++) {
+    for (int i = 0; i < stele_log_dirs_count(broker->node->log_dirs); i++) {
         struct stele_uuid id;
-        if (stele_log_dirs_is_offline(control->dirs, i) && stele_log_dirs_id(control->dirs, i, &id))
+        if (stele_log_dirs_is_offline(broker->node->log_dirs, i) && stele_log_dirs_id(broker->node->log_dirs, i, &id))
             offline |= stele_node_directory_bits(node, &id, 1);
     }
     if (offline != 0)
@@ -406,7 +406,7 @@ void stele_life_shaken(struct stele_life *life, int32_t node_id)
 void stele_life_leave(struct stele_life *life)
 {
     if (!life->is_begun || life->machine.state == STELE_LIFE_STOPPED)
-        stele_controller_left(life->control);
+        life->broker->left(life->broker);
     else
         step(life, (struct stele_life_event){.kind = STELE_LIFE_EVENT_LEAVE});
 }
@@ -415,8 +415,8 @@ void stele_life_leave(struct stele_life *life)
 
 static void fill_registration(struct stele_life *life)
 {
-    const struct stele_controller *control = life->control;
-    const struct stele_node *node = control->node;
+    const struct stele_broker *broker = life->broker;
+    const struct stele_node_context *node = broker->node;
     struct stele_env *env = env_of(life);
     struct stele_node_registration *own = &life->request.node;
     bool is_usable = false;
@@ -437,16 +437,17 @@ static void fill_registration(struct stele_life *life)
         (void)snprintf(to->host, sizeof(to->host), "%s", from->told_host);
         to->port = from->told_port;
     }
-    for (int i = 0; i < stele_log_dirs_count(control->dirs) && own->directory_count < STELE_NODE_DIRECTORIES_MAX; i++) {
-        life->request.served_epochs[own->directory_count] = stele_log_dirs_served_epoch(control->dirs, i);
-        if (stele_log_dirs_id(control->dirs, i, &own->directories[own->directory_count]))
+    for (int i = 0;
+         i < stele_log_dirs_count(broker->node->log_dirs) && own->directory_count < STELE_NODE_DIRECTORIES_MAX; i++) {
+        life->request.served_epochs[own->directory_count] = stele_log_dirs_served_epoch(broker->node->log_dirs, i);
+        if (stele_log_dirs_id(broker->node->log_dirs, i, &own->directories[own->directory_count]))
             own->directory_count++;
     }
     const char *cluster_id = node->cluster_id;
     if (stele_uuid_parse(cluster_id, strlen(cluster_id), &life->request.cluster_id) != STELE_OK)
         life->request.cluster_id = (struct stele_uuid){.bytes = {0}};
-    life->request.previous_epoch = stele_log_dirs_clean_epoch(control->dirs);
-    if (stele_log_dirs_has_failed_sync(control->dirs)) {
+    life->request.previous_epoch = stele_log_dirs_clean_epoch(broker->node->log_dirs);
+    if (stele_log_dirs_has_failed_sync(broker->node->log_dirs)) {
         /* A loss like that of the machine's memory: of no boot that is known, after no clean stop. */
         own->boot_id = (struct stele_uuid){.bytes = {0}};
         life->request.previous_epoch = -1;
@@ -455,12 +456,12 @@ static void fill_registration(struct stele_life *life)
 
 void stele_life_begin(struct stele_life *life)
 {
-    const struct stele_settings *settings = life->control->node->settings;
-    if (life->control->peers.shard == NULL)
+    const struct stele_settings *settings = life->broker->node->settings;
+    if (!life->broker->node->is_clustered)
         return;
     fill_registration(life);
     struct stele_life_settings of_life = {
-        .node_id = life->control->node->node_id,
+        .node_id = life->broker->node->node_id,
         .incarnation_id = life->request.node.incarnation_id,
         .heartbeat_ms = stele_settings_int(settings, "broker.heartbeat.interval.ms"),
         .leave_ms_max = stele_settings_int(settings, "controlled.shutdown.max.wait.ms"),
@@ -473,9 +474,9 @@ void stele_life_begin(struct stele_life *life)
     stele_life_look(life);
 }
 
-void stele_life_init(struct stele_life *life, struct stele_controller *control)
+void stele_life_init(struct stele_life *life, struct stele_broker *broker)
 {
-    *life = (struct stele_life){.control = control, .told_err = STELE_OK, .machine.node_epoch = -1, .marked_epoch = -1};
+    *life = (struct stele_life){.broker = broker, .told_err = STELE_OK, .machine.node_epoch = -1, .marked_epoch = -1};
     stele_list_init(&life->calls);
     stele_timer_init(&life->timer, fired);
     stele_timer_init(&life->mark_timer, mark_again);
@@ -486,7 +487,7 @@ static struct life_call *call_to_end(struct stele_life *life)
 {
     for (struct stele_list *at = life->calls.next; at != &life->calls; at = at->next) {
         struct life_call *call = STELE_CONTAINER_OF(at, struct life_call, link);
-        if (!call->is_answered || life->control->node->is_freeing)
+        if (!call->is_answered || life->broker->node->is_freeing)
             return call;
     }
     return NULL;
@@ -495,8 +496,8 @@ static struct life_call *call_to_end(struct stele_life *life)
 void stele_life_end(struct stele_life *life)
 {
     life->is_begun = false;
-    stele_timer_cancel(life->control->shard->wheel, &life->timer);
-    stele_timer_cancel(life->control->shard->wheel, &life->mark_timer);
+    stele_timer_cancel(life->broker->shard->wheel, &life->timer);
+    stele_timer_cancel(life->broker->shard->wheel, &life->mark_timer);
     for (struct life_call *call = call_to_end(life); call != NULL; call = call_to_end(life)) {
         stele_list_remove(&call->link);
         if (call->peer != NULL)

@@ -13,10 +13,10 @@
 #include "base/timing_wheel.h"
 #include "replication/node_life.h"
 
-struct stele_controller;
+struct stele_broker;
 
 struct stele_life {
-    struct stele_controller *control;
+    struct stele_broker *broker;
     bool is_begun;
     bool is_known; /* the image has this life's registration, as was told to those who rest on it */
     struct stele_node_life machine;
@@ -32,7 +32,7 @@ struct stele_life {
     enum stele_err mark_err;
 };
 
-void stele_life_init(struct stele_life *life, struct stele_controller *control);
+void stele_life_init(struct stele_life *life, struct stele_broker *broker);
 /** The cluster and the directories have their ids: registers. Nothing for a node that is alone. */
 void stele_life_begin(struct stele_life *life);
 /** The logs are open. */
@@ -43,7 +43,7 @@ void stele_life_look(struct stele_life *life);
 void stele_life_look_at_directories(struct stele_life *life);
 /** A connection with that node closed: when it is the controller, it may doubt this one. */
 void stele_life_shaken(struct stele_life *life, int32_t node_id);
-/** Asks the controller to let this node go, while it serves on; then stele_controller_left is called, perhaps inside.
+/** Asks the controller to let this node go, while it serves on; then the broker's `left` is called, perhaps inside.
  */
 void stele_life_leave(struct stele_life *life);
 /** Sends nothing any more; before the peers' end. */

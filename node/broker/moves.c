@@ -1,8 +1,9 @@
 #include "node/broker/moves.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/broker/broker.h"
 #include "node/partition/partition.h"
+#include "node/partition/partition_move.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +12,7 @@ enum move_state { MAKING, MOVING, SWAPPING, LEAVING, DROPPING, DELETING, LEFT };
 
 struct stele_move {
     struct stele_list link;
-    struct stele_controller *control;
+    struct stele_broker *broker;
     struct stele_local *local; /* until its shard has given it back */
     enum move_state state;
     char *topic;
@@ -42,15 +43,15 @@ static struct stele_move *move_of_job(struct stele_job *job)
     return STELE_CONTAINER_OF(job, struct stele_move, job);
 }
 
-static bool is_serving(const struct stele_controller *control)
+static bool is_serving(const struct stele_broker *broker)
 {
-    return control->state == STELE_CONTROLLER_SERVING;
+    return broker->node->phase == STELE_PHASE_SERVING;
 }
 
 static void move_free(struct stele_move *move)
 {
-    struct stele_mem *mem = move->control->shard->env->mem;
-    stele_timer_cancel(move->control->shard->wheel, &move->timer);
+    struct stele_mem *mem = move->broker->shard->env->mem;
+    stele_timer_cancel(move->broker->shard->wheel, &move->timer);
     stele_list_remove(&move->link);
     stele_list_remove(&move->wait.link);
     stele_mem_free(mem, move->mover.taken_path);
@@ -90,23 +91,24 @@ static void job(struct stele_move *move, void (*work)(struct stele_job *), void 
 {
     move->err = STELE_OK;
     move->job = (struct stele_job){.work = work, .done = done};
-    stele_controller_job(move->control, &move->job);
+    stele_node_dirs_job(move->broker->node, &move->job);
 }
 
 static void tell(struct stele_move *move, enum stele_trace_kind kind)
 {
     char name[STELE_TOPIC_NAME_MAX + 16];
     (void)snprintf(name, sizeof(name), "%s-%d", move->topic, (int)move->how.partition);
-    stele_trace(move->control->shard->env, kind, name, stele_log_dirs_path(move->control->dirs, move->how.to), 0, 0, 0);
+    stele_trace(move->broker->shard->env, kind, name, stele_log_dirs_path(move->broker->node->log_dirs, move->how.to),
+                0, 0, 0);
 }
 
 /* The end: files that nobody uses any more. */
 
 static void end(struct stele_move *move)
 {
-    struct stele_controller *control = move->control;
+    struct stele_broker *broker = move->broker;
     move_free(move);
-    stele_controller_check_stopped(control);
+    stele_node_check_stopped(broker->node);
 }
 
 static void deleted(struct stele_job *done)
@@ -120,14 +122,14 @@ static void delete_work(struct stele_job *work)
     struct stele_move *move = move_of_job(work);
     int dir = move->mover.is_moved ? move->how.from : move->how.to;
     enum stele_err err =
-        stele_log_dirs_delete_moved(work->env, stele_log_dirs_path(move->control->dirs, dir), &move->how);
+        stele_log_dirs_delete_moved(work->env, stele_log_dirs_path(move->broker->node->log_dirs, dir), &move->how);
     if (err != STELE_OK)
         stele_trace(work->env, STELE_TRACE_LOG_UNLINK_FAILED, move->topic, stele_err_text(err), 0, 0, 0);
 }
 
 static void delete_files(struct stele_move *move)
 {
-    struct stele_env *env = move->control->shard->env;
+    struct stele_env *env = move->broker->shard->env;
     move->state = DELETING;
     move->job = (struct stele_job){.work = delete_work, .done = deleted, .lane = move};
     env->ops->job(env, &move->job);
@@ -142,7 +144,7 @@ static void dropped(struct stele_job *done)
 {
     struct stele_move *move = move_of_job(done);
     tell(move, STELE_TRACE_MOVE_DROPPED);
-    if (move->err == STELE_OK && is_serving(move->control))
+    if (move->err == STELE_OK && is_serving(move->broker))
         delete_files(move);
     else
         end(move);
@@ -151,13 +153,13 @@ static void dropped(struct stele_job *done)
 static void drop_work(struct stele_job *work)
 {
     struct stele_move *move = move_of_job(work);
-    move->err = stele_log_dirs_condemn_copy(move->control->dirs, &move->how);
+    move->err = stele_log_dirs_condemn_copy(move->broker->node->log_dirs, &move->how);
 }
 
 /* A stop leaves the copy: the next start goes on with it. */
 static void drop_copy(struct stele_move *move)
 {
-    if (!is_serving(move->control)) {
+    if (!is_serving(move->broker)) {
         end(move);
         return;
     }
@@ -168,14 +170,14 @@ static void drop_copy(struct stele_move *move)
 static void left(struct stele_job *done)
 {
     struct stele_move *move = move_of_job(done);
-    struct stele_controller *control = move->control;
-    int64_t delay_ms = stele_settings_int(control->node->settings, "log.segment.delete.delay.ms");
+    struct stele_broker *broker = move->broker;
+    int64_t delay_ms = stele_settings_int(broker->node->settings, "log.segment.delete.delay.ms");
     move->state = LEFT;
     if (move->err != STELE_OK)
-        stele_controller_look_for_failed(control, move->err, "a move between log directories could not be written");
-    if (is_serving(control) && move->err == STELE_OK)
-        stele_shard_arm(control->shard, &move->timer,
-                        stele_env_mono_ms(control->shard->env) + stele_min_i64(delay_ms, INT32_MAX));
+        stele_broker_look_for_failed(broker, move->err, "a move between log directories could not be written");
+    if (is_serving(broker) && move->err == STELE_OK)
+        stele_shard_arm(broker->shard, &move->timer,
+                        stele_env_mono_ms(broker->shard->env) + stele_min_i64(delay_ms, INT32_MAX));
     else
         end(move);
 }
@@ -183,7 +185,7 @@ static void left(struct stele_job *done)
 static void leave_work(struct stele_job *work)
 {
     struct stele_move *move = move_of_job(work);
-    move->err = stele_log_dirs_leave(move->control->dirs, &move->how);
+    move->err = stele_log_dirs_leave(move->broker->node->log_dirs, &move->how);
 }
 
 static void leave(struct stele_move *move)
@@ -196,7 +198,7 @@ static void leave(struct stele_move *move)
 /* The partition has no move any more; `then` is what comes of the files. */
 static void give_back(struct stele_move *move, void (*then)(struct stele_move *move))
 {
-    struct stele_controller *control = move->control;
+    struct stele_broker *broker = move->broker;
     struct stele_list after;
     stele_list_init(&after);
     while (!stele_list_is_empty(&move->after)) {
@@ -210,9 +212,9 @@ static void give_back(struct stele_move *move, void (*then)(struct stele_move *m
     while (!stele_list_is_empty(&after)) {
         struct stele_move_ask *ask = STELE_CONTAINER_OF(after.next, struct stele_move_ask, link);
         stele_list_remove(&ask->link);
-        stele_moves_ask(control, ask);
+        stele_moves_ask(broker, ask);
     }
-    stele_reconcile_stir(&control->reconcile);
+    stele_reconcile_stir(&broker->reconcile);
 }
 
 static void ended(struct stele_mover *mover, enum stele_err err)
@@ -227,24 +229,24 @@ static void ended(struct stele_mover *mover, enum stele_err err)
 static void swapped(struct stele_job *done)
 {
     struct stele_move *move = move_of_job(done);
-    struct stele_controller *control = move->control;
+    struct stele_broker *broker = move->broker;
     move->state = MOVING;
     stele_mover_swapped(&move->mover, move->is_swapped, move->err);
     if (move->err != STELE_OK)
-        stele_controller_look_for_failed(control, move->err, "a move between log directories could not be written");
+        stele_broker_look_for_failed(broker, move->err, "a move between log directories could not be written");
 }
 
 static void swap_work(struct stele_job *work)
 {
     struct stele_move *move = move_of_job(work);
-    move->err = stele_log_dirs_swap(move->control->dirs, &move->how, &move->is_swapped);
+    move->err = stele_log_dirs_swap(move->broker->node->log_dirs, &move->how, &move->is_swapped);
 }
 
 static void written(struct stele_checkpoint_wait *wait, enum stele_err err)
 {
     struct stele_move *move = STELE_CONTAINER_OF(wait, struct stele_move, wait);
     if (wait->has_written)
-        err = stele_log_dirs_checkpoint_err(move->control->dirs, move->how.to);
+        err = stele_log_dirs_checkpoint_err(move->broker->node->log_dirs, move->how.to);
     if (err == STELE_OK && move->mover.is_cancelled)
         err = STELE_CANCELLED;
     if (err == STELE_OK) {
@@ -260,7 +262,7 @@ static void ready(struct stele_mover *mover)
     struct stele_move *move = move_of(mover);
     move->state = SWAPPING;
     move->wait.done = written;
-    stele_controller_await_checkpoint(move->control, &move->wait);
+    stele_broker_await_checkpoint(move->broker, &move->wait);
 }
 
 /* The beginning. */
@@ -279,15 +281,15 @@ static void began(struct stele_mover *mover, enum stele_err err)
 static bool make_paths(struct stele_move *move)
 {
     char path[STELE_PATH_BYTES], name[STELE_TOPIC_NAME_MAX + 32];
-    struct stele_controller *control = move->control;
-    struct stele_mem *mem = control->shard->env->mem;
+    struct stele_broker *broker = move->broker;
+    struct stele_mem *mem = broker->shard->env->mem;
     (void)snprintf(name, sizeof(name), "%s-%d-future", move->topic, (int)move->how.partition);
     move->copy_name = stele_mem_string(mem, STELE_MEM_NODE, name);
     (void)snprintf(name, sizeof(name), "%s-%d", move->topic, (int)move->how.partition);
-    if (stele_log_dirs_copy_path(control->dirs, &move->how, path) != STELE_OK)
+    if (stele_log_dirs_copy_path(broker->node->log_dirs, &move->how, path) != STELE_OK)
         return false;
     move->copy_path = stele_mem_string(mem, STELE_MEM_NODE, path);
-    if (stele_path_join(path, stele_log_dirs_path(control->dirs, move->how.to), name) != STELE_OK)
+    if (stele_path_join(path, stele_log_dirs_path(broker->node->log_dirs, move->how.to), name) != STELE_OK)
         return false;
     move->path = stele_mem_string(mem, STELE_MEM_NODE, path);
     move->mover.taken_path = stele_mem_string(mem, STELE_MEM_NODE, path);
@@ -326,16 +328,16 @@ static enum stele_err told_err(enum stele_err err)
 static void made(struct stele_job *done)
 {
     struct stele_move *move = move_of_job(done);
-    struct stele_controller *control = move->control;
+    struct stele_broker *broker = move->broker;
     enum stele_err err = told_err(move->err);
     if (move->err == STELE_OK && !make_paths(move))
         err = STELE_NO_MEMORY;
-    else if (err == STELE_OK && !is_serving(control))
+    else if (err == STELE_OK && !is_serving(broker))
         err = STELE_BROKER_NOT_AVAILABLE;
     else if (err == STELE_OK && move->mover.is_cancelled)
         err = STELE_REPLICA_NOT_AVAILABLE;
     if (move->err != STELE_OK)
-        stele_controller_look_for_failed(control, move->err, "the directory of a copy could not be made");
+        stele_broker_look_for_failed(broker, move->err, "the directory of a copy could not be made");
     if (err == STELE_OK) {
         begin_moving(move);
         return;
@@ -348,29 +350,29 @@ static void make_work(struct stele_job *work)
 {
     struct stele_move *move = move_of_job(work);
     char path[STELE_PATH_BYTES];
-    move->err = stele_log_dirs_begin_move(move->control->dirs, &move->how, path);
+    move->err = stele_log_dirs_begin_move(move->broker->node->log_dirs, &move->how, path);
 }
 
 /* NULL without memory. */
-static struct stele_move *move_new(struct stele_controller *control, struct stele_local *local, int to)
+static struct stele_move *move_new(struct stele_broker *broker, struct stele_local *local, int to)
 {
-    struct stele_mem *mem = control->shard->env->mem;
+    struct stele_mem *mem = broker->shard->env->mem;
     const struct stele_partition *partition = local->partition;
     struct stele_move *move = stele_mem_alloc(mem, STELE_MEM_NODE, sizeof(*move));
     if (move == NULL)
         return NULL;
-    move->control = control;
-    move->topic = stele_mem_string(mem, STELE_MEM_NODE, partition->topic);
+    move->broker = broker;
+    move->topic = stele_mem_string(mem, STELE_MEM_NODE, stele_partition_topic(partition));
     move->how = (struct stele_log_dirs_move){.topic = move->topic,
                                              .partition = local->key.number,
                                              .topic_id = local->key.topic_id,
-                                             .from = partition->dir,
+                                             .from = stele_partition_dir(partition),
                                              .to = to};
     stele_list_init(&move->asks);
     stele_list_init(&move->after);
     stele_list_init(&move->wait.link);
     stele_timer_init(&move->timer, timer_fired);
-    stele_list_push(&control->moves.all, &move->link);
+    stele_list_push(&broker->moves.all, &move->link);
     if (move->topic == NULL) {
         move_free(move);
         return NULL;
@@ -381,25 +383,25 @@ static struct stele_move *move_new(struct stele_controller *control, struct stel
 }
 
 /* Why a partition cannot be moved; it has no move. */
-static enum stele_err check(const struct stele_controller *control, const struct stele_local *local, int dir)
+static enum stele_err check(const struct stele_broker *broker, const struct stele_local *local, int dir)
 {
     const struct stele_partition *partition = local->partition;
-    if (stele_log_dirs_is_offline(control->dirs, dir) || partition->path[0] == 0 ||
-        stele_log_dirs_is_offline(control->dirs, partition->dir))
+    if (stele_log_dirs_is_offline(broker->node->log_dirs, dir) || !stele_partition_has_dir(partition) ||
+        stele_log_dirs_is_offline(broker->node->log_dirs, stele_partition_dir(partition)))
         return STELE_KAFKA_STORAGE_ERROR;
     return STELE_OK;
 }
 
-void stele_moves_ask(struct stele_controller *control, struct stele_move_ask *ask)
+void stele_moves_ask(struct stele_broker *broker, struct stele_move_ask *ask)
 {
-    struct stele_local *local = stele_reconcile_find(&control->reconcile, &ask->key);
+    struct stele_local *local = stele_reconcile_find(&broker->reconcile, &ask->key);
     stele_list_init(&ask->link);
-    if (!is_serving(control)) {
+    if (!is_serving(broker)) {
         answer(ask, STELE_BROKER_NOT_AVAILABLE, text_of(STELE_BROKER_NOT_AVAILABLE));
         return;
     }
     if (local == NULL || local->state != STELE_LOCAL_OPEN ||
-        stele_reconcile__wants(&control->reconcile, &ask->key) == NULL) {
+        stele_reconcile__wants(&broker->reconcile, &ask->key) == NULL) {
         answer(ask, STELE_REPLICA_NOT_AVAILABLE, "this node has no replica of it, or not yet");
         return;
     }
@@ -416,12 +418,12 @@ void stele_moves_ask(struct stele_controller *control, struct stele_move_ask *as
         }
         return;
     }
-    enum stele_err err = check(control, local, ask->dir);
-    if (err != STELE_OK || local->partition->dir == ask->dir) {
+    enum stele_err err = check(broker, local, ask->dir);
+    if (err != STELE_OK || stele_partition_dir(local->partition) == ask->dir) {
         answer(ask, err, text_of(err));
         return;
     }
-    move = move_new(control, local, ask->dir);
+    move = move_new(broker, local, ask->dir);
     if (move == NULL) {
         answer(ask, STELE_NO_MEMORY, "");
         return;
@@ -430,14 +432,14 @@ void stele_moves_ask(struct stele_controller *control, struct stele_move_ask *as
     job(move, make_work, made);
 }
 
-static void resume(struct stele_controller *control, const struct stele_found_future *future)
+static void resume(struct stele_broker *broker, const struct stele_found_future *future)
 {
     struct stele_partition_key key = {.topic_id = future->log.topic_id, .number = future->log.partition};
-    struct stele_local *local = stele_reconcile_find(&control->reconcile, &key);
+    struct stele_local *local = stele_reconcile_find(&broker->reconcile, &key);
     if (local == NULL || local->state != STELE_LOCAL_OPEN || local->move != NULL ||
-        check(control, local, future->log.dir) != STELE_OK || local->partition->dir == future->log.dir)
+        check(broker, local, future->log.dir) != STELE_OK || stele_partition_dir(local->partition) == future->log.dir)
         return;
-    struct stele_move *move = move_new(control, local, future->log.dir);
+    struct stele_move *move = move_new(broker, local, future->log.dir);
     if (move == NULL)
         return; /* the next start has another chance */
     memcpy(move->how.mark, future->mark, sizeof(move->how.mark));
@@ -450,10 +452,10 @@ static void resume(struct stele_controller *control, const struct stele_found_fu
     move_free(move);
 }
 
-void stele_moves_resume(struct stele_controller *control)
+void stele_moves_resume(struct stele_broker *broker)
 {
-    for (int i = 0; i < stele_log_dirs_future_count(control->dirs); i++)
-        resume(control, stele_log_dirs_future(control->dirs, i));
+    for (int i = 0; i < stele_log_dirs_future_count(broker->node->log_dirs); i++)
+        resume(broker, stele_log_dirs_future(broker->node->log_dirs, i));
 }
 
 bool stele_moves_hold(struct stele_local *local)
@@ -470,15 +472,15 @@ void stele_moves_init(struct stele_moves *moves)
     stele_list_init(&moves->all);
 }
 
-void stele_moves_free(struct stele_controller *control)
+void stele_moves_free(struct stele_broker *broker)
 {
-    while (!stele_list_is_empty(&control->moves.all))
-        move_free(move_at(control->moves.all.next));
+    while (!stele_list_is_empty(&broker->moves.all))
+        move_free(move_at(broker->moves.all.next));
 }
 
-void stele_moves_stop(struct stele_controller *control)
+void stele_moves_stop(struct stele_broker *broker)
 {
-    struct stele_list *all = &control->moves.all, *at = all->next;
+    struct stele_list *all = &broker->moves.all, *at = all->next;
     while (at != all) {
         struct stele_move *move = move_at(at);
         at = at->next;
@@ -487,9 +489,9 @@ void stele_moves_stop(struct stele_controller *control)
     }
 }
 
-bool stele_moves_are_idle(const struct stele_controller *control)
+bool stele_moves_are_idle(const struct stele_broker *broker)
 {
-    const struct stele_list *all = &control->moves.all;
+    const struct stele_list *all = &broker->moves.all;
     for (struct stele_list *at = all->next; at != all; at = at->next) {
         if (move_at(at)->state != LEFT)
             return false;

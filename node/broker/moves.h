@@ -15,7 +15,7 @@
 #include "base/list.h"
 #include "node/core/shard.h"
 
-struct stele_controller;
+struct stele_broker;
 struct stele_local;
 
 struct stele_moves {
@@ -34,20 +34,20 @@ struct stele_move_ask {
 
 void stele_moves_init(struct stele_moves *moves);
 /** At the end of the node: drops everything without touching a file. */
-void stele_moves_free(struct stele_controller *control);
+void stele_moves_free(struct stele_broker *broker);
 /** Moves it there. A move to another directory ends first; one to where it lies ends and no other begins. `done`
  * perhaps inside the call; who asked and goes with the node in the middle takes `link` out of its list. Errors:
  * REPLICA_NOT_AVAILABLE, KAFKA_STORAGE_ERROR (either directory is offline, or the replica), INVALID_TOPIC_EXCEPTION (a
  * name too long for a copy), NO_MEMORY, NO_SPACE, BROKER_NOT_AVAILABLE (the node stops). */
-void stele_moves_ask(struct stele_controller *control, struct stele_move_ask *ask);
+void stele_moves_ask(struct stele_broker *broker, struct stele_move_ask *ask);
 /** After the start: goes on with what was found. */
-void stele_moves_resume(struct stele_controller *control);
+void stele_moves_resume(struct stele_broker *broker);
 /** The partition is to leave this node: true while a move of it is in the way. It ends, and then the reconciliation is
  * stirred. */
 bool stele_moves_hold(struct stele_local *local);
 /** Gives up what waits for its time: the next start does it. */
-void stele_moves_stop(struct stele_controller *control);
+void stele_moves_stop(struct stele_broker *broker);
 /** None is under way, but for those that wait for their time. */
-bool stele_moves_are_idle(const struct stele_controller *control);
+bool stele_moves_are_idle(const struct stele_broker *broker);
 
 #endif

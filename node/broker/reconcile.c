@@ -2,8 +2,8 @@
 #include "node/broker/reconcile.h"
 
 #include "base/check.h"
+#include "node/broker/broker.h"
 #include "node/broker/removal.h"
-#include "node/node_struct.h"
 #include "node/partition/partition.h"
 
 #include <stdio.h>
@@ -13,12 +13,12 @@ enum { RETRY_MS = 200 };
 
 static struct stele_image *image_of(const struct stele_reconcile *reconcile)
 {
-    return &reconcile->control->mlog.image;
+    return &reconcile->broker->mlog->image;
 }
 
 static bool is_serving(const struct stele_reconcile *reconcile)
 {
-    return reconcile->control->state == STELE_CONTROLLER_SERVING;
+    return reconcile->broker->node->phase == STELE_PHASE_SERVING;
 }
 
 /* The table. */
@@ -37,14 +37,14 @@ struct stele_local *stele_reconcile_find(const struct stele_reconcile *reconcile
 
 static bool table_add(struct stele_reconcile *reconcile, struct stele_local *local)
 {
-    struct stele_mem *uthash_mem = reconcile->control->shard->env->mem;
+    struct stele_mem *uthash_mem = reconcile->broker->shard->env->mem;
     HASH_ADD(hh, reconcile->locals, key, sizeof(local->key), local);
     return local->hh.tbl != NULL;
 }
 
 static void table_remove(struct stele_reconcile *reconcile, struct stele_local *local)
 {
-    struct stele_mem *uthash_mem = reconcile->control->shard->env->mem;
+    struct stele_mem *uthash_mem = reconcile->broker->shard->env->mem;
     HASH_DEL(reconcile->locals, local);
 }
 
@@ -52,12 +52,15 @@ static void table_remove(struct stele_reconcile *reconcile, struct stele_local *
 
 struct stele_local *stele_reconcile__add(struct stele_reconcile *reconcile, const struct stele_partition_key *key)
 {
-    struct stele_mem *mem = reconcile->control->shard->env->mem;
+    struct stele_mem *mem = reconcile->broker->shard->env->mem;
     struct stele_local *local = stele_mem_alloc(mem, STELE_MEM_NODE, sizeof(*local));
     if (local == NULL)
         return NULL;
     local->key = *key;
+    local->reconcile = reconcile;
     stele_list_init(&local->link);
+    stele_list_init(&local->failed_link);
+    stele_list_init(&local->damaged_link);
     if (table_add(reconcile, local))
         return local;
     stele_mem_free(mem, local);
@@ -68,7 +71,9 @@ void stele_reconcile__drop(struct stele_reconcile *reconcile, struct stele_local
 {
     table_remove(reconcile, local);
     stele_list_remove(&local->link);
-    stele_mem_free(reconcile->control->shard->env->mem, local);
+    stele_list_remove(&local->failed_link);
+    stele_list_remove(&local->damaged_link);
+    stele_mem_free(reconcile->broker->shard->env->mem, local);
 }
 
 struct stele_image_topic *stele_reconcile__wants(const struct stele_reconcile *reconcile,
@@ -78,7 +83,7 @@ struct stele_image_topic *stele_reconcile__wants(const struct stele_reconcile *r
     if (topic == NULL || key->number >= topic->partition_count)
         return NULL;
     const struct stele_image_partition *partition = &topic->partitions[key->number];
-    bool is_replica = stele_node_set_has(&partition->state.replicas, reconcile->control->node->node_id);
+    bool is_replica = stele_node_set_has(&partition->state.replicas, reconcile->broker->node->node_id);
     return partition->is_known && is_replica ? topic : NULL;
 }
 
@@ -109,7 +114,7 @@ void stele_reconcile_wait_drop(struct stele_reconcile_wait *wait)
 {
     if (wait->reconcile == NULL)
         return;
-    stele_timer_cancel(wait->reconcile->control->shard->wheel, &wait->timer);
+    stele_timer_cancel(wait->reconcile->broker->shard->wheel, &wait->timer);
     stele_list_remove(&wait->link);
     wait->reconcile = NULL;
 }
@@ -155,7 +160,7 @@ void stele_reconcile_await(struct stele_reconcile *reconcile, struct stele_recon
     stele_list_push(&reconcile->waits, &wait->link);
     stele_timer_init(&wait->timer, wait_is_over);
     if (wait->deadline_ms < INT64_MAX)
-        stele_shard_arm(reconcile->control->shard, &wait->timer, wait->deadline_ms);
+        stele_shard_arm(reconcile->broker->shard, &wait->timer, wait->deadline_ms);
     stele_reconcile_stir(reconcile);
 }
 
@@ -171,7 +176,7 @@ static enum stele_err leave(struct stele_reconcile *reconcile, struct stele_loca
         removal = NULL;
     }
     if (removal == NULL)
-        removal = stele_removal_new(reconcile->control, &local->key.topic_id, local->partition->topic);
+        removal = stele_removal_new(reconcile->broker, &local->key.topic_id, stele_partition_topic(local->partition));
     *inout_removal = removal;
     return removal == NULL ? STELE_NO_MEMORY : stele_removal_add(removal, local);
 }
@@ -248,7 +253,7 @@ struct stele_partition_state stele_reconcile__state_of(const struct stele_reconc
                                                        const struct stele_partition_state *state)
 {
     struct stele_partition_state here = *state;
-    if (!stele_life_is_known(&reconcile->control->life)) {
+    if (!stele_life_is_known(&reconcile->broker->life)) {
         here.leader_id = STELE_NO_NODE;
         here.leader_epoch = state->leader_epoch - 1;
     }
@@ -273,7 +278,7 @@ static enum stele_err look_at_partition(struct stele_reconcile *reconcile, const
     struct stele_partition_key key = {.topic_id = topic->topic_id, .number = number};
     const struct stele_partition_state state = stele_reconcile__state_of(reconcile, &topic->partitions[number].state);
     struct stele_local *local = stele_reconcile_find(reconcile, &key);
-    if (!stele_node_set_has(&state.replicas, reconcile->control->node->node_id))
+    if (!stele_node_set_has(&state.replicas, reconcile->broker->node->node_id))
         return local == NULL ? STELE_OK : see_unwanted(reconcile, local, inout_removal);
     if (local == NULL) {
         local = stele_reconcile__add(reconcile, &key);
@@ -335,7 +340,7 @@ static enum stele_err look_at_image(struct stele_reconcile *reconcile)
 void stele_reconcile_look(struct stele_reconcile *reconcile)
 {
     if (is_serving(reconcile)) {
-        enum stele_err err = stele_controller_tell_nodes(reconcile->control);
+        enum stele_err err = stele_broker_tell_nodes(reconcile->broker);
         if (err == STELE_OK)
             err = look_at_image(reconcile);
         if (err != STELE_OK)
@@ -354,7 +359,7 @@ static void came(struct stele_task *task)
 
 void stele_reconcile_stir(struct stele_reconcile *reconcile)
 {
-    struct stele_env *env = reconcile->control->shard->env;
+    struct stele_env *env = reconcile->broker->shard->env;
     if (reconcile->is_posted)
         return;
     reconcile->is_posted = true;
@@ -371,7 +376,7 @@ static void timer_fired(struct stele_timer *timer)
 
 void stele_reconcile__retry(struct stele_reconcile *reconcile)
 {
-    struct stele_shard *shard = reconcile->control->shard;
+    struct stele_shard *shard = reconcile->broker->shard;
     if (is_serving(reconcile))
         stele_shard_arm(shard, &reconcile->timer, stele_env_mono_ms(shard->env) + RETRY_MS);
 }
@@ -381,17 +386,17 @@ void stele_reconcile__retry(struct stele_reconcile *reconcile)
 /* Nothing is left of removed topics where everything could be looked at. In a cluster other nodes may have some. */
 static void forget_removed(struct stele_reconcile *reconcile)
 {
-    struct stele_controller *control = reconcile->control;
-    struct stele_image *image = &control->mlog.image;
-    for (int i = 0; i < stele_log_dirs_count(control->dirs); i++)
-        reconcile->has_left = reconcile->has_left || stele_log_dirs_is_offline(control->dirs, i);
-    while (!reconcile->has_left && control->peers.shard == NULL && !stele_list_is_empty(&image->removed))
+    struct stele_broker *broker = reconcile->broker;
+    struct stele_image *image = &broker->mlog->image;
+    for (int i = 0; i < stele_log_dirs_count(broker->node->log_dirs); i++)
+        reconcile->has_left = reconcile->has_left || stele_log_dirs_is_offline(broker->node->log_dirs, i);
+    while (!reconcile->has_left && !broker->node->is_clustered && !stele_list_is_empty(&image->removed))
         stele_image_forget_removed(image, STELE_CONTAINER_OF(image->removed.next, struct stele_image_removed, link));
 }
 
 void stele_reconcile__begun(struct stele_reconcile *reconcile, enum stele_err err)
 {
-    void (*begun)(struct stele_controller *, enum stele_err) = reconcile->begun;
+    void (*begun)(struct stele_broker *, enum stele_err) = reconcile->begun;
     bool is_under_way =
         reconcile->is_placing || reconcile->opening_count > 0 || !stele_list_is_empty(&reconcile->wanted);
     if (begun == NULL || (err == STELE_OK && is_under_way))
@@ -399,14 +404,14 @@ void stele_reconcile__begun(struct stele_reconcile *reconcile, enum stele_err er
     reconcile->begun = NULL;
     if (err == STELE_OK)
         forget_removed(reconcile);
-    begun(reconcile->control, err);
+    begun(reconcile->broker, err);
 }
 
 /* What has no id was never synced, and may be of an earlier topic of that name. A node that is alone keeps it: nothing
  * in it was acknowledged, and nobody compares it with another log. A replica's must not agree by chance. */
 static bool may_be_of(const struct stele_reconcile *reconcile, const struct stele_found_log *found)
 {
-    return reconcile->control->peers.shard == NULL || !stele_uuid_is_zero(&found->topic_id);
+    return !reconcile->broker->node->is_clustered || !stele_uuid_is_zero(&found->topic_id);
 }
 
 /* One that no record ever named is left alone: it is nobody's to delete. */
@@ -419,7 +424,7 @@ static bool is_left(const struct stele_reconcile *reconcile, const struct stele_
     if (is_known) { /* another node has it now, or nobody knows what it is; unless this is its twin */
         *out_topic_id = topic->topic_id;
         return !may_be_of(reconcile, found) || !stele_node_set_has(&topic->partitions[found->partition].state.replicas,
-                                                                   reconcile->control->node->node_id);
+                                                                   reconcile->broker->node->node_id);
     }
     /* Without an id its names were never synced, and nothing in it was acknowledged. */
     const struct stele_image_removed *removed = NULL;
@@ -435,7 +440,7 @@ static enum stele_err keep_left(struct stele_reconcile *reconcile, const struct 
 {
     struct stele_places *places = &reconcile->places;
     if (places->left == NULL)
-        places->left = stele_mem_array(reconcile->control->shard->env->mem, STELE_MEM_NODE,
+        places->left = stele_mem_array(reconcile->broker->shard->env->mem, STELE_MEM_NODE,
                                        (size_t)stele_log_dirs_found_count(places->dirs) +
                                            (size_t)stele_log_dirs_left_count(places->dirs) +
                                            (size_t)stele_log_dirs_future_count(places->dirs),
@@ -459,7 +464,7 @@ static struct stele_image_topic *topic_of(struct stele_reconcile *reconcile, con
 static bool has_lost_id(const struct stele_reconcile *reconcile, const struct stele_found_log *found,
                         const struct stele_image_topic *topic)
 {
-    const struct stele_log_dirs *dirs = reconcile->control->dirs;
+    const struct stele_log_dirs *dirs = reconcile->broker->node->log_dirs;
     for (int i = 0; i < stele_log_dirs_count(dirs); i++) {
         if (stele_log_dirs_is_offline(dirs, i))
             return false; /* the replica may be there */
@@ -485,7 +490,7 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
         return keep_left(reconcile, found, &topic_id, NULL);
     char name[STELE_TOPIC_NAME_MAX + 16];
     (void)snprintf(name, sizeof(name), "%s-%d", found->topic, (int)found->partition);
-    stele_trace(reconcile->control->shard->env, STELE_TRACE_PARTITION_STRAY, name,
+    stele_trace(reconcile->broker->shard->env, STELE_TRACE_PARTITION_STRAY, name,
                 stele_log_dirs_path(reconcile->places.dirs, found->dir), 0, 0, 0);
     return STELE_OK;
 }
@@ -494,7 +499,7 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
 static enum stele_err take_all_found(struct stele_reconcile *reconcile)
 {
     struct stele_opener opener = {.reconcile = reconcile};
-    struct stele_log_dirs *dirs = reconcile->control->dirs;
+    struct stele_log_dirs *dirs = reconcile->broker->node->log_dirs;
     enum stele_err err = STELE_OK;
     int count = stele_log_dirs_found_count(dirs);
     for (int i = 0; i < 2 * count && err == STELE_OK; i++) {
@@ -509,7 +514,7 @@ static enum stele_err take_all_found(struct stele_reconcile *reconcile)
 /* What a partition left where it was before, and what it had since is gone with it: its name may be taken again. */
 static enum stele_err take_all_left(struct stele_reconcile *reconcile)
 {
-    struct stele_log_dirs *dirs = reconcile->control->dirs;
+    struct stele_log_dirs *dirs = reconcile->broker->node->log_dirs;
     enum stele_err err = STELE_OK;
     for (int i = 0; i < stele_log_dirs_left_count(dirs) && err == STELE_OK; i++) {
         const struct stele_found_log *left = stele_log_dirs_left(dirs, i);
@@ -531,7 +536,7 @@ static enum stele_err take_future(struct stele_reconcile *reconcile, const struc
     if (topic != NULL && !stele_uuid_equal(&topic->topic_id, &topic_id))
         topic = NULL;
     if (local != NULL)
-        is_of_no_use = local->partition != NULL && local->partition->dir == future->log.dir;
+        is_of_no_use = local->partition != NULL && stele_partition_dir(local->partition) == future->log.dir;
     else if (!is_of_no_use)
         is_of_no_use = is_left(reconcile, &future->log, topic, &topic_id);
     return is_of_no_use ? keep_left(reconcile, &future->log, &topic_id, future->mark) : STELE_OK;
@@ -539,7 +544,7 @@ static enum stele_err take_future(struct stele_reconcile *reconcile, const struc
 
 static enum stele_err take_all_futures(struct stele_reconcile *reconcile)
 {
-    struct stele_log_dirs *dirs = reconcile->control->dirs;
+    struct stele_log_dirs *dirs = reconcile->broker->node->log_dirs;
     enum stele_err err = STELE_OK;
     for (int i = 0; i < stele_log_dirs_future_count(dirs) && err == STELE_OK; i++)
         err = take_future(reconcile, stele_log_dirs_future(dirs, i));
@@ -547,13 +552,13 @@ static enum stele_err take_all_futures(struct stele_reconcile *reconcile)
 }
 
 void stele_reconcile_begin(struct stele_reconcile *reconcile,
-                           void (*begun)(struct stele_controller *control, enum stele_err err))
+                           void (*begun)(struct stele_broker *broker, enum stele_err err))
 {
     reconcile->begun = begun;
     reconcile->places = (struct stele_places){
-        .env = reconcile->control->shard->env, .dirs = reconcile->control->dirs, .is_start = true};
+        .env = reconcile->broker->shard->env, .dirs = reconcile->broker->node->log_dirs, .is_start = true};
     reconcile->opening_count = 1; /* until all are under way */
-    enum stele_err err = stele_controller_tell_nodes(reconcile->control);
+    enum stele_err err = stele_broker_tell_nodes(reconcile->broker);
     if (err == STELE_OK)
         err = take_all_found(reconcile);
     if (err == STELE_OK)
@@ -573,22 +578,22 @@ void stele_reconcile_begin(struct stele_reconcile *reconcile,
 
 void stele_reconcile_stop(struct stele_reconcile *reconcile)
 {
-    stele_timer_cancel(reconcile->control->shard->wheel, &reconcile->timer);
+    stele_timer_cancel(reconcile->broker->shard->wheel, &reconcile->timer);
     stele_reconcile__abandon(reconcile);
-    stele_removals_stop(reconcile->control);
-    stele_moves_stop(reconcile->control);
+    stele_removals_stop(reconcile->broker);
+    stele_moves_stop(reconcile->broker);
     stele_reconcile_stir(reconcile); /* nobody waits for what is not begun */
 }
 
 bool stele_reconcile_is_idle(const struct stele_reconcile *reconcile)
 {
-    return !reconcile->has_job && reconcile->opening_count == 0 && stele_removals_are_idle(reconcile->control) &&
-           stele_moves_are_idle(reconcile->control);
+    return !reconcile->has_job && reconcile->opening_count == 0 && stele_removals_are_idle(reconcile->broker) &&
+           stele_moves_are_idle(reconcile->broker);
 }
 
-void stele_reconcile_init(struct stele_reconcile *reconcile, struct stele_controller *control)
+void stele_reconcile_init(struct stele_reconcile *reconcile, struct stele_broker *broker)
 {
-    *reconcile = (struct stele_reconcile){.control = control, .task = {.run = came}, .told_members = -1};
+    *reconcile = (struct stele_reconcile){.broker = broker, .task = {.run = came}, .told_members = -1};
     stele_list_init(&reconcile->wanted);
     stele_list_init(&reconcile->making);
     stele_list_init(&reconcile->removals);
@@ -599,10 +604,10 @@ void stele_reconcile_init(struct stele_reconcile *reconcile, struct stele_contro
 void stele_reconcile_deinit(struct stele_reconcile *reconcile)
 {
     struct stele_local *local, *next;
-    struct stele_mem *mem = reconcile->control->shard->env->mem;
-    stele_timer_cancel(reconcile->control->shard->wheel, &reconcile->timer);
-    stele_removals_free(reconcile->control);
-    stele_moves_free(reconcile->control);
+    struct stele_mem *mem = reconcile->broker->shard->env->mem;
+    stele_timer_cancel(reconcile->broker->shard->wheel, &reconcile->timer);
+    stele_removals_free(reconcile->broker);
+    stele_moves_free(reconcile->broker);
     HASH_ITER(hh, reconcile->locals, local, next)
     stele_reconcile__drop(reconcile, local);
     stele_mem_free(mem, reconcile->places.topics);

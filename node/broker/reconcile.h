@@ -1,5 +1,5 @@
 /* Makes the partitions of this node what the image says, on every node: those that name it as a replica get a place and
- * are opened, they are handed each new state, and the others are removed with their directories. Belongs to the control
+ * are opened, they are handed each new state, and the others are removed with their directories. Belongs to the broker
  * shard; the same code runs in a cluster and on a node that is alone.
  *
  * Invariants
@@ -19,7 +19,7 @@
 #include "node/core/shard.h"
 #include "node/metadata/metadata_image.h"
 
-struct stele_controller;
+struct stele_broker;
 struct stele_move;
 struct stele_removal;
 
@@ -40,6 +40,10 @@ struct stele_local {
     int32_t leader_epoch, partition_epoch; /* of the state that it was handed last */
     struct stele_partition *partition;     /* NULL: there is none yet, or no more */
     struct stele_move *move;               /* between log directories (node/broker/moves.h); NULL: none */
+    struct stele_reconcile *reconcile;
+    enum stele_err open_err; /* when OPEN: the result of the first attempt to open it */
+    struct stele_list failed_link,
+        damaged_link; /* in the lists of node/broker/isr_wishes.h, while it has a partition */
 };
 
 /** Waits until partitions of a topic are here what the image says of them: open, or gone with their names; not longer
@@ -56,7 +60,7 @@ struct stele_reconcile_wait {
 };
 
 struct stele_reconcile {
-    struct stele_controller *control;
+    struct stele_broker *broker;
     struct stele_local *locals;       /* a table by topic id and number */
     struct stele_list wanted, making; /* in order */
     struct stele_list removals;       /* node/broker/removal.h */
@@ -76,16 +80,16 @@ struct stele_reconcile {
     int place_next, place_topic; /* those before are being opened */
     int opening_count;
 
-    void (*begun)(struct stele_controller *control, enum stele_err err); /* while starting */
+    void (*begun)(struct stele_broker *broker, enum stele_err err); /* while starting */
 };
 
-void stele_reconcile_init(struct stele_reconcile *reconcile, struct stele_controller *control);
+void stele_reconcile_init(struct stele_reconcile *reconcile, struct stele_broker *broker);
 /** At the end of the node: drops everything without touching a file. */
 void stele_reconcile_deinit(struct stele_reconcile *reconcile);
 /** The start: opens what was found and makes what is missing, by the image as it is now; `begun` when all of it is open
  * or cannot be, perhaps inside the call. What the image says later is looked at by the next stir. */
 void stele_reconcile_begin(struct stele_reconcile *reconcile,
-                           void (*begun)(struct stele_controller *control, enum stele_err err));
+                           void (*begun)(struct stele_broker *broker, enum stele_err err));
 /** The image has more: it is looked at soon. */
 void stele_reconcile_stir(struct stele_reconcile *reconcile);
 /** The same, now: what it sends to the shards is sent. */

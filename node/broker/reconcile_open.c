@@ -1,7 +1,6 @@
 /* Placing and opening, a batch at a time: a job finds or makes the directories, then the shards open the logs. */
+#include "node/broker/broker.h"
 #include "node/broker/removal.h"
-#include "node/controller.h"
-#include "node/node_struct.h"
 #include "node/partition/partition.h"
 
 #include <stdio.h>
@@ -25,24 +24,25 @@ enum stele_err stele_reconcile__send_settings(struct stele_reconcile *reconcile,
         struct stele_local *local = stele_reconcile_find(reconcile, &key);
         if (local == NULL || (local->state != STELE_LOCAL_OPENING && local->state != STELE_LOCAL_OPEN))
             continue;
-        enum stele_err err = has_config ? STELE_OK : stele_controller_topic_config(reconcile->control, topic, &config);
+        enum stele_err err = has_config ? STELE_OK : stele_broker_topic_config(reconcile->broker, topic, &config);
         if (err != STELE_OK) /* what is not legal any more is left as it was */
             return STELE_OK;
         has_config = true;
-        stele_partition_send_config(local->partition, &config);
+        stele_broker_configure(reconcile->broker, local->partition, &config);
     }
     return STELE_OK;
 }
 
 /* Opening. */
 
-static void opened(struct stele_partition *partition, void *arg)
+static void opened(void *arg, enum stele_err err)
 {
     struct stele_local *local = arg;
-    struct stele_controller *control = &partition->shard->node->control;
-    struct stele_reconcile *reconcile = &control->reconcile;
+    struct stele_broker *broker = local->reconcile->broker;
+    struct stele_reconcile *reconcile = &broker->reconcile;
     struct stele_uuid topic_id = local->key.topic_id;
     local->state = STELE_LOCAL_OPEN; /* one that did not open is offline and says so */
+    local->open_err = err;
     reconcile->opening_count--;
     if (reconcile->has_unwanted || stele_reconcile__wants(reconcile, &local->key) == NULL) {
         reconcile->has_unwanted = true;
@@ -50,16 +50,16 @@ static void opened(struct stele_partition *partition, void *arg)
     }
     stele_reconcile__settle(reconcile, &topic_id);
     stele_reconcile__begun(reconcile, STELE_OK);
-    stele_controller_check_stopped(control);
+    stele_node_check_stopped(broker->node);
 }
 
 static enum stele_err take_config(struct stele_opener *opener, const struct stele_image_topic *topic)
 {
-    struct stele_controller *control = opener->reconcile->control;
+    struct stele_broker *broker = opener->reconcile->broker;
     if (stele_uuid_equal(&opener->topic_id, &topic->topic_id))
         return STELE_OK;
     opener->why_offline = NULL;
-    enum stele_err err = stele_controller_topic_config(control, topic, &opener->config);
+    enum stele_err err = stele_broker_topic_config(broker, topic, &opener->config);
     if (err == STELE_INVALID_CONFIG) {
         /* Settings that an older version took: this topic is offline and says why, the others go on. */
         opener->why_offline = "a setting of its topic is not legal any more";
@@ -71,21 +71,21 @@ static enum stele_err take_config(struct stele_opener *opener, const struct stel
     return err;
 }
 
-static void take_recorded(const struct stele_controller *control, struct stele_partition_setup *setup)
+static void take_recorded(const struct stele_broker *broker, struct stele_partition_setup *setup)
 {
-    const struct stele_replica_checkpoint *recorded = stele_log_dirs_replicas(control->dirs);
+    const struct stele_replica_checkpoint *recorded = stele_log_dirs_replicas(broker->node->log_dirs);
     setup->is_at_start = true;
     setup->expected = stele_replica_checkpoint_find(recorded, &setup->key.topic_id, setup->key.number);
     setup->has_kept_cache = !stele_uuid_is_zero(&recorded->cache_id) &&
-                            stele_uuid_equal(&recorded->cache_id, &control->node->options.boot_id) &&
-                            !stele_log_dirs_has_failed_sync(control->dirs);
+                            stele_uuid_equal(&recorded->cache_id, &broker->node->options.boot_id) &&
+                            !stele_log_dirs_has_failed_sync(broker->node->log_dirs);
 }
 
 enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local *local, const char *topic,
                                  const struct stele_place *place)
 {
     struct stele_reconcile *reconcile = opener->reconcile;
-    struct stele_controller *control = reconcile->control;
+    struct stele_broker *broker = reconcile->broker;
     const struct stele_image_topic *known = stele_reconcile__wants(reconcile, &local->key);
     char path[STELE_PATH_BYTES] = "", name[STELE_TOPIC_NAME_MAX + 16];
     struct stele_partition_setup setup = {.topic = topic,
@@ -102,7 +102,7 @@ enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local
                                           .high_watermark = place->high_watermark};
     stele_log_config_default(&setup.config);
     if (reconcile->begun != NULL)
-        take_recorded(control, &setup);
+        take_recorded(broker, &setup);
     if (known != NULL) { /* otherwise it goes again as soon as it is open */
         enum stele_err err = take_config(opener, known);
         if (err != STELE_OK)
@@ -111,17 +111,18 @@ enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local
         setup.why_offline = opener->why_offline;
         setup.state = stele_reconcile__state_of(reconcile, &known->partitions[local->key.number].state);
         /* The entry is of a replica that a reassignment removed from this node before it came back. */
-        if (setup.is_new && stele_node_set_has(&setup.state.adding, control->node->node_id))
+        if (setup.is_new && stele_node_set_has(&setup.state.adding, broker->node->node_id))
             setup.expected = (struct stele_log_extent){.is_known = false};
     }
     (void)snprintf(name, sizeof(name), "%s-%d", topic, (int)place->number);
     if (!place->has_directory)
         setup.why_offline = "its log directory is offline";
-    else if (stele_path_join(path, stele_log_dirs_path(control->dirs, place->dir), name) != STELE_OK)
+    else if (stele_path_join(path, stele_log_dirs_path(broker->node->log_dirs, place->dir), name) != STELE_OK)
         setup.why_offline = "the path of its directory is too long";
+    stele_broker_throttles(broker, &local->key, setup.throttles);
     local->leader_epoch = setup.state.leader_epoch;
     local->partition_epoch = setup.state.partition_epoch;
-    enum stele_err err = stele_partition_open(control->node, &setup, opened, local, &local->partition);
+    enum stele_err err = stele_partition_open(broker->node, &setup, opened, local, &local->partition);
     if (err == STELE_OK) {
         local->state = STELE_LOCAL_OPENING;
         reconcile->opening_count++;
@@ -131,14 +132,15 @@ enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local
 
 static void end_batch(struct stele_reconcile *reconcile)
 {
-    struct stele_mem *mem = reconcile->control->shard->env->mem;
+    struct stele_mem *mem = reconcile->broker->shard->env->mem;
     struct stele_places *places = &reconcile->places;
     stele_mem_free(mem, places->topics);
     stele_mem_free(mem, places->items);
     stele_mem_free(mem, places->left);
     reconcile->has_left = reconcile->has_left || places->has_left;
-    *places = (struct stele_places){
-        .env = reconcile->control->shard->env, .dirs = reconcile->control->dirs, .is_start = reconcile->begun != NULL};
+    *places = (struct stele_places){.env = reconcile->broker->shard->env,
+                                    .dirs = reconcile->broker->node->log_dirs,
+                                    .is_start = reconcile->begun != NULL};
     reconcile->is_placing = false;
 }
 
@@ -162,7 +164,7 @@ void stele_reconcile__abandon(struct stele_reconcile *reconcile)
         return;
     for (int i = reconcile->place_next; i < places->count; i++) {
         if (places->items[i].is_made) /* its names are not synced */
-            reconcile->control->node->dirs[places->items[i].dir].has_failed_log = true;
+            reconcile->broker->node->dirs[places->items[i].dir].has_failed_log = true;
     }
     want_again(reconcile);
     end_batch(reconcile);
@@ -187,7 +189,7 @@ void stele_reconcile__open(struct stele_reconcile *reconcile)
         stele_list_remove(&local->link);
         reconcile->place_next++;
     }
-    if (err != STELE_OK && reconcile->control->state == STELE_CONTROLLER_SERVING) {
+    if (err != STELE_OK && reconcile->broker->node->phase == STELE_PHASE_SERVING) {
         stele_reconcile__retry(reconcile);
         return;
     }
@@ -206,12 +208,13 @@ void stele_reconcile__open(struct stele_reconcile *reconcile)
 static void place_done(struct stele_job *job)
 {
     struct stele_reconcile *reconcile = STELE_CONTAINER_OF(job, struct stele_reconcile, job);
-    struct stele_controller *control = reconcile->control;
+    struct stele_broker *broker = reconcile->broker;
     reconcile->has_job = false;
-    if (stele_log_dirs_is_offline(control->dirs, 0)) /* with the line of who was made while another one was offline */
-        stele_controller_look_for_failed(control, STELE_IO, "the place of a partition could not be written");
+    if (stele_log_dirs_is_offline(broker->node->log_dirs,
+                                  0)) /* with the line of who was made while another one was offline */
+        stele_broker_look_for_failed(broker, STELE_IO, "the place of a partition could not be written");
     stele_reconcile__open(reconcile);
-    stele_controller_check_stopped(control);
+    stele_node_check_stopped(broker->node);
 }
 
 static void place_work(struct stele_job *job)
@@ -234,7 +237,7 @@ static void pick(struct stele_reconcile *reconcile)
             stele_reconcile__drop(reconcile, local);
             continue;
         }
-        if (topic != last && topic != held && stele_removals_hold(reconcile->control, topic->name))
+        if (topic != last && topic != held && stele_removals_hold(reconcile->broker, topic->name))
             held = topic;
         if (topic == held)
             continue;
@@ -249,7 +252,7 @@ static void pick(struct stele_reconcile *reconcile)
 
 static bool fill(struct stele_reconcile *reconcile)
 {
-    struct stele_mem *mem = reconcile->control->shard->env->mem;
+    struct stele_mem *mem = reconcile->broker->shard->env->mem;
     struct stele_places *places = &reconcile->places;
     const struct stele_image_topic *last = NULL;
     int at = 0;
@@ -277,10 +280,10 @@ static bool fill(struct stele_reconcile *reconcile)
 
 void stele_reconcile__place(struct stele_reconcile *reconcile)
 {
-    struct stele_controller *control = reconcile->control;
+    struct stele_broker *broker = reconcile->broker;
     struct stele_places *places = &reconcile->places;
     bool is_start = reconcile->begun != NULL;
-    if (reconcile->is_placing || (!is_start && (reconcile->has_unwanted || control->state != STELE_CONTROLLER_SERVING)))
+    if (reconcile->is_placing || (!is_start && (reconcile->has_unwanted || broker->node->phase != STELE_PHASE_SERVING)))
         return;
     pick(reconcile);
     bool is_filled = fill(reconcile);
@@ -296,5 +299,5 @@ void stele_reconcile__place(struct stele_reconcile *reconcile)
     reconcile->is_placing = reconcile->has_job = true;
     reconcile->place_next = reconcile->place_topic = 0;
     reconcile->job = (struct stele_job){.work = place_work, .done = place_done};
-    stele_controller_job(control, &reconcile->job);
+    stele_node_dirs_job(broker->node, &reconcile->job);
 }

@@ -1,8 +1,8 @@
 #include "node/broker/setting_shadows.h"
 
 #include "base/check.h"
+#include "node/broker/broker.h"
 #include "node/core/settings.h"
-#include "node/node_struct.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 enum { TOPICS_MAX = 1000 /* listed in one response */, NODE_TEXT_BYTES = 16 };
 
 struct search {
-    const struct stele_controller *control;
+    const struct stele_broker *broker;
     const struct stele_alter_settings_request *change;
     const struct stele_altered_setting *changed; /* the current one, and its row */
     const struct stele_setting_row *row;
@@ -21,9 +21,9 @@ struct search {
 };
 
 /* In a cluster, start-up values of shared settings are ignored. */
-static bool uses_start_value(const struct stele_controller *control, const struct stele_setting_row *row)
+static bool uses_start_value(const struct stele_broker *broker, const struct stele_setting_row *row)
 {
-    for (int i = 0; control->peers.shard != NULL && stele_node_shared_setting(i) != NULL; i++) {
+    for (int i = 0; broker->node->is_clustered && stele_node_shared_setting(i) != NULL; i++) {
         if (strcmp(stele_node_shared_setting(i), row->name) == 0)
             return false;
     }
@@ -68,8 +68,8 @@ static void add_unchecked(struct search *search, int32_t node_id)
 /* Looks at the three sources of one name on one node. True: one of them has a value after the change, so it wins. */
 static bool search_name(struct search *search, int32_t node_id, const char *subject, const char *name)
 {
-    const struct stele_node *self = search->control->node;
-    const struct stele_image *image = &search->control->mlog.image;
+    const struct stele_node_context *self = search->broker->node;
+    const struct stele_image *image = &search->broker->mlog->image;
     const char *of_node = stored_value(stele_image_settings_of(image, STELE_SUBJECT_NODE, subject), name);
     const char *of_cluster = stored_value(&image->cluster, name), *detail = NULL;
     bool is_changed = strcmp(name, search->changed->name) == 0;
@@ -86,7 +86,7 @@ static bool search_name(struct search *search, int32_t node_id, const char *subj
             add(search, STELE_SETTING_OF_CLUSTER, subject, name, of_cluster, "");
         return true;
     }
-    if (!uses_start_value(search->control, search->row))
+    if (!uses_start_value(search->broker, search->row))
         return false;
     if (node_id != self->node_id) {
         add_unchecked(search, node_id);
@@ -113,7 +113,7 @@ static void search_node(struct search *search, int32_t node_id)
 
 static void search_topics(struct search *search, size_t room)
 {
-    for (const struct stele_image_topic *topic = search->control->mlog.image.by_name; topic != NULL;
+    for (const struct stele_image_topic *topic = search->broker->mlog->image.by_name; topic != NULL;
          topic = topic->by_name.next) {
         const char *value = stored_value(&topic->settings, search->row->topic_name);
         if (value != NULL && room > 0) {
@@ -127,30 +127,30 @@ static void search_topics(struct search *search, size_t room)
 
 static void search_setting(struct search *search, size_t topic_room)
 {
-    int32_t self_id = search->control->node->node_id;
+    int32_t self_id = search->broker->node->node_id;
     search_node(search, self_id);
     if (search->is_start_only)
         return;
-    for (const struct stele_image_member *at = search->control->mlog.image.members; at != NULL; at = at->next) {
+    for (const struct stele_image_member *at = search->broker->mlog->image.members; at != NULL; at = at->next) {
         if (at->node_id != self_id)
             search_node(search, at->node_id);
     }
     /* A peer accepts overrides before it has registered. */
-    for (int i = 0; search->change->kind == STELE_SUBJECT_NODE && i < search->control->peers.count; i++) {
-        int32_t node_id = search->control->peers.items[i].node_id;
-        if (node_id != self_id && stele_image_member_of(&search->control->mlog.image, node_id) == NULL)
+    for (int i = 0; search->change->kind == STELE_SUBJECT_NODE && i < search->broker->peers->count; i++) {
+        int32_t node_id = search->broker->peers->items[i].node_id;
+        if (node_id != self_id && stele_image_member_of(&search->broker->mlog->image, node_id) == NULL)
             search_node(search, node_id);
     }
     if (search->row->topic_name != NULL)
         search_topics(search, topic_room);
 }
 
-enum stele_err stele_setting_shadows_find(const struct stele_controller *control,
+enum stele_err stele_setting_shadows_find(const struct stele_broker *broker,
                                           const struct stele_alter_settings_request *change, bool is_start_only,
                                           struct stele_arena *arena, struct stele_setting_shadows *out_shadows)
 {
-    const struct stele_image *image = &control->mlog.image;
-    struct search search = {.control = control, .change = change, .is_start_only = is_start_only, .arena = arena};
+    const struct stele_image *image = &broker->mlog->image;
+    struct search search = {.broker = broker, .change = change, .is_start_only = is_start_only, .arena = arena};
     int row_count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&row_count);
     *out_shadows = search.found;
@@ -177,30 +177,30 @@ enum stele_err stele_setting_shadows_find(const struct stele_controller *control
     return STELE_OK;
 }
 
-static void log_row(const struct stele_controller *control, const struct stele_setting_row *row)
+static void log_row(const struct stele_broker *broker, const struct stele_setting_row *row)
 {
     const char *name, *winner = NULL, *winner_value = NULL, *winner_origin = NULL, *origin = NULL;
     for (int rank = 0; (name = stele_setting_name(row, rank)) != NULL; rank++) {
         char loser_text[256], winner_text[256];
         if (winner_value == NULL) {
             winner = name;
-            winner_value = stele_settings_given(control->node->settings, name, &winner_origin);
+            winner_value = stele_settings_given(broker->node->settings, name, &winner_origin);
         }
-        const char *value = stele_settings_given(control->node->options.settings, name, &origin);
+        const char *value = stele_settings_given(broker->node->options.settings, name, &origin);
         if (value == NULL || winner_value == NULL || (name == winner && strcmp(value, winner_value) == 0))
             continue;
         (void)snprintf(loser_text, sizeof(loser_text), "%.60s=%.60s (%.120s)", name, value, origin);
         (void)snprintf(winner_text, sizeof(winner_text), "%.60s=%.60s (%.120s)", winner, winner_value, winner_origin);
-        stele_trace(control->shard->env, STELE_TRACE_SETTING_SHADOWED, loser_text, winner_text, 0, 0, 0);
+        stele_trace(broker->shard->env, STELE_TRACE_SETTING_SHADOWED, loser_text, winner_text, 0, 0, 0);
     }
 }
 
-void stele_setting_shadows_log(const struct stele_controller *control)
+void stele_setting_shadows_log(const struct stele_broker *broker)
 {
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
     for (int i = 0; i < count; i++) {
-        if (uses_start_value(control, &rows[i]))
-            log_row(control, &rows[i]);
+        if (uses_start_value(broker, &rows[i]))
+            log_row(broker, &rows[i]);
     }
 }

@@ -9,7 +9,7 @@
 #include "base/arena.h"
 #include "proto/api.h"
 
-struct stele_controller;
+struct stele_broker;
 
 /** The arrays and their strings are in the caller's arena. */
 struct stele_setting_shadows {
@@ -22,12 +22,12 @@ struct stele_setting_shadows {
 /** Finds the shadows of a change that is not applied yet. For kind NODE, change->subject is the node id. With
  * `is_start_only` it reports only this node's start-up values, and the change may be applied already. Every name must
  * exist. Errors: NO_MEMORY. */
-STELE_MUST_CHECK enum stele_err stele_setting_shadows_find(const struct stele_controller *control,
+STELE_MUST_CHECK enum stele_err stele_setting_shadows_find(const struct stele_broker *broker,
                                                            const struct stele_alter_settings_request *change,
                                                            bool is_start_only, struct stele_arena *arena,
                                                            struct stele_setting_shadows *out_shadows);
 
 /** Logs a warning for each start-up value of this node that a synonym or a run-time value shadows. */
-void stele_setting_shadows_log(const struct stele_controller *control);
+void stele_setting_shadows_log(const struct stele_broker *broker);
 
 #endif

@@ -1,10 +1,9 @@
 #include "node/controller/active.h"
 
 #include "base/check.h"
-#include "node/controller.h"
 #include "node/controller/active_partitions.h"
+#include "node/core/context.h"
 #include "node/core/settings.h"
-#include "node/node_struct.h"
 #include "replication/guard.h"
 
 #include <stdio.h>
@@ -14,7 +13,7 @@ enum { ARENA_BYTES_MAX = 64 << 20, SUSPICION_MS = 100, RETRY_MS = 50 };
 
 static struct stele_metadata_log *log_of(const struct stele_active *active)
 {
-    return &active->control->mlog;
+    return active->mlog;
 }
 
 /* The registry: what the image says of nodes. */
@@ -64,7 +63,7 @@ static enum stele_err see_member(struct stele_active *active, const struct stele
         known->offline_directories == node.offline_directories)
         return stele_registry_apply(&active->registry, &node); /* it may have told others of its listeners */
     enum stele_err err = stele_registry_apply_flags(&active->registry, node.node_id, node.node_epoch, &flags,
-                                                    stele_env_mono_ms(active->control->shard->env));
+                                                    stele_env_mono_ms(active->shard->env));
     return err == STELE_OK ? stele_registry_apply(&active->registry, &node) : err;
 }
 
@@ -95,7 +94,7 @@ static enum stele_err see_image(struct stele_active *active)
 
 static void post(struct stele_active *active)
 {
-    struct stele_env *env = active->control->shard->env;
+    struct stele_env *env = active->shard->env;
     if (active->is_posted)
         return;
     active->is_posted = true;
@@ -104,7 +103,7 @@ static void post(struct stele_active *active)
 
 static void clear(struct stele_active_turn *turn)
 {
-    struct stele_mem *mem = turn->active->control->shard->env->mem;
+    struct stele_mem *mem = turn->active->shard->env->mem;
     stele_mem_free(mem, turn->records);
     turn->records = NULL;
     turn->count = turn->capacity = 0;
@@ -118,7 +117,7 @@ static void tell(struct stele_active_turn *turn, enum stele_err err)
     if (active->turn == turn)
         active->turn = NULL;
     struct stele_arena arena = turn->arena;
-    stele_mem_free(active->control->shard->env->mem, turn->records);
+    stele_mem_free(active->shard->env->mem, turn->records);
     turn->records = NULL;
     turn->count = turn->capacity = 0;
     turn->active = NULL;
@@ -166,7 +165,7 @@ void stele_active_take(struct stele_active *active, struct stele_active_turn *tu
     turn->active = active;
     turn->elections = turn->unclean_elections = 0;
     stele_list_init(&turn->change.link);
-    stele_arena_init(&turn->arena, active->control->shard->env->mem, STELE_MEM_METADATA, ARENA_BYTES_MAX);
+    stele_arena_init(&turn->arena, active->shard->env->mem, STELE_MEM_METADATA, ARENA_BYTES_MAX);
     stele_list_push(&active->turns, &turn->link);
     post(active);
 }
@@ -181,7 +180,7 @@ static void nothing_written(struct stele_task *task)
 static void written(struct stele_metadata_change *change, enum stele_err err)
 {
     struct stele_active_turn *turn = STELE_CONTAINER_OF(change, struct stele_active_turn, change);
-    struct stele_metrics *metrics = turn->active->control->shard->env->metrics;
+    struct stele_metrics *metrics = turn->active->shard->env->metrics;
     if (err == STELE_OK) {
         STELE_METRIC_ADD(metrics, elections, turn->elections);
         STELE_METRIC_ADD(metrics, elections_unclean, turn->unclean_elections);
@@ -202,7 +201,7 @@ struct early {
 
 static void early_free(struct early *early)
 {
-    struct stele_mem *mem = early->active->control->shard->env->mem;
+    struct stele_mem *mem = early->active->shard->env->mem;
     stele_list_remove(&early->link);
     stele_list_remove(&early->change.link);
     stele_arena_deinit(&early->arena);
@@ -220,7 +219,7 @@ static void early_written(struct stele_metadata_change *change, enum stele_err e
 
 static void write_early(struct stele_active_turn *turn)
 {
-    struct stele_env *env = turn->active->control->shard->env;
+    struct stele_env *env = turn->active->shard->env;
     struct early *early = stele_mem_alloc(env->mem, STELE_MEM_METADATA, sizeof(*early));
     turn->task.run = nothing_written;
     env->ops->post(env, &turn->task);
@@ -238,7 +237,7 @@ static void write_early(struct stele_active_turn *turn)
 
 void stele_active_write(struct stele_active_turn *turn)
 {
-    struct stele_env *env = turn->active->control->shard->env;
+    struct stele_env *env = turn->active->shard->env;
     STELE_ASSERT(turn->active->turn == turn);
     if (turn->count == 0) {
         turn->task.run = nothing_written;
@@ -292,9 +291,8 @@ enum stele_err stele_active_add(struct stele_active_turn *turn, const struct ste
 {
     if (turn->count == turn->capacity) {
         int capacity = turn->capacity == 0 ? 8 : turn->capacity * 2;
-        struct stele_metadata_record *grown =
-            stele_mem_resize(turn->active->control->shard->env->mem, STELE_MEM_METADATA, turn->records,
-                             (size_t)capacity * sizeof(*grown));
+        struct stele_metadata_record *grown = stele_mem_resize(turn->active->shard->env->mem, STELE_MEM_METADATA,
+                                                               turn->records, (size_t)capacity * sizeof(*grown));
         if (grown == NULL)
             return STELE_NO_MEMORY;
         turn->records = grown;
@@ -379,7 +377,7 @@ int32_t stele_active_min_isr(const struct stele_active *active, const struct ste
     const struct stele_image_change *set = stele_image_setting(&topic->settings, "min.insync.replicas");
     int64_t value = 0;
     if (set == NULL || set->value == NULL)
-        return stele_node_min_isr(active->control->node->settings, active->control->mlog.image.level);
+        return stele_node_min_isr(active->node->settings, active->mlog->image.level);
     for (const char *at = set->value; *at >= '0' && *at <= '9' && value < STELE_REPLICAS_MAX; at++) /* it was checked */
         value = value * 10 + (*at - '0');
     return (int32_t)stele_max_i64(1, value);
@@ -389,7 +387,7 @@ bool stele_active_flushes(const struct stele_active *active, const struct stele_
 {
     const struct stele_image_change *set = stele_image_setting(&topic->settings, "flush.before.ack");
     if (set == NULL || set->value == NULL)
-        return stele_settings_bool(active->control->node->settings, "log.flush.before.ack");
+        return stele_settings_bool(active->node->settings, "log.flush.before.ack");
     return strcmp(set->value, "true") == 0;
 }
 
@@ -455,7 +453,7 @@ static void begin(struct stele_active *active)
 static void end(struct stele_active *active)
 {
     active->is_active = false;
-    stele_timer_cancel(active->control->shard->wheel, &active->timer);
+    stele_timer_cancel(active->shard->wheel, &active->timer);
     stele_registry_deactivate(&active->registry);
     stele_registry_deinit(&active->registry);
 }
@@ -463,7 +461,7 @@ static void end(struct stele_active *active)
 void stele_active_look(struct stele_active *active)
 {
     const struct stele_metadata_log *mlog = log_of(active);
-    struct stele_shard *shard = active->control->shard;
+    struct stele_shard *shard = active->shard;
     bool leads = mlog->is_running && mlog->quorum.role == STELE_QUORUM_LEADER;
     if (active->is_active && (!leads || mlog->quorum.election.epoch != active->epoch))
         end(active);
@@ -484,22 +482,23 @@ static void look_again(struct stele_timer *timer)
     stele_active_look(STELE_CONTAINER_OF(timer, struct stele_active, timer));
 }
 
-void stele_active_init(struct stele_active *active, struct stele_controller *control)
+void stele_active_init(struct stele_active *active, struct stele_metadata_log *mlog, struct stele_peers *peers)
 {
-    const struct stele_settings *settings = control->node->settings;
-    *active = (struct stele_active){.control = control, .task = {.run = go_on}};
+    const struct stele_settings *settings = mlog->shard->node->settings;
+    *active = (struct stele_active){
+        .node = mlog->shard->node, .shard = mlog->shard, .mlog = mlog, .peers = peers, .task = {.run = go_on}};
     stele_list_init(&active->turns);
     stele_list_init(&active->early);
     stele_timer_init(&active->timer, look_again);
     stele_registry_init(
-        &active->registry, control->shard->env->mem,
+        &active->registry, active->shard->env->mem,
         (struct stele_registry_settings){.session_ms = stele_settings_int(settings, "broker.session.timeout.ms"),
                                          .suspicion_ms = SUSPICION_MS});
 }
 
 void stele_active_deinit(struct stele_active *active)
 {
-    stele_timer_cancel(active->control->shard->wheel, &active->timer);
+    stele_timer_cancel(active->shard->wheel, &active->timer);
     stele_registry_deinit(&active->registry);
     while (!stele_list_is_empty(&active->early))
         early_free(STELE_CONTAINER_OF(active->early.next, struct early, link));

@@ -13,11 +13,11 @@
 #define STELE_NODE_ACTIVE_H
 
 #include "base/arena.h"
-#include "node/quorum/metadata_log.h"
+#include "node/quorum/peers.h"
 #include "replication/registry.h"
 
 struct stele_active;
-struct stele_controller;
+struct stele_active_nodes;
 
 /** Lives in its asker's memory until `done`, or until it was dropped. */
 struct stele_active_turn {
@@ -40,7 +40,11 @@ struct stele_active_turn {
 };
 
 struct stele_active {
-    struct stele_controller *control;
+    struct stele_node_context *node;
+    struct stele_shard *shard; /* the control shard */
+    struct stele_metadata_log *mlog;
+    struct stele_peers *peers;
+    struct stele_active_nodes *nodes; /* set by stele_active_nodes_init */
     struct stele_registry registry;
     bool is_active;
     int32_t epoch;                  /* of the quorum, in which it is */
@@ -62,7 +66,7 @@ struct stele_active_assumption {
     bool is_active;
 };
 
-void stele_active_init(struct stele_active *active, struct stele_controller *control);
+void stele_active_init(struct stele_active *active, struct stele_metadata_log *mlog, struct stele_peers *peers);
 void stele_active_deinit(struct stele_active *active);
 /** The image has more, or who leads the quorum has changed. */
 void stele_active_look(struct stele_active *active);

@@ -5,7 +5,7 @@
 #include "node/controller/active_nodes.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -16,25 +16,20 @@ enum {
     HEARD_MS = 10 /* between the arrival of a heartbeat and its touch, at most */
 };
 
-static struct stele_controller *control_of(const struct stele_active_nodes *nodes)
-{
-    return nodes->active->control;
-}
-
 static int64_t now_ms_of(const struct stele_active_nodes *nodes)
 {
-    return stele_env_mono_ms(control_of(nodes)->shard->env);
+    return stele_env_mono_ms(nodes->active->shard->env);
 }
 
 static struct stele_metadata_log *log_of(const struct stele_active *active)
 {
-    return &active->control->mlog;
+    return active->mlog;
 }
 
 static void trace(const struct stele_active *active, enum stele_trace_kind kind, const char *text, int32_t node_id,
                   int64_t node_epoch)
 {
-    stele_trace(active->control->shard->env, kind, NULL, text, node_id, node_epoch, 0);
+    stele_trace(active->shard->env, kind, NULL, text, node_id, node_epoch, 0);
 }
 
 /* The partitions that a node's record goes with. */
@@ -86,7 +81,7 @@ static enum stele_err change_partition(const struct node_change *how, const stru
 static enum stele_err change_partitions(struct node_change *how)
 {
     const struct stele_image *image = &log_of(how->turn->active)->image;
-    int count_max = how->turn->count + how->turn->active->control->active_nodes.partitions_max;
+    int count_max = how->turn->count + how->turn->active->nodes->partitions_max;
     enum stele_err err = STELE_OK;
     for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
         for (int32_t number = 0; number < topic->partition_count && err == STELE_OK; number++) {
@@ -122,7 +117,7 @@ static enum stele_err add_partitions(struct node_change *how)
 {
     enum stele_err err = change_partitions(how);
     if (err == STELE_OK && how->is_cut)
-        how->turn->active->control->active_nodes.wants_settling = true;
+        how->turn->active->nodes->wants_settling = true;
     return err;
 }
 
@@ -222,7 +217,7 @@ static void refuse(struct stele_active_nodes *nodes, struct stele_node_ask *ask,
         return;
     nodes->refused_incarnation = node->incarnation_id;
     nodes->refused_err = err;
-    stele_trace(control_of(nodes)->shard->env, STELE_TRACE_NODE_REFUSED,
+    stele_trace(nodes->active->shard->env, STELE_TRACE_NODE_REFUSED,
                 node->listener_count > 0 ? node->listeners[0].host : "-", ask->message, node->node_id, 0, 0);
 }
 
@@ -401,8 +396,7 @@ static void settle_done(struct stele_active_turn *turn, enum stele_err err)
 /* A node that is alone is not registered, and nothing of its partitions is anybody's decision. */
 static void settle_more(struct stele_active_nodes *nodes)
 {
-    if (control_of(nodes)->peers.shard == NULL || !nodes->wants_settling || nodes->is_settling ||
-        !nodes->active->is_active)
+    if (!nodes->active->node->is_clustered || !nodes->wants_settling || nodes->is_settling || !nodes->active->is_active)
         return;
     nodes->is_settling = true;
     nodes->settling = (struct stele_active_turn){.begin = settle_begin, .done = settle_done};
@@ -413,7 +407,7 @@ static void settle_more(struct stele_active_nodes *nodes)
 
 static struct stele_active_nodes *nodes_of(const struct stele_active_turn *turn)
 {
-    return &turn->active->control->active_nodes;
+    return turn->active->nodes;
 }
 
 static void begin_ask(struct stele_active_turn *turn)
@@ -499,7 +493,7 @@ void stele_active_nodes_ask(struct stele_active_nodes *nodes, struct stele_node_
     ask->err = STELE_OK;
     ask->message = "";
     ask->node_epoch = -1;
-    if (control_of(nodes)->peers.shard == NULL) { /* a node that is alone has no others */
+    if (!nodes->active->node->is_clustered) { /* a node that is alone has no others */
         ask->err = STELE_NOT_CONTROLLER;
         ask->message = "this node is alone: it was started without --peers";
         ask->done(ask);
@@ -524,7 +518,7 @@ void stele_active_nodes_drop(struct stele_node_ask *ask)
 
 static void arm(struct stele_active_nodes *nodes)
 {
-    struct stele_shard *shard = control_of(nodes)->shard;
+    struct stele_shard *shard = nodes->active->shard;
     const struct stele_active *active = nodes->active;
     int64_t deadline_ms = active->is_active ? stele_registry_deadline(&active->registry) : INT64_MAX;
     if (deadline_ms == INT64_MAX || nodes->is_fencing)
@@ -658,7 +652,7 @@ void stele_active_nodes_peer_changed(struct stele_active_nodes *nodes, struct st
 
 void stele_active_nodes_doubt(struct stele_active_nodes *nodes, int32_t node_id)
 {
-    struct stele_peers *peers = &control_of(nodes)->peers;
+    struct stele_peers *peers = nodes->active->peers;
     struct stele_peer *peer = peers->shard == NULL ? NULL : stele_peers_find(peers, node_id);
     if (peer != NULL && watched(nodes, node_id) != NULL)
         poke(nodes, peer);
@@ -667,7 +661,7 @@ void stele_active_nodes_doubt(struct stele_active_nodes *nodes, int32_t node_id)
 /* Whoever is in the registry has a session from now on, also one that died with the controller before this. */
 static void watch_all(struct stele_active_nodes *nodes)
 {
-    struct stele_peers *peers = &control_of(nodes)->peers;
+    struct stele_peers *peers = nodes->active->peers;
     for (int i = 0; i < peers->count; i++) {
         if (watched(nodes, peers->items[i].node_id) == NULL)
             continue;
@@ -694,6 +688,7 @@ void stele_active_nodes_init(struct stele_active_nodes *nodes, struct stele_acti
 {
     *nodes = (struct stele_active_nodes){
         .active = active, .watched_epoch = -1, .refused_err = STELE_OK, .partitions_max = PARTITIONS_MAX};
+    active->nodes = nodes;
     stele_timer_init(&nodes->timer, fired);
 }
 
@@ -706,5 +701,5 @@ void stele_active_nodes_end(struct stele_active_nodes *nodes)
     }
     stele_active_drop(&nodes->fencing);
     stele_active_drop(&nodes->settling);
-    stele_timer_cancel(control_of(nodes)->shard->wheel, &nodes->timer);
+    stele_timer_cancel(nodes->active->shard->wheel, &nodes->timer);
 }

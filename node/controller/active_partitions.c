@@ -4,9 +4,7 @@
 #include "replication/guard.h"
 
 #include "base/check.h"
-#include "node/net/server_call.h"
-#include "node/net/session.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "replication/alter_partition.h"
 
 #include <string.h>
@@ -83,7 +81,7 @@ static enum stele_err change_one(struct stele_partition_alter *alter, const stru
  * image, so what is passed over here comes again. */
 static enum stele_err take_offline(struct stele_partition_alter *alter, const struct stele_offline_replica *failed)
 {
-    const struct stele_image *image = &alter->turn.active->control->mlog.image;
+    const struct stele_image *image = &alter->turn.active->mlog->image;
     const struct stele_image_topic *topic = stele_image_topic_of(image, &failed->topic_id);
     struct stele_image_partition *partition = stele_image_partition_of(topic, failed->partition);
     struct stele_partition_change change = {.offline = {.ids = {alter->request->node_id}, .count = 1}};
@@ -109,7 +107,7 @@ static bool may_go(const struct stele_partition_state *state, const struct stele
  * repaired and it is in sync again. The last one that has everything stays what it is. */
 static enum stele_err take_damaged(struct stele_partition_alter *alter, const struct stele_offline_replica *damaged)
 {
-    const struct stele_image *image = &alter->turn.active->control->mlog.image;
+    const struct stele_image *image = &alter->turn.active->mlog->image;
     const struct stele_image_topic *topic = stele_image_topic_of(image, &damaged->topic_id);
     struct stele_image_partition *partition = stele_image_partition_of(topic, damaged->partition);
     struct stele_partition_change change = {.lost_tail = {.ids = {alter->request->node_id}, .count = 1}};
@@ -173,7 +171,7 @@ enum stele_err stele_active_settle(struct stele_active_turn *turn, const struct 
 
 void stele_active_unmark(struct stele_active_turn *turn)
 {
-    const struct stele_image *image = &turn->active->control->mlog.image;
+    const struct stele_image *image = &turn->active->mlog->image;
     for (int i = 0; i < turn->count; i++) {
         const struct stele_metadata_record *record = &turn->records[i];
         struct stele_image_partition *partition =
@@ -189,7 +187,7 @@ void stele_active_unmark(struct stele_active_turn *turn)
 static enum stele_err change_all(struct stele_partition_alter *alter, struct stele_alter_partition_result *results)
 {
     const struct stele_alter_partition_request *request = alter->request;
-    const struct stele_image *image = &alter->turn.active->control->mlog.image;
+    const struct stele_image *image = &alter->turn.active->mlog->image;
     enum stele_err err = STELE_OK;
     for (size_t i = 0; i < request->offline_count && err == STELE_OK; i++)
         err = take_offline(alter, &request->offline[i]);
@@ -247,7 +245,7 @@ static void begin(struct stele_active_turn *turn)
     enum stele_err err = work_out(alter);
     if (err != STELE_OK) {
         turn->count = 0; /* nothing is written of a request that is refused */
-        refuse(alter, err, turn->active->control->node->node_id);
+        refuse(alter, err, turn->active->node->node_id);
     }
     stele_active_write(turn);
 }
@@ -263,8 +261,7 @@ static void done(struct stele_active_turn *turn, enum stele_err err)
 void stele_partition_alter_take(struct stele_active *active, struct stele_partition_alter *alter)
 {
     const struct stele_alter_partition_request *request = alter->request;
-    alter->response =
-        (struct stele_alter_partition_response){.leader_id = active->control->mlog.quorum.election.leader_id};
+    alter->response = (struct stele_alter_partition_response){.leader_id = active->mlog->quorum.election.leader_id};
     /* Numbers are counted in one epoch of the quorum: what was meant for another may be an old copy. */
     if (active->is_active && active->registry.is_active &&
         (request->quorum_epoch == 0 || request->quorum_epoch == active->epoch)) {
@@ -281,61 +278,4 @@ void stele_partition_alter_take(struct stele_active *active, struct stele_partit
 void stele_partition_alter_drop(struct stele_partition_alter *alter)
 {
     stele_active_drop(&alter->turn);
-}
-
-/* Of another node. */
-
-struct alter_call {
-    struct stele_task task;
-    struct stele_server_call *call; /* its arena is ours until the task goes home */
-    struct stele_partition_alter alter;
-};
-
-static void home(struct stele_task *task)
-{
-    stele_server_call_done(STELE_CONTAINER_OF(task, struct alter_call, task)->call);
-}
-
-static void answered(struct stele_partition_alter *alter)
-{
-    struct alter_call *asked = STELE_CONTAINER_OF(alter, struct alter_call, alter);
-    struct stele_shard *shard = asked->call->shard;
-    asked->call->response.body.alter_partition = alter->response;
-    asked->task.run = home;
-    stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &asked->task);
-}
-
-static void arrived(struct stele_task *task)
-{
-    struct alter_call *asked = STELE_CONTAINER_OF(task, struct alter_call, task);
-    stele_partition_alter_take(&asked->call->shard->node->control.active, &asked->alter);
-}
-
-/* Only when the node ends in the middle is it still under way. */
-static void release(struct stele_server_call *call)
-{
-    struct alter_call *asked = call->state;
-    stele_partition_alter_drop(&asked->alter);
-}
-
-void stele_handle_alter_partition(struct stele_server_call *call)
-{
-    struct alter_call *asked;
-    if (!call->session->listener->is_peer) {
-        stele_server_call_fail(call, "a request between nodes, on a listener that is not theirs");
-        return;
-    }
-    asked = stele_arena_alloc(&call->arena, sizeof(*asked));
-    if (asked == NULL) {
-        stele_server_call_fail(call, "memory ran out");
-        return;
-    }
-    asked->call = call;
-    asked->alter.request = &call->request.body.alter_partition;
-    asked->alter.arena = &call->arena;
-    asked->alter.done = answered;
-    call->state = asked;
-    call->release = release;
-    asked->task.run = arrived;
-    stele_shard_send(call->shard, &call->shard->node->shards[STELE_SHARD_CONTROL], &asked->task);
 }

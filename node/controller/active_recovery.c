@@ -1,9 +1,10 @@
 #include "node/controller/active_recovery.h"
 
 #include "node/controller/active_partitions.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "replication/forced_election.h"
 #include "replication/guard.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -12,7 +13,7 @@ enum { BATCH_MAX = 2048, BACKOFF_FIRST_MS = 5, BACKOFF_MAX_MS = 1000, ARENA_BYTE
 
 static int64_t now_ms(const struct stele_active *active)
 {
-    return stele_env_mono_ms(active->control->shard->env);
+    return stele_env_mono_ms(active->shard->env);
 }
 
 /* One election. */
@@ -124,7 +125,7 @@ enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn, const
                                            struct stele_elect_leaders_result *result)
 {
     const struct stele_active *active = turn->active;
-    const struct stele_image_topic *topic = stele_image_topic_of(&active->control->mlog.image, &asked->topic_id);
+    const struct stele_image_topic *topic = stele_image_topic_of(&active->mlog->image, &asked->topic_id);
     const struct stele_image_partition *partition = stele_image_partition_of(topic, asked->number);
     if (partition == NULL)
         return STELE_UNKNOWN_TOPIC_OR_PARTITION;
@@ -157,8 +158,8 @@ enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn, const
 static void schedule(struct stele_active_recovery *recovery, int64_t delay_ms)
 {
     const struct stele_active *active = recovery->active;
-    if (active->is_active && !recovery->is_stopped && active->control->mlog.image.tally.leaderless > 0)
-        stele_shard_arm(active->control->shard, &recovery->timer, now_ms(active) + delay_ms);
+    if (active->is_active && !recovery->is_stopped && active->mlog->image.tally.leaderless > 0)
+        stele_shard_arm(active->shard, &recovery->timer, now_ms(active) + delay_ms);
 }
 
 static void end_batch(struct stele_active_recovery *recovery)
@@ -187,16 +188,16 @@ static void turn_begin(struct stele_active_turn *turn)
 static void turn_done(struct stele_active_turn *turn, enum stele_err err)
 {
     struct stele_active_recovery *recovery = STELE_CONTAINER_OF(turn, struct stele_active_recovery, turn);
-    const struct stele_controller *control = recovery->active->control;
+    const struct stele_active *active = recovery->active;
     for (size_t i = 0; i < recovery->inquiry.count && err == STELE_OK; i++) {
         const struct stele_asked_partition *asked = &recovery->inquiry.partitions[i];
         const struct stele_elect_leaders_result *result = &recovery->results[i];
-        const struct stele_image_topic *topic = stele_image_topic_of(&control->mlog.image, &asked->topic_id);
+        const struct stele_image_topic *topic = stele_image_topic_of(&active->mlog->image, &asked->topic_id);
         char name[STELE_TOPIC_NAME_MAX + 16];
         if (result->message == NULL || topic == NULL)
             continue; /* no unclean election */
         (void)snprintf(name, sizeof(name), "%s-%d", topic->name, (int)asked->number);
-        stele_trace(control->shard->env, STELE_TRACE_LEADER_RECOVERED, name, result->message, result->leader_id,
+        stele_trace(active->shard->env, STELE_TRACE_LEADER_RECOVERED, name, result->message, result->leader_id,
                     result->leader_epoch, 0);
     }
     end_batch(recovery);
@@ -245,7 +246,7 @@ static void add_if_recoverable(struct stele_active_recovery *recovery, const str
 static void fill_batch(struct stele_active_recovery *recovery, int64_t from)
 {
     int64_t position = 0;
-    for (const struct stele_image_topic *topic = recovery->active->control->mlog.image.by_name; topic != NULL;
+    for (const struct stele_image_topic *topic = recovery->active->mlog->image.by_name; topic != NULL;
          topic = topic->by_name.next) {
         for (int32_t number = 0; number < topic->partition_count; number++, position++) {
             if (recovery->inquiry.count == BATCH_MAX) {
@@ -261,15 +262,15 @@ static void fill_batch(struct stele_active_recovery *recovery, int64_t from)
 static void begin_batch(struct stele_timer *timer)
 {
     struct stele_active_recovery *recovery = STELE_CONTAINER_OF(timer, struct stele_active_recovery, timer);
-    struct stele_controller *control = recovery->active->control;
-    const size_t capacity = (size_t)stele_min_i64(control->mlog.image.tally.leaderless, BATCH_MAX);
+    struct stele_active *active = recovery->active;
+    const size_t capacity = (size_t)stele_min_i64(active->mlog->image.tally.leaderless, BATCH_MAX);
     const int64_t from = recovery->next_position;
     recovery->next_position = 0;
     if (!recovery->active->is_active || capacity == 0)
         return;
     recovery->is_busy = true;
-    stele_arena_init(&recovery->arena, control->shard->env->mem, STELE_MEM_METADATA, ARENA_BYTES_MAX);
-    recovery->inquiry = (struct stele_log_inquiry){.control = control, .arena = &recovery->arena, .done = responded};
+    stele_arena_init(&recovery->arena, active->shard->env->mem, STELE_MEM_METADATA, ARENA_BYTES_MAX);
+    recovery->inquiry = (struct stele_log_inquiry){.active = active, .arena = &recovery->arena, .done = responded};
     recovery->inquiry.partitions = stele_arena_array(&recovery->arena, capacity, sizeof(struct stele_asked_partition));
     recovery->results = stele_arena_array(&recovery->arena, capacity, sizeof(*recovery->results));
     if (recovery->inquiry.partitions != NULL && recovery->results != NULL)
@@ -296,7 +297,7 @@ void stele_active_recovery_init(struct stele_active_recovery *recovery, struct s
 void stele_active_recovery_stop(struct stele_active_recovery *recovery)
 {
     recovery->is_stopped = true;
-    stele_timer_cancel(recovery->active->control->shard->wheel, &recovery->timer);
+    stele_timer_cancel(recovery->active->shard->wheel, &recovery->timer);
     stele_log_inquiry_cancel_peers(&recovery->inquiry);
     stele_active_drop(&recovery->turn);
 }

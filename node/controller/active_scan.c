@@ -1,13 +1,13 @@
 #include "node/controller/active_scan.h"
 
 #include "node/controller/active_partitions.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 
 enum { ELECTIONS_MAX = 1000, VISITS_MAX = 10000 };
 
 static struct stele_shard *shard_of(const struct stele_active_scan *scan)
 {
-    return scan->active->control->shard;
+    return scan->active->shard;
 }
 
 static int64_t now_ms(const struct stele_active_scan *scan)
@@ -17,7 +17,7 @@ static int64_t now_ms(const struct stele_active_scan *scan)
 
 static int64_t interval_ms(const struct stele_active_scan *scan)
 {
-    return stele_settings_int(scan->active->control->node->settings, "leader.imbalance.check.interval.seconds") * 1000;
+    return stele_settings_int(scan->active->node->settings, "leader.imbalance.check.interval.seconds") * 1000;
 }
 
 static int64_t count_partitions(const struct stele_image *image)
@@ -50,7 +50,7 @@ static enum stele_err look_at(struct stele_active_scan *scan, const struct stele
 static void begin(struct stele_active_turn *turn)
 {
     struct stele_active_scan *scan = STELE_CONTAINER_OF(turn, struct stele_active_scan, turn);
-    const struct stele_image *image = &scan->active->control->mlog.image;
+    const struct stele_image *image = &scan->active->mlog->image;
     const struct stele_image_topic *topic = image->by_name;
     int64_t count = count_partitions(image), first = 0, position;
     enum stele_err err = STELE_OK;
@@ -84,7 +84,7 @@ static void fired(struct stele_timer *timer)
     struct stele_active_scan *scan = STELE_CONTAINER_OF(timer, struct stele_active_scan, timer);
     if (!scan->is_on || scan->is_in_turn)
         return;
-    if (!stele_settings_bool(scan->active->control->node->settings, "auto.leader.rebalance.enable")) {
+    if (!stele_settings_bool(scan->active->node->settings, "auto.leader.rebalance.enable")) {
         scan->scan.deadline_ms = now_ms(scan) + interval_ms(scan);
         arm(scan);
         return;

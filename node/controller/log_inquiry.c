@@ -1,8 +1,9 @@
 #include "node/controller/log_inquiry.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/controller/active.h"
+#include "node/core/context.h"
+#include "node/partition/operation.h"
 
 enum { ARENA_BYTES_MAX = 16 << 20 };
 
@@ -142,7 +143,7 @@ static void described(struct stele_op *op)
 static void look_at_next(struct node_ask *ask)
 {
     struct stele_log_inquiry *inquiry = ask->inquiry;
-    struct stele_shard *shard = inquiry->control->shard;
+    struct stele_shard *shard = inquiry->active->shard;
     while (ask->next < inquiry->count && log_of(&inquiry->partitions[ask->next], ask->node_id) == NULL)
         ask->next++;
     if (ask->next == inquiry->count) {
@@ -178,8 +179,8 @@ static bool is_asked_anything(const struct stele_log_inquiry *inquiry, int32_t n
 
 static void ask_node(struct stele_log_inquiry *inquiry, const struct stele_node_registration *node)
 {
-    struct stele_controller *control = inquiry->control;
-    bool is_self = node->node_id == control->node->node_id;
+    struct stele_active *active = inquiry->active;
+    bool is_self = node->node_id == active->node->node_id;
     struct node_ask *ask = stele_arena_alloc(inquiry->arena, sizeof(*ask));
     if (ask == NULL) {
         inquiry->has_no_memory = true;
@@ -188,7 +189,7 @@ static void ask_node(struct stele_log_inquiry *inquiry, const struct stele_node_
     *ask = (struct node_ask){.inquiry = inquiry,
                              .node_id = node->node_id,
                              .node_epoch = node->node_epoch,
-                             .peer = is_self ? NULL : stele_peers_find(&control->peers, node->node_id)};
+                             .peer = is_self ? NULL : stele_peers_find(active->peers, node->node_id)};
     stele_list_init(&ask->link);
     if (!is_self && (ask->peer == NULL || call_peer(ask) != STELE_OK))
         return; /* as one that does not answer */
@@ -211,7 +212,7 @@ void stele_log_inquiry_add(struct stele_log_inquiry *inquiry, const struct stele
 
 void stele_log_inquiry_begin(struct stele_log_inquiry *inquiry)
 {
-    const struct stele_registry *registry = &inquiry->control->active.registry;
+    const struct stele_registry *registry = &inquiry->active->registry;
     stele_list_init(&inquiry->asks);
     inquiry->pending = 1; /* this function's own */
     for (int32_t i = 0; i < registry->count; i++) {

@@ -7,7 +7,7 @@
 #include "base/list.h"
 #include "replication/log_choice.h"
 
-struct stele_controller;
+struct stele_active;
 
 /** What one replica said. */
 struct stele_asked_log {
@@ -26,7 +26,7 @@ struct stele_asked_partition {
 
 /** Lives in its asker's memory until `done`. */
 struct stele_log_inquiry {
-    struct stele_controller *control;
+    struct stele_active *active;
     struct stele_arena *arena; /* the asker's; gets what the answers hold */
     struct stele_asked_partition *partitions;
     size_t count;

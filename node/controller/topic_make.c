@@ -1,81 +1,23 @@
 /* How topics and partitions are made. */
 #include "base/check.h"
 #include "node/controller/topic_ops.h"
+#include "node/core/context.h"
 #include "node/core/settings.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
 #include "replication/min_isr.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #define MIN_ISR "min.insync.replicas"
 
-int64_t stele_topic__deadline_ms(const struct stele_controller *control, int32_t timeout_ms)
-{
-    return timeout_ms > 0 ? stele_env_mono_ms(control->shard->env) + timeout_ms : INT64_MAX;
-}
-
-/* The end. */
-
-void stele_topic_make_drop(struct stele_topic_make *make)
-{
-    if (make->control == NULL)
-        return;
-    stele_active_drop(&make->turn);
-    stele_reconcile_wait_drop(&make->wait);
-}
-
-static void finish_with(struct stele_topic_make *make, enum stele_err err, const char *text)
-{
-    make->error.text[0] = 0;
-    make->error.err = err;
-    if (err != STELE_OK)
-        (void)stele_error_set(&make->error, err, "%s", text);
-    make->done(make);
-}
-
-/* Step 3: what lies on this node is open, or why not. */
-static void opened(struct stele_reconcile_wait *wait)
-{
-    struct stele_topic_make *make = STELE_CONTAINER_OF(wait, struct stele_topic_make, wait);
-    struct stele_controller *control = make->control;
-    struct stele_partition_key key = {.topic_id = make->topic_id};
-    enum stele_err waits_for = STELE_OK;
-    bool has_offline = false;
-    for (key.number = make->first; key.number < make->partition_count; key.number++) {
-        const struct stele_local *local = stele_reconcile_find(&control->reconcile, &key);
-        enum stele_err err = local != NULL && local->state == STELE_LOCAL_OPEN ? local->partition->told_err : STELE_OK;
-        if (err == STELE_NO_SPACE || err == STELE_NO_MEMORY)
-            waits_for = err;
-        else if (err != STELE_OK)
-            has_offline = true;
-    }
-    stele_trace(control->shard->env, make->is_growth ? STELE_TRACE_TOPIC_GREW : STELE_TRACE_TOPIC_CREATED, make->name,
-                NULL, make->partition_count, 0, 0);
-    if (has_offline)
-        finish_with(make, STELE_KAFKA_STORAGE_ERROR,
-                    "it was made, but a partition is offline: the node's log says why");
-    else
-        finish_with(make, waits_for,
-                    "it was made, but a partition waits for room on its disk or for memory: it comes up by itself");
-}
-
 /* Step 2: the records are committed and in the image. */
 static void turn_done(struct stele_active_turn *turn, enum stele_err err)
 {
     struct stele_topic_make *make = STELE_CONTAINER_OF(turn, struct stele_topic_make, turn);
-    if (err != STELE_OK) {
-        stele_active_explain(&make->control->active, err, &make->error);
-        make->done(make);
-        return;
-    }
-    make->wait.topic_id = make->topic_id;
-    make->wait.next = make->first;
-    make->wait.end = make->partition_count;
-    make->wait.deadline_ms = make->deadline_ms;
-    make->wait.done = opened;
-    stele_reconcile_await(&make->control->reconcile, &make->wait);
+    if (err != STELE_OK)
+        stele_active_explain(make->active, err, &make->error);
+    make->done(make);
 }
 
 /* Checks. */
@@ -98,7 +40,7 @@ static enum stele_err check_one(struct stele_topic_make *make, size_t at)
 /* Each, and what of one another, or the node's, does not allow: as when they are changed (handle_settings.c). */
 static enum stele_err check_settings(struct stele_topic_make *make)
 {
-    struct stele_controller *control = make->control;
+    struct stele_active *active = make->active;
     const char **names = stele_arena_array(&make->turn.arena, make->setting_count, sizeof(*names));
     const char **values = stele_arena_array(&make->turn.arena, make->setting_count, sizeof(*values));
     struct stele_settings *trial = NULL;
@@ -113,7 +55,7 @@ static enum stele_err check_settings(struct stele_topic_make *make)
         values[i] = make->settings[i].value;
     }
     enum stele_err err =
-        stele_settings_overlay(control->node->settings, names, values, (int)make->setting_count, &trial, &make->error);
+        stele_settings_overlay(active->node->settings, names, values, (int)make->setting_count, &trial, &make->error);
     if (err != STELE_OK)
         return err;
     stele_node_log_config(trial, &config);
@@ -131,12 +73,12 @@ static void count_partitions(struct stele_topic_make *make)
         return;
     make->partition_count = make->assignment_count > 0
                                 ? (int32_t)stele_min_i64((int64_t)make->assignment_count, INT32_MAX)
-                                : (int32_t)stele_settings_int(make->control->node->settings, "num.partitions");
+                                : (int32_t)stele_settings_int(make->active->node->settings, "num.partitions");
 }
 
 static enum stele_err check_new(struct stele_topic_make *make)
 {
-    struct stele_controller *control = make->control;
+    struct stele_active *active = make->active;
     struct stele_error *error = &make->error;
     if (!stele_topic_name_is_legal(make->name))
         return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
@@ -144,7 +86,7 @@ static enum stele_err check_new(struct stele_topic_make *make)
                                STELE_TOPIC_NAME_MAX);
     if (strcmp(make->name, STELE_METADATA_TOPIC_NAME) == 0)
         return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION, "%s is the node's own", make->name);
-    if (stele_image_topic_named(&control->mlog.image, make->name) != NULL)
+    if (stele_image_topic_named(&active->mlog->image, make->name) != NULL)
         return stele_error_set(error, STELE_TOPIC_ALREADY_EXISTS, "topic '%s' exists already", make->name);
     if (make->partition_count < 1 || make->partition_count > STELE_PARTITIONS_MAX)
         return stele_error_set(error, STELE_INVALID_PARTITIONS, "a topic has 1 to %d partitions, not %d",
@@ -188,10 +130,10 @@ static enum stele_err add_min_isr(struct stele_topic_make *make)
 {
     int32_t min_isr = stele_default_min_isr(make->replication_factor);
     char *value = NULL;
-    bool is_said = stele_settings_is_set(make->control->node->settings, MIN_ISR);
+    bool is_said = stele_settings_is_set(make->active->node->settings, MIN_ISR);
     for (size_t i = 0; i < make->setting_count; i++)
         is_said = is_said || strcmp(make->settings[i].name, MIN_ISR) == 0;
-    if (is_said || min_isr < 2 || make->control->mlog.image.level >= STELE_FEATURE_DEFAULT_MIN_ISR)
+    if (is_said || min_isr < 2 || make->active->mlog->image.level >= STELE_FEATURE_DEFAULT_MIN_ISR)
         return STELE_OK;
     value = stele_arena_alloc(&make->turn.arena, 12);
     if (value == NULL)
@@ -202,7 +144,7 @@ static enum stele_err add_min_isr(struct stele_topic_make *make)
 
 static enum stele_err add_new(struct stele_topic_make *make)
 {
-    struct stele_env *env = make->control->shard->env;
+    struct stele_env *env = make->active->shard->env;
     bool is_usable = false;
     while (!is_usable) {
         uint64_t high = env->ops->random(env), low = env->ops->random(env);
@@ -218,10 +160,10 @@ static enum stele_err add_new(struct stele_topic_make *make)
 
 static enum stele_err work_out(struct stele_topic_make *make)
 {
-    struct stele_controller *control = make->control;
+    struct stele_active *active = make->active;
     const struct stele_image_topic *topic =
-        make->is_growth ? stele_image_topic_named(&control->mlog.image, make->name) : NULL;
-    if (control->state != STELE_CONTROLLER_SERVING)
+        make->is_growth ? stele_image_topic_named(&active->mlog->image, make->name) : NULL;
+    if (active->node->phase != STELE_PHASE_SERVING)
         return stele_error_set(&make->error, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
     count_partitions(make);
     enum stele_err err = make->is_growth ? check_growth(make, topic) : check_new(make);
@@ -251,8 +193,6 @@ void stele_topic_make(struct stele_topic_make *make)
 {
     make->error.text[0] = 0;
     make->error.err = STELE_OK;
-    make->deadline_ms = stele_topic__deadline_ms(make->control, make->timeout_ms);
-    make->wait.reconcile = NULL;
     make->turn = (struct stele_active_turn){.begin = turn_begins, .done = turn_done};
-    stele_active_take(&make->control->active, &make->turn);
+    stele_active_take(make->active, &make->turn);
 }

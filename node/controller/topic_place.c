@@ -1,7 +1,7 @@
 /* Which nodes get the partitions of a topic: as the request says, or striped over those that are registered. On a node
  * that is alone: itself. */
 #include "node/controller/topic_ops.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "proto/api.h"
 #include "replication/placement.h"
 
@@ -14,7 +14,7 @@ struct candidates {
 
 static bool is_alone(const struct stele_topic_make *make)
 {
-    return make->control->peers.shard == NULL;
+    return !make->active->node->is_clustered;
 }
 
 static enum stele_err no_memory(struct stele_topic_make *make)
@@ -25,13 +25,13 @@ static enum stele_err no_memory(struct stele_topic_make *make)
 /* Who is in controlled shutdown gets nothing, unless somebody wrote it down so. */
 static enum stele_err find_candidates(struct stele_topic_make *make, bool with_leaving, struct candidates *out)
 {
-    const struct stele_image_member *member = make->control->mlog.image.members;
+    const struct stele_image_member *member = make->active->mlog->image.members;
     *out = (struct candidates){
         .nodes = stele_arena_array(&make->turn.arena, STELE_NODES_MAX, sizeof(struct stele_placement_node))};
     if (out->nodes == NULL)
         return no_memory(make);
     if (is_alone(make)) {
-        out->nodes[out->count++] = (struct stele_placement_node){.node_id = make->control->node->node_id, .rack = ""};
+        out->nodes[out->count++] = (struct stele_placement_node){.node_id = make->active->node->node_id, .rack = ""};
         out->active_count = 1;
         return STELE_OK;
     }
@@ -52,7 +52,7 @@ static enum stele_err add_partition(struct stele_topic_make *make, int32_t numbe
     struct stele_partition_state state = {.leader_id = replicas->ids[0], .replicas = *replicas, .isr = *replicas};
     enum stele_err err = STELE_OK;
     if (!is_alone(make)) {
-        stele_registry_view(&make->control->active.registry, replicas, &view);
+        stele_registry_view(&make->active->registry, replicas, &view);
         err = stele_partition_create(replicas, &view, &state);
     }
     if (err != STELE_OK)
@@ -123,13 +123,13 @@ static int32_t factor_of(const struct stele_topic_make *make, const struct stele
     if (make->replication_factor != -1)
         return make->replication_factor;
     return is_alone(make) ? 1
-                          : stele_default_replication_factor(stele_quorum_voters(&make->control->mlog.quorum)->count);
+                          : stele_default_replication_factor(stele_quorum_voters(&make->active->mlog->quorum)->count);
 }
 
 /* Who votes and is not there yet, or just leaves, comes before long: to wait helps. */
 static enum stele_err check_factor(struct stele_topic_make *make, const struct candidates *candidates)
 {
-    int32_t factor = make->replication_factor, voters = stele_quorum_voters(&make->control->mlog.quorum)->count;
+    int32_t factor = make->replication_factor, voters = stele_quorum_voters(&make->active->mlog->quorum)->count;
     int32_t count = is_alone(make) || voters < candidates->count ? candidates->count : voters;
     if (factor < 1 || factor > count || factor > STELE_REPLICAS_MAX)
         return stele_error_set(&make->error, STELE_INVALID_REPLICATION_FACTOR,

@@ -1,8 +1,6 @@
 #include "node/core/nodes.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
 
 #include <string.h>
 
@@ -114,60 +112,4 @@ void stele_nodes_add_hint(const struct stele_nodes *nodes, struct stele_arena *a
         return;
     hints->items[hints->count++] =
         (struct stele_metadata_node){.node_id = node_id, .host = host, .port = told->port, .rack = rack};
-}
-
-/* From the control shard to the others. */
-
-static void nodes_home(struct stele_task *task)
-{
-    struct stele_nodes_note *note = STELE_CONTAINER_OF(task, struct stele_nodes_note, task);
-    struct stele_nodes *nodes = note->next;
-    note->is_sent = false;
-    note->next = NULL;
-    if (nodes == NULL)
-        return;
-    stele_shard__send_nodes(note->shard, nodes);
-    stele_nodes_unref(nodes);
-}
-
-static void nodes_arrived(struct stele_task *task)
-{
-    struct stele_nodes_note *note = STELE_CONTAINER_OF(task, struct stele_nodes_note, task);
-    struct stele_shard *shard = note->shard;
-    struct stele_nodes *nodes = note->sent;
-    note->sent = NULL;
-    stele_shard_take_nodes(shard, nodes);
-    stele_nodes_unref(nodes);
-    task->run = nodes_home;
-    stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], task);
-}
-
-void stele_shard__send_nodes(struct stele_shard *shard, struct stele_nodes *nodes)
-{
-    struct stele_nodes_note *note = &shard->nodes_note;
-    if (note->is_sent) {
-        stele_nodes_unref(note->next);
-        note->next = stele_nodes_ref(nodes);
-        return;
-    }
-    note->is_sent = true;
-    note->shard = shard;
-    note->sent = stele_nodes_ref(nodes);
-    note->task.run = nodes_arrived;
-    stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &note->task);
-}
-
-void stele_node_tell_nodes(struct stele_node *node, struct stele_nodes *nodes)
-{
-    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++)
-        stele_shard__send_nodes(&node->shards[i], nodes);
-}
-
-void stele_shard_take_nodes(struct stele_shard *shard, struct stele_nodes *nodes)
-{
-    struct stele_partition *partition, *next;
-    stele_nodes_unref(shard->nodes);
-    shard->nodes = stele_nodes_ref(nodes);
-    HASH_ITER(hh, shard->partitions, partition, next)
-    stele_replica__nodes_changed(partition);
 }

@@ -9,9 +9,6 @@
 #include "proto/api.h"
 #include "replication/leader.h"
 
-struct stele_node;
-struct stele_shard;
-
 enum { STELE_HINTS_MAX = 64 };
 
 /** The nodes that an answer names. */
@@ -56,10 +53,5 @@ const struct stele_known_listener *stele_known_listener_of(const struct stele_kn
  * a listener of that name. Nothing is added when that is not known, or without memory. */
 void stele_nodes_add_hint(const struct stele_nodes *nodes, struct stele_arena *arena, const char *listener,
                           int32_t node_id, struct stele_hints *hints);
-
-/** On the control shard: hands the view to every data shard, takes a reference of its own. The latest wins. */
-void stele_node_tell_nodes(struct stele_node *node, struct stele_nodes *nodes);
-/** On the shard: uses the view from now on; its leading partitions learn what changed. */
-void stele_shard_take_nodes(struct stele_shard *shard, struct stele_nodes *nodes);
 
 #endif

@@ -16,7 +16,7 @@
 #include "proto/link.h"
 #include "storage/segment/file_cache.h"
 
-struct stele_node;
+struct stele_node_context;
 struct stele_partition;
 struct stele_repairs;
 struct stele_slowlog;
@@ -52,7 +52,7 @@ struct stele_replica_fetchers {
 };
 
 struct stele_shard {
-    struct stele_node *node;
+    struct stele_node_context *node;
     int index; /* STELE_SHARD_CONTROL, or a data shard */
     struct stele_env *env;
     struct stele_net *net;
@@ -98,11 +98,10 @@ struct stele_shard {
     bool is_stopping;
     bool is_closed; /* its logs were closed: nothing is opened any more */
     struct stele_task rounds_task, stop_task;
-    void (*stopped)(struct stele_shard *shard); /* on the control shard */
 };
 
 /** Errors: NO_MEMORY. deinit after a failure too. */
-STELE_MUST_CHECK enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node *node, int index);
+STELE_MUST_CHECK enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_context *node, int index);
 /** Drops everything without touching a file. */
 void stele_shard_deinit(struct stele_shard *shard);
 
@@ -113,19 +112,12 @@ void stele_shard_send(struct stele_shard *from, struct stele_shard *to, struct s
 void stele_shard_send_idly(struct stele_shard *from, struct stele_shard *to, struct stele_task *task);
 
 /** The data shard that owns a partition: the same for every shard and in every run of equal shape. */
-struct stele_shard *stele_shard_of(struct stele_node *node, const struct stele_uuid *topic_id, int32_t partition);
+struct stele_shard *stele_shard_of(struct stele_node_context *node, const struct stele_uuid *topic_id,
+                                   int32_t partition);
 
 /** Arms `timer`; takes no memory. */
 void stele_shard_arm(struct stele_shard *shard, struct stele_timer *timer, int64_t deadline_ms);
 
-/** On the control shard: node/core/nodes.h. */
-void stele_shard__send_nodes(struct stele_shard *shard, struct stele_nodes *nodes);
-
-/** From the control shard: arms the timers of the rounds, after start. */
-void stele_shard_begin_rounds(struct stele_shard *shard);
-
-/** Refuses new work, lets what is under way end, closes connections and logs; then `stopped`, on the control shard. */
-void stele_shard_stop(struct stele_shard *shard, void (*stopped)(struct stele_shard *shard));
 /** Called when a session or a partition has nothing under way any more. */
 void stele_shard_check_stopped(struct stele_shard *shard);
 

@@ -3,7 +3,8 @@
 #ifndef STELE_NODE_SLOWLOG_H
 #define STELE_NODE_SLOWLOG_H
 
-#include "node/net/server_call.h"
+#include "node/core/stages.h"
+#include "proto/api.h"
 
 enum { STELE_SLOW_SLOWEST = 32, STELE_SLOW_RECENT = 64, STELE_SLOW_NAME_BYTES = 64 };
 

@@ -1,7 +1,7 @@
 #include "node/core/throttle.h"
 
+#include "node/core/context.h"
 #include "node/core/settings.h"
-#include "node/node_struct.h"
 
 #include <string.h>
 
@@ -17,7 +17,7 @@ const char *stele_throttle_list_name(enum stele_throttle_side side)
 
 /* Rates. */
 
-void stele_throttle_begin(struct stele_node *node)
+void stele_throttle_begin(struct stele_node_context *node)
 {
     const struct stele_settings *settings = node->settings;
     node->throttle.window_count = (int)stele_settings_int(settings, "replication.quota.window.num");
@@ -25,7 +25,7 @@ void stele_throttle_begin(struct stele_node *node)
     stele_throttle_take_rates(node);
 }
 
-void stele_throttle_take_rates(struct stele_node *node)
+void stele_throttle_take_rates(struct stele_node_context *node)
 {
     for (int side = 0; side < STELE_THROTTLE_SIDES; side++)
         node->throttle.bytes_per_second[side] = stele_settings_int(node->settings, rate_names[side]);
@@ -57,7 +57,7 @@ static void add_up(const struct stele_throttle_windows *windows, const struct st
 
 int64_t stele_throttle_delay(const struct stele_shard *shard, enum stele_throttle_side side)
 {
-    const struct stele_node *node = shard->node;
+    const struct stele_node_context *node = shard->node;
     const struct stele_throttle *throttle = &node->throttle;
     int64_t rate = throttle->bytes_per_second[side];
     if (rate == INT64_MAX)
@@ -182,12 +182,4 @@ enum stele_err stele_throttle_check(const struct stele_settings *settings, struc
     for (int side = 0; side < STELE_THROTTLE_SIDES && err == STELE_OK; side++)
         err = stele_throttle_check_list(list_names[side], stele_settings_text(settings, list_names[side]), error);
     return err;
-}
-
-bool stele_throttle_names(const struct stele_node *node, const struct stele_image_topic *topic,
-                          enum stele_throttle_side side, int32_t partition)
-{
-    const struct stele_image_change *own = stele_image_setting(&topic->settings, list_names[side]);
-    const char *list = own != NULL ? own->value : stele_settings_text(node->settings, list_names[side]);
-    return stele_throttle_list_has(list, partition, node->node_id);
 }

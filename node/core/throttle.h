@@ -17,8 +17,7 @@
 
 #include <stdatomic.h>
 
-struct stele_image_topic;
-struct stele_node;
+struct stele_node_context;
 struct stele_settings;
 struct stele_shard;
 
@@ -55,9 +54,9 @@ struct stele_throttle_wait {
 
 void stele_throttle_init(struct stele_shard *shard);
 /** The windows, from the settings of the start. */
-void stele_throttle_begin(struct stele_node *node);
+void stele_throttle_begin(struct stele_node_context *node);
 /** The rates, from the settings that hold; on the control shard. */
-void stele_throttle_take_rates(struct stele_node *node);
+void stele_throttle_take_rates(struct stele_node_context *node);
 
 /** Bytes of a throttled replica were moved. On the shard. */
 void stele_throttle_count(struct stele_shard *shard, enum stele_throttle_side side, int64_t bytes);
@@ -75,8 +74,5 @@ STELE_MUST_CHECK enum stele_err stele_throttle_check_list(const char *name, cons
 STELE_MUST_CHECK enum stele_err stele_throttle_check(const struct stele_settings *settings, struct stele_error *error);
 /** The name of a side's list. */
 const char *stele_throttle_list_name(enum stele_throttle_side side);
-/** Whether this node's replica of a partition is throttled on a side. On the control shard. */
-bool stele_throttle_names(const struct stele_node *node, const struct stele_image_topic *topic,
-                          enum stele_throttle_side side, int32_t partition);
 
 #endif

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/cursor.h"
-#include "node/quorum/metadata_log.h"
 #include "proto/record_batch.h"
 #include "storage/segment/segment.h"
 

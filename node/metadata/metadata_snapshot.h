@@ -7,33 +7,8 @@
 #define STELE_NODE_METADATA_SNAPSHOT_H
 
 #include "base/buf.h"
-#include "node/metadata/metadata_image.h"
+#include "node/metadata/metadata_replay.h"
 #include "storage/log/log.h"
-
-/** Records that are applied to an image, one batch after another. */
-struct stele_metadata_replay {
-    struct stele_env *env;
-    struct stele_image *image;
-    struct stele_arena arena;
-    struct stele_error *error;
-    const char *where; /* a path, for `error` */
-    int64_t offset;    /* the next one */
-    int64_t bytes;     /* applied */
-    bool is_whole;     /* a footer was seen */
-    int32_t done;      /* records of the batch at hand that are applied: it goes on behind them */
-};
-
-void stele_metadata_replay_init(struct stele_metadata_replay *replay, struct stele_env *env, struct stele_image *image,
-                                const char *where, struct stele_error *error);
-void stele_metadata_replay_deinit(struct stele_metadata_replay *replay);
-enum stele_err stele_metadata_replay_fail(struct stele_metadata_replay *replay, enum stele_err err, const char *what);
-/** Applies one whole batch. After NO_MEMORY it can be called again with the same one. Errors as those below. */
-STELE_MUST_CHECK enum stele_err stele_metadata_replay_batch(struct stele_metadata_replay *replay, const uint8_t *batch,
-                                                            size_t count);
-/** Applies whole batches; what is left over is a part of one. Errors: CORRUPT, UNSUPPORTED_VERSION, FOREIGN (the first
- * record is not FORMAT), NO_MEMORY; said in `error`. */
-STELE_MUST_CHECK enum stele_err stele_metadata_replay_bytes(struct stele_metadata_replay *replay, const uint8_t *bytes,
-                                                            size_t count, size_t *out_used);
 
 /** Where a snapshot ends, and the epoch of the last record below it. */
 struct stele_metadata_point {

@@ -1,6 +1,6 @@
 #include "node/metadata/metadata_tail.h"
 
-#include "node/quorum/metadata_log.h"
+#include "node/metadata/metadata_replay.h"
 #include "proto/record_batch.h"
 #include "replication/guard.h"
 

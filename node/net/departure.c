@@ -2,12 +2,14 @@
  *
  * Invariant: a departure is in its old shard's list until it comes home, so that neither shard stops meanwhile. */
 #include "base/check.h"
+#include "node/core/context.h"
+#include "node/core/route.h"
 #include "node/net/session.h"
-#include "node/node_struct.h"
 
 struct departure {
     struct stele_list link;
     struct stele_shard *from, *to;
+    struct stele_service *service;
     const struct stele_listener *listener;
     bool is_of_node;
     struct stele_frame_header header;
@@ -52,7 +54,7 @@ static enum stele_err taken(void *arg, struct stele_conn *conn, const struct ste
 {
     struct departure *departure = arg;
     struct stele_shard *to = departure->to;
-    enum stele_err err = stele_session_new(to, departure->listener, conn, out_handler, out_arg);
+    enum stele_err err = stele_session_new(to, departure->service, departure->listener, conn, out_handler, out_arg);
     if (err == STELE_OK) {
         struct stele_session *session = *out_arg;
         session->is_greeted = session->is_settled = true;
@@ -74,12 +76,12 @@ static bool is_of_partitions(const struct stele_server_call *call)
     if (request->header.api == STELE_API_PRODUCE)
         return request->body.produce.partition_count > 0;
     return request->header.api == STELE_API_FETCH && call->session->is_of_node && request->body.fetch.replica_id >= 0 &&
-           request->body.fetch.partition_count > 0 && !stele_is_metadata_fetch(call);
+           request->body.fetch.partition_count > 0 && !stele_is_metadata_fetch(&request->body.fetch);
 }
 
 static struct stele_shard *shard_at(const struct stele_server_call *call, size_t i)
 {
-    struct stele_node *node = call->shard->node;
+    struct stele_node_context *node = call->shard->node;
     const struct stele_request *request = &call->request;
     if (request->header.api == STELE_API_PRODUCE)
         return stele_shard_of(node, &request->body.produce.partitions[i].topic_id,
@@ -124,6 +126,7 @@ bool stele_session_depart(struct stele_server_call *call)
         return false; /* it is as well served here, only slower */
     departure->from = from;
     departure->to = to;
+    departure->service = session->service;
     departure->listener = session->listener;
     departure->is_of_node = session->is_of_node;
     departure->header = session->frame_header;

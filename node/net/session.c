@@ -6,8 +6,7 @@
 #include "node/net/session.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/observe/observe.h"
+#include "node/core/context.h"
 #include "node/partition/replica_session.h"
 
 #include <string.h>
@@ -69,7 +68,7 @@ static void forget_conn(struct stele_session *session, const char *why)
     stele_timer_cancel(shard->wheel, &session->memory_timer);
     stele_trace(shard->env, STELE_TRACE_CONN_CLOSED, NULL, why, session->id, 0, 0);
     if (session->life_node_id != STELE_NO_NODE)
-        stele_session_life_closed(session);
+        session->service->heartbeats_closed(session);
     struct stele_list *at = session->calls.next;
     while (at != &session->calls) { /* nobody waits for the answers: parked ones end now, done ones go */
         struct stele_server_call *call = STELE_CONTAINER_OF(at, struct stele_server_call, link);
@@ -173,7 +172,7 @@ static bool send_answer(struct stele_session *session, struct stele_server_call 
     call->response.header.api = header->api;
     call->response.header.version = header->version;
     call->response.header.correlation_id = header->correlation_id;
-    call->response.header.metadata_offset = call->tells_offset ? session->shard->node->control.mlog.applied_offset : 0;
+    call->response.header.metadata_offset = call->tells_offset ? *session->service->metadata_offset : 0;
     enum stele_err err = stele_response_encode(&call->arena, &call->response, call->piece_bytes, &frame);
     if (err != STELE_OK)
         return false;
@@ -202,7 +201,7 @@ static void send_answers(struct stele_session *session)
         const char *close_why = call->close_why;
         if (!call->has_no_answer && !send_answer(session, call))
             close_why = call->close_why = "an answer could not be made";
-        stele_observe_answer(call);
+        session->service->responded(call);
         if (call->request.header.api == STELE_API_HELLO && close_why == NULL)
             session->is_greeted = true;
         call_free(call);
@@ -317,7 +316,7 @@ static void whole_frame(struct stele_session *session)
         if (before->hurry != NULL)
             before->hurry(before);
     }
-    stele_dispatch(call);
+    session->service->dispatch(call);
 }
 
 static void session_space(void *arg, uint8_t **out_at, size_t *out_bytes)
@@ -387,8 +386,9 @@ static const struct stele_conn_handler session_handler = {
     .closed = session_closed,
 };
 
-enum stele_err stele_session_new(struct stele_shard *shard, const struct stele_listener *listener,
-                                 struct stele_conn *conn, const struct stele_conn_handler **out_handler, void **out_arg)
+enum stele_err stele_session_new(struct stele_shard *shard, struct stele_service *service,
+                                 const struct stele_listener *listener, struct stele_conn *conn,
+                                 const struct stele_conn_handler **out_handler, void **out_arg)
 {
     if (shard->is_stopping || shard->is_closed)
         return STELE_CLOSED;
@@ -396,6 +396,7 @@ enum stele_err stele_session_new(struct stele_shard *shard, const struct stele_l
     if (session == NULL)
         return STELE_NO_MEMORY;
     session->shard = shard;
+    session->service = service;
     session->listener = listener;
     session->conn = conn;
     session->id = ++shard->last_session_id;

@@ -17,9 +17,21 @@ enum stele_session_pause {
 
 struct stele_replica_session;
 
+/** What serves the requests of a session. The functions are called on the session's shard. */
+struct stele_service {
+    /** Takes a request that has arrived whole. It ends in stele_server_call_done or _fail, now or later. */
+    void (*dispatch)(struct stele_server_call *call);
+    /** The call's turn has come: its response was sent, or it has none. */
+    void (*responded)(struct stele_server_call *call);
+    /** A connection that carried a broker's heartbeats has closed. */
+    void (*heartbeats_closed)(struct stele_session *session);
+    const _Atomic int64_t *metadata_offset; /* up to which this node has applied the metadata log */
+};
+
 struct stele_session {
     struct stele_list link; /* in the shard's */
     struct stele_shard *shard;
+    struct stele_service *service;
     struct stele_conn *conn;               /* NULL when closed */
     const struct stele_listener *listener; /* by which it came: what is told is that one's, and is_peer says whether
                                               it is another node's */
@@ -56,8 +68,8 @@ struct stele_session {
 };
 
 /** Errors: NO_MEMORY, CLOSED (the shard stops). */
-STELE_MUST_CHECK enum stele_err stele_session_new(struct stele_shard *shard, const struct stele_listener *listener,
-                                                  struct stele_conn *conn,
+STELE_MUST_CHECK enum stele_err stele_session_new(struct stele_shard *shard, struct stele_service *service,
+                                                  const struct stele_listener *listener, struct stele_conn *conn,
                                                   const struct stele_conn_handler **out_handler, void **out_arg);
 /** The connection goes to another shard, with the frame of its only call, which may be read by nobody any more; both go
  * with the session. */
@@ -75,8 +87,6 @@ void stele_departures_free(struct stele_shard *shard);
 void stele_session_stop(struct stele_session *session);
 /** Closes the connection of a session of the shard, and what is queued for it is not sent. False: there is none. */
 bool stele_session_drop(struct stele_shard *shard, int64_t id, const char *why);
-/** The connection of a session by which heartbeats came is gone: the controller is told. */
-void stele_session_life_closed(struct stele_session *session);
 /** Gives a reference back. */
 void stele_session_unref(struct stele_session *session);
 /** Drops it and its calls, whatever is under way: at the end of the node. */

@@ -1,5 +1,4 @@
 /* Prometheus' text format 0.0.4, and the host's way to it. */
-#include "node/node_struct.h"
 #include "node/observe/observe.h"
 
 #include <stdio.h>
@@ -112,86 +111,4 @@ enum stele_err stele_metrics_text(const struct stele_observation *observation, s
     }
     *out_text = text.buf;
     return STELE_OK;
-}
-
-/* For the host. */
-
-struct ask {
-    struct stele_list link; /* in the node's */
-    struct stele_node *node;
-    struct stele_observation observation;
-    void (*done)(void *arg, struct stele_buf *text);
-    void *arg;
-};
-
-static void ask_free(struct ask *ask)
-{
-    stele_list_remove(&ask->link);
-    stele_observation_deinit(&ask->observation);
-    stele_mem_free(ask->node->mem, ask);
-}
-
-static void observed(struct stele_observation *observation)
-{
-    struct ask *ask = STELE_CONTAINER_OF(observation, struct ask, observation);
-    struct stele_buf *text = NULL;
-    enum stele_err err = observation->err;
-    if (err == STELE_OK)
-        err = stele_metrics_text(observation, ask->node->mem, &text);
-    void (*done)(void *arg, struct stele_buf *text) = ask->done;
-    void *arg = ask->arg;
-    ask_free(ask);
-    done(arg, err == STELE_OK ? text : NULL);
-}
-
-enum stele_err stele_node_metrics(struct stele_node *node, void (*done)(void *arg, struct stele_buf *text), void *arg)
-{
-    struct ask *ask = stele_mem_alloc(node->mem, STELE_MEM_NODE, sizeof(*ask));
-    if (ask == NULL)
-        return STELE_NO_MEMORY;
-    ask->node = node;
-    ask->done = done;
-    ask->arg = arg;
-    ask->observation.home = &node->shards[STELE_SHARD_CONTROL];
-    ask->observation.done = observed;
-    ask->observation.topics_max = node->limits.metrics_topics_max;
-    stele_list_push(&node->asks, &ask->link);
-    stele_observe(&ask->observation);
-    return STELE_OK;
-}
-
-void stele_node_asks_free(struct stele_node *node)
-{
-    while (!stele_list_is_empty(&node->asks))
-        ask_free(STELE_CONTAINER_OF(node->asks.next, struct ask, link));
-}
-
-bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERROR_TEXT_BYTES])
-{
-    const struct stele_controller *control = &node->control;
-    const char *why = "";
-    switch (control->state) {
-    case STELE_CONTROLLER_SERVING:
-        return true;
-    case STELE_CONTROLLER_NEW:
-        why = "it has not begun to start";
-        break;
-    case STELE_CONTROLLER_STARTING:
-        if (control->reconcile.opening_count > 0) {
-            (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES, "it starts: %d partitions are still being opened",
-                           control->reconcile.opening_count);
-            return false;
-        }
-        why = "it starts: the metadata log is read";
-        break;
-    case STELE_CONTROLLER_FAILED:
-        why = "it could not start: its log says why";
-        break;
-    case STELE_CONTROLLER_STOPPING:
-    case STELE_CONTROLLER_STOPPED:
-        why = "it stops";
-        break;
-    }
-    (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES, "%s", why);
-    return false;
 }

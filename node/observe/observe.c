@@ -2,9 +2,10 @@
 
 #include "base/check.h"
 #include "base/sort.h"
+#include "node/core/context.h"
+#include "node/core/route.h"
 #include "node/net/session.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/partition/partitions.h"
 
 #include <string.h>
 
@@ -22,84 +23,6 @@ static int slot_of(enum stele_api api)
     while (apis[slot] != api)
         slot++;
     return slot;
-}
-
-#define ANY(items, count)                                                                                              \
-    for (size_t i = 0; i < (count); i++) {                                                                             \
-        if ((items)[i].err != STELE_OK)                                                                                \
-            return true;                                                                                               \
-    }                                                                                                                  \
-    return false
-
-static bool has_error(const struct stele_response *response)
-{
-    switch (response->header.api) {
-    case STELE_API_PRODUCE:
-        ANY(response->body.produce.results, response->body.produce.result_count);
-    case STELE_API_FETCH:
-        ANY(response->body.fetch.results, response->body.fetch.result_count);
-    case STELE_API_LIST_OFFSETS:
-        ANY(response->body.list_offsets.results, response->body.list_offsets.result_count);
-    case STELE_API_METADATA:
-        ANY(response->body.metadata.topics, response->body.metadata.topic_count);
-    case STELE_API_CREATE_TOPIC:
-        return response->body.create_topic.err != STELE_OK;
-    case STELE_API_DELETE_TOPIC:
-        return response->body.delete_topic.err != STELE_OK;
-    case STELE_API_DELETE_RECORDS:
-        ANY(response->body.delete_records.results, response->body.delete_records.result_count);
-    case STELE_API_INIT_PRODUCER_ID:
-        return response->body.init_producer_id.err != STELE_OK;
-    case STELE_API_DESCRIBE_SETTINGS:
-        return response->body.describe_settings.err != STELE_OK;
-    case STELE_API_CREATE_PARTITIONS:
-        return response->body.create_partitions.err != STELE_OK;
-    case STELE_API_ALTER_SETTINGS:
-        return response->body.alter_settings.err != STELE_OK;
-    case STELE_API_DESCRIBE_TOPIC:
-        ANY(response->body.describe_topic.topics, response->body.describe_topic.topic_count);
-    case STELE_API_HELLO:
-        return response->body.hello.err != STELE_OK;
-    case STELE_API_DESCRIBE_LOG:
-        ANY(response->body.describe_log.logs, response->body.describe_log.log_count);
-    case STELE_API_ALTER_LOG_DIRS:
-        ANY(response->body.alter_log_dirs.results, response->body.alter_log_dirs.result_count);
-    case STELE_API_DESCRIBE_LOG_DIRS:
-        return response->body.describe_log_dirs.err != STELE_OK;
-    case STELE_API_NODE_STATUS:
-        return response->body.node_status.err != STELE_OK;
-    case STELE_API_DESCRIBE_QUORUM:
-        return response->body.describe_quorum.err != STELE_OK;
-    case STELE_API_UPDATE_LEVEL:
-        return response->body.update_level.err != STELE_OK;
-    case STELE_API_FETCH_SNAPSHOT:
-        return response->body.fetch_snapshot.err != STELE_OK;
-    case STELE_API_DESCRIBE_CLUSTER:
-        return response->body.describe_cluster.err != STELE_OK;
-    case STELE_API_REGISTER_NODE:
-        return response->body.register_node.err != STELE_OK;
-    case STELE_API_NODE_HEARTBEAT:
-        return response->body.node_heartbeat.err != STELE_OK;
-    case STELE_API_UNREGISTER_NODE:
-        return response->body.unregister_node.err != STELE_OK;
-    case STELE_API_ALTER_VOTERS:
-        return response->body.alter_voters.err != STELE_OK;
-    case STELE_API_FORM:
-        return response->body.form.err != STELE_OK;
-    case STELE_API_VOTE:
-        return response->body.vote.err != STELE_OK;
-    case STELE_API_BEGIN_QUORUM_EPOCH:
-        return response->body.begin_quorum_epoch.err != STELE_OK;
-    case STELE_API_END_QUORUM_EPOCH:
-        return response->body.end_quorum_epoch.err != STELE_OK;
-    case STELE_API_ELECT_LEADERS:
-        ANY(response->body.elect_leaders.results, response->body.elect_leaders.result_count);
-    case STELE_API_REASSIGN:
-        ANY(response->body.reassign.results, response->body.reassign.result_count);
-    case STELE_API_ALTER_PARTITION:
-        ANY(response->body.alter_partition.results, response->body.alter_partition.result_count);
-    }
-    return false;
 }
 
 void stele_observe_request(struct stele_server_call *call)
@@ -140,7 +63,7 @@ void stele_observe_answer(struct stele_server_call *call)
     int64_t total_us = now_us - call->came_us - call->stages.wait_us;
     STELE_METRIC_OBSERVE(metrics, request_total, total_us);
     STELE_METRIC_OBSERVE(metrics, request_reply, now_us - call->done_us);
-    if (call->close_why != NULL || (!call->has_no_answer && has_error(&call->response)))
+    if (call->close_why != NULL || (!call->has_no_answer && stele_response_has_error(&call->response)))
         STELE_METRIC_ADD(metrics, request_errors[slot_of(call->request.header.api)], 1);
     shard->slowlog->threshold_us = shard->node->limits.slow_us; /* it may have changed */
     if (total_us > shard->slowlog->threshold_us)
@@ -212,23 +135,16 @@ static struct stele_topic_view *topic_of(struct stele_observation *observation, 
     return topic;
 }
 
-static int64_t list_length(const struct stele_list *list)
+static void take_partition(void *arg, const struct stele_partition_status *partition)
 {
-    int64_t count = 0;
-    for (const struct stele_list *at = list->next; at != list; at = at->next)
-        count++;
-    return count;
-}
-
-static void take_partition(struct stele_observation *observation, const struct stele_partition *partition)
-{
+    struct stele_observation *observation = arg;
     struct stele_views *views = &observation->views;
     struct stele_topic_view *topic = observation->topics_max > 0 ? topic_of(observation, partition->topic) : NULL;
     views->partitions++;
     views->partitions_offline += partition->state == STELE_PARTITION_OFFLINE;
     views->partitions_opening += partition->state == STELE_PARTITION_OPENING;
-    views->produce_waiters += list_length(&partition->acks);
-    views->fetch_waiters += list_length(&partition->reads);
+    views->produce_waiters += partition->produce_waiters;
+    views->fetch_waiters += partition->fetch_waiters;
     stele_observe__replica(observation, partition);
     if (partition->dir < observation->directory_count)
         observation->directories[partition->dir].partitions++;
@@ -263,18 +179,16 @@ static void take_slow(struct stele_observation *observation, const struct stele_
 static void take_data(struct stele_observation *observation, struct stele_shard *shard)
 {
     struct stele_views *views = &observation->views;
-    struct stele_partition *partition, *next;
     views->connections += shard->session_count;
     views->cold_reading += shard->cold_bytes;
     for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next)
         views->requests_open += STELE_CONTAINER_OF(at, struct stele_session, link)->call_count;
-    HASH_ITER(hh, shard->partitions, partition, next)
-    take_partition(observation, partition);
+    stele_partitions_visit(shard, take_partition, observation);
     if (observation->with_slow)
         take_slow(observation, shard);
 }
 
-static void take_host(struct stele_observation *observation, const struct stele_node *node)
+static void take_host(struct stele_observation *observation, const struct stele_node_context *node)
 {
     struct stele_views *views = &observation->views;
     struct stele_host_stats stats = {.resident_bytes = -1,
@@ -293,10 +207,10 @@ static void take_host(struct stele_observation *observation, const struct stele_
     views->process_cpu = stats.cpu_us;
 }
 
-static void take_directories(struct stele_observation *observation, const struct stele_node *node)
+static void take_directories(struct stele_observation *observation, const struct stele_node_context *node)
 {
     /* At start and at the end a job may have the directories. */
-    const struct stele_log_dirs *dirs = node->control.state == STELE_CONTROLLER_SERVING ? node->control.dirs : NULL;
+    const struct stele_log_dirs *dirs = node->phase == STELE_PHASE_SERVING ? node->log_dirs : NULL;
     observation->directories =
         stele_mem_array(node->mem, STELE_MEM_NODE, (size_t)node->dir_count, sizeof(*observation->directories));
     if (observation->directories == NULL) {
@@ -319,16 +233,16 @@ static void take_directories(struct stele_observation *observation, const struct
 
 static void take_control(struct stele_observation *observation, struct stele_shard *shard)
 {
-    const struct stele_node *node = shard->node;
+    const struct stele_node_context *node = shard->node;
     struct stele_views *views = &observation->views;
-    observation->state = node->control.state;
+    observation->state = node->phase;
     views->build_info = 1;
     views->uptime = stele_env_mono_us(shard->env) - node->began_us;
-    views->is_serving = node->control.state == STELE_CONTROLLER_SERVING;
+    views->is_serving = node->phase == STELE_PHASE_SERVING;
     views->shards = node->shard_count - STELE_SHARD_DATA;
     views->memory = node->mem->total_bytes;
     views->memory_limit = node->mem->limit_bytes;
-    stele_observe__cluster(observation, &node->control);
+    stele_observe__cluster(observation);
     take_host(observation, node);
     take_directories(observation, node);
 }

@@ -6,10 +6,11 @@
 #ifndef STELE_NODE_OBSERVE_H
 #define STELE_NODE_OBSERVE_H
 
-#include "node/controller.h"
+#include "node/controller/active.h"
 #include "node/core/slowlog.h"
 #include "node/core/table.h"
-#include "node/node.h"
+#include "node/net/server_call.h"
+#include "node/partition/partitions.h"
 
 /* The views of metrics.def without a label. */
 struct stele_views {
@@ -42,6 +43,7 @@ struct stele_topic_view {
 struct stele_observation {
     /* the asker's */
     struct stele_shard *home;
+    const struct stele_active *active;                   /* read on the control shard, with its metadata log */
     void (*done)(struct stele_observation *observation); /* on home, never from inside observe */
     bool with_slow;
     int topics_max;
@@ -49,7 +51,7 @@ struct stele_observation {
     enum stele_err err; /* NO_MEMORY: topics, directories or slow requests are missing */
     struct stele_task task;
     int at; /* the shard that is visited */
-    enum stele_controller_state state;
+    enum stele_phase state;
     struct stele_views views;
     struct stele_metrics metrics; /* of all shards */
     struct stele_directory_view *directories;
@@ -97,11 +99,8 @@ void stele_observe_answer(struct stele_server_call *call);
 /* Between the files of observing. */
 
 /** Of a partition as a replica; on its shard. */
-void stele_observe__replica(struct stele_observation *observation, const struct stele_partition *partition);
+void stele_observe__replica(struct stele_observation *observation, const struct stele_partition_status *partition);
 /** Of the cluster and the metadata quorum; on the control shard. */
-void stele_observe__cluster(struct stele_observation *observation, const struct stele_controller *control);
-
-/** At the end of the node: observations that the host asked for and that never came home. */
-void stele_node_asks_free(struct stele_node *node);
+void stele_observe__cluster(struct stele_observation *observation);
 
 #endif

@@ -1,8 +1,5 @@
 /* What a node tells of replication and of the cluster, as it knows it. */
-#include "node/node_struct.h"
 #include "node/observe/observe.h"
-#include "node/partition/partition.h"
-#include "node/partition/replica_fetcher.h"
 
 #include <stdio.h>
 
@@ -21,29 +18,28 @@ static struct stele_peer_view *peer_of(struct stele_observation *observation, in
     return peer;
 }
 
-static void take_leader(struct stele_views *views, const struct stele_replica *replica)
+static void take_leader(struct stele_views *views, const struct stele_partition_status *partition)
 {
-    const struct stele_leader *leader = &replica->leader;
+    const struct stele_leader *leader = partition->leader;
     int32_t min_isr = stele_leader_min_isr(leader);
     views->leaders++;
-    views->under_replicated += leader->isr.count < leader->replicas.count - replica->state.adding.count;
+    views->under_replicated += leader->isr.count < leader->replicas.count - partition->assignment->adding.count;
     views->under_min_isr += leader->isr.count < min_isr;
     views->at_min_isr += leader->isr.count == min_isr;
-    views->reassigning += replica->state.adding.count + replica->state.removing.count > 0;
+    views->reassigning += partition->assignment->adding.count + partition->assignment->removing.count > 0;
 }
 
-void stele_observe__replica(struct stele_observation *observation, const struct stele_partition *partition)
+void stele_observe__replica(struct stele_observation *observation, const struct stele_partition_status *partition)
 {
-    const struct stele_replica *replica = &partition->replica;
-    int32_t leader_id = stele_replica_fetcher_leader(partition);
+    int32_t leader_id = partition->fetches_from;
     struct stele_peer_view *peer = leader_id != STELE_NO_NODE ? peer_of(observation, leader_id) : NULL;
     observation->views.damaged += partition->is_damaged;
-    if (replica->role == STELE_REPLICA_LEADER)
-        take_leader(&observation->views, replica);
+    if (partition->leader != NULL)
+        take_leader(&observation->views, partition);
     if (peer == NULL)
         return;
-    int64_t lag = replica->leader_end_offset >= 0 && partition->log != NULL
-                      ? stele_max_i64(replica->leader_end_offset - stele_log_end_offset(partition->log), 0)
+    int64_t lag = partition->leader_end_offset >= 0 && partition->log != NULL
+                      ? stele_max_i64(partition->leader_end_offset - stele_log_end_offset(partition->log), 0)
                       : -1;
     peer->fetcher_partitions = stele_max_i64(peer->fetcher_partitions, 0) + 1;
     peer->fetcher_lag = stele_max_i64(peer->fetcher_lag, lag);
@@ -91,16 +87,17 @@ static void take_quorum(struct stele_observation *observation, const struct stel
         take_lag(observation, quorum, quorum->observers[i].key.node_id, &quorum->observers[i]);
 }
 
-void stele_observe__cluster(struct stele_observation *observation, const struct stele_controller *control)
+void stele_observe__cluster(struct stele_observation *observation)
 {
+    const struct stele_active *active = observation->active;
     struct stele_views *views = &observation->views;
-    if (control->state == STELE_CONTROLLER_SERVING)
-        take_cluster(views, &control->mlog.image);
-    struct stele_clock_reading clock = stele_clock_monitor_read(&control->clock, control->shard->env);
+    if (active->node->phase == STELE_PHASE_SERVING)
+        take_cluster(views, &active->mlog->image);
+    struct stele_clock_reading clock = stele_node_clock(active->node, active->shard->env);
     views->clock_suspended = !clock.is_trusted;
     views->clock_skew = stele_min_i64(stele_max_i64(clock.skew_ms, -clock.skew_ms), INT64_MAX / 1000) * 1000;
-    views->active_controller = control->active.is_active;
+    views->active_controller = active->is_active;
     views->quorum_leader = STELE_NO_NODE;
-    if (control->mlog.is_running)
-        take_quorum(observation, &control->mlog);
+    if (active->mlog->is_running)
+        take_quorum(observation, active->mlog);
 }

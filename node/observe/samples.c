@@ -1,5 +1,5 @@
 /* Values of metrics.def, one after another, from an observation. */
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "node/observe/observe.h"
 
 #include <string.h>

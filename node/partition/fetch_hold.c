@@ -1,8 +1,8 @@
 #include "node/partition/fetch_hold.h"
 
 #include "base/check.h"
-#include "node/net/session.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
+#include "node/partition/partition_struct.h"
 
 #include <string.h>
 
@@ -109,7 +109,7 @@ static bool revoke(struct stele_fetch_hold *hold, const struct stele_truncate_op
         return false;
     }
     hold->send.is_revoked = true; /* the net may still be sending for a session that is gone */
-    return stele_session_drop(hold->home, hold->session_id, "what it was being sent is cut away");
+    return hold->home->node->root->drop_session(hold->home, hold->session_id, "what it was being sent is cut away");
 }
 
 void stele_fetch_revoke(struct stele_shard *shard, const struct stele_truncate_op *truncate)

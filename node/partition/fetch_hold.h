@@ -3,7 +3,7 @@
 #ifndef STELE_NODE_FETCH_HOLD_H
 #define STELE_NODE_FETCH_HOLD_H
 
-#include "node/partition/partition.h"
+#include "node/partition/operation.h"
 
 struct stele_fetch_hold {
     struct stele_list link; /* in its home's */
@@ -29,5 +29,11 @@ void stele_fetch_hold_arrived(struct stele_fetch_hold *hold);
 void stele_fetch_hold_unref(struct stele_fetch_hold *hold);
 /** On the owner's shard, of one that did not leave it. */
 void stele_fetch_hold_free(struct stele_fetch_hold *hold);
+
+/** On a data shard: closes the connections that hold ranges which a truncation takes bytes of, and drops those that no
+ * answer has yet. */
+void stele_fetch_revoke(struct stele_shard *shard, const struct stele_truncate_op *truncate);
+/** At the end of the node, when its calls are gone: what was on its way back to other shards. */
+void stele_fetch_holds_free(struct stele_shard *shard);
 
 #endif

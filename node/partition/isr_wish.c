@@ -1,6 +1,7 @@
 #include "node/partition/isr_wish.h"
 
-#include "node/node_struct.h"
+#include "node/core/context.h"
+#include "node/partition/partition_struct.h"
 
 static void wish_home(struct stele_task *task)
 {

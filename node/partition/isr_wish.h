@@ -4,6 +4,7 @@
 #define STELE_NODE_ISR_WISH_H
 
 #include "node/partition/partition.h"
+#include "replication/leader.h"
 
 struct stele_isr_wish {
     struct stele_list link; /* in its shard's */

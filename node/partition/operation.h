@@ -1,11 +1,13 @@
-/* What is asked of a partition, from any shard; the operations themselves are in node/partition/partition.h. */
+/* What is asked of a partition, from any shard. */
 #ifndef STELE_NODE_OPERATION_H
 #define STELE_NODE_OPERATION_H
 
-#include "node/controller.h"
-#include "node/core/shard.h"
-#include "node/net/server_call.h"
+#include "node/core/context.h"
+#include "node/core/stages.h"
+#include "proto/api.h"
+#include "storage/inspect/explain.h"
 #include "storage/log/log.h"
+#include "storage/log/validate.h"
 
 /** What every operation has. It lives in its asker's memory and is handed over until `done` is called. */
 struct stele_op {
@@ -57,5 +59,118 @@ struct stele_truncate_op {
     enum stele_err wait_err;
     bool waits_for_flush;
 };
+
+struct stele_produce_op {
+    struct stele_op op;
+    uint8_t *bytes; /* in the frame; stamped in place */
+    size_t count;
+    int32_t acks;
+    int32_t timeout_ms; /* for which it may wait for its durability; the record stays */
+
+    struct stele_appended appended;
+    int64_t log_start_offset;
+    enum stele_durability durability;
+    char *message; /* what is wrong, or NULL; tag REQUEST, the asker frees */
+
+    /* the partition's */
+    struct stele_job job;
+    struct stele_log_config config; /* what a job validates by */
+    int64_t timestamp_ms;           /* the wall time that a job validates by */
+    struct stele_validated validated;
+    enum stele_err validate_err;
+    struct stele_error error;
+    struct stele_timer timer;
+    struct stele_produce_wait wait;
+    bool is_validating, is_validated;
+    int64_t appended_us; /* monotonic */
+};
+
+/** A job that reads what is not in the page cache. */
+struct stele_cold {
+    struct stele_list link; /* in its shard's, while the budget is used up */
+    struct stele_job job;
+    struct stele_partition *partition;
+    int64_t bytes, asked_us;
+};
+
+struct stele_read_op {
+    struct stele_op op;
+    int64_t offset;
+    size_t max_bytes;
+    enum stele_isolation isolation;
+    const char *listener;       /* by which the consumer came: where another replica is it is told by that */
+    const char *rack;           /* of the consumer; "": none. With one a follower may be told, or be read from */
+    int32_t last_fetched_epoch; /* of the record before; -1: do not look whether it is there still */
+    int64_t doubted_offset;     /* where bytes from here did not check; -1: nowhere */
+    bool is_of_repair;          /* of a node: from the leader of the epoch it names it gets all that is in the log */
+
+    struct stele_slice slice; /* to be released on the partition's shard */
+    struct stele_file *file;  /* of the slice */
+    int64_t generation;       /* of the partition, when it was read */
+    int64_t high_watermark, last_stable_offset, log_start_offset;
+    struct stele_aborted_txn *aborted; /* tag LOG, the asker frees */
+    size_t aborted_count;
+    int64_t seen_bytes; /* what readers could see of the log, ever, when it was read */
+    bool was_following;
+    int64_t damaged_end_offset; /* with DAMAGED_RANGE: the first offset after it; 0: not known */
+    /* Instead of records: where both logs agree at most, (-1, -1) for none; who should be read from, -1 for nobody. */
+    struct stele_epoch_end diverging;
+    int32_t read_replica;
+
+    /* waiting for more */
+    int64_t wake_at_bytes;
+    bool is_parked; /* the partition's */
+    struct stele_task cancel_task;
+    void (*cancelled)(struct stele_read_op *read);
+
+    struct stele_cold cold;
+    enum stele_err load_err;
+};
+
+struct stele_list_op {
+    struct stele_op op;
+    int64_t timestamp;
+    enum stele_isolation isolation;
+    struct stele_time_offset found;
+
+    struct stele_time_query query;
+    struct stele_cold cold;
+};
+
+struct stele_trim_op {
+    struct stele_op op;
+    int64_t offset;      /* the new start; -1: the high watermark */
+    int32_t timeout_ms;  /* for which it may wait for the other replicas */
+    const char *message; /* a constant; NULL: none */
+    int64_t low_watermark;
+    int dir; /* whose checkpoints make it last */
+
+    int64_t start_offset; /* the partition's, as the next */
+    struct stele_timer timer;
+};
+
+struct stele_describe_op {
+    struct stele_op op;
+    struct stele_arena *arena; /* everything that `out` points to; used by nobody else until done */
+    bool with_segments, with_stats, with_epochs;
+    struct stele_described_log *out; /* all but its err and names; of a partition that is not there untouched */
+
+    struct stele_log_explain explain;
+    struct stele_job job;
+};
+
+/** Sends an operation to its partition: `run` there, then `done` here. `run` is one of those below. */
+void stele_op_submit(struct stele_op *op);
+void stele_partition_produce(struct stele_op *op);  /* struct stele_produce_op */
+void stele_partition_read(struct stele_op *op);     /* struct stele_read_op */
+void stele_partition_list(struct stele_op *op);     /* struct stele_list_op */
+void stele_partition_trim(struct stele_op *op);     /* struct stele_trim_op; it lasts with the next checkpoints */
+void stele_partition_truncate(struct stele_op *op); /* struct stele_truncate_op */
+void stele_partition_describe(struct stele_op *op); /* struct stele_describe_op; for any state */
+
+/** After a read: gives its slice back and waits until readers see wake_at_bytes, then `done`, always as a message. */
+void stele_partition_park(struct stele_read_op *read);
+/** Takes a parked read back: `cancelled` comes in any case, as a message, after a `done` that was already under way. */
+void stele_partition_unpark(struct stele_read_op *read);
 
 #endif

@@ -1,9 +1,9 @@
-#include "node/partition/partition.h"
 #include "node/partition/partition_integrity.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "node/partition/isr_wish.h"
 
 #include <stdio.h>
@@ -49,17 +49,6 @@ void stele_op__begin(struct stele_op *op)
     struct stele_env *env = op->shard->env;
     op->stages.queue_us = stele_env_mono_us(env) - op->sent_us;
     STELE_METRIC_OBSERVE(env->metrics, request_queue, op->stages.queue_us);
-}
-
-void stele_stages_raise(struct stele_stages *stages, const struct stele_stages *of_operation)
-{
-    stages->queue_us = stele_max_i64(stages->queue_us, of_operation->queue_us);
-    stages->append_us = stele_max_i64(stages->append_us, of_operation->append_us);
-    stages->fsync_us = stele_max_i64(stages->fsync_us, of_operation->fsync_us);
-    stages->read_us = stele_max_i64(stages->read_us, of_operation->read_us);
-    stages->segments_searched += of_operation->segments_searched;
-    stages->bytes_scanned += of_operation->bytes_scanned;
-    stages->was_cold = stages->was_cold || of_operation->was_cold;
 }
 
 enum stele_err stele_partition__state_error(const struct stele_partition *partition)
@@ -235,7 +224,7 @@ void stele_partition_fail(struct stele_partition *partition)
     if (partition->state != STELE_PARTITION_OPENING && partition->state != STELE_PARTITION_OPEN)
         return;
     if (partition->log != NULL && !partition->is_held &&
-        !stele_log_dirs_is_offline(partition->shard->node->control.dirs, partition->dir) &&
+        !stele_log_dirs_is_offline(partition->shard->node->log_dirs, partition->dir) &&
         stele_log_has_lost_files(partition->log)) {
         if (partition->state == STELE_PARTITION_OPEN)
             stele_integrity_files_lost(partition);
@@ -267,7 +256,7 @@ static void set_message(struct stele_produce_op *produce, const char *text)
 static void refuse_full(struct stele_produce_op *produce)
 {
     struct stele_error error;
-    struct stele_node *node = produce->op.shard->node;
+    struct stele_node_context *node = produce->op.shard->node;
     (void)stele_error_set(&error, STELE_NO_SPACE,
                           "the disk under %s is full or has less than log.dir.reserve.bytes (%lld) free: make room, "
                           "the node goes on by itself",
@@ -298,7 +287,7 @@ static void append(struct stele_partition *partition, struct stele_produce_op *p
     stele_buf_unref(rebuilt);
     produce->validated.rebuilt = NULL;
     if (err == STELE_NO_SPACE) {
-        stele_log_dirs_take(partition->shard->node->control.dirs, partition->dir, INT64_MAX);
+        stele_log_dirs_take(partition->shard->node->log_dirs, partition->dir, INT64_MAX);
         refuse_full(produce);
         return;
     }
@@ -314,7 +303,7 @@ static void append(struct stele_partition *partition, struct stele_produce_op *p
             stele_partition_fail(partition);
         return;
     }
-    stele_log_dirs_take(partition->shard->node->control.dirs, partition->dir, (int64_t)in.count);
+    stele_log_dirs_take(partition->shard->node->log_dirs, partition->dir, (int64_t)in.count);
     partition->shard->is_changed = true;
     wait_for_ack(partition, produce);
     if (!produce->appended.is_duplicate) {
@@ -456,7 +445,7 @@ void stele_partition_produce(struct stele_op *op)
 {
     struct stele_produce_op *produce = produce_of(op);
     struct stele_partition *partition = op->partition;
-    if (stele_log_dirs_is_full(partition->shard->node->control.dirs, partition->dir)) {
+    if (stele_log_dirs_is_full(partition->shard->node->log_dirs, partition->dir)) {
         refuse_full(produce);
         return;
     }

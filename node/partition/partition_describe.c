@@ -1,7 +1,7 @@
 /* What a partition tells of its log, in steps: files are read by jobs. One lane serves the whole node, so that however
  * much is asked for, one job thread at most is busy with it. */
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/core/context.h"
+#include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 #include <string.h>

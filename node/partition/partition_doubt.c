@@ -1,9 +1,9 @@
 /* A batch that a consumer or a follower could not use is looked at where it lies: by a job, one at a time, and after
  * one that was sound not at once again. Who reads a log finds so what rotted since a start read it. */
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/core/context.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 
 enum { PAUSE_MS = 1000 };
 

@@ -1,8 +1,8 @@
 /* What a partition does beside its requests: flushes, write-back, retention, unlinking. */
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/core/context.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 #include "node/partition/replica_session.h"
 #include "replication/guard.h"
 
@@ -253,7 +253,7 @@ void stele_partition__init_timers(struct stele_partition *partition)
 
 struct stele_clock_reading stele_partition__clock(const struct stele_partition *partition)
 {
-    return stele_clock_monitor_read(&partition->shard->node->control.clock, partition->shard->env);
+    return stele_node_clock(partition->shard->node, partition->shard->env);
 }
 
 enum stele_retention_scope stele_partition__retention_scope(const struct stele_partition *partition,

@@ -1,9 +1,9 @@
 /* Following: answers of the leader are appended, the log is cut where it says. Invariants: partition_replica.h. */
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "node/partition/isr_wish.h"
-#include "node/partition/partition.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 #include "node/partition/replica_fetcher.h"
 
 #include <string.h>
@@ -229,7 +229,7 @@ static size_t bytes_of_batches(const uint8_t *bytes, int batches)
 
 static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, size_t count)
 {
-    struct stele_log_dirs *dirs = partition->shard->node->control.dirs;
+    struct stele_log_dirs *dirs = partition->shard->node->log_dirs;
     enum stele_err err = stele_log_dirs_is_full(dirs, partition->dir) ? STELE_NO_SPACE : STELE_OK;
     for (size_t at = 0; at < count && err == STELE_OK;) {
         struct stele_appended appended;

@@ -1,7 +1,8 @@
 #include "node/partition/partition_integrity.h"
 
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "node/partition/isr_wish.h"
+#include "replication/election.h"
 #include "replication/guard.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #ifndef STELE_NODE_PARTITION_INTEGRITY_H
 #define STELE_NODE_PARTITION_INTEGRITY_H
 
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 
 /** Whether the latest metadata counts on this replica to hold every committed record. */
 bool stele_integrity_is_relied_on(const struct stele_partition *partition);

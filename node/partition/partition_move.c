@@ -2,9 +2,9 @@
 #include "node/partition/partition_move.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/core/context.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 
 #include <string.h>
 
@@ -113,7 +113,7 @@ static enum stele_err why_over(const struct stele_mover *mover)
     if (mover->is_cancelled || partition->shard->is_stopping || partition->shard->is_closed)
         return STELE_CANCELLED;
     if (partition->state != STELE_PARTITION_OPEN ||
-        stele_log_dirs_is_offline(partition->shard->node->control.dirs, mover->dir))
+        stele_log_dirs_is_offline(partition->shard->node->log_dirs, mover->dir))
         return STELE_KAFKA_STORAGE_ERROR;
     return STELE_OK;
 }
@@ -371,7 +371,7 @@ static void synced(struct stele_job *job)
 /* When it may take the next range, of all moves of the node. */
 static int64_t delay_ms(struct stele_mover *mover)
 {
-    struct stele_node *node = shard_of(mover)->node;
+    struct stele_node_context *node = shard_of(mover)->node;
     int64_t rate = node->limits.move_bytes_per_s, now_us = stele_env_mono_us(shard_of(mover)->env);
     if (rate == INT64_MAX || mover->appended_bytes == 0)
         return 0;
@@ -393,7 +393,7 @@ static void copied(struct stele_job *job)
         mover->copy_end = stele_log_end_offset(mover->copy);
     mover->unsynced_bytes += (int64_t)mover->appended_bytes;
     mover->copied_bytes += (int64_t)mover->appended_bytes;
-    stele_log_dirs_take(partition->shard->node->control.dirs, mover->dir, (int64_t)mover->appended_bytes);
+    stele_log_dirs_take(partition->shard->node->log_dirs, mover->dir, (int64_t)mover->appended_bytes);
     STELE_METRIC_ADD(partition->shard->env->metrics, move_bytes, (int64_t)mover->appended_bytes);
     if (!mover->is_of_copy && mover->generation != partition->generation)
         mover->job_err = STELE_OK; /* it was cut while it was read */
@@ -468,7 +468,7 @@ static void closed(struct stele_job *job)
         step(mover);
         return;
     }
-    /* As for any log (node/broker/controller_rounds.c), and no more than a cut at the high watermark would leave. */
+    /* As for any log (node/broker/broker_rounds.c), and no more than a cut at the high watermark would leave. */
     int64_t high_watermark = stele_log_high_watermark(mover->partition->log);
     mover->points.recovery_point = stele_log_checkpoint_point(mover->copy);
     if (mover->partition->replica.replica_count > 1)
@@ -551,7 +551,7 @@ static void step(struct stele_mover *mover)
     } else if (mover->copy != NULL && mover->cut_offset < mover->copy_end) {
         mover->from = mover->cut_offset;
         run(mover, cut_work, cut);
-    } else if (stele_log_dirs_is_full(shard_of(mover)->node->control.dirs, mover->dir)) {
+    } else if (stele_log_dirs_is_full(shard_of(mover)->node->log_dirs, mover->dir)) {
         release(mover);
         look_later(mover, FULL_MS);
     } else if (mover->due_ms > now_ms) {

@@ -5,8 +5,8 @@
  * after another, between which others get the disk and the job threads; those that somebody waits for come first, and
  * opening logs goes before all that nobody waits for. */
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/core/context.h"
+#include "node/partition/partition_struct.h"
 
 #include <string.h>
 

@@ -1,10 +1,10 @@
 /* A partition from its making to its end: open in a job, close on the loop. */
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "node/partition/isr_wish.h"
-#include "node/partition/partition.h"
 #include "node/partition/partition_integrity.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -51,7 +51,7 @@ void stele_partition_forget_all(struct stele_shard *shard)
 static void open_home(struct stele_task *task)
 {
     struct stele_partition *partition = STELE_CONTAINER_OF(task, struct stele_partition, open_task);
-    partition->open_done(partition, partition->open_arg);
+    partition->open_done(partition->open_arg, partition->told_err);
 }
 
 static void tell_opened(struct stele_partition *partition)
@@ -290,17 +290,8 @@ static enum stele_err fill(struct stele_partition *partition, const struct stele
     return STELE_OK;
 }
 
-static void look_for_throttles(const struct stele_partition *partition, bool out_throttles[STELE_THROTTLE_SIDES])
-{
-    const struct stele_node *node = partition->shard->node;
-    const struct stele_image_topic *topic = stele_image_topic_of(&node->control.mlog.image, &partition->key.topic_id);
-    for (int side = 0; side < STELE_THROTTLE_SIDES; side++)
-        out_throttles[side] =
-            topic != NULL && stele_throttle_names(node, topic, (enum stele_throttle_side)side, partition->key.number);
-}
-
-enum stele_err stele_partition_open(struct stele_node *node, const struct stele_partition_setup *setup,
-                                    void (*open_done_fn)(struct stele_partition *partition, void *arg), void *arg,
+enum stele_err stele_partition_open(struct stele_node_context *node, const struct stele_partition_setup *setup,
+                                    void (*open_done_fn)(void *arg, enum stele_err err), void *arg,
                                     struct stele_partition **out_partition)
 {
     struct stele_shard *control = &node->shards[STELE_SHARD_CONTROL];
@@ -323,11 +314,9 @@ enum stele_err stele_partition_open(struct stele_node *node, const struct stele_
     stele_list_init(&partition->trims);
     stele_list_init(&partition->reads);
     stele_replica__init(partition, &setup->state);
-    look_for_throttles(partition, partition->replica.is_throttled);
+    memcpy(partition->replica.is_throttled, setup->throttles, sizeof(setup->throttles));
     stele_list_init(&partition->opening_link);
     stele_list_init(&partition->name_link);
-    stele_list_init(&partition->failed_link);
-    stele_list_init(&partition->damaged_link);
     stele_list_init(&partition->repair_link);
     stele_partition__init_timers(partition);
     stele_list_push(&node->partitions, &partition->all);
@@ -345,7 +334,8 @@ static void config_home(struct stele_task *task)
     partition->is_config_sent = false;
     if (partition->is_config_old) {
         partition->is_config_old = false;
-        stele_controller_send_config(&partition->shard->node->control, partition);
+        const struct stele_cluster_hooks *hooks = &partition->shard->node->hooks;
+        hooks->config_outdated(hooks->arg, partition);
     }
 }
 
@@ -364,7 +354,8 @@ static void config_arrived(struct stele_task *task)
     stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], task);
 }
 
-void stele_partition_send_config(struct stele_partition *partition, const struct stele_log_config *config)
+void stele_partition_send_config(struct stele_partition *partition, const struct stele_log_config *config,
+                                 const bool throttles[STELE_THROTTLE_SIDES])
 {
     struct stele_shard *shard = partition->shard;
     if (partition->is_leaving)
@@ -375,7 +366,7 @@ void stele_partition_send_config(struct stele_partition *partition, const struct
     }
     partition->is_config_sent = true;
     partition->config = *config;
-    look_for_throttles(partition, partition->throttles);
+    memcpy(partition->throttles, throttles, sizeof(partition->throttles));
     partition->config_task.run = config_arrived;
     stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &partition->config_task);
 }
@@ -400,8 +391,6 @@ void stele_partition_free(struct stele_partition *partition)
     stele_log_free(partition->opened);
     stele_log_free(partition->log);
     stele_list_remove(&partition->all);
-    stele_list_remove(&partition->failed_link);
-    stele_list_remove(&partition->damaged_link);
     stele_list_remove(&partition->repair_link);
     stele_mem_free(mem, partition->unlink_bases);
     stele_mem_free(mem, partition->revokes);

@@ -1,8 +1,8 @@
 /* Reads and lookups by time: what is in the page cache is answered at once, the rest is loaded by a job first. */
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/core/context.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 
 #include <string.h>
 

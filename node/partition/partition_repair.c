@@ -1,7 +1,7 @@
 #include "node/partition/partition_repair.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "node/partition/replica_fetcher.h"
 #include "storage/log/repair.h"
 
@@ -78,7 +78,7 @@ static void told_home(struct stele_task *task)
 static void told_arrived(struct stele_task *task)
 {
     struct stele_partition *partition = STELE_CONTAINER_OF(task, struct stele_partition, damage_task);
-    struct stele_node *node = partition->shard->node;
+    struct stele_node_context *node = partition->shard->node;
     partition->is_damage_heard = node->hooks.partition_damaged != NULL;
     if (partition->is_damage_heard)
         node->hooks.partition_damaged(node->hooks.arg, partition, partition->sent_damage);

@@ -23,7 +23,7 @@
 #ifndef STELE_NODE_PARTITION_REPAIR_H
 #define STELE_NODE_PARTITION_REPAIR_H
 
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 
 /* On the partition's shard. */
 

@@ -2,10 +2,10 @@
 #include "node/partition/partition_replica.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "node/partition/isr_wish.h"
-#include "node/partition/partition.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 #include "node/partition/replica_session.h"
 #include "storage/dirs/log_dirs.h"
 

@@ -78,9 +78,6 @@ struct stele_replica {
     bool has_state; /* it arrived and waits to be taken */
 };
 
-/** On the control shard: what the metadata log says of it. The latest wins. */
-void stele_partition_send_state(struct stele_partition *partition, const struct stele_partition_state *state);
-
 /* Between the files of the data plane; all on the partition's shard. */
 
 void stele_replica__init(struct stele_partition *partition, const struct stele_partition_state *first);

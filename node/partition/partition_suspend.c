@@ -1,9 +1,9 @@
 /* A log that is closed and opened again while its node runs. The partition is OPENING meanwhile: who asks is answered
  * as at a start, states and settings wait. */
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/core/context.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 
 /* What the checkpoints may say until it is open again, and what a start goes by. Of a log whose names are not synced
  * they say no more than before. */

@@ -1,8 +1,9 @@
 /* Truncation of a partition's log (struct stele_truncate_op of partition.h has the order of its steps). While it is
  * under way it counts as a job of the partition: a stop and a removal wait for it. */
 #include "base/check.h"
-#include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/core/context.h"
+#include "node/partition/fetch_hold.h"
+#include "node/partition/partition_struct.h"
 
 static struct stele_truncate_op *truncate_of(struct stele_op *op)
 {
@@ -92,7 +93,8 @@ static void write_arrived(struct stele_task *task)
 {
     struct stele_truncate_op *truncate = STELE_CONTAINER_OF(task, struct stele_truncate_op, task);
     truncate->wait.done = written;
-    stele_controller_await_checkpoint(&truncate->op.shard->node->control, &truncate->wait);
+    const struct stele_cluster_hooks *hooks = &truncate->op.shard->node->hooks;
+    hooks->await_checkpoint(hooks->arg, &truncate->wait);
 }
 
 /* Step 2. */
@@ -124,7 +126,7 @@ static void revoke_arrived(struct stele_task *task)
 /* Always as messages: they come behind every read that has ended, and into no call of a session. */
 static void revoke_all(struct stele_partition *partition)
 {
-    struct stele_node *node = partition->shard->node;
+    struct stele_node_context *node = partition->shard->node;
     struct stele_truncate_op *truncate = partition->truncating;
     truncate->pending = node->shard_count - STELE_SHARD_DATA;
     for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {
@@ -139,7 +141,7 @@ static void revoke_all(struct stele_partition *partition)
 
 static enum stele_err begin(struct stele_partition *partition, struct stele_truncate_op *truncate)
 {
-    const struct stele_node *node = partition->shard->node;
+    const struct stele_node_context *node = partition->shard->node;
     if (partition->truncating != NULL || partition->is_held)
         return STELE_EXISTS;
     if (partition->revokes == NULL)

@@ -1,7 +1,8 @@
 #include "node/partition/replica_fetcher.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
+#include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -111,7 +112,7 @@ static void closed_home(struct stele_task *task)
 static void closed_arrived(struct stele_task *task)
 {
     struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(task, struct stele_replica_fetcher, closed_task);
-    struct stele_node *node = fetcher->shard->node;
+    struct stele_node_context *node = fetcher->shard->node;
     if (node->hooks.connection_closed != NULL)
         node->hooks.connection_closed(node->hooks.arg, fetcher->node_id);
     task->run = closed_home;
@@ -416,7 +417,7 @@ void stele_replica_fetchers_init(struct stele_shard *shard)
 static void begin_group(struct stele_shard *shard)
 {
     struct stele_link_group *group = &shard->fetchers.group;
-    struct stele_node *node = shard->node;
+    struct stele_node_context *node = shard->node;
     if (shard->fetchers.has_group)
         return;
     shard->fetchers.has_group = true;

@@ -8,7 +8,7 @@
 #ifndef STELE_NODE_REPLICA_FETCHER_H
 #define STELE_NODE_REPLICA_FETCHER_H
 
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 #include "proto/link.h"
 
 struct stele_replica_line {

@@ -1,8 +1,9 @@
 #include "node/partition/replica_session.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 
 #include <string.h>
 
@@ -571,7 +572,7 @@ void stele_replica_sessions_free(struct stele_shard *home)
 
 struct stele_replica_session *stele_replica_session_new(struct stele_shard *home, int64_t connection_id)
 {
-    struct stele_node *node = home->node;
+    struct stele_node_context *node = home->node;
     int count = node->shard_count - STELE_SHARD_DATA;
     struct stele_replica_session *session = stele_mem_alloc(
         home->env->mem, STELE_MEM_CONNECTION, sizeof(*session) + (size_t)count * sizeof(session->parts[0]));

@@ -1,6 +1,6 @@
 #include "node/quorum/clock_monitor.h"
 
-#include "node/node_struct.h"
+#include "node/core/context.h"
 
 #include <stdio.h>
 
@@ -14,18 +14,10 @@ enum {
 
 static const int64_t wall_max_ms = INT64_MAX / 4; /* differences of clocks cannot overflow */
 
-struct stele_clock_reading stele_clock_monitor_read(const struct stele_clock_monitor *monitor, struct stele_env *env)
-{
-    struct stele_clock_reference reference = {.basis = monitor->basis};
-    reference.base_ms = monitor->base_ms;
-    int64_t wall_ms = stele_env_wall_ms(env);
-    return stele_clock_check_read(reference, wall_ms, stele_env_mono_ms(env));
-}
-
 static void warn(struct stele_clock_monitor *monitor, const struct stele_clock_samples *samples)
 {
-    struct stele_env *env = monitor->control->shard->env;
-    struct stele_clock_reading reading = stele_clock_monitor_read(monitor, env);
+    struct stele_env *env = monitor->mlog->shard->env;
+    struct stele_clock_reading reading = stele_node_clock(monitor->mlog->shard->node, env);
     if (reading.is_trusted) {
         if (monitor->has_warned)
             stele_trace(env, STELE_TRACE_CLOCK_TRUSTED, NULL, NULL, 0, 0, 0);
@@ -33,7 +25,7 @@ static void warn(struct stele_clock_monitor *monitor, const struct stele_clock_s
         monitor->warn_ms = samples->now_ms + UNCONFIRMED_WARN_MS;
         return;
     }
-    bool is_confirmed = !reading.is_pending && monitor->basis != STELE_CLOCK_NO_MAJORITY;
+    bool is_confirmed = !reading.is_pending && monitor->check.reference.basis != STELE_CLOCK_NO_MAJORITY;
     if (samples->now_ms < monitor->warn_ms && (monitor->has_warned || !is_confirmed))
         return;
     monitor->has_warned = true;
@@ -51,15 +43,14 @@ static void warn(struct stele_clock_monitor *monitor, const struct stele_clock_s
 
 static void evaluate(struct stele_clock_monitor *monitor)
 {
-    struct stele_controller *control = monitor->control;
-    const struct stele_voters *voters = stele_quorum_voters(&control->mlog.quorum);
-    int64_t bases_ms[STELE_VOTERS_MAX], now_ms = stele_env_mono_ms(control->shard->env);
+    const struct stele_voters *voters = stele_quorum_voters(&monitor->mlog->quorum);
+    int64_t bases_ms[STELE_VOTERS_MAX], now_ms = stele_env_mono_ms(monitor->mlog->shard->env);
     struct stele_clock_samples samples = {
-        .now_ms = now_ms, .own_base_ms = stele_env_wall_ms(control->shard->env) - now_ms, .bases_ms = bases_ms};
+        .now_ms = now_ms, .own_base_ms = stele_env_wall_ms(monitor->mlog->shard->env) - now_ms, .bases_ms = bases_ms};
     for (int i = 0; i < voters->count; i++) {
         const struct stele_voter_clock *voter = &monitor->voters[i];
         bool is_polled = voter->node_id == voters->keys[i].node_id;
-        if (voters->keys[i].node_id == control->node->node_id)
+        if (voters->keys[i].node_id == monitor->mlog->shard->node->node_id)
             samples.is_voter = true;
         else if (is_polled && voter->is_clockless)
             samples.clockless_count++;
@@ -69,21 +60,21 @@ static void evaluate(struct stele_clock_monitor *monitor)
             samples.silent_count++;
     }
     stele_clock_check_step(&monitor->check, &samples);
-    monitor->base_ms = monitor->check.reference.base_ms;
-    monitor->basis = monitor->check.reference.basis;
+    monitor->mlog->shard->node->clock_base_ms = monitor->check.reference.base_ms;
+    monitor->mlog->shard->node->clock_basis = monitor->check.reference.basis;
     warn(monitor, &samples);
 }
 
 static void arm(struct stele_clock_monitor *monitor)
 {
-    if (monitor->control == NULL)
+    if (monitor->peers == NULL)
         return;
     int64_t due_ms = monitor->poll_ms;
     for (int i = 0; i < STELE_VOTERS_MAX; i++) {
         if (monitor->voters[i].node_id != STELE_NO_NODE)
             due_ms = stele_min_i64(due_ms, stele_link_deadline(&monitor->voters[i].link));
     }
-    stele_shard_arm(monitor->control->shard, &monitor->timer, due_ms);
+    stele_shard_arm(monitor->mlog->shard, &monitor->timer, due_ms);
 }
 
 static void poll_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
@@ -93,7 +84,7 @@ static void poll_done(struct stele_call *call, enum stele_err err, const struct 
     if (err != STELE_OK)
         return;
     const struct stele_hello_response *hello = &answer->response->body.hello;
-    int64_t now_ms = stele_env_mono_ms(voter->monitor->control->shard->env);
+    int64_t now_ms = stele_env_mono_ms(voter->monitor->mlog->shard->env);
     if (hello->err != STELE_OK || hello->node_id != voter->node_id)
         return;
     if (now_ms - voter->sent_ms > ROUND_TRIP_MAX_MS || hello->wall_ms < 0 || hello->wall_ms > wall_max_ms)
@@ -107,7 +98,7 @@ static void poll_done(struct stele_call *call, enum stele_err err, const struct 
 static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS_BYTES])
 {
     struct stele_voter_clock *voter = STELE_CONTAINER_OF(link, struct stele_voter_clock, link);
-    const struct stele_peer *peer = stele_peers_find(&voter->monitor->control->peers, voter->node_id);
+    const struct stele_peer *peer = stele_peers_find(voter->monitor->peers, voter->node_id);
     (void)snprintf(out_address, STELE_ADDRESS_BYTES, "%s", peer != NULL ? peer->address : "");
 }
 
@@ -130,14 +121,14 @@ static void assign(struct stele_voter_clock *voter, int32_t node_id)
     *voter = (struct stele_voter_clock){.monitor = monitor, .node_id = node_id, .valid_ms = INT64_MIN};
     if (node_id == STELE_NO_NODE)
         return;
-    stele_link_init(&voter->link, &monitor->control->peers.group);
+    stele_link_init(&voter->link, &monitor->peers->group);
     voter->link.next_address = next_address;
     voter->link.changed = link_changed;
 }
 
 static void poll_voter(struct stele_voter_clock *voter, int64_t now_ms)
 {
-    const struct stele_link_group *group = &voter->monitor->control->peers.group;
+    const struct stele_link_group *group = &voter->monitor->peers->group;
     struct stele_request request = {.header.api = STELE_API_HELLO,
                                     .body.hello = {.software_name = group->software_name,
                                                    .software_version = STELE_VERSION,
@@ -153,13 +144,12 @@ static void poll_voter(struct stele_voter_clock *voter, int64_t now_ms)
 
 static void poll_voters(struct stele_clock_monitor *monitor, int64_t now_ms)
 {
-    struct stele_controller *control = monitor->control;
-    const struct stele_voters *voters = stele_quorum_voters(&control->mlog.quorum);
+    const struct stele_voters *voters = stele_quorum_voters(&monitor->mlog->quorum);
     monitor->poll_ms = now_ms + POLL_MS;
     evaluate(monitor);
     for (int i = 0; i < STELE_VOTERS_MAX; i++) {
         struct stele_voter_clock *voter = &monitor->voters[i];
-        bool is_peer = i < voters->count && stele_peers_find(&control->peers, voters->keys[i].node_id) != NULL;
+        bool is_peer = i < voters->count && stele_peers_find(monitor->peers, voters->keys[i].node_id) != NULL;
         assign(voter, is_peer ? voters->keys[i].node_id : STELE_NO_NODE);
         if (is_peer && !voter->is_polling)
             poll_voter(voter, now_ms);
@@ -169,7 +159,7 @@ static void poll_voters(struct stele_clock_monitor *monitor, int64_t now_ms)
 static void tick(struct stele_timer *timer)
 {
     struct stele_clock_monitor *monitor = STELE_CONTAINER_OF(timer, struct stele_clock_monitor, timer);
-    int64_t now_ms = stele_env_mono_ms(monitor->control->shard->env);
+    int64_t now_ms = stele_env_mono_ms(monitor->mlog->shard->env);
     if (now_ms >= monitor->poll_ms)
         poll_voters(monitor, now_ms);
     for (int i = 0; i < STELE_VOTERS_MAX; i++) {
@@ -179,10 +169,12 @@ static void tick(struct stele_timer *timer)
     arm(monitor);
 }
 
-void stele_clock_monitor_start(struct stele_clock_monitor *monitor, struct stele_controller *control)
+void stele_clock_monitor_start(struct stele_clock_monitor *monitor, struct stele_metadata_log *mlog,
+                               struct stele_peers *peers)
 {
-    monitor->control = control;
-    monitor->poll_ms = stele_env_mono_ms(control->shard->env);
+    monitor->mlog = mlog;
+    monitor->peers = peers;
+    monitor->poll_ms = stele_env_mono_ms(monitor->mlog->shard->env);
     monitor->warn_ms = monitor->poll_ms + UNCONFIRMED_WARN_MS;
     for (int i = 0; i < STELE_VOTERS_MAX; i++)
         monitor->voters[i] = (struct stele_voter_clock){.monitor = monitor, .node_id = STELE_NO_NODE};
@@ -192,10 +184,10 @@ void stele_clock_monitor_start(struct stele_clock_monitor *monitor, struct stele
 
 void stele_clock_monitor_stop(struct stele_clock_monitor *monitor)
 {
-    if (monitor->control == NULL)
+    if (monitor->peers == NULL)
         return;
-    stele_timer_cancel(monitor->control->shard->wheel, &monitor->timer);
-    monitor->control = NULL;
+    stele_timer_cancel(monitor->mlog->shard->wheel, &monitor->timer);
+    monitor->peers = NULL;
     for (int i = 0; i < STELE_VOTERS_MAX; i++)
         assign(&monitor->voters[i], STELE_NO_NODE);
 }

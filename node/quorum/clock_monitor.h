@@ -7,8 +7,6 @@
 #include "node/quorum/peers.h"
 #include "replication/clock_check.h"
 
-struct stele_controller;
-
 struct stele_voter_clock {
     struct stele_clock_monitor *monitor;
     int32_t node_id; /* STELE_NO_NODE: the slot is unused */
@@ -22,23 +20,19 @@ struct stele_voter_clock {
 
 /** All zero before stele_clock_monitor_start. */
 struct stele_clock_monitor {
-    struct stele_controller *control; /* NULL: not running */
+    struct stele_metadata_log *mlog;
+    struct stele_peers *peers; /* NULL: not running */
     struct stele_clock_check check;
     struct stele_voter_clock voters[STELE_VOTERS_MAX];
     struct stele_timer timer;
     int64_t poll_ms, warn_ms; /* monotonic: the next poll, and the earliest next warning */
     bool has_warned;
-
-    /* check.reference for other threads. The base is written first and read last. */
-    _Atomic enum stele_clock_basis basis;
-    _Atomic int64_t base_ms;
 };
 
-/** The metadata quorum must be running. */
-void stele_clock_monitor_start(struct stele_clock_monitor *monitor, struct stele_controller *control);
+/** The metadata quorum must be running. Borrows `mlog` and `peers`, which is all zero on a node that is alone. */
+void stele_clock_monitor_start(struct stele_clock_monitor *monitor, struct stele_metadata_log *mlog,
+                               struct stele_peers *peers);
 /** Closes the connections. Call it before stele_peers_end. Does nothing if the monitor is not running. */
 void stele_clock_monitor_stop(struct stele_clock_monitor *monitor);
-/** The time now and whether it is trusted. May be called from any thread, with that thread's env. */
-struct stele_clock_reading stele_clock_monitor_read(const struct stele_clock_monitor *monitor, struct stele_env *env);
 
 #endif

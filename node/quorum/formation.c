@@ -1,9 +1,7 @@
 #include "node/quorum/formation.h"
 
 #include "base/check.h"
-#include "node/net/server_call.h"
-#include "node/net/session.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -38,7 +36,7 @@ static bool is_listed(const struct stele_formation *formation)
 static enum stele_err check_disk(const struct stele_formation *formation, const struct stele_formation_file *disk,
                                  const struct stele_peer_list *wanted, struct stele_error *error)
 {
-    int32_t node_id = formation->control->node->node_id;
+    int32_t node_id = formation->shard->node->node_id;
     char known[STELE_PEERS_TEXT_BYTES], asked[STELE_PEERS_TEXT_BYTES];
     if (disk->node_id != node_id)
         return stele_error_set(error, STELE_FOREIGN,
@@ -58,7 +56,7 @@ static enum stele_err check_disk(const struct stele_formation *formation, const 
 enum stele_err stele_formation_load(struct stele_formation *formation, struct stele_env *env, const char *dir,
                                     struct stele_error *error)
 {
-    struct stele_node *node = formation->control->node;
+    struct stele_node_context *node = formation->shard->node;
     struct stele_formation_file *file = &formation->file, disk;
     struct stele_peer_list wanted;
     *file = (struct stele_formation_file){.stage = STELE_FORM_EMPTY};
@@ -87,7 +85,7 @@ static void advance(struct stele_formation *formation);
 static void cancel_requests(struct stele_formation *formation)
 {
     for (int i = 0; i < formation->file.peers.count; i++) {
-        struct stele_peer *peer = stele_peers_find(&formation->control->peers, i + 1);
+        struct stele_peer *peer = stele_peers_find(formation->peers, i + 1);
         if (formation->heard[i].is_asking && peer != NULL)
             stele_link_cancel(&peer->control, &formation->heard[i].call);
         formation->heard[i].is_asking = false;
@@ -98,13 +96,12 @@ static void write_work(struct stele_job *job)
 {
     struct stele_formation *formation = STELE_CONTAINER_OF(job, struct stele_formation, job);
     formation->job_err =
-        stele_formation_file_write(job->env->vfs, stele_log_dir(formation->control->mlog.log), &formation->next);
+        stele_formation_file_write(job->env->vfs, stele_log_dir(formation->mlog->log), &formation->next);
 }
 
 static void write_done(struct stele_job *job)
 {
     struct stele_formation *formation = STELE_CONTAINER_OF(job, struct stele_formation, job);
-    struct stele_controller *control = formation->control;
     static const char *const texts[] = {[STELE_FORM_EMPTY] = "waits for its peers",
                                         [STELE_FORM_FORMING] = "has heard of all and begins to form it",
                                         [STELE_FORM_FORMED] = "is one of those that formed it"};
@@ -116,18 +113,18 @@ static void write_done(struct stele_job *job)
     }
     if (formation->is_list_replaced && !formation->is_ended) {
         cancel_requests(formation);
-        stele_peers_reset(&control->peers, &formation->next.peers);
+        stele_peers_reset(formation->peers, &formation->next.peers);
     }
     formation->file = formation->next;
     bool has_come = formation->file.stage == STELE_FORM_FORMED && formation->file.voters.count == 0;
     if (formation->file.stage != STELE_FORM_EMPTY)
         stele_uuid_text(&formation->file.cluster_id, id);
-    stele_trace(control->shard->env, STELE_TRACE_CLUSTER_FORMED, id,
+    stele_trace(formation->shard->env, STELE_TRACE_CLUSTER_FORMED, id,
                 has_come ? "comes to it with a new disk, as an observer: it votes once it is readmitted"
                          : texts[formation->file.stage],
                 formation->file.node_id, 0, 0);
     if (formation->is_ended)
-        stele_controller_check_stopped(control);
+        stele_node_check_stopped(formation->shard->node);
     else
         advance(formation);
 }
@@ -136,7 +133,7 @@ static void write_next(struct stele_formation *formation)
 {
     formation->is_writing = true;
     formation->job = (struct stele_job){.work = write_work, .done = write_done};
-    stele_controller_job(formation->control, &formation->job);
+    stele_node_dirs_job(formation->shard->node, &formation->job);
 }
 
 /* The id of the cluster that these disks form: 128 bits of what they are, so that equal ids mean equal disks. */
@@ -197,9 +194,8 @@ static void told_trouble(struct stele_formation *formation, int32_t node_id, con
 {
     int *told = node_id >= 1 && node_id <= STELE_VOTERS_MAX ? &formation->heard[node_id - 1].trouble : NULL;
     if (trouble != FINE && (told == NULL || *told != (int)trouble))
-        stele_trace(formation->control->shard->env,
-                    trouble == REFUSES ? STELE_TRACE_PEER_REFUSES : STELE_TRACE_PEER_REFUSED, where, text, node_id, 0,
-                    0);
+        stele_trace(formation->shard->env, trouble == REFUSES ? STELE_TRACE_PEER_REFUSES : STELE_TRACE_PEER_REFUSED,
+                    where, text, node_id, 0, 0);
     if (told != NULL)
         *told = (int)trouble;
 }
@@ -283,7 +279,7 @@ static void advance(struct stele_formation *formation)
         advance_forming(formation);
         return;
     case STELE_FORM_FORMED:
-        stele_timer_cancel(formation->control->shard->wheel, &formation->timer);
+        stele_timer_cancel(formation->shard->wheel, &formation->timer);
         formation->is_ended = true;
         formation->formed(formation);
         return;
@@ -373,7 +369,7 @@ static void ask(struct stele_formation *formation, struct stele_formation_heard 
 {
     char peers[STELE_PEERS_TEXT_BYTES], cluster_id[STELE_UUID_TEXT_BYTES] = "";
     const struct stele_formation_file *file = &formation->file;
-    const struct stele_listener *listener = stele_listeners_peer(&formation->control->node->listeners);
+    const struct stele_listener *listener = stele_listeners_peer(&formation->shard->node->listeners);
     char address[STELE_ADDRESS_BYTES];
     stele_address_join(listener->told_host, listener->told_port, address);
     stele_peer_list_text(&file->peers, peers);
@@ -394,31 +390,29 @@ static void ask(struct stele_formation *formation, struct stele_formation_heard 
 /* Whom it waits for, and why: without them it waits for ever. */
 static void tell_silent(struct stele_formation *formation)
 {
-    struct stele_controller *control = formation->control;
     for (int i = 0; i < formation->file.peers.count; i++) {
         const struct stele_formation_heard *heard = &formation->heard[i];
-        const struct stele_peer *peer = stele_peers_find(&control->peers, i + 1);
+        const struct stele_peer *peer = stele_peers_find(formation->peers, i + 1);
         if (i + 1 == formation->file.node_id || heard->is_heard || peer == NULL)
             continue;
         const char *text = heard->trouble != FINE ? troubles[heard->trouble]
                            : peer->is_up          ? "it gives no answer"
                                          : "no connection to it could be made: does it run, and is --peers right?";
-        stele_trace(control->shard->env, STELE_TRACE_PEER_SILENT, address_of(formation, i + 1), text, i + 1, 0, 0);
+        stele_trace(formation->shard->env, STELE_TRACE_PEER_SILENT, address_of(formation, i + 1), text, i + 1, 0, 0);
     }
 }
 
 static void round_fired(struct stele_timer *timer)
 {
     struct stele_formation *formation = STELE_CONTAINER_OF(timer, struct stele_formation, timer);
-    struct stele_controller *control = formation->control;
-    int64_t now_ms = stele_env_mono_ms(control->shard->env);
-    stele_shard_arm(control->shard, timer, now_ms + ROUND_MS);
+    int64_t now_ms = stele_env_mono_ms(formation->shard->env);
+    stele_shard_arm(formation->shard, timer, now_ms + ROUND_MS);
     if (now_ms >= formation->tell_ms) {
         formation->tell_ms = now_ms + SILENT_AGAIN_MS;
         tell_silent(formation);
     }
     for (int i = 0; i < formation->file.peers.count; i++) {
-        struct stele_peer *peer = stele_peers_find(&control->peers, i + 1);
+        struct stele_peer *peer = stele_peers_find(formation->peers, i + 1);
         if (peer != NULL && !formation->heard[i].is_asking && !formation->is_writing)
             ask(formation, &formation->heard[i], peer);
     }
@@ -426,7 +420,7 @@ static void round_fired(struct stele_timer *timer)
 
 void stele_formation_begin(struct stele_formation *formation)
 {
-    struct stele_env *env = formation->control->shard->env;
+    struct stele_env *env = formation->shard->env;
     stele_timer_init(&formation->timer, round_fired);
     formation->is_begun = true;
     if (formation->file.stage == STELE_FORM_FORMED) {
@@ -434,7 +428,7 @@ void stele_formation_begin(struct stele_formation *formation)
         return;
     }
     formation->tell_ms = stele_env_mono_ms(env) + SILENT_MS;
-    stele_shard_arm(formation->control->shard, &formation->timer, stele_env_mono_ms(env));
+    stele_shard_arm(formation->shard, &formation->timer, stele_env_mono_ms(env));
     if (formation->file.stage != STELE_FORM_EMPTY)
         return;
     bool is_usable = !stele_uuid_is_zero(&formation->file.directory_id);
@@ -451,24 +445,11 @@ void stele_formation_end(struct stele_formation *formation)
     formation->is_ended = true;
     if (!formation->is_begun)
         return;
-    stele_timer_cancel(formation->control->shard->wheel, &formation->timer);
+    stele_timer_cancel(formation->shard->wheel, &formation->timer);
     cancel_requests(formation);
 }
 
 /* Being asked. */
-
-struct form_call {
-    struct stele_task task;
-    struct stele_server_call *call;
-    char cluster_id[STELE_UUID_TEXT_BYTES];
-    char peers[STELE_PEERS_TEXT_BYTES];
-    char where[STELE_ADDRESS_BYTES];
-};
-
-static void form_home(struct stele_task *task)
-{
-    stele_server_call_done(STELE_CONTAINER_OF(task, struct form_call, task)->call);
-}
 
 static enum trouble check_request(struct stele_formation *formation, const struct stele_form_request *request,
                                   const char *peers)
@@ -483,25 +464,19 @@ static enum trouble check_request(struct stele_formation *formation, const struc
     if (formation->file.stage != STELE_FORM_FORMED || request->stage != STELE_FORM_EMPTY || request->address == NULL)
         return OTHER_LIST;
     /* A mistyped list, or an id taken from a position in it, must not replace a node of this cluster. */
-    if (stele_controller_peer_address(formation->control, request->node_id, known) &&
-        strcmp(known, request->address) != 0)
+    if (stele_formation_peer_address(formation, request->node_id, known) && strcmp(known, request->address) != 0)
         return ID_IN_USE;
     return hear(formation, &said);
 }
 
-static void form_arrived(struct stele_task *task)
+void stele_formation_respond(struct stele_formation *formation, const struct stele_form_request *request,
+                             struct stele_form_texts *texts, struct stele_form_response *response)
 {
     static const enum stele_err errs[] = {[FINE] = STELE_OK,
                                           [OTHER_LIST] = STELE_INVALID_CONFIG,
                                           [ID_IN_USE] = STELE_INVALID_CONFIG,
                                           [OTHER_CLUSTER] = STELE_INCONSISTENT_CLUSTER_ID,
                                           [SAME_NODE] = STELE_DUPLICATE_BROKER_REGISTRATION};
-    struct form_call *form = STELE_CONTAINER_OF(task, struct form_call, task);
-    struct stele_server_call *call = form->call;
-    struct stele_controller *control = &call->shard->node->control;
-    struct stele_formation *formation = &control->formation;
-    const struct stele_form_request *request = &call->request.body.form;
-    struct stele_form_response *response = &call->response.body.form;
     *response = (struct stele_form_response){
         .message = "", .node_id = formation->file.node_id, .stage = formation->file.stage, .cluster_id = ""};
     /* A list of the current nodes may name the sender at any position. */
@@ -512,35 +487,18 @@ static void form_arrived(struct stele_task *task)
         response->err = STELE_BROKER_NOT_AVAILABLE;
         response->message = "the node is alone, or only starts";
     } else {
-        stele_peer_list_text(&formation->file.peers, form->peers);
-        enum trouble trouble = check_request(formation, request, form->peers);
-        if (trouble == FINE && strcmp(form->peers, request->peers) != 0)
-            response->peers = form->peers;
+        stele_peer_list_text(&formation->file.peers, texts->peers);
+        enum trouble trouble = check_request(formation, request, texts->peers);
+        if (trouble == FINE && strcmp(texts->peers, request->peers) != 0)
+            response->peers = texts->peers;
         response->err = errs[trouble];
         response->message = troubles[trouble];
         response->directory_id = formation->file.directory_id;
         if (formation->file.stage != STELE_FORM_EMPTY) {
-            stele_uuid_text(&formation->file.cluster_id, form->cluster_id);
-            response->cluster_id = form->cluster_id;
+            stele_uuid_text(&formation->file.cluster_id, texts->cluster_id);
+            response->cluster_id = texts->cluster_id;
         }
-        told_trouble(formation, request->node_id, form->where, trouble, troubles[trouble]);
+        told_trouble(formation, request->node_id, texts->where, trouble, troubles[trouble]);
         advance(formation);
     }
-    task->run = form_home;
-    stele_shard_send(control->shard, call->shard, task);
-}
-
-void stele_handle_form(struct stele_server_call *call)
-{
-    struct form_call *form = stele_arena_alloc(&call->arena, sizeof(*form));
-    if (!call->session->listener->is_peer || form == NULL) {
-        stele_server_call_fail(call, form == NULL ? "memory ran out"
-                                                  : "a request between nodes, on a listener that is not theirs");
-        return;
-    }
-    form->call = call;
-    (void)snprintf(form->where, sizeof(form->where), "%s",
-                   call->session->conn != NULL ? call->shard->net->ops->peer(call->session->conn) : "");
-    form->task.run = form_arrived;
-    stele_shard_send(call->shard, &call->shard->node->shards[STELE_SHARD_CONTROL], &form->task);
 }

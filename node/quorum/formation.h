@@ -20,8 +20,6 @@
 #include "node/quorum/formation_file.h"
 #include "node/quorum/peers.h"
 
-struct stele_controller;
-
 /** What a peer said last. */
 struct stele_formation_heard {
     bool is_heard, is_asking;
@@ -33,7 +31,9 @@ struct stele_formation_heard {
 };
 
 struct stele_formation {
-    struct stele_controller *control;
+    struct stele_shard *shard; /* these three and the two callbacks are set by the owner */
+    struct stele_metadata_log *mlog;
+    struct stele_peers *peers;
     struct stele_formation_file file;  /* as it is on the disk; no peers: a node that is alone */
     struct stele_peer_list configured; /* the `peers` setting */
     bool is_begun;
@@ -58,5 +58,18 @@ bool stele_formation_is_wanted(const struct stele_formation *formation);
 /** On the control shard, when there are links to the peers: goes on with forming until it is formed. */
 void stele_formation_begin(struct stele_formation *formation);
 void stele_formation_end(struct stele_formation *formation);
+
+/** The strings of a FORM request and its response. */
+struct stele_form_texts {
+    char where[STELE_ADDRESS_BYTES]; /* the sender's address, set by the caller */
+    char cluster_id[STELE_UUID_TEXT_BYTES], peers[STELE_PEERS_TEXT_BYTES];
+};
+/** On the control shard: handles another node's FORM request. `response` borrows from `texts`. */
+void stele_formation_respond(struct stele_formation *formation, const struct stele_form_request *request,
+                             struct stele_form_texts *texts, struct stele_form_response *response);
+
+/** The HOST:PORT of a node's peer listener, also if --peers does not name the node. False: not known. */
+bool stele_formation_peer_address(const struct stele_formation *formation, int32_t node_id,
+                                  char out_address[STELE_ADDRESS_BYTES]);
 
 #endif

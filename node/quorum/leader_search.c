@@ -1,7 +1,7 @@
 #include "node/quorum/leader_search.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 
 #include <string.h>
 

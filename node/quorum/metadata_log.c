@@ -7,11 +7,6 @@
 
 enum { RECORD_ARENA_BYTES_MAX = 64 << 20, RETRY_MS = 50 };
 
-struct stele_uuid stele_metadata_topic_id(void)
-{
-    return (struct stele_uuid){.bytes = {[15] = 1}};
-}
-
 void stele_metadata_log_config(struct stele_log_config *out_config)
 {
     stele_log_config_default(out_config);

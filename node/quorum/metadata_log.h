@@ -13,17 +13,12 @@
 #define STELE_NODE_METADATA_LOG_H
 
 #include "base/timing_wheel.h"
-#include "node/core/shard.h"
+#include "node/core/context.h"
 #include "node/metadata/metadata_snapshot.h"
 #include "node/metadata/metadata_tail.h"
 #include "replication/quorum.h"
 #include "storage/files/election_file.h"
 #include "storage/log/log.h"
-
-#define STELE_METADATA_TOPIC_NAME "__cluster_metadata"
-/* The highest feature level that this version supports, and the level of a new cluster. Release 0.3 supports level 2.
- * Gate a feature on the cluster's level (stele_image.level) and a constant of its own, never on this one. */
-enum { STELE_METADATA_LEVEL = 3 };
 
 /** A batch of records on its way; lives in its asker's memory until `done`. */
 struct stele_metadata_change {
@@ -138,8 +133,6 @@ struct stele_metadata_log {
     void (*failed)(struct stele_metadata_log *mlog, enum stele_err err);
 };
 
-/** The id that Kafka gives it too. */
-struct stele_uuid stele_metadata_topic_id(void);
 /** The settings of its log. */
 void stele_metadata_log_config(struct stele_log_config *out_config);
 
@@ -169,8 +162,6 @@ STELE_MUST_CHECK enum stele_err stele_metadata_log_replay(struct stele_log *log,
                                                           struct stele_image *image, int32_t self_id,
                                                           struct stele_metadata_begin *out_begin,
                                                           struct stele_error *error);
-/** A record of a level that this version does not know. */
-bool stele_metadata_is_too_new(const struct stele_metadata_record *record);
 /** What to say to who asked for a change that was not made. */
 const char *stele_metadata_log_why(enum stele_err err);
 /** Nothing is under way any more. */

@@ -2,8 +2,8 @@
  * log, send, answer. */
 #include "base/address.h"
 #include "base/check.h"
+#include "node/core/context.h"
 #include "node/core/settings.h"
-#include "node/node_struct.h"
 #include "node/quorum/metadata_log.h"
 
 #include <string.h>
@@ -68,9 +68,9 @@ static void name_voters(struct stele_metadata_log *mlog, const struct stele_vote
  * that is alone goes by its own. */
 static int add_shared_settings(const struct stele_metadata_log *mlog, struct stele_metadata_record *records)
 {
-    const struct stele_node *node = mlog->shard->node;
+    const struct stele_node_context *node = mlog->shard->node;
     int count = 0;
-    if (node->control.peers.shard == NULL)
+    if (!node->is_clustered)
         return 0;
     for (int i = 0; stele_node_shared_setting(i) != NULL; i++) {
         const char *name = stele_node_shared_setting(i);

@@ -1,7 +1,7 @@
 #include "node/quorum/peers.h"
 
 #include "base/check.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 #include "proto/record_batch.h"
 
 #include <stdio.h>
@@ -346,7 +346,7 @@ static enum stele_err ask_peer(struct stele_peers *peers, struct peer_call *ask,
                                                     .is_pre_vote = from->u.vote.is_pre_vote};
         break;
     case STELE_QUORUM_BEGIN:
-        if (!stele_controller_peer_address(&peers->shard->node->control, from->from.node_id, address))
+        if (!peers->mlog->address_of(peers->mlog, from->from.node_id, address))
             address[0] = 0;
         out.header.api = STELE_API_BEGIN_QUORUM_EPOCH;
         out.body.begin_quorum_epoch =
@@ -539,7 +539,7 @@ static void look_at(struct stele_peers *peers, int32_t node_id)
     if (peer != NULL && stele_metadata_log_is_current(peers->mlog))
         peer->is_learned = false;
     if (node_id == peers->shard->node->node_id || (peer != NULL && peer->is_learned) ||
-        !stele_controller_peer_address(&peers->shard->node->control, node_id, address))
+        !peers->mlog->address_of(peers->mlog, node_id, address))
         return;
     if (peer != NULL)
         memcpy(peer->address, address, sizeof(peer->address));

@@ -1,7 +1,7 @@
 /* Replicas move between the log directories of a node, over the wire, in drawn orders of everything: nothing that was
  * acknowledged is lost, and a partition is in one place. The world's directories are a and b. */
 #include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 #include "node/test/node_world.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/moved_file.h"
@@ -374,8 +374,9 @@ static void test_directory_fails(void **state)
 
 static const struct stele_partition *partition_of(const struct fixture *f, int32_t number)
 {
-    for (int i = STELE_SHARD_DATA; i < f->world->node->shard_count; i++) {
-        for (const struct stele_partition *at = f->world->node->shards[i].partitions; at != NULL; at = at->hh.next) {
+    for (int i = STELE_SHARD_DATA; i < f->world->node->context.shard_count; i++) {
+        for (const struct stele_partition *at = f->world->node->context.shards[i].partitions; at != NULL;
+             at = at->hh.next) {
             if (stele_uuid_equal(&at->key.topic_id, &f->topic_id) && at->key.number == number)
                 return at;
         }
@@ -516,7 +517,7 @@ static void cut_done(struct stele_op *op)
 static enum stele_err cut(struct fixture *f, int64_t offset, bool is_restart)
 {
     struct node_world *world = f->world;
-    struct cutting cutting = {.truncate = {.op = {.home = &world->node->shards[1],
+    struct cutting cutting = {.truncate = {.op = {.home = &world->node->context.shards[1],
                                                   .topic_id = f->topic_id,
                                                   .leader_epoch = -1,
                                                   .run = stele_partition_truncate,

@@ -1,7 +1,7 @@
 /* Truncation of a partition beside requests: who holds what is cut loses his connection, nobody else does, and no
  * answer ever mixes what was there before with what came after. */
 #include "node/node_struct.h"
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 #include "node/test/node_world.h"
 
 #include <stdio.h>
@@ -22,13 +22,13 @@ static void cut_done(struct stele_op *op)
 static const struct stele_partition *partition_of(const struct node_world *world, const struct stele_uuid *topic_id)
 {
     struct stele_partition_key key = {.topic_id = *topic_id};
-    return stele_partition_find(stele_shard_of(world->node, topic_id, 0), &key);
+    return stele_partition_find(stele_shard_of(&world->node->context, topic_id, 0), &key);
 }
 
 static void begin(struct node_world *world, struct cutting *cutting, int home, const struct stele_uuid *topic_id,
                   int64_t offset, bool is_restart)
 {
-    *cutting = (struct cutting){.truncate = {.op = {.home = &world->node->shards[home],
+    *cutting = (struct cutting){.truncate = {.op = {.home = &world->node->context.shards[home],
                                                     .topic_id = *topic_id,
                                                     .leader_epoch = -1,
                                                     .run = stele_partition_truncate,

@@ -2,7 +2,7 @@
 #include "node/core/throttle.h"
 
 #include "base/test/support.h"
-#include "node/node_struct.h"
+#include "node/core/context.h"
 
 #include <string.h>
 
@@ -32,7 +32,7 @@ static void test_lists(void **state)
 
 struct world {
     struct stele_test_env env;
-    struct stele_node node;
+    struct stele_node_context node;
     struct stele_shard shards[3];
     int waked;
     struct stele_throttle_wait wait;

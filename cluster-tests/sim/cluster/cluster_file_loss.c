@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 
@@ -76,7 +76,7 @@ static bool leaves_evidence(struct cluster_node *node, const struct cluster_topi
 /* A quarantined replica counts: its log has been checked already. */
 static bool has_open_log(struct cluster_node *node, const struct cluster_topic *topic, int number)
 {
-    struct stele_list *all = &node->server.node->partitions;
+    struct stele_list *all = &node->server.node->context.partitions;
     for (struct stele_list *at = all->next; at != all; at = at->next) {
         const struct stele_partition *it = STELE_CONTAINER_OF(at, struct stele_partition, all);
         if (it->key.number == number && stele_uuid_equal(&it->key.topic_id, &topic->id) &&

@@ -149,7 +149,7 @@ void cluster_quorum_check(struct cluster_node *node)
     struct stele_metadata_log *mlog = cluster_metadata_of(node);
     if (mlog == NULL)
         return;
-    const char *cluster_id = node->server.node->cluster_id;
+    const char *cluster_id = node->server.node->context.cluster_id;
     if (run->quorum.cluster_id[0] == 0)
         (void)snprintf(run->quorum.cluster_id, sizeof(run->quorum.cluster_id), "%s", cluster_id);
     if (strcmp(run->quorum.cluster_id, cluster_id) != 0)
@@ -198,7 +198,7 @@ static void check_setting(struct cluster_node *node, const struct cluster_tuned 
         sim_world_fail(&node->run->world, "K3: %s holds change %lld of %s; %lld was acknowledged, %lld the last",
                        name_of(node), (long long)number, tuned->name, (long long)tuned->acknowledged,
                        (long long)tuned->last);
-    int64_t holds = stele_settings_int(node->server.node->settings, tuned->name);
+    int64_t holds = stele_settings_int(node->server.node->context.settings, tuned->name);
     if (number > 0 && holds != tuned->base + number)
         sim_world_fail(&node->run->world, "%s does not live by the settings of its image", name_of(node));
 }

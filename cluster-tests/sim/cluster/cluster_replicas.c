@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -203,16 +203,16 @@ static bool has_heard_of(const struct look *look, const struct cluster_node *nod
     const struct stele_image *image = &look->node->server.node->control.mlog.image;
     const struct stele_image_member *member = stele_image_member_of(image, node->number + 1);
     const struct stele_node *of = node->server.node;
-    if (member == NULL || !stele_uuid_equal(&member->boot_id, &of->options.boot_id))
+    if (member == NULL || !stele_uuid_equal(&member->boot_id, &of->context.options.boot_id))
         return false;
     for (int32_t i = 0; i < leader->replicas.count; i++) {
         if (leader->replicas.ids[i] == member->node_id && leader->followers[i].status.node_epoch < member->node_epoch)
             return false; /* the word is on its way */
     }
-    int count = of->control.dirs != NULL ? stele_log_dirs_count(of->control.dirs) : 0; /* it is ending */
+    int count = of->context.log_dirs != NULL ? stele_log_dirs_count(of->context.log_dirs) : 0; /* it is ending */
     for (int i = 0; i < count; i++) {
         struct stele_uuid id;
-        bool is_there = !stele_log_dirs_id(of->control.dirs, i, &id);
+        bool is_there = !stele_log_dirs_id(of->context.log_dirs, i, &id);
         for (size_t k = 0; k < member->directory_count && !is_there; k++)
             is_there = stele_uuid_equal(&member->directories[k], &id);
         if (!is_there)
@@ -609,7 +609,7 @@ static void forget_replica(struct cluster_replica *replica)
 
 void cluster_replicas_check(struct cluster_node *node)
 {
-    struct stele_list *all = &node->server.node->partitions;
+    struct stele_list *all = &node->server.node->context.partitions;
     if (!cluster_node_lives(node))
         return;
     for (int i = 0; i < node->known_count; i++)

@@ -4,7 +4,7 @@
  * lost. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 #include "storage/files/checkpoint.h"
 
 #include <stdio.h>

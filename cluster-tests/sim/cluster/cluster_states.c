@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "node/partition/partition.h"
+#include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -196,7 +196,7 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
 static void stepped(struct sim_server *server)
 {
     struct cluster_node *node = server->arg;
-    const struct stele_life *life = &server->node->control.life;
+    const struct stele_life *life = &server->node->control.broker.life;
     node->has_served = node->has_served || life->machine.state == STELE_LIFE_RUNNING || node->run->node_count == 1;
     cluster_quorum_check(server->arg);
     cluster_states_check(server->arg);

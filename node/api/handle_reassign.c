@@ -1,8 +1,8 @@
 /* REASSIGN (facts 4.9): which replicas partitions have, begun or taken back, at the active controller. How far it is
  * DESCRIBE_TOPIC says. */
+#include "node/api/services.h"
 #include "node/api/turn_call.h"
 #include "node/controller/active_partitions.h"
-#include "node/node_struct.h"
 #include "replication/placement.h"
 
 #include <stdio.h>
@@ -21,7 +21,7 @@ static struct reassign *reassign_of(struct stele_active_turn *turn)
 
 static bool list_nodes(struct reassign *reassign)
 {
-    const struct stele_registry *registry = &reassign->base.control->active.registry;
+    const struct stele_registry *registry = &reassign->base.services->active->registry;
     reassign->nodes = stele_arena_array(&reassign->base.turn.arena, (size_t)registry->count, sizeof(*reassign->nodes));
     if (reassign->nodes == NULL && registry->count > 0)
         return false;
@@ -57,7 +57,8 @@ static const char *why(enum stele_err err, const struct stele_reassigned_partiti
 static enum stele_err change_one(struct reassign *reassign, const struct stele_reassigned_partition *asked)
 {
     struct stele_active_turn *turn = &reassign->base.turn;
-    const struct stele_image_topic *topic = stele_image_topic_named(&reassign->base.control->mlog.image, asked->topic);
+    const struct stele_image_topic *topic =
+        stele_image_topic_named(&reassign->base.services->mlog->image, asked->topic);
     struct stele_image_partition *partition = stele_image_partition_of(topic, asked->partition);
     struct stele_partition_change change = {.reassign =
                                                 asked->is_cancelled ? STELE_REASSIGN_CANCEL : STELE_REASSIGN_START};

@@ -1,10 +1,10 @@
 /* ELECT_LEADERS: the preferred leader, or, when nobody may lead without a loss, the one who has the most and who is
  * there (facts 4.5.3, 4.5.5). For the latter every replica that is there is asked for its log first, so that what is
  * lost can be said, and is written down with the election. */
+#include "node/api/services.h"
 #include "node/api/turn_call.h"
 #include "node/controller/active_partitions.h"
 #include "node/controller/active_recovery.h"
-#include "node/node_struct.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -37,7 +37,7 @@ static bool is_forced(const struct elect *elect)
 
 static const struct stele_image *image_of(const struct elect *elect)
 {
-    return &elect->base.control->mlog.image;
+    return &elect->base.services->mlog->image;
 }
 
 static struct stele_arena *arena_of(struct elect *elect)
@@ -53,7 +53,7 @@ static bool is_needed(const struct elect *elect, const struct stele_image_topic 
     struct stele_partition_view view;
     if (!topic->partitions[number].is_known)
         return false;
-    stele_active_view(&elect->base.control->active, topic, state, NULL, NULL, &view);
+    stele_active_view(elect->base.services->active, topic, state, NULL, NULL, &view);
     return is_forced(elect) ? stele_partition_wants_unclean(state, &view)
                             : stele_partition_wants_preferred(state, &view);
 }
@@ -129,7 +129,7 @@ static bool ask(struct elect *elect)
     if (partitions == NULL && elect->count > 0)
         return false;
     elect->inquiry = (struct stele_log_inquiry){
-        .control = elect->base.control, .arena = arena_of(elect), .partitions = partitions, .done = asked};
+        .active = elect->base.services->active, .arena = arena_of(elect), .partitions = partitions, .done = asked};
     for (size_t i = 0; i < elect->count; i++) {
         struct target *target = &elect->targets[i];
         const struct stele_image_partition *partition =
@@ -146,7 +146,7 @@ static bool ask(struct elect *elect)
 static void arrived(struct stele_turn_call *base)
 {
     struct elect *elect = elect_of(base);
-    bool is_active = base->control->active.is_active;
+    bool is_active = base->services->active->is_active;
     if (is_active && (!take_targets(elect) || (is_forced(elect) && !ask(elect)))) {
         base->has_no_memory = true;
         stele_turn_call_home(base);
@@ -237,7 +237,7 @@ static void begin(struct stele_active_turn *turn)
 
 static void trace(const struct elect *elect)
 {
-    struct stele_env *env = elect->base.control->shard->env;
+    struct stele_env *env = elect->base.services->shard->env;
     for (size_t i = 0; i < elect->count; i++) {
         const struct stele_elect_leaders_result *result = &elect->results[i];
         char text[STELE_TOPIC_NAME_MAX + 16];

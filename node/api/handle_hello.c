@@ -1,0 +1,72 @@
+/* Hello: the first request of a connection. */
+#include "node/api/services.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { STRANGER_TOLD_MS = 60000 };
+
+/* It tries again many times a second. */
+static void tell_stranger(const struct stele_server_call *call)
+{
+    const struct stele_hello_request *request = &call->request.body.hello;
+    struct stele_shard *shard = call->shard;
+    int64_t *told_ms = &shard->strangers_told_ms[(uint32_t)request->node_id % STELE_STRANGERS_MAX];
+    int64_t now_ms = stele_env_mono_ms(shard->env);
+    char subject[32 + STELE_UUID_TEXT_BYTES], text[96 + STELE_UUID_TEXT_BYTES];
+    if (now_ms < *told_ms)
+        return;
+    *told_ms = now_ms + STRANGER_TOLD_MS;
+    (void)snprintf(subject, sizeof(subject), "one of cluster %.22s", request->cluster_id);
+    (void)snprintf(text, sizeof(text), "this is cluster %.22s: check the addresses of both (--peers) and the disk",
+                   shard->node->cluster_id);
+    stele_trace(shard->env, STELE_TRACE_PEER_REFUSED, subject, text, request->node_id, 0, 0);
+}
+
+static bool is_admitted(const struct stele_server_call *call, bool is_peer)
+{
+    const struct stele_net_ops *ops = call->shard->net->ops;
+    return ops->admit == NULL || call->session->conn == NULL || ops->admit(call->session->conn, is_peer);
+}
+
+void stele_handle_hello(struct stele_server_call *call)
+{
+    static const struct stele_api_range all[] = {
+#define STELE_API(key, name, stem, version_min, version_max, ...) {(key), (version_min), (version_max)},
+#include "proto/api.def"
+#undef STELE_API
+    };
+    const struct stele_node_context *node = call->shard->node;
+    const char *cluster_id = node->has_cluster_id ? node->cluster_id : "";
+    const struct stele_hello_request *request = &call->request.body.hello;
+    struct stele_hello_response *response = &call->response.body.hello;
+    *response = (struct stele_hello_response){.message = "",
+                                              .cluster_id = cluster_id,
+                                              .node_id = node->node_id,
+                                              .software_name = "steled",
+                                              .software_version = STELE_VERSION,
+                                              .apis = all,
+                                              .api_count = STELE_ARRAY_LEN(all),
+                                              .wall_ms = stele_env_wall_ms(call->shard->env)};
+    bool is_of_node = request->role == STELE_ROLE_NODE && call->session->listener->is_peer;
+    bool is_other = request->cluster_id[0] != 0 && cluster_id[0] != 0 && strcmp(request->cluster_id, cluster_id) != 0;
+    if (is_other) {
+        response->err = STELE_INVALID_REQUEST;
+        response->message = "this node belongs to another cluster: check the addresses";
+        call->close_why = "it looked for another cluster";
+        if (is_of_node)
+            tell_stranger(call);
+    } else if (!is_admitted(call, is_of_node)) {
+        response->err = STELE_BROKER_NOT_AVAILABLE;
+        response->message = "the node has too many connections for its file descriptor limit: close idle clients or "
+                            "raise its LimitNOFILE";
+        call->close_why = "no file descriptors are left for connections";
+    } else if (is_of_node) {
+        call->session->is_of_node = true;
+    } else if (!node->is_ready && request->role != STELE_ROLE_ADMIN) {
+        response->err = STELE_BROKER_NOT_AVAILABLE;
+        response->message = "this node waits for the others of its cluster: ask another, or later";
+        call->close_why = "clients are not served yet";
+    }
+    stele_server_call_done(call);
+}

@@ -1,0 +1,75 @@
+/* What request handlers work with. A handler starts on the connection's shard. Everything behind these pointers belongs
+ * to the control shard, so the handler sends a task there before it uses them. */
+#ifndef STELE_NODE_API_SERVICES_H
+#define STELE_NODE_API_SERVICES_H
+
+#include "node/broker/broker.h"
+#include "node/broker/forward.h"
+#include "node/net/session.h"
+#include "node/quorum/formation.h"
+
+struct stele_voters_call;
+
+/** Producer ids that were taken from the metadata log and are not given yet (node/api/handle_producer_id.c). */
+struct stele_producer_ids {
+    int64_t next, end;
+    struct stele_list asking; /* for the next block */
+    bool is_taking;
+    struct stele_active_turn turn;
+    int64_t taken_end; /* of the block that is being taken */
+    int32_t epoch;     /* in which this one led when it took the block */
+};
+
+struct stele_services {
+    struct stele_service service; /* for stele_session_new */
+
+    /* Constant after init. */
+    struct stele_node_context *node;
+    struct stele_shard *shard; /* the control shard */
+    struct stele_metadata_log *mlog;
+    struct stele_peers *peers;
+    struct stele_formation *formation;
+    struct stele_active *active;
+    struct stele_broker *broker;
+    struct stele_forward *forward;
+
+    /* The handlers' own state, on the control shard. */
+    struct stele_producer_ids producer_ids;
+    struct stele_voters_call *voters_call; /* the change of voters under way; NULL: none */
+    struct stele_list parked;              /* fetches of the metadata log that wait */
+};
+
+/** Borrows the arguments and what `broker` borrows. */
+void stele_services_init(struct stele_services *services, struct stele_broker *broker,
+                         struct stele_formation *formation, struct stele_forward *forward);
+/** After all sessions are freed, and before the active controller is. */
+void stele_services_deinit(struct stele_services *services);
+/** From any shard. */
+struct stele_services *stele_services_of(const struct stele_session *session);
+
+/** On the control shard: the change of voters under way has ended. */
+void stele_voters_call_ended(struct stele_services *services, enum stele_err err);
+/** On the control shard: looks again at the fetches of the metadata log that wait. */
+void stele_quorum_calls_wake(struct stele_services *services);
+
+/* Between the files of this folder. Each call ends in stele_server_call_done or _fail, now or later. */
+
+#define STELE_API(key, name, stem, version_min, version_max, ...)                                                      \
+    void stele_handle_##stem(struct stele_server_call *call);
+#include "proto/api.def"
+#undef STELE_API
+
+/** A fetch of another node: of what its partitions follow. */
+void stele_handle_replica_fetch(struct stele_server_call *call);
+/** A fetch of the metadata log by another node. */
+void stele_handle_metadata_fetch(struct stele_server_call *call);
+
+/** Takes a request for the controller in a cluster: forwards it, or calls `handle` if this node is the controller. A
+ * request that another node forwarded is never forwarded again. */
+void stele_forward_call(struct stele_server_call *call, void (*handle)(struct stele_server_call *call));
+/** Tells another node that this one is not the controller and has done nothing. */
+void stele_forward_refuse(struct stele_server_call *call);
+/** Tells the controller that a connection with a broker's heartbeats has closed. */
+void stele_session_life_closed(struct stele_session *session);
+
+#endif

@@ -1,0 +1,302 @@
+/* The rounds of the control shard: checkpoints of all logs, free space of all directories. */
+#include "base/check.h"
+#include "node/broker/broker.h"
+#include "node/broker/removal.h"
+#include "node/partition/partitions.h"
+
+#include <string.h>
+
+enum { SPACE_MS = 1000 };
+
+/* One shard's part of a checkpoint round. */
+struct gather {
+    struct stele_task task;
+    struct stele_shard *shard;
+    struct stele_round *round;
+    struct stele_log_points *points;
+    int count;
+    enum stele_err err;
+};
+
+struct stele_round {
+    struct stele_broker *broker;
+    struct stele_job job;
+    struct gather *gathers; /* one a data shard */
+    int gather_count, pending;
+    struct stele_log_points *points; /* of all */
+    int count;
+    enum stele_err err;
+    bool has_written, writes_replicas;
+    struct stele_list waits; /* who asked before it began */
+    void (*done)(struct stele_broker *broker, enum stele_err err);
+};
+
+void stele_broker_round_free(struct stele_broker *broker)
+{
+    struct stele_round *round = broker->round;
+    struct stele_mem *mem = broker->shard->env->mem;
+    if (round == NULL)
+        return;
+    for (int i = 0; i < round->gather_count; i++)
+        stele_mem_free(mem, round->gathers[i].points);
+    stele_mem_free(mem, round->gathers);
+    stele_mem_free(mem, round->points);
+    stele_mem_free(mem, round);
+    broker->round = NULL;
+}
+
+static void take_waits(struct stele_list *from, struct stele_list *to)
+{
+    stele_list_init(to);
+    while (!stele_list_is_empty(from)) {
+        struct stele_list *link = from->next;
+        stele_list_remove(link);
+        stele_list_push(to, link);
+    }
+}
+
+static void end_waits(struct stele_list *waits, enum stele_err err, bool has_written)
+{
+    while (!stele_list_is_empty(waits)) {
+        struct stele_checkpoint_wait *wait = STELE_CONTAINER_OF(waits->next, struct stele_checkpoint_wait, link);
+        stele_list_remove(&wait->link);
+        wait->has_written = has_written;
+        wait->done(wait, err);
+    }
+}
+
+static void round_end(struct stele_round *round)
+{
+    struct stele_broker *broker = round->broker;
+    enum stele_err err = round->err;
+    bool has_written = round->has_written;
+    struct stele_list waits;
+    void (*done)(struct stele_broker *, enum stele_err) = round->done;
+    take_waits(&round->waits, &waits);
+    stele_broker_round_free(broker);
+    stele_removals_go_on(broker);
+    end_waits(&waits, err, has_written);
+    if (!stele_list_is_empty(&broker->waits) && broker->round == NULL)
+        (void)stele_broker_checkpoint(broker, NULL);
+    if (done != NULL)
+        done(broker, err);
+    else
+        stele_node_check_stopped(broker->node);
+}
+
+static void fail_arrived(struct stele_task *task);
+
+/* A directory that failed takes its partitions offline; without the first one the node cannot go on. */
+void stele_broker_look_for_failed(struct stele_broker *broker, enum stele_err err, const char *what)
+{
+    struct stele_node_context *node = broker->node;
+    for (int i = 0; i < node->dir_count; i++) {
+        if (!stele_log_dirs_is_offline(broker->node->log_dirs, i))
+            continue;
+        if (i == 0) {
+            stele_node_fatal(broker->node, err, what);
+            return;
+        }
+        if (node->dirs[i].is_failed)
+            continue;
+        node->dirs[i].is_failed = true;
+        stele_life_look_at_directories(&broker->life);
+        for (int at = STELE_SHARD_DATA; at < node->shard_count; at++) {
+            struct stele_dir_note *note = &broker->notes[i * node->shard_count + at];
+            *note = (struct stele_dir_note){.task.run = fail_arrived, .shard = &node->shards[at], .dir = i};
+            stele_shard_send(broker->shard, note->shard, &note->task);
+        }
+    }
+}
+
+static void fail_arrived(struct stele_task *task)
+{
+    struct stele_dir_note *note = STELE_CONTAINER_OF(task, struct stele_dir_note, task);
+    stele_partitions_fail_dir(note->shard, note->dir);
+}
+
+static void write_work(struct stele_job *job)
+{
+    struct stele_round *round = STELE_CONTAINER_OF(job, struct stele_round, job);
+    round->err = stele_log_dirs_checkpoint(round->broker->node->log_dirs, round->points, round->count);
+    if (round->writes_replicas) {
+        enum stele_err err = stele_log_dirs_checkpoint_replicas(
+            round->broker->node->log_dirs, &round->broker->node->options.boot_id, round->points, round->count);
+        round->err = round->err == STELE_OK ? err : round->err;
+    }
+    round->has_written = true;
+}
+
+static void write_done(struct stele_job *job)
+{
+    struct stele_round *round = STELE_CONTAINER_OF(job, struct stele_round, job);
+    struct stele_broker *broker = round->broker;
+    if (round->err != STELE_OK) {
+        /* Full disk, no memory: the next round tries again. */
+        broker->shard->is_changed = true;
+        stele_broker_look_for_failed(broker, round->err, "a checkpoint could not be written");
+    }
+    round_end(round);
+}
+
+static void all_gathered(struct stele_round *round)
+{
+    struct stele_broker *broker = round->broker;
+    struct stele_mem *mem = broker->shard->env->mem;
+    int count = 1; /* the metadata log's */
+    for (int i = 0; i < round->gather_count; i++) {
+        count += round->gathers[i].count;
+        if (round->gathers[i].err != STELE_OK)
+            round->err = round->gathers[i].err;
+    }
+    round->points = stele_mem_array(mem, STELE_MEM_NODE, (size_t)count, sizeof(*round->points));
+    if (round->points == NULL)
+        round->err = STELE_NO_MEMORY;
+    if (round->err != STELE_OK) {
+        broker->shard->is_changed = true;
+        round_end(round);
+        return;
+    }
+    stele_points_name(&round->points[0], STELE_METADATA_TOPIC_NAME, 0, 0);
+    stele_points_take(&round->points[0], broker->mlog->log);
+    if (broker->node->is_clustered) { /* what is not committed may yet be cut off */
+        round->points[0].recovery_point =
+            stele_min_i64(round->points[0].recovery_point, broker->mlog->quorum.high_watermark);
+    }
+    round->count = 1;
+    for (int i = 0; i < round->gather_count; i++) {
+        const struct gather *gather = &round->gathers[i];
+        if (gather->count > 0)
+            memcpy(&round->points[round->count], gather->points, (size_t)gather->count * sizeof(*round->points));
+        round->count += gather->count;
+    }
+    round->writes_replicas = broker->mlog->image.level >= STELE_FEATURE_REPLICA_EVIDENCE;
+    round->job = (struct stele_job){.work = write_work, .done = write_done};
+    stele_node_dirs_job(broker->node, &round->job);
+}
+
+static void gather_home(struct stele_task *task)
+{
+    struct gather *gather = STELE_CONTAINER_OF(task, struct gather, task);
+    if (--gather->round->pending == 0)
+        all_gathered(gather->round);
+}
+
+static void gather_arrived(struct stele_task *task)
+{
+    struct gather *gather = STELE_CONTAINER_OF(task, struct gather, task);
+    struct stele_shard *shard = gather->shard;
+    gather->points = stele_partitions_points(shard, &gather->count);
+    if (gather->points == NULL)
+        gather->err = STELE_NO_MEMORY;
+    task->run = gather_home;
+    stele_shard_send(shard, gather->round->broker->shard, task);
+}
+
+bool stele_broker_checkpoint(struct stele_broker *broker, void (*done)(struct stele_broker *broker, enum stele_err err))
+{
+    struct stele_node_context *node = broker->node;
+    struct stele_mem *mem = broker->shard->env->mem;
+    if (broker->round != NULL)
+        return false;
+    int count = node->shard_count - 1;
+    struct stele_round *round = stele_mem_alloc(mem, STELE_MEM_NODE, sizeof(*round));
+    struct gather *gathers = stele_mem_array(mem, STELE_MEM_NODE, (size_t)count, sizeof(*gathers));
+    if (round == NULL || gathers == NULL) {
+        stele_mem_free(mem, round);
+        stele_mem_free(mem, gathers);
+        broker->shard->is_changed = true;
+        end_waits(&broker->waits, STELE_NO_MEMORY, false);
+        if (done != NULL)
+            done(broker, STELE_NO_MEMORY);
+        return true;
+    }
+    *round = (struct stele_round){
+        .broker = broker, .gathers = gathers, .gather_count = count, .pending = count, .done = done};
+    take_waits(&broker->waits, &round->waits);
+    broker->round = round;
+    for (int i = 0; i < count; i++) {
+        struct gather *gather = &gathers[i];
+        gather->shard = &node->shards[STELE_SHARD_DATA + i];
+        gather->shard->is_changed = false; /* before its offsets are read: what moves after counts for the next round */
+        gather->round = round;
+        gather->task.run = gather_arrived;
+        stele_shard_send(broker->shard, gather->shard, &gather->task);
+    }
+    return true;
+}
+
+void stele_broker_await_checkpoint(struct stele_broker *broker, struct stele_checkpoint_wait *wait)
+{
+    stele_list_push(&broker->waits, &wait->link);
+    if (broker->round == NULL)
+        (void)stele_broker_checkpoint(broker, NULL);
+}
+
+static bool is_changed(struct stele_broker *broker)
+{
+    struct stele_node_context *node = broker->node;
+    for (int i = 0; i < node->shard_count; i++) {
+        if (node->shards[i].is_changed)
+            return true;
+    }
+    return false;
+}
+
+static void checkpoint_fired(struct stele_timer *timer)
+{
+    struct stele_broker *broker = STELE_CONTAINER_OF(timer, struct stele_broker, checkpoint_timer);
+    struct stele_shard *shard = broker->shard;
+    stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + broker->node->limits.checkpoint_ms);
+    if (!is_changed(broker))
+        return;
+    shard->is_changed = false;
+    (void)stele_broker_checkpoint(broker, NULL); /* one that is under way is as good */
+}
+
+/* Free space. */
+
+static void space_work(struct stele_job *job)
+{
+    struct stele_broker *broker = STELE_CONTAINER_OF(job, struct stele_broker, space_job);
+    for (int i = 0; i < broker->node->dir_count; i++)
+        stele_log_dirs_measure(broker->node->log_dirs, i);
+}
+
+static void space_done(struct stele_job *job)
+{
+    struct stele_broker *broker = STELE_CONTAINER_OF(job, struct stele_broker, space_job);
+    broker->is_measuring = false;
+    stele_node_check_stopped(broker->node);
+}
+
+static void space_fired(struct stele_timer *timer)
+{
+    struct stele_broker *broker = STELE_CONTAINER_OF(timer, struct stele_broker, space_timer);
+    struct stele_node_context *node = broker->node;
+    bool is_due = false;
+    stele_shard_arm(broker->shard, timer, stele_env_mono_ms(broker->shard->env) + SPACE_MS);
+    for (int i = 0; i < node->dir_count; i++)
+        is_due = is_due || stele_log_dirs_is_measure_due(broker->node->log_dirs, i);
+    if (!is_due || broker->is_measuring)
+        return;
+    broker->is_measuring = true;
+    broker->space_job = (struct stele_job){.work = space_work, .done = space_done};
+    stele_node_dirs_job(broker->node, &broker->space_job);
+}
+
+void stele_broker_init_rounds(struct stele_broker *broker)
+{
+    stele_timer_init(&broker->checkpoint_timer, checkpoint_fired);
+    stele_timer_init(&broker->space_timer, space_fired);
+}
+
+void stele_broker_begin_rounds(struct stele_broker *broker)
+{
+    struct stele_node_context *node = broker->node;
+    int64_t now_ms = stele_env_mono_ms(broker->shard->env);
+    stele_shard_arm(broker->shard, &broker->checkpoint_timer, now_ms + node->limits.checkpoint_ms);
+    stele_shard_arm(broker->shard, &broker->space_timer, now_ms + SPACE_MS);
+    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++)
+        stele_shard_begin_rounds(&node->shards[i]);
+}

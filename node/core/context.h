@@ -1,0 +1,139 @@
+/* The state that all subsystems of one node share. It holds no subsystem: each one is given those that it uses, and
+ * reaches a higher layer only through the hooks below. */
+#ifndef STELE_NODE_CORE_CONTEXT_H
+#define STELE_NODE_CORE_CONTEXT_H
+
+#include "node/core/listeners.h"
+#include "node/core/options.h"
+#include "node/core/shard.h"
+#include "replication/clock_check.h"
+
+struct stele_log_dirs;
+
+#define STELE_METADATA_TOPIC_NAME "__cluster_metadata"
+
+/** NEW -> STARTING -> SERVING | FAILED, and SERVING -> STOPPING -> STOPPED. */
+enum stele_phase {
+    STELE_PHASE_NEW,
+    STELE_PHASE_STARTING,
+    STELE_PHASE_SERVING,
+    STELE_PHASE_FAILED,
+    STELE_PHASE_STOPPING,
+    STELE_PHASE_STOPPED
+};
+
+/** Read from the settings once; constant afterwards, but for what is atomic. */
+struct stele_node_limits {
+    uint32_t frame_bytes_max;
+    int64_t fetch_bytes_max;
+    int64_t idle_ms;
+    int64_t reserve_bytes;
+    int64_t retain_ms, expire_ms, checkpoint_ms;
+    _Atomic int64_t slow_us; /* slow.request.ms */
+    int metrics_topics_max;
+    int opening_max; /* partitions that one shard opens at the same time */
+    int32_t replica_lag_ms;
+    int32_t replica_fetch_bytes_max, replica_fetch_response_bytes_max, replica_fetch_wait_ms, replica_fetch_backoff_ms;
+    int64_t replica_timeout_ms;
+    _Atomic int64_t move_bytes_per_s; /* replica.alter.log.dirs.io.max.bytes.per.second */
+};
+
+/** What shards tell each other of a log directory. */
+struct stele_dir_state {
+    _Atomic bool has_failed_log; /* gets no clean marker */
+    bool is_failed;              /* the control shard's: its partitions were taken offline */
+};
+
+/** Waits for a round of checkpoints that begins after it was asked for: what moved before is durable then. */
+struct stele_checkpoint_wait {
+    struct stele_list link;
+    /* On an error of a round that wrote the directories know which of them it concerns (checkpoint_err). */
+    void (*done)(struct stele_checkpoint_wait *wait, enum stele_err err);
+    bool has_written;
+};
+
+struct stele_isr_wish;
+
+/** The control plane as the data shards see it; called on the control shard. NULL: it is not there, wishes are answered
+ * NOT_CONTROLLER. */
+struct stele_cluster_hooks {
+    /** In the order in which one shard sent them. At the end of the node nobody is to be answered any more. */
+    void (*isr_wish)(void *arg, struct stele_isr_wish *wish);
+    /** Its disk or log failed: it stays offline in this life of the node. Told once of each; it may be freed later. */
+    void (*partition_failed)(void *arg, struct stele_partition *partition);
+    /** Committed records of it are damaged; or they were, and it is whole again. */
+    void (*partition_damaged)(void *arg, struct stele_partition *partition, bool is_damaged);
+    /** A connection to that node closed, or could not be made: a hint that it is gone. */
+    void (*connection_closed)(void *arg, int32_t node_id);
+    /** The configuration changed while an older one was on its way to the partition. Never NULL. */
+    void (*config_outdated)(void *arg, struct stele_partition *partition);
+    /** Calls `wait->done` after a checkpoint round that starts after this call. Never NULL. */
+    void (*await_checkpoint)(void *arg, struct stele_checkpoint_wait *wait);
+    void *arg;
+};
+
+/** Set by the node's root before anything runs. */
+struct stele_root_hooks {
+    void (*check_stopped)(struct stele_node_context *node); /* see stele_node_check_stopped */
+    void (*check_shard_stopped)(struct stele_shard *shard); /* see stele_shard_check_stopped */
+    /** On `shard`: closes a connection and discards its unsent responses. False: there is no such connection. */
+    bool (*drop_session)(struct stele_shard *shard, int64_t session_id, const char *why);
+};
+
+struct stele_node_context {
+    struct stele_node_options options;
+    struct stele_mem *mem;
+    struct stele_settings *settings; /* that hold now; the control shard's, once the node has started */
+    struct stele_node_limits limits;
+    struct stele_throttle throttle;
+    int32_t node_id;
+    _Atomic int64_t node_epoch; /* the broker epoch; -1: not registered */
+    struct stele_shard *shards;
+    int shard_count;
+    const struct stele_root_hooks *root;
+    struct stele_cluster_hooks hooks; /* the control shard's */
+    enum stele_phase phase;           /* the control shard's */
+    int64_t began_us;                 /* monotonic, when the node was created */
+
+    /* Constant from `ready` on. */
+    bool is_clustered; /* it has or waits for peers; set before the first connection is accepted */
+    struct stele_log_dirs *log_dirs;
+    struct stele_dir_state *dirs;
+    char **dir_paths;
+    int dir_count;
+    char cluster_id[64];
+    _Atomic bool has_cluster_id; /* cluster_id may be read, from before `ready` on */
+    _Atomic bool is_ready;       /* clients are served */
+    struct stele_listeners listeners;
+
+    /* The voters' time, published by the clock monitor. The base is written first and read last. */
+    _Atomic enum stele_clock_basis clock_basis;
+    _Atomic int64_t clock_base_ms;
+
+    _Atomic int64_t move_due_us; /* monotonic, when moves may copy the next bytes */
+
+    bool is_freeing;              /* nothing is sent any more */
+    struct stele_list partitions; /* all of them; the control shard's */
+};
+
+/** Reads the settings and allocates the shards, which the caller initializes. `node` must be zeroed; call deinit after
+ * a failure too. Errors: NO_MEMORY, INVALID_CONFIG (log.dirs is empty). */
+STELE_MUST_CHECK enum stele_err stele_node_context_init(struct stele_node_context *node,
+                                                        const struct stele_node_options *options,
+                                                        const struct stele_root_hooks *root);
+void stele_node_context_deinit(struct stele_node_context *node);
+
+/** On the control shard: applies the limits that may change at run time. */
+void stele_node_take_limits(struct stele_node_context *node);
+/** On the control shard: runs a job that uses `log_dirs`. Such jobs run one at a time, in order. */
+void stele_node_dirs_job(struct stele_node_context *node, struct stele_job *job);
+/** On the control shard: work that a stopping node waits for has ended. The stop may continue inside this call. */
+void stele_node_check_stopped(struct stele_node_context *node);
+/** On the control shard: tells the host to end the process with STELE_EXIT_STORAGE. */
+void stele_node_fatal(struct stele_node_context *node, enum stele_err err, const char *what);
+/** The time now and whether it is trusted. May be called from any thread, with that thread's env. */
+struct stele_clock_reading stele_node_clock(const struct stele_node_context *node, struct stele_env *env);
+/** The id of the metadata log, the same as in Kafka. */
+struct stele_uuid stele_metadata_topic_id(void);
+
+#endif

@@ -1,0 +1,275 @@
+#include "node/partition/partitions.h"
+
+#include "node/partition/isr_wish.h"
+#include "node/partition/partition_integrity.h"
+#include "node/partition/partition_repair.h"
+#include "node/partition/replica_fetcher.h"
+#include "node/partition/replica_session.h"
+#include "replication/guard.h"
+
+#include <stdio.h>
+
+/* Start and stop. */
+
+static void retain_fired(struct stele_timer *timer)
+{
+    struct stele_shard *shard = STELE_CONTAINER_OF(timer, struct stele_shard, retain_timer);
+    struct stele_partition *partition, *next;
+    HASH_ITER(hh, shard->partitions, partition, next)
+    stele_partition_retain(partition);
+    stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + shard->node->limits.retain_ms);
+}
+
+static void expire_fired(struct stele_timer *timer)
+{
+    struct stele_shard *shard = STELE_CONTAINER_OF(timer, struct stele_shard, expire_timer);
+    struct stele_partition *partition, *next;
+    HASH_ITER(hh, shard->partitions, partition, next)
+    stele_partition_expire(partition);
+    stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + shard->node->limits.expire_ms);
+}
+
+void stele_partitions_init(struct stele_shard *shard)
+{
+    stele_list_init(&shard->opening);
+    stele_list_init(&shard->unnamed);
+    stele_list_init(&shard->unnamed_first);
+    stele_list_init(&shard->cold);
+    stele_list_init(&shard->holds);
+    stele_list_init(&shard->wishes);
+    stele_list_init(&shard->replica_sessions);
+    stele_replica_fetchers_init(shard);
+    stele_timer_init(&shard->retain_timer, retain_fired);
+    stele_timer_init(&shard->expire_timer, expire_fired);
+    stele_timer_init(&shard->file_check_timer, stele_integrity_check_files);
+}
+
+void stele_partitions_free(struct stele_node_context *node)
+{
+    for (int i = 0; i < node->shard_count; i++) {
+        stele_replica_sessions_free(&node->shards[i]);
+        stele_partition_forget_all(&node->shards[i]);
+        stele_fetch_holds_free(&node->shards[i]);
+    }
+    while (!stele_list_is_empty(&node->partitions))
+        stele_partition_free(stele_partition_next(node, NULL));
+}
+
+void stele_partitions_deinit(struct stele_shard *shard)
+{
+    stele_repairs_free(shard);
+    stele_replica_fetchers_free(shard);
+    stele_isr_wishes_free(shard);
+}
+
+static void rounds_arrived(struct stele_task *task)
+{
+    struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_shard, rounds_task);
+    int64_t now_ms = stele_env_mono_ms(shard->env);
+    stele_shard_arm(shard, &shard->retain_timer, now_ms + shard->node->limits.retain_ms);
+    stele_shard_arm(shard, &shard->expire_timer, now_ms + shard->node->limits.expire_ms);
+    stele_shard_arm(shard, &shard->file_check_timer, now_ms + STELE_FILE_CHECK_MS);
+}
+
+void stele_shard_begin_rounds(struct stele_shard *shard)
+{
+    shard->rounds_task.run = rounds_arrived;
+    stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &shard->rounds_task);
+}
+
+void stele_partitions_stop(struct stele_shard *shard)
+{
+    struct stele_partition *partition, *next;
+    stele_repairs_stop(shard);
+    stele_replica_fetchers_stop(shard);
+    stele_timer_cancel(shard->wheel, &shard->retain_timer);
+    stele_timer_cancel(shard->wheel, &shard->expire_timer);
+    stele_timer_cancel(shard->wheel, &shard->file_check_timer);
+    stele_timer_cancel(shard->wheel, &shard->throttled.timer);
+    HASH_ITER(hh, shard->partitions, partition, next)
+    stele_partition_hurry(partition);
+}
+
+bool stele_partitions_close(struct stele_shard *shard)
+{
+    struct stele_partition *partition, *next;
+    if (shard->opening_count > 0 || !stele_list_is_empty(&shard->opening))
+        return false;
+    HASH_ITER(hh, shard->partitions, partition, next)
+    {
+        if (!stele_partition_is_idle(partition))
+            return false;
+    }
+    shard->is_stopping = false; /* once only */
+    shard->is_closed = true;
+    HASH_ITER(hh, shard->partitions, partition, next)
+    stele_partition_close(partition);
+    return true;
+}
+
+void stele_partitions_fail_dir(struct stele_shard *shard, int dir)
+{
+    struct stele_partition *partition, *next;
+    HASH_ITER(hh, shard->partitions, partition, next)
+    {
+        if (partition->mover != NULL && partition->mover->dir == dir)
+            stele_mover_hurry(partition->mover);
+        if (partition->dir == dir)
+            stele_partition_fail(partition);
+    }
+}
+
+/* The node list, from the control shard to the others. */
+
+static void send_nodes(struct stele_shard *shard, struct stele_nodes *nodes);
+
+static void take_nodes(struct stele_shard *shard, struct stele_nodes *nodes)
+{
+    struct stele_partition *partition, *next;
+    stele_nodes_unref(shard->nodes);
+    shard->nodes = stele_nodes_ref(nodes);
+    HASH_ITER(hh, shard->partitions, partition, next)
+    stele_replica__nodes_changed(partition);
+}
+
+static void nodes_home(struct stele_task *task)
+{
+    struct stele_nodes_note *note = STELE_CONTAINER_OF(task, struct stele_nodes_note, task);
+    struct stele_nodes *nodes = note->next;
+    note->is_sent = false;
+    note->next = NULL;
+    if (nodes == NULL)
+        return;
+    send_nodes(note->shard, nodes);
+    stele_nodes_unref(nodes);
+}
+
+static void nodes_arrived(struct stele_task *task)
+{
+    struct stele_nodes_note *note = STELE_CONTAINER_OF(task, struct stele_nodes_note, task);
+    struct stele_shard *shard = note->shard;
+    struct stele_nodes *nodes = note->sent;
+    note->sent = NULL;
+    take_nodes(shard, nodes);
+    stele_nodes_unref(nodes);
+    task->run = nodes_home;
+    stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], task);
+}
+
+static void send_nodes(struct stele_shard *shard, struct stele_nodes *nodes)
+{
+    struct stele_nodes_note *note = &shard->nodes_note;
+    if (note->is_sent) {
+        stele_nodes_unref(note->next);
+        note->next = stele_nodes_ref(nodes);
+        return;
+    }
+    note->is_sent = true;
+    note->shard = shard;
+    note->sent = stele_nodes_ref(nodes);
+    note->task.run = nodes_arrived;
+    stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &note->task);
+}
+
+void stele_node_tell_nodes(struct stele_node_context *node, struct stele_nodes *nodes)
+{
+    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++)
+        send_nodes(&node->shards[i], nodes);
+}
+
+/* Checkpoints. */
+
+void stele_points_name(struct stele_log_points *points, const char *topic, int32_t number, int dir)
+{
+    *points = (struct stele_log_points){.dir = dir, .partition = number};
+    (void)snprintf(points->topic, sizeof(points->topic), "%s", topic);
+}
+
+void stele_points_take(struct stele_log_points *points, const struct stele_log *log)
+{
+    points->recovery_point = stele_log_checkpoint_point(log);
+    points->log_start_offset = stele_log_start_offset(log);
+    /* Below a written high watermark a torn batch is damage that another replica heals. There is no other one: what a
+     * loss of power takes behind the recovery point is cut away, or readers would stumble over it for ever. */
+    points->high_watermark = stele_min_i64(stele_log_high_watermark(log), stele_log_recovery_point(log));
+    points->first_segment_base = stele_log_first_base(log);
+}
+
+struct stele_log_points *stele_partitions_points(struct stele_shard *shard, int *out_count)
+{
+    struct stele_partition *partition, *next;
+    size_t count = HASH_COUNT(shard->partitions);
+    HASH_ITER(hh, shard->partitions, partition, next)
+    count += partition->mover != NULL;
+    struct stele_log_points *all = stele_mem_array(shard->env->mem, STELE_MEM_NODE, count, sizeof(*all));
+    *out_count = 0;
+    if (all == NULL)
+        return NULL;
+    HASH_ITER(hh, shard->partitions, partition, next)
+    {
+        if (partition->mover != NULL && stele_mover_points(partition->mover, &all[*out_count]))
+            ++*out_count;
+        struct stele_log_points *points = &all[*out_count];
+        if (partition->path[0] == 0)
+            continue; /* on a directory that is offline and gets no checkpoint */
+        if (partition->log == NULL && !STELE_GUARD(22))
+            continue;
+        stele_points_name(points, partition->topic, partition->key.number, partition->dir);
+        points->topic_id = partition->key.topic_id;
+        points->extent = partition->open.expected;
+        ++*out_count;
+        if (partition->log != NULL && partition->state != STELE_PARTITION_OPENING) {
+            stele_points_take(points, partition->log);
+            stele_replica__cap_points(partition, points);
+            if (!partition->is_named) /* a recovery point says that the names are synced */
+                points->recovery_point = points->high_watermark =
+                    stele_min_i64(points->recovery_point, partition->open.recovery_point);
+            continue;
+        }
+        /* One that is not open keeps what its checkpoints said. */
+        points->recovery_point = partition->open.recovery_point;
+        points->log_start_offset = partition->open.log_start_offset;
+        points->high_watermark = stele_max_i64(partition->open.high_watermark, 0);
+    }
+    return all;
+}
+
+/* Status. */
+
+static int64_t list_length(const struct stele_list *list)
+{
+    int64_t count = 0;
+    for (const struct stele_list *at = list->next; at != list; at = at->next)
+        count++;
+    return count;
+}
+
+void stele_partitions_visit(const struct stele_shard *shard,
+                            void (*visit)(void *arg, const struct stele_partition_status *status), void *arg)
+{
+    for (const struct stele_partition *partition = shard->partitions; partition != NULL;
+         partition = partition->hh.next) {
+        const struct stele_replica *replica = &partition->replica;
+        const struct stele_mover *mover = partition->mover;
+        struct stele_partition_status status = {.key = partition->key,
+                                                .topic = partition->topic,
+                                                .dir = partition->dir,
+                                                .state = partition->state,
+                                                .log = partition->log,
+                                                .is_damaged = partition->is_damaged,
+                                                .produce_waiters = list_length(&partition->acks),
+                                                .fetch_waiters = list_length(&partition->reads),
+                                                .assignment = &replica->state,
+                                                .leader =
+                                                    replica->role == STELE_REPLICA_LEADER ? &replica->leader : NULL,
+                                                .fetches_from = stele_replica_fetcher_leader(partition),
+                                                .leader_end_offset = replica->leader_end_offset,
+                                                .copy_dir = -1};
+        if (mover != NULL && mover->state != STELE_MOVER_OPENING) {
+            status.copy_dir = mover->dir;
+            status.copy_bytes = mover->copied_bytes;
+            status.copy_end_offset = mover->copy_end;
+        }
+        visit(arg, &status);
+    }
+}

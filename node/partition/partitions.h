@@ -1,0 +1,53 @@
+/* All partitions of one data shard together. Unless noted, call these on that shard. */
+#ifndef STELE_NODE_PARTITION_PARTITIONS_H
+#define STELE_NODE_PARTITION_PARTITIONS_H
+
+#include "node/partition/partition.h"
+#include "storage/dirs/log_dirs.h"
+
+/** Sets up the partition layer's fields of a shard. Call it before stele_shard_init. */
+void stele_partitions_init(struct stele_shard *shard);
+/** Frees every partition of the node without touching a file. No shard runs, and all sessions are freed. */
+void stele_partitions_free(struct stele_node_context *node);
+/** After stele_partitions_free, before stele_shard_deinit. */
+void stele_partitions_deinit(struct stele_shard *shard);
+
+/** On the control shard: starts the shard's timers for retention, producer expiry and file checks. */
+void stele_shard_begin_rounds(struct stele_shard *shard);
+/** On the control shard: sends the node list to every data shard, with a reference of its own. The latest wins. */
+void stele_node_tell_nodes(struct stele_node_context *node, struct stele_nodes *nodes);
+
+/** Stops fetchers, repairs and timers, and hurries what waits. */
+void stele_partitions_stop(struct stele_shard *shard);
+/** After stop: closes every log unless work is still under way. True: they are closed. */
+bool stele_partitions_close(struct stele_shard *shard);
+/** Takes the replicas of a failed log directory offline. */
+void stele_partitions_fail_dir(struct stele_shard *shard, int dir);
+
+/** The checkpoint entries of the shard's logs. The caller frees the array. NULL: no memory. */
+STELE_MUST_CHECK struct stele_log_points *stele_partitions_points(struct stele_shard *shard, int *out_count);
+/** Resets a checkpoint entry and sets its partition and directory. */
+void stele_points_name(struct stele_log_points *points, const char *topic, int32_t number, int dir);
+/** Sets the offsets of a checkpoint entry from an open log. */
+void stele_points_take(struct stele_log_points *points, const struct stele_log *log);
+
+/** A partition as metrics and DescribeLogDirs show it. The pointers are valid during the visit only. */
+struct stele_partition_status {
+    struct stele_partition_key key;
+    const char *topic;
+    int dir;
+    enum stele_partition_life state;
+    const struct stele_log *log; /* NULL: not open */
+    bool is_damaged;
+    int64_t produce_waiters, fetch_waiters;
+    const struct stele_partition_state *assignment; /* as the metadata last said */
+    const struct stele_leader *leader;              /* NULL: this replica does not lead */
+    int32_t fetches_from;                           /* a node id, or STELE_NO_NODE */
+    int64_t leader_end_offset;                      /* as that node last reported it; -1: not known */
+    int copy_dir;                                   /* the log directory that it is being copied to; -1: none */
+    int64_t copy_bytes, copy_end_offset;
+};
+void stele_partitions_visit(const struct stele_shard *shard,
+                            void (*visit)(void *arg, const struct stele_partition_status *status), void *arg);
+
+#endif
