@@ -29,6 +29,7 @@ stele_module(node
         broker/broker.c
         broker/broker_rounds.c
         broker/broker_settings.c
+        broker/broker_views.c
         broker/forward.c
         broker/isr_wishes.c
         broker/life.c
@@ -38,7 +39,6 @@ stele_module(node
         broker/reconcile_open.c
         broker/removal.c
         broker/setting_shadows.c
-        broker/told_nodes.c
         broker/topic_change.c
         controller.c
         controller/active.c
@@ -67,6 +67,7 @@ stele_module(node
         metadata/metadata_replay.c
         metadata/metadata_snapshot.c
         metadata/metadata_tail.c
+        metadata/metadata_view.c
         net/authorize.c
         net/departure.c
         net/session.c
@@ -144,6 +145,7 @@ stele_test(test/test_listeners.c DEPS stele::node)
 stele_test(test/test_metadata_image.c DEPS stele_node_world)
 stele_test(test/test_metadata_snapshot.c DEPS stele_node_world)
 stele_test(test/test_metadata_tail.c DEPS stele_node_world)
+stele_test(test/test_metadata_view.c DEPS stele_node_world)
 stele_test(test/test_node.c DEPS stele_node_world)
 stele_test(test/test_node_disk.c DEPS stele_node_world)
 stele_test(test/test_node_faults.c DEPS stele_node_world)

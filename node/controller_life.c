@@ -37,6 +37,7 @@ static void serve(struct stele_controller *control)
     control->node->phase = STELE_PHASE_SERVING;
     stele_clock_monitor_start(&control->clock, &control->mlog, &control->peers);
     stele_life_serve(&control->broker.life);
+    stele_broker_publish_view(&control->broker);
     node->has_cluster_id = true;
     node->is_ready = true;
     stele_broker_begin_rounds(&control->broker);
@@ -252,6 +253,8 @@ static void trace_leader(struct stele_controller *control)
 
 void stele_controller_metadata_changed(struct stele_controller *control)
 {
+    if (control->node->is_ready)
+        stele_broker_publish_view(&control->broker); /* first: what follows may send responses */
     trace_leader(control);
     stele_peers_look(&control->peers);
     stele_leader_search_check(&control->search);

@@ -1,6 +1,7 @@
 #include "node/node.h"
 
 #include "base/check.h"
+#include "node/metadata/metadata_view.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
 
@@ -107,6 +108,7 @@ void stele_node_free(struct stele_node *node)
     stele_controller_deinit(&node->control);
     for (int i = 0; i < node->context.shard_count; i++) {
         stele_partitions_deinit(&node->context.shards[i]);
+        stele_shard_view_deinit(&node->context.shards[i]);
         stele_shard_deinit(&node->context.shards[i]);
     }
     stele_node_context_deinit(&node->context);

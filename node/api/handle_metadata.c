@@ -1,13 +1,14 @@
-/* Metadata: the call goes to the control shard, is answered from the image there, and comes back. Where a client lets
- * topics be made that it names (auto.create.topics.enable), those that are missing are made first. */
+/* Metadata: served on the connection's shard from its view, so that many clients cannot delay the metadata quorum. A
+ * call goes to the control shard first only to create topics that it names (auto.create.topics.enable), or when the
+ * view is stale. */
 #include "node/api/services.h"
 #include "node/broker/topic_change.h"
-
-#include <string.h>
+#include "node/metadata/metadata_view.h"
 
 struct metadata {
     struct stele_task task;
     struct stele_server_call *call;
+    struct stele_metadata_view *view; /* a reference: the response points into it */
     bool has_no_memory;
     struct auto_make *makes; /* one a topic that was named, or NULL */
     size_t make_count, pending;
@@ -22,42 +23,6 @@ struct auto_make {
     struct stele_response response;
 };
 
-static bool fill_partitions(struct stele_arena *arena, const struct stele_image_topic *in,
-                            struct stele_metadata_topic *out)
-{
-    struct stele_metadata_partition *partitions =
-        stele_arena_array(arena, (size_t)in->partition_count, sizeof(*partitions));
-    if (partitions == NULL)
-        return false;
-    for (int32_t i = 0; i < in->partition_count; i++) {
-        const struct stele_partition_state *state = &in->partitions[i].state;
-        size_t replica_count = (size_t)state->replicas.count, isr_count = (size_t)state->isr.count;
-        /* Copies: the image may change before the answer is packed on its own shard. */
-        int32_t *ids = stele_arena_array(arena, replica_count + isr_count, sizeof(*ids));
-        if (ids == NULL)
-            return false;
-        memcpy(ids, state->replicas.ids, replica_count * sizeof(*ids));
-        memcpy(ids + replica_count, state->isr.ids, isr_count * sizeof(*ids));
-        partitions[i] = (struct stele_metadata_partition){.partition = i,
-                                                          .leader_id = state->leader_id,
-                                                          .leader_epoch = state->leader_epoch,
-                                                          .replicas = ids,
-                                                          .replica_count = replica_count,
-                                                          .isr = ids + replica_count,
-                                                          .isr_count = isr_count};
-    }
-    out->partitions = partitions;
-    out->partition_count = (size_t)in->partition_count;
-    return true;
-}
-
-static bool fill_topic(struct stele_arena *arena, const struct stele_image_topic *in, struct stele_metadata_topic *out)
-{
-    *out = (struct stele_metadata_topic){.topic_id = in->topic_id};
-    out->name = stele_arena_string(arena, in->name, strlen(in->name));
-    return out->name != NULL && fill_partitions(arena, in, out);
-}
-
 /* What there is to say of a topic that is missing: why it could not be made. */
 static enum stele_err missing_error(const struct metadata *metadata, size_t at)
 {
@@ -65,72 +30,46 @@ static enum stele_err missing_error(const struct metadata *metadata, size_t at)
     return err == STELE_OK || err == STELE_TOPIC_ALREADY_EXISTS ? STELE_UNKNOWN_TOPIC_OR_PARTITION : err;
 }
 
-static bool fill_topics(struct metadata *metadata, const struct stele_image *image)
+static bool fill_topics(const struct metadata *metadata, struct stele_metadata_response *response)
 {
-    struct stele_server_call *call = metadata->call;
-    const struct stele_metadata_request *request = &call->request.body.metadata;
-    struct stele_metadata_response *response = &call->response.body.metadata;
-    size_t count = request->all_topics ? (size_t)stele_image_topic_count(image) : request->topic_count, at = 0;
-    struct stele_metadata_topic *topics = stele_arena_array(&call->arena, count, sizeof(*topics));
+    const struct stele_metadata_view *view = metadata->view;
+    const struct stele_metadata_request *request = &metadata->call->request.body.metadata;
+    size_t count = request->all_topics ? view->topic_count : request->topic_count;
+    struct stele_metadata_topic *topics = stele_arena_array(&metadata->call->arena, count, sizeof(*topics));
     if (topics == NULL)
         return false;
-    if (request->all_topics) {
-        for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
-            if (!fill_topic(&call->arena, topic, &topics[at++]))
-                return false;
-        }
-    }
-    for (; at < count; at++) {
-        const struct stele_image_topic *topic = stele_image_topic_named(image, request->topics[at]);
-        if (topic == NULL)
-            topics[at] = (struct stele_metadata_topic){.err = missing_error(metadata, at), .name = request->topics[at]};
-        else if (!fill_topic(&call->arena, topic, &topics[at]))
-            return false;
+    for (size_t i = 0; i < count; i++) {
+        const struct stele_metadata_topic *topic =
+            request->all_topics ? &view->topics[i]->topic : stele_metadata_view_topic(view, request->topics[i]);
+        topics[i] = topic != NULL
+                        ? *topic
+                        : (struct stele_metadata_topic){.err = missing_error(metadata, i), .name = request->topics[i]};
     }
     response->topics = topics;
     response->topic_count = count;
     return true;
 }
 
-/* What a node tells by the listener that the asker came by; NULL: it has none of that name. */
-static const struct stele_image_listener *told_by(const struct stele_image_member *member, const char *name)
+/* The unfenced nodes that have the client's listener. A node that is alone, or knows of none yet, names itself. */
+static bool fill_nodes(const struct metadata *metadata, struct stele_metadata_response *response)
 {
-    for (size_t i = 0; i < member->listener_count; i++) {
-        if (strcmp(member->listeners[i].name, name) == 0)
-            return &member->listeners[i];
-    }
-    return NULL;
-}
-
-/* Those in service. A node that is alone, or does not know of any yet, tells of itself. */
-static bool fill_nodes(struct stele_server_call *call, struct stele_metadata_response *response)
-{
-    const struct stele_node_context *node = call->shard->node;
+    struct stele_server_call *call = metadata->call;
+    const struct stele_nodes *known = metadata->view->nodes;
     const struct stele_listener *listener = call->session->listener;
-    size_t count = 1, at = 0;
-    for (const struct stele_image_member *member = stele_services_of(call->session)->mlog->image.members;
-         member != NULL; member = member->next)
-        count++;
-    struct stele_metadata_node *nodes = stele_arena_array(&call->arena, count, sizeof(*nodes));
+    size_t at = 0;
+    struct stele_metadata_node *nodes = stele_arena_array(&call->arena, (size_t)known->count + 1, sizeof(*nodes));
     if (nodes == NULL)
         return false;
-    for (const struct stele_image_member *member = stele_services_of(call->session)->mlog->image.members;
-         member != NULL; member = member->next) {
-        const struct stele_image_listener *told = member->is_fenced ? NULL : told_by(member, listener->name);
-        if (told == NULL)
-            continue;
-        nodes[at] =
-            (struct stele_metadata_node){.node_id = member->node_id,
-                                         .host = stele_arena_string(&call->arena, told->host, strlen(told->host)),
-                                         .port = told->port,
-                                         .rack = stele_arena_string(&call->arena, member->rack, strlen(member->rack))};
-        if (nodes[at].host == NULL || nodes[at].rack == NULL)
-            return false;
-        at++;
+    for (int i = 0; i < known->count; i++) {
+        const struct stele_known_node *node = &known->items[i];
+        const struct stele_known_listener *told = stele_known_listener_of(node, listener->name);
+        if (node->status.is_active && told != NULL)
+            nodes[at++] = (struct stele_metadata_node){
+                .node_id = node->status.node_id, .host = told->host, .port = told->port, .rack = node->rack};
     }
     if (at == 0)
         nodes[at++] = (struct stele_metadata_node){
-            .node_id = node->node_id, .host = listener->told_host, .port = listener->told_port};
+            .node_id = call->shard->node->node_id, .host = listener->told_host, .port = listener->told_port};
     response->nodes = nodes;
     response->node_count = at;
     return true;
@@ -139,29 +78,33 @@ static bool fill_nodes(struct stele_server_call *call, struct stele_metadata_res
 static bool fill(struct metadata *metadata)
 {
     struct stele_server_call *call = metadata->call;
-    const struct stele_node_context *node = call->shard->node;
     struct stele_metadata_response *response = &call->response.body.metadata;
-    const struct stele_quorum *quorum = &stele_services_of(call->session)->mlog->quorum;
-    *response = (struct stele_metadata_response){.cluster_id = node->cluster_id,
-                                                 .controller_id =
-                                                     node->is_clustered ? quorum->election.leader_id : node->node_id};
-    return fill_nodes(call, response) && fill_topics(metadata, &stele_services_of(call->session)->mlog->image);
+    metadata->view = stele_metadata_view_ref(stele_shard_view(call->shard));
+    *response = (struct stele_metadata_response){.cluster_id = call->shard->node->cluster_id,
+                                                 .controller_id = metadata->view->controller_id};
+    return fill_nodes(metadata, response) && fill_topics(metadata, response);
 }
 
-static void metadata_home(struct stele_task *task)
+static void respond(struct stele_task *task)
 {
     struct metadata *metadata = STELE_CONTAINER_OF(task, struct metadata, task);
-    if (metadata->has_no_memory)
+    if (metadata->has_no_memory || !fill(metadata))
         stele_server_call_fail(metadata->call, "memory ran out");
     else
         stele_server_call_done(metadata->call);
 }
 
+static struct stele_services *services_of(const struct metadata *metadata)
+{
+    return stele_services_of(metadata->call->session);
+}
+
 static void send_home(struct metadata *metadata)
 {
     struct stele_server_call *call = metadata->call;
-    metadata->has_no_memory = metadata->has_no_memory || !fill(metadata);
-    metadata->task.run = metadata_home;
+    stele_broker_publish_view(services_of(metadata)->broker);
+    metadata->has_no_memory = metadata->has_no_memory || call->shard->node->is_view_stale;
+    metadata->task.run = respond;
     stele_shard_send(&call->shard->node->shards[STELE_SHARD_CONTROL], call->shard, &metadata->task);
 }
 
@@ -176,11 +119,6 @@ static void one_ended(struct metadata *metadata)
 static void made(struct stele_topic_change *change)
 {
     one_ended(STELE_CONTAINER_OF(change, struct auto_make, change)->metadata);
-}
-
-static struct stele_services *services_of(const struct metadata *metadata)
-{
-    return stele_services_of(metadata->call->session);
 }
 
 static void make_here(struct auto_make *one)
@@ -214,26 +152,28 @@ static void make_one(struct auto_make *one)
     stele_forward_take(services->forward, &one->ask);
 }
 
-static bool may_make(const struct metadata *metadata)
+static bool may_make(const struct stele_server_call *call)
 {
-    const struct stele_metadata_request *request = &metadata->call->request.body.metadata;
-    const struct stele_node_context *node = metadata->call->shard->node;
-    if (!request->allow_auto_topic_creation || request->all_topics || node->phase != STELE_PHASE_SERVING ||
-        !stele_settings_bool(node->settings, "auto.create.topics.enable"))
-        return false;
+    const struct stele_metadata_request *request = &call->request.body.metadata;
+    return request->allow_auto_topic_creation && !request->all_topics && call->shard->node->limits.auto_creates_topics;
+}
+
+static bool names_missing_topic(const struct stele_server_call *call)
+{
+    const struct stele_metadata_request *request = &call->request.body.metadata;
+    const struct stele_metadata_view *view = stele_shard_view(call->shard);
     for (size_t i = 0; i < request->topic_count; i++) {
-        if (stele_image_topic_named(&stele_services_of(metadata->call->session)->mlog->image, request->topics[i]) ==
-            NULL)
+        if (stele_metadata_view_topic(view, request->topics[i]) == NULL)
             return true;
     }
     return false;
 }
 
-/* Only when the node ends in the middle is anything still held. */
 static void release(struct stele_server_call *call)
 {
     struct metadata *metadata = call->state;
-    for (size_t i = 0; i < metadata->make_count; i++) {
+    stele_metadata_view_unref(metadata->view);
+    for (size_t i = 0; i < metadata->make_count; i++) { /* under way only when the node is freed in the middle */
         if (metadata->makes[i].metadata == NULL)
             continue;
         stele_forward_drop(&metadata->makes[i].ask);
@@ -268,7 +208,7 @@ static void metadata_arrived(struct stele_task *task)
 {
     struct metadata *metadata = STELE_CONTAINER_OF(task, struct metadata, task);
     metadata->pending = 1; /* this function's own */
-    if (may_make(metadata))
+    if (may_make(metadata->call) && services_of(metadata)->node->phase == STELE_PHASE_SERVING)
         make_missing(metadata);
     one_ended(metadata);
 }
@@ -283,6 +223,10 @@ void stele_handle_metadata(struct stele_server_call *call)
     metadata->call = call;
     call->state = metadata;
     call->release = release;
+    if (!call->shard->node->is_view_stale && !(may_make(call) && names_missing_topic(call))) {
+        respond(&metadata->task);
+        return;
+    }
     metadata->task.run = metadata_arrived;
     stele_shard_send(call->shard, &call->shard->node->shards[STELE_SHARD_CONTROL], &metadata->task);
 }

@@ -47,6 +47,7 @@ void stele_broker_deinit(struct stele_broker *broker)
 {
     stele_reconcile_deinit(&broker->reconcile);
     stele_broker_round_free(broker);
+    stele_nodes_unref(broker->nodes);
     stele_mem_free(broker->node->mem, broker->notes);
 }
 

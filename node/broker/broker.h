@@ -33,6 +33,10 @@ struct stele_broker {
     struct stele_reconcile reconcile;
     struct stele_moves moves;
 
+    /* broker_views.c */
+    struct stele_nodes *nodes; /* NULL: not built yet */
+    int64_t nodes_records;     /* of the image, when it was built */
+
     /* broker_settings.c */
     int64_t setting_records;            /* of the image, when settings were last applied */
     struct stele_log_config log_config; /* of a topic without overrides, computed from log_config_of */
@@ -60,6 +64,9 @@ bool stele_broker_is_idle(const struct stele_broker *broker);
 
 /** In a cluster: tells the shards of the nodes that the image names, when they are others. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_broker_tell_nodes(struct stele_broker *broker);
+/** Publishes the image as a view (node/metadata/metadata_view.h), unless the last one is current. Without memory it
+ * sets the node's `is_view_stale`, until a later call succeeds. */
+void stele_broker_publish_view(struct stele_broker *broker);
 
 void stele_broker_init_settings(struct stele_broker *broker);
 /** The configuration of a topic's logs now. Errors: INVALID_CONFIG (a setting that is not legal any more). */

@@ -15,6 +15,7 @@ void stele_node_take_limits(struct stele_node_context *node)
     node->limits.move_bytes_per_s =
         stele_settings_int(node->settings, "replica.alter.log.dirs.io.max.bytes.per.second");
     node->limits.slow_us = bounded_ms(node->settings, "slow.request.ms") * 1000;
+    node->limits.auto_creates_topics = stele_settings_bool(node->settings, "auto.create.topics.enable");
     stele_throttle_take_rates(node);
 }
 

@@ -30,6 +30,7 @@ struct stele_node_limits {
     int64_t reserve_bytes;
     int64_t retain_ms, expire_ms, checkpoint_ms;
     _Atomic int64_t slow_us; /* slow.request.ms */
+    _Atomic bool auto_creates_topics;
     int metrics_topics_max;
     int opening_max; /* partitions that one shard opens at the same time */
     int32_t replica_lag_ms;
@@ -105,6 +106,8 @@ struct stele_node_context {
     _Atomic bool has_cluster_id; /* cluster_id may be read, from before `ready` on */
     _Atomic bool is_ready;       /* clients are served */
     struct stele_listeners listeners;
+
+    _Atomic bool is_view_stale; /* there was no memory to publish the latest metadata */
 
     /* The voters' time, published by the clock monitor. The base is written first and read last. */
     _Atomic enum stele_clock_basis clock_basis;

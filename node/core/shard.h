@@ -16,6 +16,7 @@
 #include "proto/link.h"
 #include "storage/segment/file_cache.h"
 
+struct stele_metadata_view;
 struct stele_node_context;
 struct stele_partition;
 struct stele_repairs;
@@ -78,6 +79,10 @@ struct stele_shard {
     struct stele_slowlog *slowlog; /* of a data shard */
 
     struct stele_list holds; /* ranges that its connections send (handle_fetch.c) */
+
+    /* read them with stele_shard_view (node/metadata/metadata_view.h) */
+    struct stele_metadata_view *view;
+    _Atomic(struct stele_metadata_view *) next_view; /* written by the control shard */
 
     /* the data plane of a cluster */
     struct stele_nodes *nodes; /* NULL: none are known */

@@ -1,6 +1,7 @@
 #include "node/metadata/metadata_image.h"
 
 #include "base/check.h"
+#include "node/metadata/metadata_view.h"
 
 #include <string.h>
 
@@ -190,6 +191,7 @@ static void topic_free(struct stele_image *image, struct stele_image_topic *topi
     struct stele_mem *mem = image->mem;
     stele_list_remove(&topic->touched);
     stele_image__settings_drop(image, &topic->settings);
+    stele_view_topic_drop(mem, topic);
     stele_mem_free(mem, topic->partitions);
     stele_mem_free(mem, topic->name);
     stele_mem_free(mem, topic);
@@ -360,6 +362,7 @@ static enum stele_err apply_partition(struct stele_image *image, const struct st
     enum stele_err err = reserve_partition(image, topic, number);
     if (err != STELE_OK)
         return err;
+    stele_view_topic_drop(image->mem, topic);
     count(image, &topic->partitions[number], -1);
     state.unclean_epoch = unclean_epoch_of(&topic->partitions[number], record);
     topic->partitions[number].election_due_ms = 0;

@@ -51,6 +51,7 @@ struct stele_image_topic {
     struct stele_image_partition *partitions;
     int32_t partition_count, partition_capacity;
     struct stele_image_settings settings;
+    struct stele_view_topic *copy; /* shared with views (metadata_view.h); NULL: it has changed since the last one */
 
     struct stele_list touched;           /* while something of it was not looked at */
     int32_t first_touched, last_touched; /* its partitions, in the order of their records; -1: none */

@@ -295,7 +295,7 @@ static bool can_move_out(const struct node_conn *conn)
 static int walk(struct node_world *world, int at)
 {
     int count = 0;
-    for (int i = 0; i < world->shard_count; i++) {
+    for (int i = world->holds_control ? STELE_SHARD_DATA : STELE_SHARD_CONTROL; i < world->shard_count; i++) {
         for (int poster = 0; poster < POSTERS; poster++) {
             struct node_queue *queue = &world->shards[i].inbox[poster];
             if (queue->first == NULL || count++ != at)

@@ -95,6 +95,7 @@ struct node_world {
     int poster; /* whose code runs now */
     struct stele_job **jobs;
     int job_count, job_capacity;
+    bool holds_control;   /* the control shard runs no task */
     bool holds_jobs;      /* no job runs */
     bool holds_free_jobs; /* none without a lane */
 

@@ -1,6 +1,6 @@
-/* The view of the nodes that the shards of this node work by, made from the image. */
-
+/* What the shards read of the metadata: the node list and the metadata view, both built from the image. */
 #include "node/broker/broker.h"
+#include "node/metadata/metadata_view.h"
 #include "node/partition/partitions.h"
 
 #include <string.h>
@@ -51,12 +51,13 @@ static void fill(const struct stele_broker *broker, const struct stele_image_mem
     find_address(broker, member, out_known->peer_address);
 }
 
-enum stele_err stele_broker_tell_nodes(struct stele_broker *broker)
+/* Brings `broker->nodes` up to date. */
+static enum stele_err update_nodes(struct stele_broker *broker)
 {
     struct stele_mem *mem = broker->shard->env->mem;
     const struct stele_image *image = &broker->mlog->image;
     size_t count = 0, listener_count = 0, at = 0;
-    if (!broker->node->is_clustered || broker->reconcile.told_members == image->member_records)
+    if (broker->nodes != NULL && broker->nodes_records == image->member_records)
         return STELE_OK;
     for (const struct stele_image_member *member = image->members; member != NULL; member = member->next) {
         count++;
@@ -78,8 +79,39 @@ enum stele_err stele_broker_tell_nodes(struct stele_broker *broker)
     stele_mem_free(mem, listeners);
     if (nodes == NULL)
         return STELE_NO_MEMORY;
-    stele_node_tell_nodes(broker->node, nodes);
-    stele_nodes_unref(nodes);
-    broker->reconcile.told_members = image->member_records;
+    stele_nodes_unref(broker->nodes);
+    broker->nodes = nodes;
+    broker->nodes_records = image->member_records;
     return STELE_OK;
+}
+
+enum stele_err stele_broker_tell_nodes(struct stele_broker *broker)
+{
+    if (!broker->node->is_clustered || broker->reconcile.told_members == broker->mlog->image.member_records)
+        return STELE_OK;
+    enum stele_err err = update_nodes(broker);
+    if (err != STELE_OK)
+        return err;
+    stele_node_tell_nodes(broker->node, broker->nodes);
+    broker->reconcile.told_members = broker->nodes_records;
+    return STELE_OK;
+}
+
+void stele_broker_publish_view(struct stele_broker *broker)
+{
+    struct stele_node_context *node = broker->node;
+    struct stele_metadata_log *mlog = broker->mlog;
+    int32_t controller_id = node->is_clustered ? mlog->quorum.election.leader_id : node->node_id;
+    struct stele_metadata_view *view = stele_shard_view(broker->shard);
+    if (view != NULL && view->offset == mlog->applied_offset && view->controller_id == controller_id) {
+        node->is_view_stale = false;
+        return;
+    }
+    view = update_nodes(broker) == STELE_OK
+               ? stele_metadata_view_new(&mlog->image, broker->nodes, mlog->applied_offset, controller_id)
+               : NULL;
+    if (view != NULL)
+        stele_metadata_view_publish(node, view);
+    node->is_view_stale = view == NULL;
+    stele_metadata_view_unref(view);
 }

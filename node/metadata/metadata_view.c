@@ -1,0 +1,145 @@
+#include "node/metadata/metadata_view.h"
+
+#include <string.h>
+
+static void topic_unref(struct stele_mem *mem, struct stele_view_topic *copy)
+{
+    if (copy != NULL && --copy->refs == 0)
+        stele_mem_free(mem, copy);
+}
+
+void stele_view_topic_drop(struct stele_mem *mem, struct stele_image_topic *topic)
+{
+    topic_unref(mem, topic->copy);
+    topic->copy = NULL;
+}
+
+static const int32_t *copy_ids(int32_t **at, const struct stele_node_set *set)
+{
+    int32_t *ids = *at;
+    memcpy(ids, set->ids, (size_t)set->count * sizeof(*ids));
+    *at += set->count;
+    return ids;
+}
+
+/* One block: the header, the partitions, their node ids, the name. */
+static struct stele_view_topic *copy_topic(struct stele_mem *mem, const struct stele_image_topic *topic)
+{
+    size_t count = (size_t)topic->partition_count, id_count = 0, name_bytes = strlen(topic->name) + 1;
+    for (size_t i = 0; i < count; i++)
+        id_count += (size_t)topic->partitions[i].state.replicas.count + (size_t)topic->partitions[i].state.isr.count;
+    struct stele_view_topic *copy = stele_mem_alloc(mem, STELE_MEM_METADATA,
+                                                    sizeof(*copy) + count * sizeof(struct stele_metadata_partition) +
+                                                        id_count * sizeof(int32_t) + name_bytes);
+    if (copy == NULL)
+        return NULL;
+    struct stele_metadata_partition *partitions = (void *)(copy + 1);
+    int32_t *ids = (void *)(partitions + count);
+    for (size_t i = 0; i < count; i++) {
+        const struct stele_partition_state *state = &topic->partitions[i].state;
+        partitions[i] = (struct stele_metadata_partition){.partition = (int32_t)i,
+                                                          .leader_id = state->leader_id,
+                                                          .leader_epoch = state->leader_epoch,
+                                                          .replica_count = (size_t)state->replicas.count,
+                                                          .isr_count = (size_t)state->isr.count};
+        partitions[i].replicas = copy_ids(&ids, &state->replicas);
+        partitions[i].isr = copy_ids(&ids, &state->isr);
+    }
+    copy->refs = 1;
+    copy->name_hash = topic->by_name.hashv;
+    copy->topic = (struct stele_metadata_topic){.name = memcpy(ids, topic->name, name_bytes),
+                                                .topic_id = topic->topic_id,
+                                                .partitions = partitions,
+                                                .partition_count = count};
+    return copy;
+}
+
+static void add_topic(struct stele_metadata_view *view, struct stele_view_topic *copy)
+{
+    size_t slot = copy->name_hash & view->index_mask;
+    while (view->index[slot] != 0)
+        slot = (slot + 1) & view->index_mask;
+    copy->refs++;
+    view->topics[view->topic_count++] = copy;
+    view->index[slot] = (uint32_t)view->topic_count;
+}
+
+struct stele_metadata_view *stele_metadata_view_new(struct stele_image *image, struct stele_nodes *nodes,
+                                                    int64_t offset, int32_t controller_id)
+{
+    size_t count = (size_t)stele_image_topic_count(image), slots = 1;
+    while (slots <= 2 * count) /* more than half stay free, so every search ends */
+        slots *= 2;
+    struct stele_metadata_view *view = stele_mem_alloc(
+        image->mem, STELE_MEM_METADATA, sizeof(*view) + count * sizeof(void *) + slots * sizeof(uint32_t));
+    if (view == NULL)
+        return NULL;
+    view->mem = image->mem;
+    view->refs = 1;
+    view->offset = offset;
+    view->controller_id = controller_id;
+    view->nodes = stele_nodes_ref(nodes);
+    view->index = (void *)&view->topics[count];
+    view->index_mask = slots - 1;
+    for (struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
+        if (topic->copy == NULL)
+            topic->copy = copy_topic(image->mem, topic);
+        if (topic->copy == NULL) {
+            stele_metadata_view_unref(view);
+            return NULL;
+        }
+        add_topic(view, topic->copy);
+    }
+    return view;
+}
+
+struct stele_metadata_view *stele_metadata_view_ref(struct stele_metadata_view *view)
+{
+    view->refs++;
+    return view;
+}
+
+void stele_metadata_view_unref(struct stele_metadata_view *view)
+{
+    if (view == NULL || --view->refs > 0)
+        return;
+    for (size_t i = 0; i < view->topic_count; i++)
+        topic_unref(view->mem, view->topics[i]);
+    stele_nodes_unref(view->nodes);
+    stele_mem_free(view->mem, view);
+}
+
+const struct stele_metadata_topic *stele_metadata_view_topic(const struct stele_metadata_view *view, const char *name)
+{
+    unsigned hash = 0;
+    HASH_VALUE(name, strlen(name), hash);
+    for (size_t slot = hash & view->index_mask; view->index[slot] != 0; slot = (slot + 1) & view->index_mask) {
+        const struct stele_view_topic *copy = view->topics[view->index[slot] - 1];
+        if (copy->name_hash == hash && strcmp(copy->topic.name, name) == 0)
+            return &copy->topic;
+    }
+    return NULL;
+}
+
+/* `next_view` owns a reference, and whoever takes the pointer out owns that reference. */
+
+void stele_metadata_view_publish(struct stele_node_context *node, struct stele_metadata_view *view)
+{
+    for (int i = 0; i < node->shard_count; i++)
+        stele_metadata_view_unref(atomic_exchange(&node->shards[i].next_view, stele_metadata_view_ref(view)));
+}
+
+struct stele_metadata_view *stele_shard_view(struct stele_shard *shard)
+{
+    if (shard->next_view != NULL) {
+        stele_metadata_view_unref(shard->view);
+        shard->view = atomic_exchange(&shard->next_view, NULL);
+    }
+    return shard->view;
+}
+
+void stele_shard_view_deinit(struct stele_shard *shard)
+{
+    stele_metadata_view_unref(stele_shard_view(shard));
+    shard->view = NULL;
+}

@@ -1,0 +1,54 @@
+/* An immutable, reference-counted copy of what the metadata says about nodes, topics and partitions. The control shard
+ * builds one after each change and publishes it; every shard reads its own without a lock or a message.
+ *
+ * Invariants
+ *  1. A view is published before any response that rests on its change leaves the control shard, so no shard reads an
+ *     older view after that response. If there was no memory for the view, the node's `is_view_stale` is set instead.
+ *  2. Views share the topics that did not change. Building one takes time in proportion to the number of topics plus
+ *     the partitions of the topics that changed. */
+#ifndef STELE_NODE_METADATA_METADATA_VIEW_H
+#define STELE_NODE_METADATA_METADATA_VIEW_H
+
+#include "node/core/context.h"
+#include "node/metadata/metadata_image.h"
+
+struct stele_view_topic {
+    _Atomic int32_t refs;
+    unsigned name_hash;
+    struct stele_metadata_topic topic; /* as a Metadata response has it; it points into this block */
+};
+
+struct stele_metadata_view {
+    struct stele_mem *mem;
+    _Atomic int32_t refs;
+    int64_t offset;        /* of the metadata log, up to which it holds the records */
+    int32_t controller_id; /* STELE_NO_NODE: not known */
+    struct stele_nodes *nodes;
+    uint32_t *index; /* open addressing by name: a position in `topics` plus one, or 0 */
+    size_t index_mask;
+    size_t topic_count;
+    struct stele_view_topic *topics[]; /* oldest first */
+};
+
+/** On the image's shard: a view with one reference, which takes one of `nodes`. Caches each topic's copy in the image.
+ * NULL: no memory. */
+STELE_MUST_CHECK struct stele_metadata_view *
+stele_metadata_view_new(struct stele_image *image, struct stele_nodes *nodes, int64_t offset, int32_t controller_id);
+/** From any thread. */
+struct stele_metadata_view *stele_metadata_view_ref(struct stele_metadata_view *view);
+/** From any thread. NULL is fine. */
+void stele_metadata_view_unref(struct stele_metadata_view *view);
+/** Borrowed from the view. NULL: there is no such topic. */
+const struct stele_metadata_topic *stele_metadata_view_topic(const struct stele_metadata_view *view, const char *name);
+
+/** On the control shard: makes `view` the one that every shard reads from now on. Takes references of its own. */
+void stele_metadata_view_publish(struct stele_node_context *node, struct stele_metadata_view *view);
+/** On `shard`: the latest published view, or NULL before the first. Borrowed until the next call for that shard. */
+struct stele_metadata_view *stele_shard_view(struct stele_shard *shard);
+/** When the node is freed: drops the shard's references. */
+void stele_shard_view_deinit(struct stele_shard *shard);
+
+/** For the image: drops the cached copy of a topic that changes or goes. */
+void stele_view_topic_drop(struct stele_mem *mem, struct stele_image_topic *topic);
+
+#endif
