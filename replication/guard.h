@@ -1,5 +1,5 @@
 /* What tests need of the machines, and the product does not have: guards that can be switched off one at a time, to
- * prove that the simulators notice (docs/tests.md lists them), and marks of the places that a run reached.
+ * prove that the simulators notice (docs/simulator.md lists them), and marks of the places that a run reached.
  *
  * A guard is written as `if (STELE_GUARD(18) ? offset > start : offset >= start)`, the mutation's number its argument.
  * In the product it is the constant true. A simulator compiles the machine's sources itself with STELE_MUTATIONS
