@@ -10,7 +10,7 @@ help:
 	@echo "make install    programs, library, header, manual pages and completion under PREFIX (/usr/local)"
 	@echo "make bench      measurements"
 	@echo "make bench-node   what a node costs, and what its clients notice of cold reads"
-	@echo "make bench-vs-kafka   one node beside a node of Kafka, and three beside three"
+	@echo "make bench-vs-kafka   compare three nodes with three Kafka nodes"
 
 build:
 	@tools/deps.sh build
@@ -56,9 +56,11 @@ bench-node: bench-programs
 	@bench/node.sh
 	@bench/cold-reads.sh
 
-bench-vs-kafka: bench-programs
-	@bench/vs-kafka.sh
-	@bench/vs-kafka-three.sh
+# The packages come first: CMake builds bench_load only if it finds librdkafka.
+bench-vs-kafka:
+	@tools/deps.sh full
+	@$(MAKE) --no-print-directory bench-programs
+	@bench/vs_kafka.py
 
 format:
 	@git ls-files '*.c' '*.h' | xargs clang-format -i

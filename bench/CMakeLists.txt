@@ -2,7 +2,7 @@
 add_library(stele_bench STATIC bench_peer.c bench_sink.c bench_util.c)
 target_link_libraries(stele_bench PRIVATE stele_flags PUBLIC stele::host stele::storage)
 
-foreach(topic append bare codecs fetch flush gap producers read recovery requests timers)
+foreach(topic append codecs fetch flush read recovery requests timers)
     add_executable(bench_${topic} bench_${topic}.c)
     target_link_libraries(bench_${topic} PRIVATE stele_flags stele_bench)
     add_test(NAME bench_${topic} COMMAND bench_${topic} --quick)
@@ -14,3 +14,10 @@ add_dependencies(bench_requests steled)
 # The page cache of files, for cold-reads.sh.
 add_executable(bench_cache bench_cache.c)
 target_link_libraries(bench_cache PRIVATE stele_flags)
+
+# The load generator of vs_kafka.py. It needs running clusters, so it has no test.
+pkg_check_modules(RDKAFKA QUIET IMPORTED_TARGET rdkafka)
+if(RDKAFKA_FOUND)
+    add_executable(bench_load bench_load.c bench_load_kafka.c bench_load_stele.c)
+    target_link_libraries(bench_load PRIVATE stele_flags stele_bench PkgConfig::RDKAFKA)
+endif()

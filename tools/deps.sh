@@ -6,7 +6,7 @@ set -euo pipefail
 
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev python3 zstd)
-test=(clang clang-format clang-tidy shellcheck python3-venv libclang-rt-14-dev binutils tar)
+test=(clang clang-format clang-tidy shellcheck python3-venv libclang-rt-14-dev binutils tar librdkafka-dev)
 
 want=("${build[@]}")
 [ "${1:-build}" != long ] || want+=(valgrind debootstrap)
