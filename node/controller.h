@@ -1,9 +1,5 @@
 /* Owns the subsystems of the control shard, connects them, and starts and stops them in order. Only the files beside
- * this one, and tests, may include it.
- *
- * Invariants
- *  1. Every call on the log directories is a job of one lane, so two never overlap; the loop keeps what they said.
- * States: NEW -> STARTING (start) -> SERVING | FAILED, SERVING -> STOPPING (stop) -> STOPPED. */
+ * this one, and tests, may include it. */
 #ifndef STELE_NODE_CONTROLLER_H
 #define STELE_NODE_CONTROLLER_H
 

@@ -6,7 +6,7 @@ enum { BLOCK_IDS = 1000 };
 
 struct asking {
     struct stele_task task;
-    struct stele_list link; /* in asking of the controller */
+    struct stele_list link; /* in `asking` of the producer ids */
     struct stele_server_call *call;
 };
 

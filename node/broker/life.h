@@ -43,8 +43,7 @@ void stele_life_look(struct stele_life *life);
 void stele_life_look_at_directories(struct stele_life *life);
 /** A connection with that node closed: when it is the controller, it may doubt this one. */
 void stele_life_shaken(struct stele_life *life, int32_t node_id);
-/** Asks the controller to let this node go, while it serves on; then the broker's `left` is called, perhaps inside.
- */
+/** Asks the controller to let this node go, while it serves on; then calls the broker's `left`, perhaps inside. */
 void stele_life_leave(struct stele_life *life);
 /** Sends nothing any more; before the peers' end. */
 void stele_life_end(struct stele_life *life);

@@ -1,5 +1,5 @@
 /* Makes the partitions of this node what the image says, on every node: those that name it as a replica get a place and
- * are opened, they are handed each new state, and the others are removed with their directories. Belongs to the broker
+ * are opened, they are handed each new state, and the others are removed with their directories. Belongs to the control
  * shard; the same code runs in a cluster and on a node that is alone.
  *
  * Invariants
@@ -42,8 +42,8 @@ struct stele_local {
     struct stele_move *move;               /* between log directories (node/broker/moves.h); NULL: none */
     struct stele_reconcile *reconcile;
     enum stele_err open_err; /* when OPEN: the result of the first attempt to open it */
-    struct stele_list failed_link,
-        damaged_link; /* in the lists of node/broker/isr_wishes.h, while it has a partition */
+    /* In the lists of node/broker/isr_wishes.h, while it has a partition. */
+    struct stele_list failed_link, damaged_link;
 };
 
 /** Waits until partitions of a topic are here what the image says of them: open, or gone with their names; not longer

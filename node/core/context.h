@@ -55,8 +55,8 @@ struct stele_checkpoint_wait {
 
 struct stele_isr_wish;
 
-/** The control plane as the data shards see it; called on the control shard. NULL: it is not there, wishes are answered
- * NOT_CONTROLLER. */
+/** How partitions reach the broker layer; called on the control shard. The first three are NULL outside a cluster, and
+ * ISR changes then get NOT_CONTROLLER. */
 struct stele_cluster_hooks {
     /** In the order in which one shard sent them. At the end of the node nobody is to be answered any more. */
     void (*isr_wish)(void *arg, struct stele_isr_wish *wish);
@@ -97,8 +97,8 @@ struct stele_node_context {
     int64_t began_us;                 /* monotonic, when the node was created */
 
     /* Constant from `ready` on. */
-    bool is_clustered; /* it has or waits for peers; set before the first connection is accepted */
-    struct stele_log_dirs *log_dirs;
+    bool is_clustered;               /* it has or waits for peers; set before the first connection is accepted */
+    struct stele_log_dirs *log_dirs; /* calls that touch the disk go through stele_node_dirs_job */
     struct stele_dir_state *dirs;
     char **dir_paths;
     int dir_count;
