@@ -67,7 +67,7 @@ static double now_s(void)
 static void read_paced(int fd, char *bytes, double mb_a_second, double *inout_due_s)
 {
     for (int64_t pos = 0; pread(fd, bytes, READ_BYTES, pos) > 0; pos += READ_BYTES) {
-        *inout_due_s += READ_BYTES / 1e6 / mb_a_second;
+        *inout_due_s += (double)READ_BYTES / 1e6 / mb_a_second;
         double wait_s = *inout_due_s - now_s();
         struct timespec wait = {.tv_sec = (time_t)wait_s, .tv_nsec = (long)((wait_s - (double)(time_t)wait_s) * 1e9)};
         if (wait_s > 0)

@@ -196,7 +196,7 @@ static void run_paced(struct bench_world *world, const struct flush_row *row, do
     int count = 0;
     bench_require(us != NULL, "samples");
     open_case(world, &c);
-    double interval = (double)c.batch->count / PACED_BYTES_PER_S, began = bench_now_s();
+    double interval = (double)c.batch->count / (double)PACED_BYTES_PER_S, began = bench_now_s();
     while (count < SAMPLES_MAX) {
         struct stele_appended appended;
         double due = began + count * interval;

@@ -108,7 +108,7 @@ static double run_wheel(int timers, const int64_t *deadlines, const int *picks)
         if (stele_timer_arm(wheel, timer, deadlines[i]) != STELE_OK)
             abort();
     }
-    double ns = (now_ns() - from) / OPERATIONS;
+    double ns = (now_ns() - from) / (double)OPERATIONS;
     stele_timing_wheel_free(wheel);
     free(all);
     return ns;
@@ -126,7 +126,7 @@ static double run_heap(int timers, const int64_t *deadlines, const int *picks)
         heap_cancel(&heap, picks[i]);
         heap_add(&heap, picks[i], deadlines[i]);
     }
-    double ns = (now_ns() - from) / OPERATIONS;
+    double ns = (now_ns() - from) / (double)OPERATIONS;
     free(heap.deadlines);
     free(heap.items);
     free(heap.places);

@@ -208,7 +208,7 @@ static void view_buckets(const struct stele_cli *cli, const cJSON *histogram, en
     cJSON_ArrayForEach(bucket, buckets)
     {
         int64_t count = stele_document_get(bucket, "count", 0);
-        int width = (int)((double)count * BAR_WIDTH / (double)most);
+        int width = (int)((double)count * (double)BAR_WIDTH / (double)most);
         (void)stele_view_cell(bucket, &column, cli->is_exact, text, sizeof(text));
         printf("  %14s  %12lld  %.*s\n", text, (long long)count, width == 0 && count > 0 ? 1 : width, bar);
     }
