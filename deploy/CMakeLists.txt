@@ -15,7 +15,14 @@ if(NOT STELE_SANITIZE) # a sanitizer's symbols are the program's
 endif()
 set_target_properties(stele_shared PROPERTIES OUTPUT_NAME stele VERSION ${PROJECT_VERSION} SOVERSION 0
     EXPORT_NAME stele LINK_DEPENDS ${map} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib LINKER_LANGUAGE C)
-target_include_directories(stele_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+# A parent project (FetchContent, add_subdirectory) gets the public header only, and the installed package's target names.
+set(public_headers ${PROJECT_BINARY_DIR}/include)
+file(MAKE_DIRECTORY ${public_headers})
+file(CREATE_LINK ${PROJECT_SOURCE_DIR}/client/stele.h ${public_headers}/stele.h SYMBOLIC COPY_ON_ERROR)
+target_include_directories(stele_shared INTERFACE
+    $<BUILD_INTERFACE:${public_headers}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+add_library(stele::stele ALIAS stele_shared)
+
 # One object in which only the public names are left, so that a program's own names cannot meet ours.
 set(static ${PROJECT_BINARY_DIR}/lib/libstele.a)
 set(object ${CMAKE_CURRENT_BINARY_DIR}/libstele.o)
@@ -30,6 +37,12 @@ add_custom_command(OUTPUT ${static}
     DEPENDS stele_client stele_client_host stele_host stele_proto proto_messages stele_base
     COMMAND_EXPAND_LISTS VERBATIM)
 add_custom_target(stele_static ALL DEPENDS ${static})
+add_library(stele_archive INTERFACE)
+add_dependencies(stele_archive stele_static)
+target_include_directories(stele_archive INTERFACE ${public_headers})
+target_link_libraries(stele_archive INTERFACE ${static} PkgConfig::EVENT PkgConfig::PROTOBUF_C PkgConfig::ISAL
+    PkgConfig::ZLIB PkgConfig::LZ4 PkgConfig::ZSTD ${SNAPPY_LIBRARY} -pthread)
+add_library(stele::stele_static ALIAS stele_archive)
 
 add_custom_target(stele_product DEPENDS steled stele stele_shared stele_static)
 
