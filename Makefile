@@ -1,16 +1,21 @@
-# Thin: the real build is CMake's. `make demo` and `make test` install what is missing on a Debian machine.
-.PHONY: help demo test test-long build configure-tests sim test-programs bench-programs install bench bench-node bench-vs-kafka format clean
+# A front end for CMake and tools/. On Debian, each target first installs the packages that it needs.
+.PHONY: help build install demo sim check test test-full test-long bench bench-node bench-vs-kafka format clean \
+	configure-tests test-programs bench-programs
+# The targets share build/release, and Ninja already uses every core.
+.NOTPARALLEL:
 
 help:
-	@echo "make demo       build, load a real file into three nodes, kill leaders and all in the middle, compare every replica"
-	@echo "make test       every check that fits into 35 minutes"
-	@echo "make test-long  what takes hours: fuzzers, crashes, seeds, valgrind"
-	@echo "make build      build/bin/steled, build/bin/stele and libstele"
-	@echo "make sim        the simulator, build/bin/stele-sim"
-	@echo "make install    programs, library, header, manual pages and completion under PREFIX (/usr/local)"
-	@echo "make bench      measurements"
-	@echo "make bench-node   what a node costs, and what its clients notice of cold reads"
-	@echo "make bench-vs-kafka   compare three nodes with three Kafka nodes"
+	@echo "make build           build/bin/steled, build/bin/stele and libstele"
+	@echo "make install         programs, library, header, manual pages and completion under PREFIX (/usr/local)"
+	@echo "make demo            load a file into three nodes, kill nodes during the load, compare every replica"
+	@echo "make sim             the simulator, build/bin/stele-sim"
+	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
+	@echo "make test            all unit tests, lint and the main process tests: under 10 minutes"
+	@echo "make test-full       what make test leaves out: sanitizers, clang, fuzzers, 1,000 seeds, mutations, process tests"
+	@echo "make test-long       longer fuzzing, more crashes and seeds, valgrind, containers: about three hours"
+	@echo "make bench           measure each component"
+	@echo "make bench-node      measure a node's resource use and the effect of cold reads"
+	@echo "make bench-vs-kafka  compare three nodes with three Kafka nodes"
 
 build:
 	@tools/deps.sh build
@@ -18,20 +23,6 @@ build:
 	@cmake --build build/release --target stele_product
 	@mkdir -p build/bin
 	@cp -f build/release/bin/steled build/release/bin/stele build/bin/
-
-configure-tests: build
-	@tools/deps.sh dev
-	@cmake --preset release -DSTELE_BUILD_TESTS=ON >/dev/null
-
-sim: configure-tests
-	@cmake --build build/release --target sim_cluster
-	@cp -f build/release/bin/stele-sim build/bin/
-
-test-programs: sim
-	@cmake --build build/release --target flips write_logs
-
-bench-programs: configure-tests
-	@cmake --build build/release --target bench/all
 
 # PREFIX=... chooses where; DESTDIR=... puts all under a directory first, as packages want it.
 PREFIX ?= /usr/local
@@ -41,9 +32,32 @@ install: build
 demo: build
 	@deploy/demo.sh
 
+configure-tests: build
+	@tools/deps.sh dev
+	@cmake --preset release -DSTELE_BUILD_TESTS=ON >/dev/null
+
+sim: configure-tests
+	@cmake --build build/release --target sim_cluster
+	@cp -f build/release/bin/stele-sim build/bin/
+
+# The programs that the test_*.sh scripts run.
+test-programs: sim
+	@cmake --build build/release --target flips write_logs
+
+bench-programs: configure-tests
+	@cmake --build build/release --target bench/all
+
+check:
+	@tools/deps.sh test
+	@tools/test.sh --changed
+
 test:
 	@tools/deps.sh test
 	@tools/test.sh
+
+test-full:
+	@tools/deps.sh full
+	@tools/test.sh --full
 
 test-long:
 	@tools/deps.sh long
@@ -63,7 +77,7 @@ bench-vs-kafka:
 	@bench/vs_kafka.py
 
 format:
-	@git ls-files '*.c' '*.h' | xargs clang-format -i
+	@git ls-files --cached --others --exclude-standard '*.c' '*.h' | xargs clang-format -i
 
 clean:
 	@rm -rf build

@@ -35,7 +35,7 @@ target_link_libraries(sim_log_crash PRIVATE stele_flags stele_test_support stele
 add_test(NAME sim_log_crash COMMAND sim_log_crash)
 set_tests_properties(sim_log_crash PROPERTIES LABELS sim TIMEOUT 600)
 
-set(sim_cluster_sources
+add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_book.c
     sim/cluster/cluster_client.c
     sim/cluster/cluster_config.c
@@ -59,10 +59,10 @@ set(sim_cluster_sources
     sim/node/node_rot.c
     sim/node/node_script.c
     sim/node/node_synced.c
-    sim/cluster/sim_cluster.c
     sim/node/sim_node.c)
-add_executable(sim_cluster ${sim_cluster_sources})
-target_link_libraries(sim_cluster PRIVATE stele_flags stele::sim_world stele::storage)
+target_link_libraries(sim_cluster_objects PRIVATE stele_flags PUBLIC stele::sim_world stele::storage)
+add_executable(sim_cluster sim/cluster/sim_cluster.c)
+target_link_libraries(sim_cluster PRIVATE stele_flags sim_cluster_objects)
 set_target_properties(sim_cluster PROPERTIES OUTPUT_NAME stele-sim)
 add_test(NAME sim_node COMMAND sim_cluster --one-node)
 add_test(NAME sim_cluster COMMAND sim_cluster --seeds 40)
@@ -90,13 +90,13 @@ set_tests_properties(sim_config sim_config_piped sim_config_clients sim_config_p
 
 # The same with guards that can be switched off (replication/guard.h), and what test_mutations.sh finds with each.
 if(TARGET stele_guarded)
-    add_executable(sim_mutations ${sim_cluster_sources})
+    add_executable(sim_mutations sim/cluster/sim_cluster.c)
     target_compile_definitions(sim_mutations PRIVATE STELE_MUTATIONS)
-    target_link_libraries(sim_mutations PRIVATE stele_flags stele_guarded stele::sim_world stele::storage)
+    target_link_libraries(sim_mutations PRIVATE stele_flags stele_guarded sim_cluster_objects)
     set_target_properties(sim_mutations PROPERTIES OUTPUT_NAME stele-sim-mutations)
     set(test_mutations ${CMAKE_CURRENT_SOURCE_DIR}/sim/test_mutations.sh)
     add_test(NAME sim_mutations COMMAND ${test_mutations} --quick ${CMAKE_BINARY_DIR}/bin)
-    set_tests_properties(sim_mutations PROPERTIES LABELS sim TIMEOUT 600)
+    set_tests_properties(sim_mutations PROPERTIES LABELS sim TIMEOUT 600 COST 1000) # long and serial: start it first
     add_test(NAME sim_mutations_long COMMAND ${test_mutations} ${CMAKE_BINARY_DIR}/bin)
     set_tests_properties(sim_mutations_long PROPERTIES LABELS long TIMEOUT 7200)
 endif()

@@ -1,48 +1,93 @@
-# Sourced by test.sh and test-long.sh: runs checks one after another and sums them up.
+# shellcheck shell=bash
+# Sourced by test.sh and test-long.sh: runs checks, keeps their output in build/logs, and prints the summary.
+# STELE_SKIPS_FAIL=1 turns a skipped check into a failure, unless Maven Central is unreachable.
 set -uo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 jobs=$(nproc)
-passed=0 failed=0 skipped=0 unexcused=0 failures=() skips=()
+passed=0 unexcused=0 failures=() skips=() results=()
+background_pid='' background_name=''
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+trap '[ -z "$background_pid" ] || kill -- "-$background_pid" 2>/dev/null; rm -rf "$work"' EXIT
 began=$SECONDS
+mkdir -p build/logs
 
-# check NAME COMMAND...: exit 0 passes, 77 is skipped (the last line says why), anything else fails.
-check() {
-    local name=$1 log=$work/log from=$SECONDS status
-    shift
-    "$@" >"$log" 2>&1
-    status=$?
-    if [ $status -eq 0 ]; then
-        passed=$((passed + 1))
-        printf 'ok    %-28s %4d s   %s\n' "$name" $((SECONDS - from)) "$(grep -E '^[0-9]+% tests passed' "$log" | tail -n 1)"
-        grep -oE 'reached: .*' "$log" | sed 's/^/      /'
-    elif [ $status -eq 77 ]; then
-        skipped=$((skipped + 1))
-        skips+=("$name: $(tail -n 1 "$log")")
-        tail -n 1 "$log" | grep -q '^Maven Central does not answer' || unexcused=$((unexcused + 1))
-        printf 'skip  %-28s\n' "$name"
-    else
-        failed=$((failed + 1))
-        failures+=("$name")
-        printf 'FAIL  %-28s %4d s\n' "$name" $((SECONDS - from))
-        tail -n 60 "$log" | sed 's/^/      /'
-    fi
+log_of() { echo "build/logs/${1//\//_}.log"; }
+
+# record NAME STATUS SECONDS: status 0 passes, 77 is a skip (the last line of the log says why), any other fails.
+record() {
+    local name=$1 result reason
+    case $2 in
+    0) result=ok passed=$((passed + 1)) ;;
+    77)
+        result=skip reason=$(tail -n 1 "$(log_of "$name")")
+        skips+=("$name: $reason")
+        [[ $reason == 'Maven Central does not answer'* ]] || unexcused=$((unexcused + 1))
+        ;;
+    *) result=FAIL failures+=("$name") ;;
+    esac
+    results+=("$(printf '%-4s %5d s  %s' "$result" "$3" "$name")")
+    echo "${results[-1]}"
 }
 
-build() { cmake --preset "$1" && cmake --build "build/$1" -j "$jobs"; }
+# check NAME COMMAND...
+check() {
+    local from=$SECONDS
+    "${@:2}" >"$(log_of "$1")" 2>&1
+    record "$1" $? $((SECONDS - from))
+}
 
-# The last line of a script; its status is that of the run.
-summary() {
-    echo
-    if [ ${#skips[@]} -gt 0 ]; then
-        echo "skipped:"
-        printf '  %s\n' "${skips[@]}"
-    else
-        echo "skipped: nothing"
+# start_in_background NAME COMMAND...: starts a check under SCHED_IDLE, which every other process preempts at once.
+# The check must not depend on timing, open ports or load the disk. One at a time; wait_for_background records it.
+start_in_background() {
+    local from=$SECONDS
+    background_name=$1
+    set -m # A process group of its own lets the EXIT trap stop its children too.
+    (
+        chrt --idle --pid 0 "$BASHPID" && "${@:2}"
+        echo "$? $((SECONDS - from))" >"$work/background"
+    ) >"$(log_of "$1")" 2>&1 </dev/null &
+    background_pid=$!
+    set +m
+}
+
+wait_for_background() {
+    local status=1 seconds=0
+    [ -n "$background_pid" ] || return 0
+    wait "$background_pid"
+    read -r status seconds <"$work/background" && rm "$work/background"
+    background_pid=''
+    record "$background_name" "$status" "$seconds"
+}
+
+# build PRESET [TARGET...]: without targets, builds those that CMakePresets.json names for the preset.
+build() { cmake --preset "$1" && cmake --build --preset "$1" -j "$jobs" ${2:+--target "${@:2}"}; }
+
+# excerpt LOG BYTES: the first errors and the end of a log, without the progress lines of Ninja and CTest.
+excerpt() {
+    grep -avE '^\[[0-9]+/[0-9]+\] |^ +Start +[0-9]+: |Test +#[0-9]+: .* Passed |^\[ +(RUN|OK) +\]|^$' "$1" |
+        cut -c 1-240 >"$work/excerpt"
+    if [ "$(wc -c <"$work/excerpt")" -le "$2" ]; then
+        cat "$work/excerpt"
+        return
     fi
-    [ ${#failures[@]} -eq 0 ] || { echo "failed:"; printf '  %s\n' "${failures[@]}"; }
-    echo "took $((SECONDS - began)) s"
-    echo "$passed passed, $failed failed, $skipped skipped"
-    [ $failed -eq 0 ] && { [ $unexcused -eq 0 ] || [ -z "${STELE_SKIPS_FAIL:-}" ]; }
+    grep -aE -m 4 -A 4 'error:|ERROR|FAILED|WARNING: Thread|\*\*\*|[Aa]ssert|^seed [0-9]+ failed' "$work/excerpt" |
+        head -c $(($2 / 3))
+    printf '\n[...]\n'
+    tail -c $(($2 * 2 / 3)) "$work/excerpt" | tail -n +2
+}
+
+# Prints the failures and then the time of each check, in about 10 kB, because CI keeps only the end of the output.
+# Returns the status of the run.
+summary() {
+    local name
+    wait_for_background
+    for name in "${failures[@]}"; do
+        printf '\n=== %s failed; full output in %s\n' "$name" "$(log_of "$name")"
+        excerpt "$(log_of "$name")" $((7500 / ${#failures[@]}))
+    done
+    printf '\n=== summary\n'
+    printf '%s\n' "${results[@]}"
+    [ ${#skips[@]} -eq 0 ] || printf 'skipped %s\n' "${skips[@]}"
+    echo "$passed passed, ${#failures[@]} failed, ${#skips[@]} skipped in $((SECONDS - began)) s"
+    [ ${#failures[@]} -eq 0 ] && { [ $unexcused -eq 0 ] || [ -z "${STELE_SKIPS_FAIL:-}" ]; }
 }

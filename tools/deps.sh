@@ -1,26 +1,34 @@
 #!/usr/bin/env bash
-# Installs what is missing on a Debian machine:  deps.sh build|test|long|docker
-# build: what compiling and running needs. test: sanitizers, clang, and a JDK with Maven for Kafka's own tools. long: valgrind and debootstrap too.
-# docker: what deploy/test.sh needs, and nothing else.
+# Installs the missing packages on Debian 12 or 13:  deps.sh [LEVEL]. Each level but docker includes those above it.
+#   build    compiling and running Stele (default)
+#   dev      cmocka, for STELE_BUILD_TESTS
+#   test     the linters, and librdkafka for the benchmark client
+#   full     clang, its sanitizers, and a JDK with Maven for Kafka's tools
+#   long     valgrind and debootstrap
+#   docker   only what deploy/test.sh needs
 set -euo pipefail
 
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev python3 zstd)
-test=(clang clang-format clang-tidy shellcheck python3-venv libclang-rt-14-dev binutils tar librdkafka-dev)
+dev=("${build[@]}" libcmocka-dev)
+test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev)
+full=("${test[@]}" clang libclang-rt-dev)
+command -v javac >/dev/null || full+=(default-jdk-headless)
+command -v mvn >/dev/null || full+=(maven)
 
-want=("${build[@]}")
-[ "${1:-build}" != long ] || want+=(valgrind debootstrap)
-if [ "${1:-build}" = docker ]; then
+case ${1:-build} in
+build) want=("${build[@]}") ;;
+dev) want=("${dev[@]}") ;;
+test) want=("${test[@]}") ;;
+full) want=("${full[@]}") ;;
+long) want=("${full[@]}" valgrind debootstrap) ;;
+docker)
     want=(debootstrap)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
-elif [ "${1:-build}" = dev ]; then
-    want+=(libcmocka-dev)
-elif [ "${1:-build}" != build ]; then
-    want+=(libcmocka-dev "${test[@]}")
-    command -v javac >/dev/null || want+=(openjdk-17-jdk-headless)
-    command -v mvn >/dev/null || want+=(maven)
-fi
+    ;;
+*) echo "usage: deps.sh build|dev|test|full|long|docker" >&2 && exit 2 ;;
+esac
 
 missing=()
 for package in "${want[@]}"; do

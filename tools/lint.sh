@@ -1,19 +1,80 @@
 #!/usr/bin/env bash
-# Lints every C, shell and Python file that is not in tools/lint-exempt.txt, the files of release 0.3.0.
-# Needs the generated headers and compile commands of a build:  lint.sh [BUILD DIRECTORY]  (build/clang)
+# Checks the format of every C file, and lints every C, shell and Python file that tools/lint-exempt.txt does not list.
+# Covers untracked files too. Needs the generated headers and compile commands of a build.
+#   lint.sh [--changed] [BUILD DIRECTORY]      default: build/dev
+# --changed: only the files that changed since the last run that passed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-build=${1:-build/clang}
-venv=build/lint-venv
-new_files() { git ls-files "$@" | { grep -vxFf tools/lint-exempt.txt || true; }; }
+only_changed=false
+[ "${1:-}" != --changed ] || { only_changed=true && shift; }
+build=${1:-build/dev}
+state=build/lint venv=build/lint-venv exempt_list=tools/lint-exempt.txt
+status=0
 
-if [ ! -x "$venv/bin/mypy" ]; then
+mkdir -p "$state"
+touch "$state/started"
+declare -A exempt
+while read -r file; do
+    exempt[$file]=1
+    [ -f "$file" ] || { echo "error: $exempt_list names $file, which does not exist" && status=1; }
+done <"$exempt_list"
+
+git ls-files -z --cached --others --exclude-standard -- ':!*/corpus/*' >"$state/files"
+mapfile -d '' files <"$state/files"
+if $only_changed && [ -f "$state/passed" ] &&
+    [ -z "$(find tools/lint.sh .clang-{format,tidy} -cnewer "$state/passed")" ]; then
+    # The change time also catches a file that was renamed.
+    mapfile -d '' files < <(find "${files[@]}" -maxdepth 0 -cnewer "$state/passed" -print0 2>/dev/null)
+fi
+
+formatted=() sources=() headers=() shell=() python=() typed=()
+for file in "${files[@]}"; do
+    [ -f "$file" ] || continue
+    [[ $file != *.[ch] ]] || formatted+=("$file")
+    [ -z "${exempt[$file]:-}" ] || continue
+    first_line=''
+    IFS= read -r -n 100 first_line <"$file" || true
+    if [[ $file == *.c ]]; then
+        sources+=("$file")
+    elif [[ $file == *.h ]]; then
+        headers+=("$file")
+    elif [[ $file == *.sh || $file == *.bash || $first_line =~ ^#!.*[/\ ](ba|da)?sh( |$) ]]; then
+        shell+=("$file")
+    elif [[ $file == *.py || $first_line == '#!'*python* ]]; then
+        python+=("$file")
+        [[ $file =~ ^cluster-tests/|(^|/)tests?[/_] ]] || typed+=("$file")
+    fi
+done
+
+# each BATCH COMMAND... -- FILE...: runs the command on batches of the files, on all cores.
+each() {
+    local batch=$1 command=()
+    while shift && [ "$1" != -- ]; do command+=("$1"); done
+    shift
+    [ $# -eq 0 ] || printf '%s\0' "$@" | xargs -0 -P "$(nproc)" -n "$batch" "${command[@]}" || status=1
+}
+
+if [ ${#python[@]} -gt 0 ] && [ ! -x "$venv/bin/mypy" ]; then
     python3 -m venv "$venv"
     "$venv/bin/pip" install --quiet ruff==0.6.9 mypy==1.11.2
 fi
-status=0
-new_files '*.sh' | xargs -r shellcheck --external-sources || status=1
-new_files '*.py' | xargs -r "$venv/bin/ruff" check --no-cache --quiet || status=1
-new_files '*.py' ':!cluster-tests' ':!*/test/*' | xargs -r "$venv/bin/mypy" --strict --cache-dir=/dev/null || status=1
-new_files '*.c' | xargs -r -P "$(nproc)" -n 4 clang-tidy --quiet -p "$build" || status=1
+# clang-tidy analyzes a file once for each compile command. Keep the one that defines the most macros.
+python3 -c '
+import json, sys
+commands = sorted(json.load(sys.stdin), key=lambda entry: entry["command"].count(" -D"))
+json.dump(list({entry["file"]: entry for entry in commands}.values()), sys.stdout)
+' <"$build/compile_commands.json" >"$state/compile_commands.json"
+
+each 100 clang-format --dry-run --Werror -- "${formatted[@]}"
+each 100 shellcheck --external-sources -- "${shell[@]}"
+each 100 "$venv/bin/ruff" check --no-cache --quiet -- "${python[@]}"
+each 1 "$venv/bin/mypy" --strict --no-error-summary --cache-dir=/dev/null -- "${typed[@]}"
+tidy=(clang-tidy --quiet --extra-arg=-fno-caret-diagnostics -p "$state")
+each 1 "${tidy[@]}" -- "${sources[@]}"
+# A header does not call its own inline functions, and its structs group their fields by purpose, not by size.
+each 8 "${tidy[@]}" --extra-arg=-Wno-unused-function --checks=-clang-analyzer-optin.performance.Padding \
+    -- "${headers[@]}"
+
+echo "lint: ${#sources[@]} sources, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files"
+[ $status -ne 0 ] || mv "$state/started" "$state/passed"
 exit $status

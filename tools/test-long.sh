@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What does not fit into `make test`: the tests labelled long, every fuzzer for ten minutes, ten times the crashes and seeds,
+# What does not fit into `make test-full`: the tests labelled long, every fuzzer for ten minutes, ten times the crashes and seeds,
 # the unit tests under valgrind, the README's tour on a new machine, a cluster of containers. About three hours on 2 cores; STELE_LONG_PERCENT=1 takes a hundredth of all that can be
 # shortened. Inputs that fuzzers find lie in build/fuzz/corpus and stay. Arguments: only these checks (chroot compose long crashes
 # seeds valgrind fuzz).
@@ -25,7 +25,7 @@ for test in json.load(sys.stdin)["tests"]:
         echo "${words[0]}:"; tail -n 30 "$work/${words[0]}"; exit 1' <"$work/fuzzers"
 }
 
-# Ten stretches of seeds that `make test` does not reach, about 100,000 crashes each.
+# Ten stretches of seeds that `make test-full` does not reach, about 100,000 crashes each.
 run_crashes() {
     seq 1 10 | xargs -P "$jobs" -I N bash -o pipefail -c "build/dev/bin/sim_log_crash --seed N0000 --runs $((1900 * percent / 100)) | tail -n 3"
 }

@@ -1,26 +1,99 @@
 #!/usr/bin/env bash
-# Every check, in order of how soon it can fail; ends with what was skipped and one line of totals.
-# STELE_SKIPS_FAIL=1: a skipped check fails the run, unless it found that Maven Central, where Kafka comes from, does not answer.
+# Runs checks (docs/tests.md).
+#   test.sh              the checks of `make test`
+#   test.sh --changed    the checks of `make check`
+#   test.sh --full       the checks of `make test-full`
+#   test.sh NAME...      only these checks, by the names that the summary shows
+# shellcheck source=tools/checks.sh
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 
-tests() { build "$1" && ctest --preset "$1" -LE 'fuzz|sim|long' -j "$jobs"; }
-
-check format bash -c "git ls-files '*.c' '*.h' | xargs clang-format --dry-run --Werror"
-check release-build bash -c 'cmake --preset release-checked && make test-programs && cmake --build build/release --target all header_probes'
-check floors tools/floors.sh build/release
-check clang-build build clang
-check lint tools/lint.sh
-check asan tests asan
-host_tests=$(for test in host/test/test_*.c; do basename "${test/test_/host_}" .c; done | tr '\n' ' ')
-check tsan bash -c "cmake --preset tsan && cmake --build build/tsan -j $jobs --target steled stele $host_tests cluster-tests_vfs && ctest --preset tsan -R 'host_|_vfs' -j $jobs"
-check tsan-shards cluster-tests/process/test_shards.sh "$PWD/build/tsan/bin"
-check tsan-http cluster-tests/process/test_http.sh "$PWD/build/tsan/bin"
-check tsan-listeners cluster-tests/process/test_listeners.sh "$PWD/build/tsan/bin"
-check tsan-failover cluster-tests/process/test_failover.sh "$PWD/build/tsan/bin"
-check sim bash -c "cmake --preset dev && cmake --build build/dev -j $jobs && ctest --preset dev -L sim -V -j $jobs"
-check fuzz bash -c "cmake --preset fuzz && cmake --build build/fuzz -j $jobs && ctest --preset fuzz -j $jobs"
-for script in cluster-tests/process/test_*.sh cluster-tests/kafka/test_*.sh cluster-tests/golden/test_*.sh docs/test_*.sh; do
-    [ -f "$script" ] && check "$(basename "$script" .sh)" "$script"
+# `make test` runs these scripts. `make test-full` runs every other script that the second list matches.
+test_scripts=(docs/test_*.sh cluster-tests/golden/test_*.sh
+    cluster-tests/process/test_{steled,cli,cluster,failover,install,demo}.sh)
+full_scripts=()
+for script in cluster-tests/process/test_*.sh cluster-tests/kafka/test_*.sh; do
+    [[ " ${test_scripts[*]} " == *" $script "* ]] || full_scripts+=("$script")
 done
 
+run_tests() { ctest --preset "$1" -j "$jobs" "${@:2}"; }
+
+check_release-build() { cmake --preset release-checked && make test-programs bench-programs; }
+check_floors() { tools/floors.sh build/release; }
+
+check_dev-build() { build dev unit_programs sim_cluster sim_log_crash; } # docs/test_readme.sh runs the last
+check_lint() { tools/lint.sh; }
+check_lint-changed() { tools/lint.sh --changed; }
+check_few-seeds() { build/dev/bin/stele-sim --seeds 8 && build/dev/bin/stele-sim --one-node --seeds 40; }
+
+unit_labels=(-LE 'sim|long|bench')
+unit_stamp=build/dev/unit-passed
+check_unit() {
+    touch "$unit_stamp.next" && run_tests dev "${unit_labels[@]}" "$@" && mv "$unit_stamp.next" "$unit_stamp"
+}
+check_unit-changed() {
+    local pattern
+    pattern=$(ctest --test-dir build/dev "${unit_labels[@]}" --show-only=json-v1 |
+        tools/changed_tests.py "$unit_stamp") || return
+    [ -z "$pattern" ] || check_unit -R "$pattern"
+}
+
+check_sim-build() { build dev; }
+check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
+check_sim() { run_tests dev -L sim -E '^cluster_seeds$'; }
+check_clang() { build clang; }
+check_asan() { build asan && run_tests asan -LE 'sim|long'; }
+check_fuzz() { build fuzz && run_tests fuzz; }
+check_tsan() {
+    local name status=0 host_tests
+    mapfile -t host_tests < <(basename -s .c host/test/test_*.c | sed 's/^test_/host_/')
+    build tsan steled stele "${host_tests[@]}" cluster-tests_vfs || return
+    run_tests tsan -R '^host_|_vfs' || status=1
+    for name in shards http listeners failover; do
+        "cluster-tests/process/test_$name.sh" "$PWD/build/tsan/bin" || { echo "FAILED: test_$name.sh" && status=1; }
+    done
+    return $status
+}
+
+# The check that builds the programs which check $1 uses.
+prerequisite() {
+    case $1 in
+    *.sh | floors) echo release-build ;;
+    lint* | unit* | few-seeds) echo dev-build ;;
+    seeds | sim) echo sim-build ;;
+    esac
+}
+
+# Runs a check once, after its prerequisite. If that build failed, the check would test stale programs and does not run.
+declare -A has_run
+run() {
+    local name=$1 first
+    [ -z "${has_run[$name]:-}" ] || return 0
+    has_run[$name]=1
+    first=$(prerequisite "$name")
+    if [ -n "$first" ]; then
+        run "$first"
+        [[ " ${failures[*]} " != *" $first "* ]] || return 0
+    fi
+    case $name in
+    *.sh) check "$name" "$name" ;;
+    seeds) start_in_background seeds check_seeds ;;
+    *) check "$name" "check_$name" ;;
+    esac
+}
+
+case "$*" in
+'') names=(unit few-seeds lint floors "${test_scripts[@]}") ;;
+--changed) names=(unit-changed few-seeds lint-changed) ;;
+--full) names=(release-build seeds "${full_scripts[@]}" sim clang asan tsan fuzz) ;;
+*) names=("$@") ;;
+esac
+for name in "${names[@]}"; do
+    [[ $name == *.sh && -f $name ]] || declare -F -- "check_$name" >/dev/null ||
+        { echo "test.sh: there is no check '$name'" >&2 && exit 2; }
+done
+for name in "${names[@]}"; do
+    # The scripts mostly wait, so the seeds use the idle cores meanwhile. Nothing else runs side by side.
+    [[ $name == *.sh ]] || wait_for_background
+    run "$name"
+done
 summary
