@@ -40,8 +40,9 @@ if(STELE_SANITIZE)
     add_compile_options(-fsanitize=${STELE_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer)
     add_link_options(-fsanitize=${STELE_SANITIZE})
     target_compile_definitions(stele_flags INTERFACE STELE_SANITIZED)
-    # Instrumented expressions lose what gcc knows of their ranges; the other builds warn of signs.
-    target_compile_options(stele_flags INTERFACE -Wno-sign-conversion)
+    # Instrumented expressions lose what gcc knows of their ranges; the other builds keep these warnings.
+    target_compile_options(stele_flags INTERFACE -Wno-sign-conversion
+        "$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-format-overflow;-Wno-maybe-uninitialized>")
 endif()
 if(STELE_FUZZ)
     add_compile_options(-fsanitize=fuzzer-no-link)

@@ -62,9 +62,9 @@ wait_for_background() {
 # build PRESET [TARGET...]: without targets, builds those that CMakePresets.json names for the preset.
 build() { cmake --preset "$1" && cmake --build --preset "$1" -j "$jobs" ${2:+--target "${@:2}"}; }
 
-# excerpt LOG BYTES: the first errors and the end of a log, without the progress lines of Ninja and CTest.
+# excerpt LOG BYTES: the first errors and the end of a log, without the progress lines of CMake, Ninja and CTest.
 excerpt() {
-    grep -avE '^\[[0-9]+/[0-9]+\] |^ +Start +[0-9]+: |Test +#[0-9]+: .* Passed |^\[ +(RUN|OK) +\]|^$' "$1" |
+    grep -avE '^\[[0-9]+/[0-9]+\] |^-- |^ +Start +[0-9]+: |Test +#[0-9]+: .* Passed |^\[ +(RUN|OK) +\]|^$' "$1" |
         cut -c 1-240 >"$work/excerpt"
     if [ "$(wc -c <"$work/excerpt")" -le "$2" ]; then
         cat "$work/excerpt"
