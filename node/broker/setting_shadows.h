@@ -1,8 +1,8 @@
 /* Finds the values that shadow a settings change, that is, apply in its place.
  *
  * Precedence: a topic override wins over everything. Then the name decides (ms, minutes, hours). For one name, a node
- * override wins over the cluster's value, and that over the node's start-up configuration. docs/cluster.md has the
- * rules for operators. Everything here runs on the control shard. */
+ * override wins over the cluster's value, and that over the node's start-up configuration. docs/configuration.md has
+ * the rules for operators. Everything here runs on the control shard. */
 #ifndef STELE_NODE_SETTING_SHADOWS_H
 #define STELE_NODE_SETTING_SHADOWS_H
 
