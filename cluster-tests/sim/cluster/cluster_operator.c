@@ -108,6 +108,21 @@ static int64_t end_of_lost(struct cluster *run, struct cluster_topic *topic, int
     return range->last_offset + 1;
 }
 
+/* Followers cannot pass a lost range, so the ISR may be too small for the high watermark to reach its end, and records
+ * above the high watermark cannot be deleted. This is the way out that docs/durability.md gives. */
+static void lower_min_isr_if_stuck(struct cluster_operator *self, struct cluster_topic *topic, int32_t partition,
+                                   int64_t end)
+{
+    const struct stele_partition_state *state = &topic->partitions[partition].state;
+    const struct cluster_replica *leader = cluster_replicas_leader(self->run, topic, partition);
+    if (stele_log_high_watermark(leader->of->log) >= end || state->isr.count >= cluster_min_isr(topic, state))
+        return;
+    struct stele_setting settings[] = {{"min.insync.replicas", "1"}, {NULL, NULL}};
+    struct stele_result result = stele_config_alter(self->sim.client, STELE_CONFIG_TOPIC, topic->name, settings, false);
+    sim_world_log(&self->run->world, "%s: min.insync.replicas=1 for %s: %s", name_of(self), topic->name,
+                  result.code == 0 ? "done" : result.text);
+}
+
 /* What rotted where it was the last copy, for those that are lost came by force or with the power, nobody gives again:
  * then its partition goes on when it is deleted. */
 static void delete_what_rotted(struct cluster_operator *self)
@@ -122,6 +137,7 @@ static void delete_what_rotted(struct cluster_operator *self)
             if (!topic->partitions[partition].was_overruled)
                 cluster_check_loss(run, topic, partition,
                                    stele_log_damage_offset(cluster_replicas_leader(run, topic, partition)->of->log));
+            lower_min_isr_if_stuck(self, topic, partition, end);
             delete_below(self, topic, partition, end);
         }
     }

@@ -99,6 +99,20 @@ static int64_t begin_of(const struct look *look)
     return is_there ? stele_min_i64(header.base_offset, start) : start;
 }
 
+/* From `at` on, other replicas may differ from this forced leader until they learn of its epoch. */
+static void mark_others_stale(struct look *look, int64_t at)
+{
+    look->partition->forced_epoch = look->of->replica.leader.leader_epoch;
+    for (int i = 0; i < look->run->node_count; i++) {
+        struct cluster_replica *other = replica_of(&look->run->nodes[i], look->topic, look->of->key.number);
+        other->checked_to = stele_min_i64(other->checked_to, at);
+        /* It may have what is lost, or get it of who leads and has not heard, until it is cut; also what was lost the
+         * time before, while it was away. */
+        other->stale_from = other->stale_from < 0 ? at : stele_min_i64(other->stale_from, at);
+    }
+    look->replica->stale_from = -1;
+}
+
 /* Of what is committed, this is to lead without the rest: somebody wanted it so. */
 static void lose_what_is_not_there(struct look *look)
 {
@@ -127,13 +141,16 @@ static void lose_what_is_not_there(struct look *look)
         look->partition->end_offset = at;
         look->partition->start_offset =
             stele_max_i64(look->partition->start_offset, stele_log_start_offset(look->of->log));
+        /* Nothing is lost yet, but the absent replica may be the former leader, and go on to commit alone. */
+        if (look->partition->was_overruled &&
+            cluster_epoch_at(look->partition, look->of->replica.leader.leader_epoch)->is_excused)
+            mark_others_stale(look, at);
         return;
     }
     sim_world_log(&look->run->world, "%s leads, forced to: what is committed from %lld up to %lld is lost", look->name,
                   (long long)at, (long long)look->partition->end_offset);
     cluster_reach(look->run, CLUSTER_POINT_FORCED);
-    look->partition->forced_epoch = look->of->replica.leader.leader_epoch;
-    bool is_excused = cluster_epoch_at(look->partition, look->partition->forced_epoch)->is_excused;
+    bool is_excused = cluster_epoch_at(look->partition, look->of->replica.leader.leader_epoch)->is_excused;
     if (is_excused && look->partition->was_overruled && stele_log_damaged_count(look->of->log) > 0)
         look->partition->given_up_to = at;
     is_excused = is_excused || look->partition->end_offset <= look->partition->given_up_to;
@@ -141,14 +158,7 @@ static void lose_what_is_not_there(struct look *look)
         cluster_check_loss(look->run, look->topic, look->of->key.number, at);
     cluster_book_lose(look->run, look->topic, look->of->key.number, at, is_excused);
     look->partition->end_offset = at; /* what is below is the same, or was deleted */
-    for (int i = 0; i < look->run->node_count; i++) {
-        struct cluster_replica *other = replica_of(&look->run->nodes[i], look->topic, look->of->key.number);
-        other->checked_to = stele_min_i64(other->checked_to, at);
-        /* It may have what is lost, or get it of who leads and has not heard, until it is cut; also what was lost the
-         * time before, while it was away. */
-        other->stale_from = other->stale_from < 0 ? at : stele_min_i64(other->stale_from, at);
-    }
-    replica->stale_from = -1;
+    mark_others_stale(look, at);
     replica->place.is_known = false;
 }
 
