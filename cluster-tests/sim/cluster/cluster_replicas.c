@@ -421,11 +421,21 @@ struct cluster_replica *cluster_replicas_leader(struct cluster *run, const struc
     return count == 1 ? leader : NULL;
 }
 
+/* A power loss may take an unsynced segment and leave a later one. The node must treat that as a lost file. */
+static bool lost_unsynced_segment(const struct look *look)
+{
+    const struct stele_log *log = look->of->log;
+    return look->node->is_amnesiac && !look->topic->flushes_before_ack && stele_log_damaged_count(log) > 0 &&
+           stele_log_damage_offset(log) >= look->of->open.recovery_point;
+}
+
 /* D33: a replica that lost files is complete again before it is in the ISR, unless an unclean election chose it. */
 static void check_refilled(struct look *look)
 {
     struct cluster_replica *replica = look->replica;
     const struct stele_partition_state *state = &look->of->replica.state;
+    if (replica->files == CLUSTER_FILES_INTACT && lost_unsynced_segment(look))
+        replica->files = CLUSTER_FILES_REFILLING;
     if (replica->files != CLUSTER_FILES_REFILLING || state->leader_id == STELE_NO_NODE ||
         !stele_node_set_has(&state->isr, look->node->number + 1))
         return;
