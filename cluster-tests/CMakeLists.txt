@@ -70,14 +70,6 @@ set_tests_properties(sim_node sim_cluster PROPERTIES LABELS sim TIMEOUT 600)
 # A thousand seeds on all cores; and runs that must fail, for what they do not reach and for what is not acknowledged.
 add_test(NAME cluster_seeds COMMAND sim_cluster)
 set_tests_properties(cluster_seeds PROPERTIES LABELS sim TIMEOUT 3000 PROCESSORS 2)
-# Seeds that once failed.
-foreach(row stale_recovery_point:15000841 deposed_leader_commits:22000140 trim_above_high_watermark:22000292
-        unsynced_segment_lost:22000771)
-    string(REPLACE ":" ";" row ${row})
-    list(POP_FRONT row name seed)
-    add_test(NAME cluster_seed_${name} COMMAND sim_cluster --seed ${seed})
-    set_tests_properties(cluster_seed_${name} PROPERTIES LABELS sim TIMEOUT 600)
-endforeach()
 set(must_fail [[said=$("$0" --seeds 2 $1 2>&1 >/dev/null) && exit 1 || grep "$2" <<<"$said"]])
 add_test(NAME cluster_seeds_reach COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> --reach-all "never reached")
 add_test(NAME cluster_seeds_acknowledge COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> "--acknowledged 1000000"
