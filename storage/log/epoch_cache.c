@@ -55,28 +55,6 @@ enum stele_err stele_epoch_cache_assign(struct stele_epoch_cache *cache, int32_t
     return STELE_OK;
 }
 
-enum stele_err stele_epoch_cache_insert(struct stele_epoch_cache *cache, struct stele_epoch_entry entry)
-{
-    int at = cache->count;
-    while (at > 0 && cache->entries[at - 1].start_offset > entry.start_offset)
-        at--;
-    const struct stele_epoch_entry *before = at > 0 ? &cache->entries[at - 1] : NULL;
-    if (before != NULL && (before->epoch >= entry.epoch || before->start_offset == entry.start_offset))
-        return STELE_OK;
-    if (at < cache->count && cache->entries[at].epoch < entry.epoch)
-        return STELE_OK;
-    if (at == cache->count || cache->entries[at].epoch > entry.epoch) {
-        enum stele_err err = stele_epoch_cache_reserve(cache, 1);
-        if (err != STELE_OK)
-            return err;
-        memmove(cache->entries + at + 1, cache->entries + at, (size_t)(cache->count - at) * sizeof(entry));
-        cache->count++;
-    }
-    cache->entries[at] = entry;
-    cache->is_dirty = true;
-    return STELE_OK;
-}
-
 void stele_epoch_cache_truncate_from_end(struct stele_epoch_cache *cache, int64_t offset)
 {
     while (cache->count > 0 && cache->entries[cache->count - 1].start_offset >= offset) {

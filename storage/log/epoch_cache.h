@@ -28,10 +28,6 @@ STELE_MUST_CHECK enum stele_err stele_epoch_cache_reserve(struct stele_epoch_cac
  * from the tail. Errors: INVALID_ARGUMENT (negative), NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_epoch_cache_assign(struct stele_epoch_cache *cache, int32_t epoch,
                                                          int64_t offset);
-/** Adds an entry between the others, or moves the start of the same epoch down to it. Does nothing if the entry
- * contradicts its neighbours. Errors: NO_MEMORY. */
-STELE_MUST_CHECK enum stele_err stele_epoch_cache_insert(struct stele_epoch_cache *cache,
-                                                         struct stele_epoch_entry entry);
 void stele_epoch_cache_truncate_from_end(struct stele_epoch_cache *cache, int64_t offset); /* drops start >= offset */
 void stele_epoch_cache_truncate_from_start(struct stele_epoch_cache *cache,
                                            int64_t offset); /* the epoch that holds offset starts there */

@@ -378,11 +378,7 @@ static enum stele_err load_epochs(struct stele_recovery *rec, int count)
         stele_epoch_cache_clear(&log->epochs);
     rec->had_epochs = log->epochs.count > 0 || err == STELE_CORRUPT;
     is_bad = err == STELE_CORRUPT;
-    err = STELE_OK;
-    for (int i = 0; i < log->epochs.count && err == STELE_OK; i++)
-        err = stele_epoch_cache_insert(&rec->stored_epochs, log->epochs.entries[i]);
-    if (err == STELE_OK && !is_bad)
-        err = are_epochs_wrong(rec, count, &is_bad);
+    err = is_bad ? STELE_OK : are_epochs_wrong(rec, count, &is_bad);
     if (err == STELE_OK && !is_bad && !rec->open->was_clean)
         err = is_any_entry_wrong(rec, count < log->segment_count ? log->segments[count]->base_offset : rec->start,
                                  &is_bad);
@@ -736,8 +732,6 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
     if (err == STELE_OK)
         err = settle_epochs(rec);
     if (err == STELE_OK)
-        err = stele_recovery_keep_lost_epochs(rec);
-    if (err == STELE_OK)
         err = drop_stray_snapshots(rec);
     if (err == STELE_OK)
         err = stele_found_files_finish_deletions(&rec->files);
@@ -790,9 +784,7 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
     };
     stele_found_files_init(&rec.files, open->env, open->dir);
     stele_scan_init(&rec.scan, open->env->mem);
-    stele_epoch_cache_init(&rec.stored_epochs, open->env->mem);
     enum stele_err err = open_log(&rec);
-    stele_epoch_cache_deinit(&rec.stored_epochs);
     stele_scan_deinit(&rec.scan);
     stele_found_files_deinit(&rec.files);
     stele_mem_free(open->env->mem, rec.hints);

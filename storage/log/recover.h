@@ -28,7 +28,6 @@ struct stele_recovery {
     int64_t damage_pos; /* where, when it ends in damage */
     int32_t last_epoch; /* of the last batch read, -1 */
     int64_t deleted_to; /* base of the last segment that history says was deleted from the front; -1 none */
-    struct stele_epoch_cache stored_epochs; /* as the epoch file had them */
     struct stele_recovery_hint *hints;
     int hint_count, hint_capacity;
     bool has_gaps;       /* offsets may be missing: the log is or was compacted */
@@ -45,9 +44,6 @@ bool stele_recovery_is_front_deletion(const struct stele_history_event *event);
 /** Before the segments are opened: accounts for missing first segments, or for a log with none at all. Errors: those of
  * the vfs; NOT_FOUND (must_exist). */
 STELE_MUST_CHECK enum stele_err stele_recovery_find_missing(struct stele_recovery *rec);
-/** After the epochs were rebuilt from batches: restores the stored ones that start in a damaged range.
- * Errors: NO_MEMORY. */
-STELE_MUST_CHECK enum stele_err stele_recovery_keep_lost_epochs(struct stele_recovery *rec);
 /** Whether sealed segment `at` ends before the next one begins. Reads at most one index interval. */
 STELE_MUST_CHECK enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool *out_is_short);
 /** Names the file and the way out in the error of the open. */

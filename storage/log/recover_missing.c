@@ -134,20 +134,3 @@ enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool 
     *out_is_short = err == STELE_END || err == STELE_CORRUPT;
     return err == STELE_OK || *out_is_short ? STELE_OK : stele_recovery_fail(rec, err, seg, "it cannot be read");
 }
-
-/* A leader that forgot such an epoch would tell the replicas that still have its records to truncate them. */
-enum stele_err stele_recovery_keep_lost_epochs(struct stele_recovery *rec)
-{
-    struct stele_log *log = rec->log;
-    const struct stele_epoch_cache *stored = &rec->stored_epochs;
-    enum stele_err err = STELE_OK;
-    for (int i = 0; i < stored->count && err == STELE_OK; i++) {
-        struct stele_epoch_entry entry = stored->entries[i];
-        if (i + 1 < stored->count && stored->entries[i + 1].start_offset <= rec->start)
-            continue;
-        entry.start_offset = stele_max_i64(entry.start_offset, rec->start);
-        if (stele_log_damage_end(log, entry.start_offset) > 0)
-            err = stele_epoch_cache_insert(&log->epochs, entry);
-    }
-    return err;
-}

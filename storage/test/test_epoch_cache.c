@@ -91,31 +91,6 @@ static void test_assign(void **state)
     assert_content(&f->cache, "7@0");
 }
 
-static void test_insert(void **state)
-{
-    struct fixture *f = *state;
-    static const struct {
-        const char *before;
-        struct stele_epoch_entry entry;
-        const char *after;
-    } cases[] = {
-        {"", {2, 5}, "2@5"},
-        {"1@4 3@10", {0, 0}, "0@0 1@4 3@10"},
-        {"1@4 3@10", {2, 5}, "1@4 2@5 3@10"},
-        {"1@4 3@10", {3, 5}, "1@4 3@5"},
-        {"1@4 3@10", {4, 11}, "1@4 3@10 4@11"},
-        {"1@4 3@10", {1, 5}, "1@4 3@10"},
-        {"1@4 3@10", {2, 4}, "1@4 3@10"},
-        {"1@4 3@10", {4, 5}, "1@4 3@10"},
-    };
-    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
-        fill(&f->cache, cases[i].before);
-        assert_ok(stele_epoch_cache_insert(&f->cache, cases[i].entry));
-        assert_content(&f->cache, cases[i].after);
-        assert_int_equal(f->cache.is_dirty, strcmp(cases[i].before, cases[i].after) != 0);
-    }
-}
-
 /* Truncation from either end, with the epoch that holds the offset kept. */
 static void test_truncate(void **state)
 {
@@ -284,7 +259,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_assign, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_insert, setup, teardown),
         cmocka_unit_test_setup_teardown(test_truncate, setup, teardown),
         cmocka_unit_test_setup_teardown(test_end_offset, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epoch_at, setup, teardown),

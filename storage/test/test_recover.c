@@ -667,31 +667,6 @@ static void test_empty_segment_in_the_middle(void **state)
     assert_int_equal(base_offset, third);
 }
 
-/* Epoch 2 is wholly in the lost segment and epoch 3 starts there. Without them, a follower that has those records
- * would be told to truncate. */
-static void test_epochs_of_a_damaged_range_are_kept(void **state)
-{
-    struct log_world *w = *state;
-    world_fill(w, 16);
-    int64_t second = world_base(w, 1), third = world_base(w, 2);
-    assert_ok(stele_log_truncate(w->log, second + 1));
-    world_append(w, 2, 2);
-    world_append(w, (int)(16 - second - 3), 3);
-    assert_ok(stele_log_flush(w->log));
-    world_drop(w);
-    world_resize(w, world_file(second, ".log"), 0);
-    for (int round = 0; round < 2; round++) {
-        world_reopen(w, 0, 16);
-        world_check_damaged(w, second, third - 1);
-        const struct stele_epoch_cache *epochs = stele_log_epochs(w->log);
-        for (int64_t offset = 0; offset < 16; offset++)
-            assert_int_equal(stele_epoch_cache_epoch_at(epochs, offset), offset <= second      ? 0
-                                                                         : offset < second + 3 ? 2
-                                                                                               : 3);
-        assert_ok(stele_log_flush(w->log));
-    }
-}
-
 /* The first batch of a segment may lie above its base only where offsets may be missing. */
 static void test_segment_that_begins_above_its_base(void **state)
 {
@@ -829,7 +804,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_overlapping_segment_of_a_newer_epoch_stays, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_batches_that_do_not_follow, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_empty_segment_in_the_middle, world_set_up, world_tear_down),
-        cmocka_unit_test_setup_teardown(test_epochs_of_a_damaged_range_are_kept, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_segment_that_begins_above_its_base, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_unreadable_files_are_named, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_oversized_segment_is_refused, world_set_up, world_tear_down),
