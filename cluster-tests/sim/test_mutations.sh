@@ -61,6 +61,7 @@ table='
 36  file_loss         1    quick
 37  file_loss         1    quick
 38  file_loss         1    quick
+39  file_loss         1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -129,7 +130,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 38); do
+    for guard in $(seq 1 39); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

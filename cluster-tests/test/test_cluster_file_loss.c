@@ -310,6 +310,47 @@ static void test_older_file_with_truncated_records(void **unused)
     tear_down();
 }
 
+static bool is_led_by_victim(struct cluster_nodes *nodes)
+{
+    return is_led(nodes) && partition()->leader_id == victim;
+}
+
+/* The follower's last leader epoch lies wholly in a segment that the victim loses. The victim is the only last known
+ * member and wins the unclean election, without knowing that epoch. */
+static void test_follower_keeps_an_epoch_that_the_leader_lost(void **unused)
+{
+    (void)unused;
+    set_up(2, 0);
+    produce(1);
+    const int64_t first = acknowledged; /* a new segment starts here */
+    stop_node(others[1]);
+    stop_node(victim);
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_whole, "both replicas are back");
+    produce(2);
+    const int64_t kept = acknowledged;
+    assert_true(epoch_in_files(others[1], first) > epoch_in_files(others[1], first - 1));
+    stop_node(others[1]);
+    stop_node(victim);
+    sim_server_start(server(victim));
+    cluster_nodes_until(&cluster, is_led_by_victim, "the victim leads alone");
+    produce(3);
+    stop_node(victim);
+    char path[STELE_PATH_BYTES + 32];
+    struct stele_vfs *vfs = sim_disk_vfs(server(victim)->disk);
+    (void)snprintf(path, sizeof(path), "%s/%020lld.log", victim_dir, (long long)first);
+    assert_ok(vfs->ops->unlink(vfs, path));
+    (void)snprintf(path, sizeof(path), "%s/leader-epoch-checkpoint", victim_dir);
+    assert_ok(vfs->ops->unlink(vfs, path));
+
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_led_by_victim, "the damaged victim leads");
+    cluster_nodes_run(&cluster, (int64_t)10 * SECOND_US);
+    assert_int_equal(stele_log_damage_offset(replica(victim)->log), first);
+    assert_int_equal(stele_log_end_offset(replica(others[1])->log), kept);
+    tear_down();
+}
+
 static bool has_damage(struct cluster_nodes *nodes)
 {
     return is_led(nodes) && stele_log_damaged_count(replica(victim)->log) > 0;
@@ -358,6 +399,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_deleted_records_stay_deleted),
         cmocka_unit_test(test_fetches_before_the_loss_are_fenced),
         cmocka_unit_test(test_older_file_with_truncated_records),
+        cmocka_unit_test(test_follower_keeps_an_epoch_that_the_leader_lost),
         cmocka_unit_test(test_only_replica),
         cmocka_unit_test(test_every_loss),
     };

@@ -124,6 +124,8 @@ static enum stele_err find_divergence(struct stele_partition *partition, struct 
 {
     struct stele_epoch_end end = stele_replica__epoch_end(partition, read->last_fetched_epoch);
     read->diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
+    if (stele_replica__may_have_lost_epoch(partition, read->last_fetched_epoch, read->offset))
+        end.epoch = read->last_fetched_epoch;
     if (!stele_epoch_end_is_known(&end) || (end.epoch == read->last_fetched_epoch && end.end_offset >= read->offset))
         return STELE_OK;
     if (partition->replica.role == STELE_REPLICA_FOLLOWER && end.end_offset >= stele_log_end_offset(partition->log))

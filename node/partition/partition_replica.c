@@ -7,6 +7,7 @@
 #include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_session.h"
+#include "replication/guard.h"
 #include "storage/dirs/log_dirs.h"
 
 #include <string.h>
@@ -473,6 +474,31 @@ static bool is_at_first_batch(const struct stele_partition *partition, int64_t o
     return is_it;
 }
 
+bool stele_replica__may_have_lost_epoch(const struct stele_partition *partition, int32_t epoch, int64_t offset)
+{
+    const struct stele_epoch_end end = stele_replica__epoch_end(partition, epoch);
+    return STELE_GUARD(39) && stele_epoch_end_is_known(&end) && end.epoch < epoch &&
+           stele_log_damage_end(partition->log, end.end_offset - 1) > 0 &&
+           stele_log_damage_end(partition->log, stele_min_i64(offset, end.end_offset) - 1) > 0;
+}
+
+/* The follower may have the only copy of what this leader lost. It keeps its records up to the end of the damaged
+ * range, and waits until that range is repaired or deleted. */
+static struct stele_fetch_answer spare_lost_epoch(const struct stele_partition *partition,
+                                                  const struct stele_fetch_line *line, struct stele_fetch_answer answer)
+{
+    if (!stele_epoch_end_is_known(&answer.diverging) ||
+        !stele_replica__may_have_lost_epoch(partition, line->last_fetched_epoch, line->fetch_offset))
+        return answer;
+    if (line->fetch_offset > answer.diverging.end_offset) {
+        answer.diverging.epoch = line->last_fetched_epoch;
+    } else {
+        answer.err = STELE_DAMAGED_RANGE;
+        answer.diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
+    }
+    return answer;
+}
+
 struct stele_fetch_answer stele_replica__look(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
                                               const struct stele_fetch_line *line)
 {
@@ -484,7 +510,7 @@ struct stele_fetch_answer stele_replica__look(struct stele_partition *partition,
                                        .line = *line,
                                        .epoch_end = stele_replica__epoch_end(partition, line->last_fetched_epoch),
                                        .is_at_first_batch = is_at_first_batch(partition, line->fetch_offset)};
-    return stele_leader_look(&partition->replica.leader, &event);
+    return spare_lost_epoch(partition, line, stele_leader_look(&partition->replica.leader, &event));
 }
 
 struct stele_fetch_answer stele_replica__fetched(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
@@ -498,7 +524,7 @@ struct stele_fetch_answer stele_replica__fetched(struct stele_partition *partiti
                                        .epoch_end = stele_replica__epoch_end(partition, line->last_fetched_epoch),
                                        .is_at_first_batch = is_at_first_batch(partition, line->fetch_offset)};
     lead_step(partition, &event, &update);
-    return update.answer;
+    return spare_lost_epoch(partition, line, update.answer);
 }
 
 /* The truncation that is under way is to drop every segment. In the middle of that there is none: then a start finds

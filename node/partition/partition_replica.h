@@ -103,6 +103,10 @@ void stele_replica__lowered(struct stele_partition *partition);
 void stele_replica__lead_anew(struct stele_partition *partition);
 struct stele_log_view stele_replica__view(const struct stele_partition *partition);
 struct stele_epoch_end stele_replica__epoch_end(const struct stele_partition *partition, int32_t epoch);
+/** Recovery forgets the epochs that lie wholly in a damaged range. True: this log does not know `epoch`, which the
+ * caller has below `offset`, but a damaged range may hold it. The logs are then not known to diverge within the range.
+ */
+bool stele_replica__may_have_lost_epoch(const struct stele_partition *partition, int32_t epoch, int64_t offset);
 /** A follower's fetch that waits, looked at again. */
 struct stele_fetch_answer stele_replica__look(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
                                               const struct stele_fetch_line *line);

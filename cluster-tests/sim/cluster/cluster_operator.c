@@ -89,23 +89,32 @@ static void delete_records(struct cluster_operator *self, const struct cluster_f
     delete_below(self, topic, partition, fault->arg > 1000 ? STELE_OFFSET_LATEST : wanted);
 }
 
-/* Up to where the leader's log is damaged at the front of what no other replica has; -1: not, or not all are there. */
-static int64_t end_of_lost(struct cluster *run, struct cluster_topic *topic, int32_t partition)
+static bool is_nowhere_else(struct cluster *run, struct cluster_topic *topic, int32_t partition,
+                            const struct cluster_replica *leader, const struct stele_damaged_range *range)
 {
-    const struct cluster_replica *leader = cluster_replicas_leader(run, topic, partition);
-    const struct cluster_partition *it = &topic->partitions[partition];
-    if (leader == NULL || leader->of->log == NULL || stele_log_damaged_count(leader->of->log) == 0)
-        return -1;
-    const struct stele_damaged_range *range = stele_log_damaged(leader->of->log, 0);
     for (int i = 0; i < run->node_count; i++) {
         const struct cluster_node *node = &run->nodes[i];
         const struct cluster_replica *other = &node->replicas[topic - run->book.topics][partition];
-        if (other == leader || node->is_gone || !stele_node_set_has(&it->state.replicas, i + 1))
+        if (other == leader || node->is_gone ||
+            !stele_node_set_has(&topic->partitions[partition].state.replicas, i + 1))
             continue;
         if (!cluster_node_lives(node) || other->of == NULL || other->end_offset > range->last_offset)
-            return -1;
+            return false;
     }
-    return range->last_offset + 1;
+    return true;
+}
+
+/* The leader's first damaged range that no other replica has. NULL: there is none, or a replica is down. */
+static const struct stele_damaged_range *first_lost_range(struct cluster *run, struct cluster_topic *topic,
+                                                          int32_t partition)
+{
+    const struct cluster_replica *leader = cluster_replicas_leader(run, topic, partition);
+    for (int i = 0; leader != NULL && leader->of->log != NULL && i < stele_log_damaged_count(leader->of->log); i++) {
+        const struct stele_damaged_range *range = stele_log_damaged(leader->of->log, i);
+        if (is_nowhere_else(run, topic, partition, leader, range))
+            return range;
+    }
+    return NULL;
 }
 
 /* Followers cannot pass a lost range, so the ISR may be too small for the high watermark to reach its end, and records
@@ -131,12 +140,12 @@ static void delete_what_rotted(struct cluster_operator *self)
     for (int i = 0; i < run->book.topic_count; i++) {
         struct cluster_topic *topic = cluster_book_last(run, i);
         for (int32_t partition = 0; partition < topic->partition_count && !topic->is_gone; partition++) {
-            int64_t end = end_of_lost(run, topic, partition);
-            if (end < 0)
+            const struct stele_damaged_range *range = first_lost_range(run, topic, partition);
+            if (range == NULL)
                 continue;
+            const int64_t end = range->last_offset + 1;
             if (!topic->partitions[partition].was_overruled)
-                cluster_check_loss(run, topic, partition,
-                                   stele_log_damage_offset(cluster_replicas_leader(run, topic, partition)->of->log));
+                cluster_check_loss(run, topic, partition, range->first_offset);
             lower_min_isr_if_stuck(self, topic, partition, end);
             delete_below(self, topic, partition, end);
         }
