@@ -40,6 +40,8 @@ static bool is_rotten(const struct look *look, const struct cluster_log_place *p
         return true; /* check_refilled compares the whole log when it rejoins the ISR */
     if (known->end_offset <= look->partition->start_offset && stele_log_damaged_count(look->of->log) > 0)
         return true; /* it was deleted, and the replica takes that for a loss */
+    if (known->end_offset <= look->partition->start_offset && place != NULL && header->base_offset >= known->end_offset)
+        return true; /* a repair left out deleted records, and a crash lowered the log start offset again */
     if (!is_anywhere && look->node->rots == 0)
         return false;
     if (place == NULL || header->base_offset > known->base_offset)
@@ -196,6 +198,13 @@ static void commit(struct look *look, int64_t to)
         struct cluster_commit next = {
             .topic = look->topic, .partition = look->of->key.number, .epoch = look->of->replica.leader_epoch};
         uint8_t *bytes = read_batch(look, &replica->place, look->partition->end_offset, &next);
+        int64_t damage_end = stele_log_damage_end(look->of->log, look->partition->end_offset);
+        if (bytes == NULL && damage_end > 0 && look->run->is_calm && look->topic->min_isr == 1) {
+            /* The operator lowered min.insync.replicas to trim a lost range that was never committed. */
+            replica->checked_to = look->partition->end_offset = stele_min_i64(damage_end, to);
+            replica->place.is_known = false;
+            continue;
+        }
         if (bytes == NULL)
             sim_world_fail(&look->run->world, "%s has a high watermark of %lld, and its files have nothing at %lld",
                            look->name, (long long)to, (long long)look->partition->end_offset);
