@@ -10,6 +10,7 @@ stele_module(node
         api/handle_elect_leaders.c
         api/handle_fetch.c
         api/handle_form.c
+        api/handle_groups.c
         api/handle_hello.c
         api/handle_list_offsets.c
         api/handle_log.c

@@ -44,6 +44,11 @@ enum { STELE_REPAIRING_NODE = -2 };
     .diverging_epoch = -1, .diverging_end_offset = -1, .snapshot_end_offset = -1, .snapshot_epoch = -1,                \
     .preferred_read_replica = -1, .log_end_offset = -1
 
+#define STELE_OFFSETS_TOPIC_NAME "__consumer_offsets"
+
+/** Special member epochs of a group heartbeat. */
+enum { STELE_EPOCH_JOIN = 0, STELE_EPOCH_LEAVE = -1, STELE_EPOCH_STATIC_LEAVE = -2 };
+
 /** Special values of list_offsets, as Kafka's. */
 enum { STELE_TIME_LATEST = -1, STELE_TIME_EARLIEST = -2, STELE_TIME_MAX_TIMESTAMP = -3 };
 

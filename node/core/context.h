@@ -12,6 +12,9 @@ struct stele_log_dirs;
 
 #define STELE_METADATA_TOPIC_NAME "__cluster_metadata"
 
+/** From this feature level on, logs are compacted and consumer groups are served. */
+enum { STELE_FEATURE_COMPACTION = 4, STELE_FEATURE_GROUPS = 4 };
+
 /** NEW -> STARTING -> SERVING | FAILED, and SERVING -> STOPPING -> STOPPED. */
 enum stele_phase {
     STELE_PHASE_NEW,
@@ -107,7 +110,8 @@ struct stele_node_context {
     _Atomic bool is_ready;       /* clients are served */
     struct stele_listeners listeners;
 
-    _Atomic bool is_view_stale; /* there was no memory to publish the latest metadata */
+    _Atomic int32_t feature_level; /* the cluster's, as far as this node has applied the metadata; 0: not known yet */
+    _Atomic bool is_view_stale;    /* there was no memory to publish the latest metadata */
 
     /* The voters' time, published by the clock monitor. The base is written first and read last. */
     _Atomic enum stele_clock_basis clock_basis;

@@ -1,0 +1,142 @@
+/* The consumer groups and committed offsets of one partition of __consumer_offsets. This is a pure state machine: it
+ * does no I/O and reads no clock. Its owner replays the partition's records, calls stele_groups_loaded, and then calls
+ * one function per request or timeout.
+ *
+ * Invariants
+ *  1. A step changes the state at once and emits the records that describe the change. The owner appends the records
+ *     of one step in one batch, and all records in order. They get consecutive offsets.
+ *  2. The owner sends a step's response only when the high watermark has reached the step's `wait_offset`.
+ *  3. Nothing is rolled back. If an append fails or a step returns an error, the owner frees the machine and loads a
+ *     new one from the log.
+ *  4. Replaying the emitted records gives the same groups, members and offsets, also after any compaction of them. */
+#ifndef STELE_COORDINATOR_GROUPS_H
+#define STELE_COORDINATOR_GROUPS_H
+
+#include "base/arena.h"
+#include "base/list.h"
+#include "proto/api.h"
+
+struct stele_groups;
+
+/** Times are in milliseconds. node/core/settings.def documents the settings. */
+struct stele_groups_config {
+    int32_t session_timeout_ms, session_timeout_min_ms, session_timeout_max_ms;
+    int32_t heartbeat_interval_ms; /* a member's is at most a third of its session timeout */
+    int32_t disconnect_grace_ms;
+    int32_t assignment_interval_ms; /* least time between two runs of a group's assignor */
+    int32_t members_max;            /* of one group */
+    int32_t groups_max;             /* of this machine */
+    int32_t metadata_bytes_max;     /* of one committed offset */
+    int64_t retention_ms, retention_check_ms;
+};
+
+/** A heartbeat whose response the owner holds back. The owner allocates it and initializes `link`. */
+struct stele_group_waiter {
+    struct stele_list link; /* the machine's; stele_list_remove ends the wait */
+};
+
+/** How a machine reaches its owner. The functions must not call the machine. */
+struct stele_groups_sink {
+    /** A record to append. `value` is NULL for a tombstone. The bytes are borrowed. An error fails the step. */
+    enum stele_err (*emit)(void *arg, const uint8_t *key, size_t key_bytes, const uint8_t *value, size_t value_bytes);
+    /** The waiter's member has something new, or is gone, and should send a heartbeat now. `link` is unlinked. */
+    void (*wake)(void *arg, struct stele_group_waiter *waiter);
+    /** A group's epoch has grown. For logs and metrics; the arguments are borrowed. */
+    void (*rebalanced)(void *arg, const char *group_id, const struct stele_group_rebalance *rebalance);
+    void *arg;
+};
+
+/** The cluster's topics, borrowed for one step. They are at least as new as those of the step before, but may
+ * be older than a client's, and right after a load older than those of the previous coordinator. */
+struct stele_group_topics {
+    /** NULL: there is no such topic. */
+    const struct stele_metadata_topic *(*find)(const void *arg, const char *name);
+    /** `index` is below `count`. Patterns do not match internal topics. */
+    const struct stele_metadata_topic *(*at)(const void *arg, size_t index);
+    size_t count;
+    int64_t version; /* grows when topics may have changed */
+    const void *arg;
+};
+
+/** What every step is given, and what it returns besides a response. */
+struct stele_group_step {
+    int64_t now_ms;       /* monotonic */
+    int64_t wall_ms;      /* Unix time */
+    bool is_wall_trusted; /* false: no offset expires */
+    struct stele_group_topics topics;
+    struct stele_arena *arena; /* everything that the response points to is copied here */
+
+    /* Of a heartbeat. */
+    const char *client_id, *client_host;
+    int64_t connection_id;             /* unique on this node; 0: closing it is not reported */
+    struct stele_group_waiter *waiter; /* linked if the response has nothing new; may be NULL */
+
+    int64_t wait_offset; /* out: the end of the last record that the response depends on; 0: none */
+};
+
+/** The partition of __consumer_offsets that stores a group: Kafka's hash of the id's UTF-16 code units. */
+int32_t stele_group_partition(const char *group_id, int32_t partition_count);
+/** Errors: INVALID_GROUP_ID (empty, too long or not UTF-8), with the reason in `error`. */
+STELE_MUST_CHECK enum stele_err stele_group_id_check(const char *group_id, struct stele_error *error);
+
+/** Copies `config` and `sink`. Memory has the tag GROUPS. NULL: no memory. */
+STELE_MUST_CHECK struct stele_groups *stele_groups_new(struct stele_mem *mem, const struct stele_groups_config *config,
+                                                       const struct stele_groups_sink *sink);
+/** Unlinks the waiters without waking them. NULL is fine. */
+void stele_groups_free(struct stele_groups *groups);
+
+/** Applies one stored record with its timestamp. `value` is NULL for a tombstone. Unknown record types are skipped.
+ * May run on any thread that has the machine to itself. Errors: NO_MEMORY, CORRUPT (the record does not decode). */
+STELE_MUST_CHECK enum stele_err stele_groups_replay(struct stele_groups *groups, int64_t timestamp_ms,
+                                                    const uint8_t *key, size_t key_bytes, const uint8_t *value,
+                                                    size_t value_bytes);
+
+/* Steps. A refused request is reported in its response and changes nothing. The return value is the machine's own
+ * failure: NO_MEMORY, or an error of `emit`. */
+
+/** Ends the replay and starts every member's session. The next record gets `end_offset`. */
+STELE_MUST_CHECK enum stele_err stele_groups_loaded(struct stele_groups *groups, struct stele_group_step *step,
+                                                    int64_t end_offset);
+STELE_MUST_CHECK enum stele_err stele_groups_heartbeat(struct stele_groups *groups, struct stele_group_step *step,
+                                                       const struct stele_group_heartbeat_request *request,
+                                                       struct stele_group_heartbeat_response *out_response);
+STELE_MUST_CHECK enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_group_step *step,
+                                                    const struct stele_offset_commit_request *request,
+                                                    struct stele_offset_commit_response *out_response);
+STELE_MUST_CHECK enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct stele_group_step *step,
+                                                           const struct stele_offset_fetch_request *request,
+                                                           struct stele_offset_fetch_response *out_response);
+STELE_MUST_CHECK enum stele_err stele_groups_delete_offsets(struct stele_groups *groups, struct stele_group_step *step,
+                                                            const struct stele_offset_delete_request *request,
+                                                            struct stele_offset_delete_response *out_response);
+STELE_MUST_CHECK enum stele_err stele_groups_delete(struct stele_groups *groups, struct stele_group_step *step,
+                                                    const struct stele_delete_group_request *request,
+                                                    struct stele_delete_group_response *out_response);
+/** Sets coordinator_id and the lag fields to -1. */
+STELE_MUST_CHECK enum stele_err stele_groups_describe(struct stele_groups *groups, struct stele_group_step *step,
+                                                      const struct stele_describe_group_request *request,
+                                                      struct stele_describe_group_response *out_response);
+/** Sets only `groups` and `group_count`. */
+STELE_MUST_CHECK enum stele_err stele_groups_list(struct stele_groups *groups, struct stele_group_step *step,
+                                                  struct stele_list_groups_response *out_response);
+
+/** Starts the grace period of the members, other than static ones, whose last heartbeat came over that connection. */
+void stele_groups_disconnected(struct stele_groups *groups, int64_t connection_id, int64_t now_ms);
+/** Monotonic: when stele_groups_tick has something to do; INT64_MAX: never. Every other call may change it. */
+int64_t stele_groups_deadline(const struct stele_groups *groups);
+/** Removes members whose time is up, runs delayed assignors, expires offsets, and follows changed topics. Call it at
+ * the deadline and when the topics' version has grown. It emits at most about 256 KiB more than one group's records,
+ * and leaves a deadline that is due if more is left. `arena` is not used. */
+STELE_MUST_CHECK enum stele_err stele_groups_tick(struct stele_groups *groups, struct stele_group_step *step);
+
+struct stele_groups_counts {
+    int64_t groups, members, offsets;
+};
+/** Takes constant time. */
+struct stele_groups_counts stele_groups_count(const struct stele_groups *groups);
+/** Visits every committed offset, group by group. The arguments are valid during the visit only. */
+void stele_groups_visit_offsets(const struct stele_groups *groups,
+                                void (*visit)(void *arg, const char *group_id, const struct stele_group_offset *offset),
+                                void *arg);
+
+#endif
