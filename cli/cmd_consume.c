@@ -25,6 +25,7 @@ struct consume {
     const char *format_text, *rack;
     int64_t partition;
     struct stele_cli_place from, to;
+    bool shows_null;
 
     const struct stele_cli *cli;
     const char *topic;
@@ -115,14 +116,22 @@ static void put_headers(struct consume *consume, const struct stele_record_view 
     }
 }
 
+static void put_nullable(struct consume *consume, const void *bytes, size_t count)
+{
+    if (bytes == NULL && consume->shows_null)
+        put(consume, "NULL", 4);
+    else
+        put(consume, bytes, count);
+}
+
 static void put_directive(struct consume *consume, const struct stele_record_view *record, char directive)
 {
     switch (directive) {
     case 'k':
-        put(consume, record->key, record->key_bytes);
+        put_nullable(consume, record->key, record->key_bytes);
         break;
     case 's':
-        put(consume, record->value, record->value_bytes);
+        put_nullable(consume, record->value, record->value_bytes);
         break;
     case 'o':
         put_number(consume, record->offset);
@@ -501,6 +510,11 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct consume, format_text),
      .help = "what to print for a record ('%s\\n')"},
+    {.name = "-Z",
+     .alias = "--null",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct consume, shows_null),
+     .help = "print a null key or value, such as a tombstone's, as NULL instead of nothing; JSON always has null"},
     {.name = "--rack",
      .value = "RACK",
      .kind = STELE_CLI_TEXT,

@@ -19,6 +19,7 @@ struct produce {
     struct stele_cli_words words;
     const char *file, *codec, *report_file, *separator_text;
     int64_t partition;
+    bool is_empty_null;
 
     const struct stele_cli *cli;
     const char *topic;
@@ -120,6 +121,8 @@ static bool send_line(struct produce *produce, const char *line, size_t bytes)
         message.value = at + produce->separator_bytes;
         message.value_bytes = bytes - message.key_bytes - produce->separator_bytes;
     }
+    if (produce->is_empty_null && message.value_bytes == 0)
+        message.value = NULL;
     produce->lines++;
     for (;;) {
         struct stele_result result = stele_producer_send(produce->producer, &message, produce->lines);
@@ -333,6 +336,12 @@ static const struct stele_cli_option options[] = {
      .at = offsetof(struct produce, separator_text),
      .help = "what stands before the first SEP of a line is the record's key; a line without SEP has none; \\t \\0 "
              "\\xHH and so on as in C"},
+    {.name = "-Z",
+     .alias = "--null",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct produce, is_empty_null),
+     .help = "send an empty value as null; with a key that is a tombstone, which deletes the key from a compacted "
+             "topic"},
     {.name = "-l",
      .alias = "--lines",
      .value = "FILE",

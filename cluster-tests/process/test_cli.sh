@@ -75,6 +75,15 @@ gives 3 "there is no topic" "$stele" consume missing
 gives 3 "" bash -c "echo x | '$stele' produce missing"
 gives 1 "ends at offset" "$stele" consume empty --from 99
 
+# A tombstone and an empty value stay distinct.
+gives 0 "" "$stele" topic create nulls
+printf 'a:\n' | "$stele" produce nulls -K :
+printf 'b:\nc:1\n:\n\n' | "$stele" produce nulls -K : -Z
+json '[(r["key"], r["value"]) for r in d] == [("a", ""), ("b", None), ("c", "1"), ("", None), (None, None)]' "$stele" consume nulls --to end
+[ "$("$stele" consume nulls --to end -Z -f '%k=%s ')" = "a= b=NULL c=1 =NULL NULL=NULL " ] || die "consume -Z"
+[ "$("$stele" consume nulls --to end -f '%k=%s ')" = "a= b= c=1 = = " ] || die "nulls without -Z"
+gives 0 "" "$stele" topic delete nulls
+
 # offsets by time: one record an hour ago and one now cannot be sent by lines, so it goes by what there is
 sleep_until=$(($(date +%s%N) / 1000000 + 2))
 while [ "$(($(date +%s%N) / 1000000))" -lt "$sleep_until" ]; do :; done
