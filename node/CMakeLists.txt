@@ -79,6 +79,7 @@ stele_module(node
         observe/observe_cluster.c
         observe/samples.c
         partition/fetch_hold.c
+        partition/internal_log.c
         partition/isr_wish.c
         partition/partition.c
         partition/partition_describe.c

@@ -73,6 +73,7 @@ static void create_arrived(struct stele_task *task)
                                                          .validate_only = request->validate_only,
                                                          .partition_count = request->partition_count,
                                                          .replication_factor = request->replication_factor,
+                                                         .is_internal = request->is_internal != 0,
                                                          .settings = request->settings,
                                                          .setting_count = request->setting_count,
                                                          .assignments = request->assignments,

@@ -74,7 +74,7 @@ static bool fill_settings(struct stele_arena *arena, const struct stele_image_se
 
 static bool fill_topic(struct stele_arena *arena, const struct stele_image_topic *in, struct stele_described_topic *out)
 {
-    *out = (struct stele_described_topic){.topic_id = in->topic_id};
+    *out = (struct stele_described_topic){.topic_id = in->topic_id, .is_internal = in->is_internal};
     out->name = stele_arena_string(arena, in->name, strlen(in->name));
     return out->name != NULL && fill_partitions(arena, in, out) && fill_settings(arena, &in->settings, out);
 }

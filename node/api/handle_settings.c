@@ -444,6 +444,11 @@ static enum stele_err check_alter(struct settings_call *settings, struct stele_e
         stele_node_log_config(trial, &config);
         err = stele_node_check_log_config(&config, error);
     }
+    if (err == STELE_OK && settings->topic != NULL && settings->topic->is_internal &&
+        (config.cleanup_delete || !config.cleanup_compact))
+        err = stele_error_set(error, STELE_INVALID_CONFIG,
+                              "cleanup.policy of %s must stay compact: offsets.retention.minutes expires old offsets",
+                              settings->topic->name);
     if (err == STELE_OK)
         err = stele_throttle_check(trial, error);
     if (err == STELE_OK)

@@ -107,6 +107,7 @@ enum stele_err stele_opener_open(struct stele_opener *opener, struct stele_local
         enum stele_err err = take_config(opener, known);
         if (err != STELE_OK)
             return err;
+        setup.is_internal = known->is_internal;
         setup.config = opener->config;
         setup.why_offline = opener->why_offline;
         setup.state = stele_reconcile__state_of(reconcile, &known->partitions[local->key.number].state);

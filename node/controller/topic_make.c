@@ -76,6 +76,32 @@ static void count_partitions(struct stele_topic_make *make)
                                 : (int32_t)stele_settings_int(make->active->node->settings, "num.partitions");
 }
 
+/* The replication factor is never lowered to fit the nodes that happen to be up. */
+static enum stele_err shape_offsets_topic(struct stele_topic_make *make)
+{
+    const struct stele_settings *settings = make->active->node->settings;
+    if (make->is_growth || strcmp(make->name, STELE_OFFSETS_TOPIC_NAME) != 0 ||
+        make->active->mlog->image.level < STELE_FEATURE_GROUPS)
+        return stele_error_set(&make->error, STELE_INVALID_REQUEST,
+                               "only %s can be created as an internal topic, from feature level %d on",
+                               STELE_OFFSETS_TOPIC_NAME, STELE_FEATURE_GROUPS);
+    struct stele_setting_pair *pairs = stele_arena_array(&make->turn.arena, 3, sizeof(*pairs));
+    char *segment_bytes = stele_arena_alloc(&make->turn.arena, STELE_SETTING_NUMBER_BYTES);
+    if (pairs == NULL || segment_bytes == NULL)
+        return stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
+    (void)snprintf(segment_bytes, STELE_SETTING_NUMBER_BYTES, "%lld",
+                   (long long)stele_settings_int(settings, "offsets.topic.segment.bytes"));
+    pairs[0] = (struct stele_setting_pair){.name = "cleanup.policy", .value = "compact"};
+    pairs[1] = (struct stele_setting_pair){.name = "compression.type", .value = "producer"};
+    pairs[2] = (struct stele_setting_pair){.name = "segment.bytes", .value = segment_bytes};
+    make->settings = pairs;
+    make->setting_count = 3;
+    make->assignment_count = 0;
+    make->partition_count = (int32_t)stele_settings_int(settings, "offsets.topic.num.partitions");
+    make->replication_factor = (int32_t)stele_settings_int(settings, "offsets.topic.replication.factor");
+    return STELE_OK;
+}
+
 static enum stele_err check_new(struct stele_topic_make *make)
 {
     struct stele_active *active = make->active;
@@ -88,6 +114,12 @@ static enum stele_err check_new(struct stele_topic_make *make)
         return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION, "%s is the node's own", make->name);
     if (stele_image_topic_named(&active->mlog->image, make->name) != NULL)
         return stele_error_set(error, STELE_TOPIC_ALREADY_EXISTS, "topic '%s' exists already", make->name);
+    if (strcmp(make->name, STELE_OFFSETS_TOPIC_NAME) == 0 && !make->is_internal &&
+        active->mlog->image.level >= STELE_FEATURE_GROUPS)
+        return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
+                               "%s is created by the first consumer group: set offsets.topic.num.partitions and "
+                               "offsets.topic.replication.factor to shape it",
+                               make->name);
     if (make->partition_count < 1 || make->partition_count > STELE_PARTITIONS_MAX)
         return stele_error_set(error, STELE_INVALID_PARTITIONS, "a topic has 1 to %d partitions, not %d",
                                STELE_PARTITIONS_MAX, (int)make->partition_count);
@@ -99,6 +131,10 @@ static enum stele_err check_growth(struct stele_topic_make *make, const struct s
     struct stele_error *error = &make->error;
     if (topic == NULL)
         return stele_error_set(error, STELE_UNKNOWN_TOPIC_OR_PARTITION, "there is no topic '%.249s'", make->name);
+    if (topic->is_internal)
+        return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
+                               "%s cannot get more partitions: their number decides where each group is stored",
+                               make->name);
     make->topic_id = topic->topic_id;
     make->first = topic->partition_count;
     if (make->partition_count == make->first)
@@ -150,9 +186,11 @@ static enum stele_err add_new(struct stele_topic_make *make)
         uint64_t high = env->ops->random(env), low = env->ops->random(env);
         make->topic_id = stele_uuid_make(high, low, &is_usable);
     }
-    enum stele_err err = stele_active_add(
-        &make->turn, &(struct stele_metadata_record){.kind = STELE_METADATA_TOPIC,
-                                                     .u.topic = {.name = make->name, .topic_id = make->topic_id}});
+    enum stele_err err =
+        stele_active_add(&make->turn, &(struct stele_metadata_record){.kind = STELE_METADATA_TOPIC,
+                                                                      .u.topic = {.name = make->name,
+                                                                                  .topic_id = make->topic_id,
+                                                                                  .is_internal = make->is_internal}});
     for (size_t i = 0; i < make->setting_count && err == STELE_OK; i++)
         err = add_setting(make, make->settings[i].name, make->settings[i].value);
     return err == STELE_OK ? STELE_OK : stele_error_set(&make->error, err, "memory ran out");
@@ -166,7 +204,9 @@ static enum stele_err work_out(struct stele_topic_make *make)
     if (active->node->phase != STELE_PHASE_SERVING)
         return stele_error_set(&make->error, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
     count_partitions(make);
-    enum stele_err err = make->is_growth ? check_growth(make, topic) : check_new(make);
+    enum stele_err err = make->is_internal ? shape_offsets_topic(make) : STELE_OK;
+    if (err == STELE_OK)
+        err = make->is_growth ? check_growth(make, topic) : check_new(make);
     if (err == STELE_OK && !make->is_growth)
         err = add_new(make);
     if (err == STELE_OK)

@@ -44,6 +44,7 @@ static void read_limits(struct stele_node_context *node)
     stele_node_take_limits(node);
     stele_throttle_begin(node);
     limits->metrics_topics_max = (int)stele_settings_int(settings, "metrics.topics.max");
+    limits->metrics_groups_max = (int)stele_settings_int(settings, "metrics.groups.max");
     limits->opening_max = (int)stele_settings_int(settings, "num.recovery.threads.per.data.dir") *
                           (node->dir_count > 0 ? node->dir_count : 1);
 }

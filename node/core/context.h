@@ -39,6 +39,7 @@ struct stele_node_limits {
     int32_t replica_lag_ms;
     int32_t replica_fetch_bytes_max, replica_fetch_response_bytes_max, replica_fetch_wait_ms, replica_fetch_backoff_ms;
     int64_t replica_timeout_ms;
+    int metrics_groups_max;
     _Atomic int64_t move_bytes_per_s; /* replica.alter.log.dirs.io.max.bytes.per.second */
 };
 

@@ -16,6 +16,7 @@
 #include "proto/link.h"
 #include "storage/segment/file_cache.h"
 
+struct stele_group_service;
 struct stele_metadata_view;
 struct stele_node_context;
 struct stele_partition;
@@ -83,6 +84,11 @@ struct stele_shard {
     /* read them with stele_shard_view (node/metadata/metadata_view.h) */
     struct stele_metadata_view *view;
     _Atomic(struct stele_metadata_view *) next_view; /* written by the control shard */
+    _Atomic(struct stele_task *) topics_watch;       /* taken and posted once, when topics or partitions come or go */
+
+    struct stele_group_service *groups; /* of a data shard */
+    /** This node began or ceased to lead a partition of an internal topic. It must not call back into the partition. */
+    void (*leadership_changed)(struct stele_shard *shard, const struct stele_partition_key *key);
 
     /* the data plane of a cluster */
     struct stele_nodes *nodes; /* NULL: none are known */

@@ -243,6 +243,7 @@ static enum stele_err apply_topic(struct stele_image *image, const struct stele_
     stele_list_init(&topic->touched);
     topic->first_touched = -1;
     topic->topic_id = record->u.topic.topic_id;
+    topic->is_internal = record->u.topic.is_internal != 0;
     topic->name = stele_mem_string(image->mem, STELE_MEM_METADATA, name);
     if (topic->name == NULL || !tables_add(image, topic)) {
         topic_free(image, topic);

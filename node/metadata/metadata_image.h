@@ -48,6 +48,7 @@ struct stele_image_topic {
     UT_hash_handle by_name, by_id;
     char *name;
     struct stele_uuid topic_id;
+    bool is_internal; /* the cluster created it for its own use */
     struct stele_image_partition *partitions;
     int32_t partition_count, partition_capacity;
     struct stele_image_settings settings;

@@ -96,8 +96,9 @@ static enum stele_err add_partition(struct making *making, const struct stele_uu
 
 static enum stele_err add_topic(struct making *making, const struct stele_image_topic *topic)
 {
-    struct stele_metadata_record record = {.kind = STELE_METADATA_TOPIC,
-                                           .u.topic = {.name = topic->name, .topic_id = topic->topic_id}};
+    struct stele_metadata_record record = {
+        .kind = STELE_METADATA_TOPIC,
+        .u.topic = {.name = topic->name, .topic_id = topic->topic_id, .is_internal = topic->is_internal}};
     enum stele_err err = add(making, &record, making->now_ms);
     for (int32_t i = 0; i < topic->partition_count && err == STELE_OK; i++) {
         if (topic->partitions[i].is_known)

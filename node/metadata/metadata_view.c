@@ -49,6 +49,7 @@ static struct stele_view_topic *copy_topic(struct stele_mem *mem, const struct s
     copy->name_hash = topic->by_name.hashv;
     copy->topic = (struct stele_metadata_topic){.name = memcpy(ids, topic->name, name_bytes),
                                                 .topic_id = topic->topic_id,
+                                                .is_internal = topic->is_internal,
                                                 .partitions = partitions,
                                                 .partition_count = count};
     return copy;
@@ -59,6 +60,9 @@ static void add_topic(struct stele_metadata_view *view, struct stele_view_topic 
     size_t slot = copy->name_hash & view->index_mask;
     while (view->index[slot] != 0)
         slot = (slot + 1) & view->index_mask;
+    uint64_t id_bits = 0;
+    memcpy(&id_bits, copy->topic.topic_id.bytes + sizeof(id_bits), sizeof(id_bits));
+    view->topics_hash += (id_bits | 1) * (copy->topic.partition_count + 1);
     copy->refs++;
     view->topics[view->topic_count++] = copy;
     view->index[slot] = (uint32_t)view->topic_count;
@@ -125,8 +129,15 @@ const struct stele_metadata_topic *stele_metadata_view_topic(const struct stele_
 
 void stele_metadata_view_publish(struct stele_node_context *node, struct stele_metadata_view *view)
 {
-    for (int i = 0; i < node->shard_count; i++)
-        stele_metadata_view_unref(atomic_exchange(&node->shards[i].next_view, stele_metadata_view_ref(view)));
+    const struct stele_metadata_view *previous = stele_shard_view(&node->shards[STELE_SHARD_CONTROL]);
+    bool has_other_topics = previous == NULL || previous->topics_hash != view->topics_hash;
+    for (int i = 0; i < node->shard_count; i++) {
+        struct stele_shard *shard = &node->shards[i];
+        stele_metadata_view_unref(atomic_exchange(&shard->next_view, stele_metadata_view_ref(view)));
+        struct stele_task *watch = has_other_topics ? atomic_exchange(&shard->topics_watch, NULL) : NULL;
+        if (watch != NULL)
+            shard->env->ops->post(shard->env, watch);
+    }
 }
 
 struct stele_metadata_view *stele_shard_view(struct stele_shard *shard)

@@ -26,6 +26,7 @@ struct stele_metadata_view {
     struct stele_nodes *nodes;
     uint32_t *index; /* open addressing by name: a position in `topics` plus one, or 0 */
     size_t index_mask;
+    uint64_t topics_hash; /* of the topics' ids and partition counts */
     size_t topic_count;
     struct stele_view_topic *topics[]; /* oldest first */
 };

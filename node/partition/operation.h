@@ -66,6 +66,9 @@ struct stele_produce_op {
     size_t count;
     int32_t acks;
     int32_t timeout_ms; /* for which it may wait for its durability; the record stays */
+    /* A coordinator's batch for an internal topic. It is not validated, is appended also below min.insync.replicas, and
+     * waits without a timeout. With `count` 0 nothing is appended, and it waits for the records that the log has. */
+    bool is_internal;
 
     struct stele_appended appended;
     int64_t log_start_offset;

@@ -126,7 +126,7 @@ static void wait_for_ack(struct stele_partition *partition, struct stele_produce
     stele_timer_init(&produce->timer, timer_fired);
     stele_list_push(produce->acks == -1 ? &partition->acks : &partition->written_acks, &produce->op.link);
     stele_partition__name(partition);
-    if (produce->acks != 0)
+    if (produce->acks != 0 && !produce->is_internal)
         stele_shard_arm(shard, &produce->timer, stele_env_mono_ms(shard->env) + stele_max_i64(produce->timeout_ms, 0));
 }
 
@@ -277,7 +277,7 @@ static void append(struct stele_partition *partition, struct stele_produce_op *p
     struct stele_buf *rebuilt = produce->validated.rebuilt;
     struct stele_append in = {.bytes = rebuilt != NULL ? rebuilt->bytes : produce->bytes,
                               .count = produce->validated.bytes,
-                              .origin = STELE_ORIGIN_CLIENT,
+                              .origin = produce->is_internal ? STELE_ORIGIN_COORDINATOR : STELE_ORIGIN_CLIENT,
                               .leader_epoch = partition->replica.leader.leader_epoch};
     struct stele_env *env = partition->shard->env;
     enum stele_err err = stele_log_append(partition->log, &in, &produce->appended);
@@ -328,11 +328,12 @@ static enum stele_err admit(struct stele_produce_op *produce)
         err = stele_replica__check_leads(&produce->op);
     if (err == STELE_OK && partition->truncating != NULL)
         err = STELE_NOT_LEADER_OR_FOLLOWER;
+    if (err != STELE_OK || produce->is_internal)
+        return err;
     /* A timestamp from a clock that is far behind would make the record expire at once. */
-    if (err == STELE_OK && stele_log_config(partition->log)->log_append_time &&
-        stele_partition__clock(partition).is_pending)
-        err = STELE_NOT_LEADER_OR_FOLLOWER;
-    return err == STELE_OK ? stele_leader_admits(&partition->replica.leader, produce->acks) : err;
+    if (stele_log_config(partition->log)->log_append_time && stele_partition__clock(partition).is_pending)
+        return STELE_NOT_LEADER_OR_FOLLOWER;
+    return stele_leader_admits(&partition->replica.leader, produce->acks);
 }
 
 /* No coordinator writes the marker that ends a transaction, so it would pin the last stable offset for ever. The
@@ -345,6 +346,19 @@ static void refuse_transactional(struct stele_produce_op *produce)
     stele_op__finish(&produce->op, STELE_INVALID_RECORD);
 }
 
+static void produce_internal(struct stele_partition *partition, struct stele_produce_op *produce)
+{
+    produce->validated.bytes = produce->count;
+    if (produce->count > 0) {
+        append(partition, produce);
+        return;
+    }
+    produce->appended.last_offset = stele_log_end_offset(partition->log) - 1;
+    produce->appended_us = stele_env_mono_us(partition->shard->env);
+    wait_for_ack(partition, produce);
+    stele_partition__advance(partition);
+}
+
 static void produce_now(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     enum stele_err err = admit(produce);
@@ -355,6 +369,10 @@ static void produce_now(struct stele_partition *partition, struct stele_produce_
         return;
     }
     stele_op__begin(&produce->op);
+    if (produce->is_internal) {
+        produce_internal(partition, produce);
+        return;
+    }
     if (!produce->is_validated) {
         struct stele_env *env = partition->shard->env;
         produce->is_validated = true;
@@ -445,7 +463,14 @@ void stele_partition_produce(struct stele_op *op)
 {
     struct stele_produce_op *produce = produce_of(op);
     struct stele_partition *partition = op->partition;
-    if (stele_log_dirs_is_full(partition->shard->node->log_dirs, partition->dir)) {
+    if (partition->is_internal && !produce->is_internal) {
+        set_message(produce,
+                    "the topic is internal and only the group coordinator writes to it: commit offsets instead");
+        stele_op__finish(op, STELE_INVALID_TOPIC_EXCEPTION);
+        return;
+    }
+    bool is_barrier = produce->is_internal && produce->count == 0;
+    if (!is_barrier && stele_log_dirs_is_full(partition->shard->node->log_dirs, partition->dir)) {
         refuse_full(produce);
         return;
     }
@@ -455,7 +480,7 @@ void stele_partition_produce(struct stele_op *op)
         return;
     }
     stele_list_push(&partition->queue, &op->link);
-    if (stele_validate_is_long(produce->bytes, produce->count)) {
+    if (!produce->is_internal && stele_validate_is_long(produce->bytes, produce->count)) {
         produce->config = *stele_log_config(partition->log);
         produce->timestamp_ms = stele_partition__clock(partition).timestamp_ms;
         produce->error.text[0] = 0;

@@ -30,6 +30,7 @@ enum stele_partition_life {
 /** What the control shard knows when it has a partition opened. */
 struct stele_partition_setup {
     const char *topic;
+    bool is_internal; /* of the topic */
     struct stele_partition_key key;
     struct stele_partition_state state;
     int dir;

@@ -267,6 +267,7 @@ static enum stele_err fill(struct stele_partition *partition, const struct stele
     if (partition->topic == NULL || partition->name == NULL || partition->path == NULL)
         return STELE_NO_MEMORY;
     partition->key = setup->key;
+    partition->is_internal = setup->is_internal;
     partition->dir = setup->dir;
     partition->is_named = !setup->is_new;
     partition->is_unmade = setup->is_unmade;

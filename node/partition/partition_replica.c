@@ -104,6 +104,8 @@ static void carry_out(struct stele_partition *partition, const struct stele_lead
         stele_timer_cancel(shard->wheel, &replica->timer);
     else
         stele_shard_arm(shard, &replica->timer, update->deadline_ms);
+    if (partition->is_internal && (update->has_epoch_start || !replica->leader.is_leading))
+        shard->leadership_changed(shard, &partition->key);
     if (update->wakes_waiters)
         stele_partition__look(partition);
     if (update->wakes_fetches && (update->has_epoch_start || !replica->leader.is_leading))

@@ -21,6 +21,7 @@ struct stele_partition {
     struct stele_partition_key key;
     struct stele_shard *shard;
     char *topic, *name, *path;
+    bool is_internal; /* only a coordinator writes to it */
     int dir;
     enum stele_partition_life state;
     struct stele_log *log; /* NULL until open */

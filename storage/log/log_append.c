@@ -434,7 +434,8 @@ bool stele_log_take_write_back(struct stele_log *log, struct stele_slice *out_sl
 /* A follower takes what its leader has, whatever its own settings say (KAFKA-9617), as far as a file can hold it. */
 static bool is_too_large(const struct appending *a)
 {
-    bool is_given = a->in->origin == STELE_ORIGIN_REPLICATION;
+    /* A coordinator cannot split the records of one change, so an oversized batch gets a segment of its own. */
+    bool is_given = a->in->origin == STELE_ORIGIN_REPLICATION || a->in->origin == STELE_ORIGIN_COORDINATOR;
     return (int64_t)a->count > (is_given ? INT32_MAX : a->log->config.segment_bytes);
 }
 

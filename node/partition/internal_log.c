@@ -1,0 +1,19 @@
+#include "node/partition/internal_log.h"
+
+#include "node/partition/partition_struct.h"
+#include "storage/dirs/log_dirs.h"
+
+struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard, const struct stele_partition_key *key)
+{
+    const struct stele_partition *partition = stele_partition_find(shard, key);
+    if (partition == NULL || partition->state != STELE_PARTITION_OPEN ||
+        partition->replica.role != STELE_REPLICA_LEADER)
+        return (struct stele_internal_log){.leader_epoch = -1};
+    const struct stele_leader *leader = &partition->replica.leader;
+    return (struct stele_internal_log){.leader_epoch = leader->leader_epoch,
+                                       .start_offset = stele_log_start_offset(partition->log),
+                                       .end_offset = stele_log_end_offset(partition->log),
+                                       .rewrites = partition->generation,
+                                       .is_under_min_isr = stele_leader_admits(leader, -1) != STELE_OK,
+                                       .is_disk_full = stele_log_dirs_is_full(shard->node->log_dirs, partition->dir)};
+}

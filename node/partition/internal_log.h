@@ -1,0 +1,19 @@
+/* What a coordinator needs to know about a partition of an internal topic. It reads and writes with the operations of
+ * operation.h, and hears of leadership through `stele_shard.leadership_changed`. */
+#ifndef STELE_NODE_PARTITION_INTERNAL_LOG_H
+#define STELE_NODE_PARTITION_INTERNAL_LOG_H
+
+#include "node/core/shard.h"
+
+struct stele_internal_log {
+    int32_t leader_epoch; /* -1: this node does not lead the partition, and the other fields are zero */
+    int64_t start_offset, end_offset;
+    int64_t rewrites;      /* changes when stored batches are removed or replaced */
+    bool is_under_min_isr; /* the high watermark stands still */
+    bool is_disk_full;     /* appends are refused */
+};
+
+/** On the partition's shard. */
+struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard, const struct stele_partition_key *key);
+
+#endif
