@@ -1,8 +1,8 @@
 /* libstele: the client library of Stele. The only installed header.
  *
- * Handles are opaque. Nothing runs behind the caller's back: no thread is started; work is done inside
- * stele_client_poll, and in the calls that say that they poll, from the one thread that uses the client. Callbacks are
- * called from there only; a callback may send records, but must not poll or free anything. Strings are UTF-8. Offsets
+ * Handles are opaque. Work is done inside stele_client_poll, and in the calls that say that they poll, from the one
+ * thread that uses the client. Callbacks are called from there only; a callback may send records, but must not poll or
+ * free anything. The library starts a thread only for the heartbeats of group consumers. Strings are UTF-8. Offsets
  * count records from 0. Times are milliseconds since 1970 in UTC. */
 #ifndef STELE_STELE_H
 #define STELE_STELE_H
@@ -605,6 +605,7 @@ struct stele_reset {
     int64_t skipped;            /* offsets between them that are not read */
     int64_t repeated;           /* offsets that are read again */
     int64_t log_start, log_end; /* what the partition held when the node refused; -1 not known */
+    const char *topic;
 };
 
 /** A consumer of one topic by assignment. Settings: fetch.min.bytes (1), fetch.max.wait.ms (500), fetch.max.bytes
@@ -643,6 +644,255 @@ STELE_EXPORT struct stele_result stele_consumer_next(struct stele_consumer *cons
 STELE_EXPORT bool stele_record_view_header(const struct stele_record_view *record, size_t index, const char **out_key,
                                            size_t *out_key_bytes, const void **out_value, size_t *out_value_bytes);
 STELE_EXPORT void stele_consumer_free(struct stele_consumer *consumer);
+
+/* Consumer groups. They need feature level 4; below it, calls fail with code 35. */
+
+struct stele_group_consumer;
+
+/** In the place of an offset: the group's committed offset, or auto.offset.reset if it has none. */
+enum { STELE_OFFSET_COMMITTED = -1000 };
+
+/** A partition and an offset in it. A committed offset is that of the next record to read. */
+struct stele_topic_offset {
+    const char *topic;
+    int32_t partition;
+    int64_t offset;
+    const char *metadata; /* stored with a commit; NULL: none */
+};
+
+/** A consumer that stores its positions in a group, and can share topics with the group's other members. Sends nothing
+ * yet. Returns NULL on failure, with *result set (`result` may be NULL).
+ *
+ * Settings: those of stele_consumer_new, and group.id (required), group.instance.id ("": not a static member),
+ * group.remote.assignor ("": the coordinator's default; uniform, range), enable.auto.commit (true),
+ * auto.commit.interval.ms (5000), max.poll.interval.ms (300000), session.timeout.ms (10000).
+ *
+ * An automatic commit is made only inside next, assign, unsubscribe and close. It covers the records that earlier calls
+ * of next returned, so finish processing a record before making one of these calls. */
+STELE_EXPORT struct stele_group_consumer *stele_group_consumer_new(struct stele_client *client,
+                                                                   const struct stele_setting *settings,
+                                                                   struct stele_result *result);
+/** Revokes the partitions, makes the last automatic commit, waits for pending commits and leaves the group. A static
+ * member keeps its partitions for session.timeout.ms. Polls for at most wait_ms (-1: request.timeout.ms). Returns the
+ * error of the automatic commit, or code 7 if commits were still pending. The consumer must still be freed. */
+STELE_EXPORT struct stele_result stele_group_consumer_close(struct stele_group_consumer *consumer, int wait_ms);
+/** Commits nothing and calls no callback. Without close, the coordinator sees a member that died. NULL is fine. */
+STELE_EXPORT void stele_group_consumer_free(struct stele_group_consumer *consumer);
+
+/** Joins the group, or replaces the subscription. `topics` ends with NULL; they need not exist yet. Does not poll: next
+ * reports the coordinator's errors. From now on the client's heartbeat thread keeps the membership alive, as long as
+ * next is called at least every max.poll.interval.ms. */
+STELE_EXPORT struct stele_result stele_group_consumer_subscribe(struct stele_group_consumer *consumer,
+                                                                const char *const *topics);
+/** The same for all topics whose whole name matches a regular expression. The coordinator does the matching. */
+STELE_EXPORT struct stele_result stele_group_consumer_subscribe_pattern(struct stele_group_consumer *consumer,
+                                                                        const char *pattern);
+/** Like close with wait_ms -1. Afterwards the consumer can subscribe or assign again. */
+STELE_EXPORT struct stele_result stele_group_consumer_unsubscribe(struct stele_group_consumer *consumer);
+/** Reads exactly these partitions without joining the group; not while subscribed. Each `offset` is an offset,
+ * STELE_OFFSET_EARLIEST, _LATEST or _COMMITTED; with the last, a partition that is already assigned keeps its position.
+ * Commits succeed only while the group has no members. Polls. */
+STELE_EXPORT struct stele_result stele_group_consumer_assign(struct stele_group_consumer *consumer,
+                                                             const struct stele_topic_offset *partitions, size_t count);
+/** Returns the number of assigned partitions, and writes up to `capacity` of them with their positions (-1: not known
+ * yet), sorted by topic and partition. The names are valid until the next call of next, assign, unsubscribe or close.
+ */
+STELE_EXPORT size_t stele_group_consumer_assignment(const struct stele_group_consumer *consumer,
+                                                    struct stele_topic_offset *out_partitions, size_t capacity);
+/** The id that stele_group_describe shows for this member. It never changes. */
+STELE_EXPORT const char *stele_group_consumer_member_id(const struct stele_group_consumer *consumer);
+
+enum { STELE_REBALANCE_ASSIGNED = 1, STELE_REBALANCE_REVOKED = 2, STELE_REBALANCE_LOST = 3 };
+
+/** A change of the assignment. Rebalances are incremental: `partitions` holds only those that are added or removed.
+ *  ASSIGNED  Before their first record. `offset` is the committed offset, or -1 if there is none; seek to start
+ *            elsewhere. The first event after joining may have no partitions.
+ *  REVOKED   After their last record, while they can still be committed. `offset` is the position, or -1. No other
+ *            member gets them until the callback has returned and all pending commits have finished.
+ *  LOST      Other members may already own them, and commits fail. The consumer then joins again. */
+struct stele_rebalance {
+    int kind;           /* STELE_REBALANCE_ */
+    const char *reason; /* why they were lost; otherwise "" */
+    size_t partition_count;
+    const struct stele_topic_offset *partitions; /* sorted by topic and partition */
+};
+
+/** `on_rebalance` runs inside next, unsubscribe and close. Unlike other callbacks it may make calls that poll, such as
+ * commit. It must not call next, subscribe, assign, unsubscribe, close or free. */
+STELE_EXPORT void
+stele_group_consumer_on_rebalance(struct stele_group_consumer *consumer,
+                                  void (*on_rebalance)(void *arg, const struct stele_rebalance *event), void *arg);
+/** As stele_consumer_on_reset. It is not called for the start of a partition that has no committed offset. */
+STELE_EXPORT void stele_group_consumer_on_reset(struct stele_group_consumer *consumer,
+                                                void (*on_reset)(void *arg, const struct stele_reset *reset),
+                                                void *arg);
+
+/** Runs rebalances and automatic commits, and returns the next record, waiting up to wait_ms; polls. The record and
+ * *out_topic (`out_topic` may be NULL) are valid until the next call of next, seek, pause, assign, unsubscribe or
+ * close. Errors:
+ *  - 7: no record came in time.
+ *  - is_retriable, for example 15 after request.timeout.ms without a coordinator: the consumer keeps trying.
+ *  - The coordinator refused the member, for example 26, 35, 81, 82, 111, 112 or 128: repeated until the next
+ * subscribe.
+ *  - An error of a partition, as for stele_consumer_next: repeated until a seek or its revocation. Code 1 also means
+ *    that there is no committed offset and auto.offset.reset is none. */
+STELE_EXPORT struct stele_result stele_group_consumer_next(struct stele_group_consumer *consumer, int wait_ms,
+                                                           struct stele_record_view *out_record,
+                                                           const char **out_topic);
+
+/* Seek, pause and resume do not poll. They fail with code 1003 if the partition is not assigned. */
+
+/** Continues at an offset, or at STELE_OFFSET_EARLIEST or _LATEST. A paused partition stays paused. */
+STELE_EXPORT struct stele_result stele_group_consumer_seek(struct stele_group_consumer *consumer, const char *topic,
+                                                           int32_t partition, int64_t offset);
+/** Continues at the first record at or after a time, or at the end if there is none. */
+STELE_EXPORT struct stele_result stele_group_consumer_seek_time(struct stele_group_consumer *consumer,
+                                                                const char *topic, int32_t partition, int64_t time_ms);
+/** Returns no record of the partition until it is resumed, or revoked and assigned again. Keep calling next. */
+STELE_EXPORT struct stele_result stele_group_consumer_pause(struct stele_group_consumer *consumer, const char *topic,
+                                                            int32_t partition);
+STELE_EXPORT struct stele_result stele_group_consumer_resume(struct stele_group_consumer *consumer, const char *topic,
+                                                             int32_t partition);
+/** As stele_consumer_position. -1: not assigned, or not known yet. */
+STELE_EXPORT int64_t stele_group_consumer_position(const struct stele_group_consumer *consumer, const char *topic,
+                                                   int32_t partition);
+
+/** How a commit ended. A partition whose commit timed out may have been committed. */
+struct stele_commit_report {
+    struct stele_result result; /* the first error */
+    size_t offset_count;
+    const struct stele_topic_offset *offsets;
+    const int *codes; /* for each offset; 0: committed */
+};
+
+/** Commits `offsets`, or with NULL the positions of all assigned partitions, and polls until that has ended. Commits
+ * take effect in the order of the calls, and are retried for up to request.timeout.ms. A subscribed consumer can commit
+ * only partitions that it owns. Returns the first error: 12 (metadata too large), 25 or 110 (no longer a member; or not
+ * subscribed, and the group has members), 113 (the partition is not owned), 3 (no such partition), 7 or 14 to 16 (no
+ * coordinator in time). */
+STELE_EXPORT struct stele_result stele_group_consumer_commit(struct stele_group_consumer *consumer,
+                                                             const struct stele_topic_offset *offsets, size_t count);
+/** The same without polling; copies `offsets`. If it returns 0, `done` (may be NULL) is called once from a later poll,
+ * in the order of the commits. Code 1002 and is_retriable when 10,000 commits are pending: poll, then try again. */
+STELE_EXPORT struct stele_result
+stele_group_consumer_commit_async(struct stele_group_consumer *consumer, const struct stele_topic_offset *offsets,
+                                  size_t count, void (*done)(void *arg, const struct stele_commit_report *report),
+                                  void *arg);
+/** `done` is called from poll after each automatic commit. A failed one is repeated after the next interval. */
+STELE_EXPORT void stele_group_consumer_on_auto_commit(struct stele_group_consumer *consumer,
+                                                      void (*done)(void *arg, const struct stele_commit_report *report),
+                                                      void *arg);
+
+struct stele_committed_offset {
+    const char *topic;
+    int32_t partition;
+    int64_t offset; /* -1: none is committed */
+    int32_t leader_epoch;
+    const char *metadata;
+    int64_t commit_time_ms;
+    /* Set by stele_group_describe with STELE_GROUP_WITH_LAG; otherwise -1. */
+    int64_t high_watermark;
+    int64_t lag_records;
+    int64_t lag_ms; /* the age of the first record that is not consumed */
+};
+
+struct stele_committed_offsets {
+    size_t offset_count;
+    const struct stele_committed_offset *const *offsets;
+};
+
+/** Waits for this consumer's pending commits, then calls stele_group_offsets for its group. */
+STELE_EXPORT struct stele_result stele_group_consumer_committed(struct stele_group_consumer *consumer,
+                                                                const struct stele_partition_choice *partitions,
+                                                                size_t count,
+                                                                struct stele_committed_offsets **out_offsets);
+
+/* Group administration. These follow the rules of the other admin calls. A group's state is "Empty", "Assigning",
+ * "Reconciling" or "Stable". */
+
+struct stele_group_listing {
+    const char *group_id;
+    const char *state;
+    int32_t member_count, offset_count;
+    int32_t coordinator_id;
+};
+
+struct stele_group_listings {
+    size_t group_count;
+    const struct stele_group_listing *const *groups; /* sorted by id */
+};
+
+/** Every group of the cluster. The list is never partial: code 15 if some coordinator is not available in time. */
+STELE_EXPORT struct stele_result stele_group_list(struct stele_client *client,
+                                                  struct stele_group_listings **out_groups);
+STELE_EXPORT void stele_group_listings_free(struct stele_group_listings *groups);
+
+struct stele_assigned_topic {
+    const char *topic; /* "": it was deleted */
+    const char *topic_id;
+    size_t partition_count;
+    const int32_t *partitions;
+};
+
+struct stele_group_member_description {
+    const char *member_id;
+    const char *instance_id; /* NULL: not a static member */
+    const char *rack;        /* NULL: none */
+    const char *client_id, *client_host;
+    int32_t member_epoch; /* -2: a static member that has left for now */
+    size_t topic_count;
+    const char *const *topics; /* its subscription, with `pattern` */
+    const char *pattern;       /* "": none */
+    size_t assignment_count, revoking_count, target_count;
+    const struct stele_assigned_topic *const *assignment;
+    const struct stele_assigned_topic *const *revoking; /* it still owns these, and must give them up */
+    const struct stele_assigned_topic *const *target;
+};
+
+struct stele_rebalance_description {
+    int64_t time_ms;
+    int32_t group_epoch;
+    const char *cause;    /* for example "member joined" or "session expired" */
+    const char *detail;   /* the member or the topic */
+    int32_t member_count; /* afterwards */
+    int64_t duration_ms;  /* until the group was stable or empty; -1: not yet, or not known */
+};
+
+struct stele_group_description {
+    const char *group_id;
+    const char *state;
+    int32_t group_epoch, assignment_epoch;
+    const char *assignor; /* "": the group never had members */
+    int32_t coordinator_id;
+    size_t member_count, offset_count, rebalance_count;
+    const struct stele_group_member_description *const *members;
+    const struct stele_committed_offset *const *offsets;         /* of committed or assigned partitions, sorted */
+    const struct stele_rebalance_description *const *rebalances; /* the most recent ones, oldest first */
+};
+
+enum { STELE_GROUP_WITH_LAG = 1 };
+
+/** `with`: STELE_GROUP_WITH_ values added up. Code 69: there is no such group. */
+STELE_EXPORT struct stele_result stele_group_describe(struct stele_client *client, const char *group_id, unsigned with,
+                                                      struct stele_group_description **out_group);
+STELE_EXPORT void stele_group_description_free(struct stele_group_description *group);
+/** Deletes a group with its offsets. Code 68: it has members; 69: there is no such group. */
+STELE_EXPORT struct stele_result stele_group_delete(struct stele_client *client, const char *group_id);
+/** The committed offsets of `partitions`, in that order; with NULL all, sorted. An unknown group has none. */
+STELE_EXPORT struct stele_result stele_group_offsets(struct stele_client *client, const char *group_id,
+                                                     const struct stele_partition_choice *partitions, size_t count,
+                                                     struct stele_committed_offsets **out_offsets);
+STELE_EXPORT void stele_committed_offsets_free(struct stele_committed_offsets *offsets);
+/** Commits offsets for a group that has no members (otherwise code 25), and creates the group if needed. Each partition
+ * has its own code in *out_outcomes. */
+STELE_EXPORT struct stele_result stele_group_offsets_alter(struct stele_client *client, const char *group_id,
+                                                           const struct stele_topic_offset *offsets, size_t count,
+                                                           struct stele_partition_results **out_outcomes);
+/** Deletes committed offsets. Code 69: there is no such group. Code 86 of a partition: a member subscribes to it. */
+STELE_EXPORT struct stele_result stele_group_offsets_delete(struct stele_client *client, const char *group_id,
+                                                            const struct stele_partition_choice *partitions,
+                                                            size_t count,
+                                                            struct stele_partition_results **out_outcomes);
 
 #ifdef __cplusplus
 }
