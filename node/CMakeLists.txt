@@ -82,7 +82,7 @@ stele_module(node
         partition/internal_log.c
         partition/isr_wish.c
         partition/partition.c
-        partition/partition_describe.c
+        partition/partition_clean.c partition/partition_describe.c
         partition/partition_doubt.c
         partition/partition_flush.c
         partition/partition_follow.c

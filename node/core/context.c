@@ -2,12 +2,27 @@
 
 #include <string.h>
 
-enum { FAR_MS = INT32_MAX };
+enum { FAR_MS = INT32_MAX, CLEANER_BACKOFF_MS_MIN = 10 };
 
 /* Far enough to be never, near enough to be added to a time. */
 static int64_t bounded_ms(const struct stele_settings *settings, const char *name)
 {
     return stele_min_i64(stele_settings_int(settings, name), FAR_MS);
+}
+
+static void take_cleaner_limits(struct stele_cleaner_limits *limits, const struct stele_settings *settings)
+{
+    /* One job thread stays free for the syncs that acknowledgements wait for. */
+    const int64_t threads = stele_min_i64(stele_settings_int(settings, "log.cleaner.threads"),
+                                          stele_max_i64(stele_settings_int(settings, "num.io.threads") - 1, 1));
+    const int64_t shares = stele_max_i64(threads, 1);
+    limits->is_enabled = stele_settings_bool(settings, "log.cleaner.enable");
+    limits->threads = (int32_t)threads;
+    limits->load_percent = (int32_t)stele_settings_int(settings, "log.cleaner.io.buffer.load.factor");
+    limits->map_bytes = stele_settings_int(settings, "log.cleaner.dedupe.buffer.size") / shares;
+    limits->step_bytes = stele_max_i64(stele_settings_int(settings, "log.cleaner.io.buffer.size") / shares, 1);
+    limits->bytes_per_s = stele_settings_int(settings, "log.cleaner.io.max.bytes.per.second");
+    limits->backoff_ms = stele_max_i64(bounded_ms(settings, "log.cleaner.backoff.ms"), CLEANER_BACKOFF_MS_MIN);
 }
 
 void stele_node_take_limits(struct stele_node_context *node)
@@ -16,6 +31,7 @@ void stele_node_take_limits(struct stele_node_context *node)
         stele_settings_int(node->settings, "replica.alter.log.dirs.io.max.bytes.per.second");
     node->limits.slow_us = bounded_ms(node->settings, "slow.request.ms") * 1000;
     node->limits.auto_creates_topics = stele_settings_bool(node->settings, "auto.create.topics.enable");
+    take_cleaner_limits(&node->limits.cleaner, node->settings);
     stele_throttle_take_rates(node);
 }
 

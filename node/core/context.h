@@ -25,6 +25,15 @@ enum stele_phase {
     STELE_PHASE_STOPPED
 };
 
+/** The log.cleaner.* settings of the node. */
+struct stele_cleaner_limits {
+    _Atomic bool is_enabled;
+    _Atomic int32_t threads; /* passes at a time; 0: paused */
+    _Atomic int32_t load_percent;
+    _Atomic int64_t map_bytes, step_bytes; /* of one pass */
+    _Atomic int64_t bytes_per_s, backoff_ms;
+};
+
 /** Read from the settings once; constant afterwards, but for what is atomic. */
 struct stele_node_limits {
     uint32_t frame_bytes_max;
@@ -41,6 +50,7 @@ struct stele_node_limits {
     int64_t replica_timeout_ms;
     int metrics_groups_max;
     _Atomic int64_t move_bytes_per_s; /* replica.alter.log.dirs.io.max.bytes.per.second */
+    struct stele_cleaner_limits cleaner;
 };
 
 /** What shards tell each other of a log directory. */
@@ -118,7 +128,9 @@ struct stele_node_context {
     _Atomic enum stele_clock_basis clock_basis;
     _Atomic int64_t clock_base_ms;
 
-    _Atomic int64_t move_due_us; /* monotonic, when moves may copy the next bytes */
+    _Atomic int64_t move_due_us;  /* monotonic, when moves may copy the next bytes */
+    _Atomic int64_t clean_due_us; /* monotonic, when the cleaner may read or write the next bytes */
+    _Atomic int32_t clean_passes; /* that run, on all shards */
 
     bool is_freeing;              /* nothing is sent any more */
     struct stele_list partitions; /* all of them; the control shard's */

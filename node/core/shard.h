@@ -17,6 +17,7 @@
 #include "storage/segment/file_cache.h"
 
 struct stele_group_service;
+struct stele_clean_queue;
 struct stele_metadata_view;
 struct stele_node_context;
 struct stele_partition;
@@ -98,6 +99,9 @@ struct stele_shard {
     struct stele_throttled throttled;
     struct stele_repairs *repairs;      /* NULL: nothing was ever damaged */
     struct stele_list replica_sessions; /* of its connections (node/partition/replica_session.h) */
+
+    struct stele_clean_queue *clean_queue; /* NULL: no log here was ever compacted */
+    _Atomic int32_t clean_bid;             /* the priority of its dirtiest waiting log, 0: none; other shards read it */
 
     _Atomic bool is_changed; /* an offset that the checkpoints hold moved since the last round; other shards ask */
     struct stele_timer retain_timer, expire_timer;

@@ -13,7 +13,8 @@ static struct stele_peer_view *peer_of(struct stele_observation *observation, in
     if (observation->peer_count == STELE_PEER_VIEWS_MAX)
         return NULL;
     struct stele_peer_view *peer = &observation->peers[observation->peer_count++];
-    *peer = (struct stele_peer_view){.node_id = node_id, .fetcher_lag = -1, .fetcher_partitions = -1, .quorum_lag = -1};
+    *peer = (struct stele_peer_view){
+        .node_id = node_id, .fetcher_lag = -1, .fetcher_partitions = -1, .quorum_lag = -1, .tombstones_held = -1};
     (void)snprintf(peer->name, sizeof(peer->name), "%d", (int)node_id);
     return peer;
 }

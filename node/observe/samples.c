@@ -92,6 +92,7 @@ static const struct labelled all_labelled[] = {
     {"stele_replica_fetcher_lag_offsets", PEER(fetcher_lag)},
     {"stele_replica_fetcher_partitions", PEER(fetcher_partitions)},
     {"stele_quorum_replica_lag_offsets", PEER(quorum_lag)},
+    {"stele_cleaner_tombstones_held_partitions", PEER(tombstones_held)},
     {"stele_topic_partitions", TOPIC(partitions)},
     {"stele_topic_bytes", TOPIC(bytes)},
     {"stele_topic_segments", TOPIC(segments)},

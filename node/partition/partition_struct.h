@@ -5,6 +5,7 @@
 #include "node/core/table.h"
 #include "node/partition/operation.h"
 #include "node/partition/partition.h"
+#include "node/partition/partition_clean.h"
 #include "node/partition/partition_move.h"
 #include "node/partition/partition_replica.h"
 
@@ -65,6 +66,8 @@ struct stele_partition {
     enum stele_err unlink_err;
 
     int job_count; /* jobs under way that use this partition */
+
+    struct stele_cleaning cleaning;
 
     /* moving to another log directory (partition_move.h) */
     struct stele_mover *mover; /* NULL: it does not */
