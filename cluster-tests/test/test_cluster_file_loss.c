@@ -15,7 +15,7 @@ static int32_t victim;
 static char victim_dir[STELE_PATH_BYTES];
 static struct sim_disk *backup;
 static int64_t acknowledged;
-static int incomplete_reports, refused_truncations;
+static int incomplete_reports, refused_truncations, deleted_segments;
 
 static struct sim_server *server(int32_t node_id)
 {
@@ -26,6 +26,7 @@ static void count_traces(struct sim_server *from, const struct stele_trace_event
 {
     incomplete_reports += event->kind == STELE_TRACE_REPLICA_INCOMPLETE && from == server(victim);
     refused_truncations += event->kind == STELE_TRACE_REPLICA_KEPT;
+    deleted_segments += event->kind == STELE_TRACE_LOG_SEGMENT_DELETED;
 }
 
 static void produce(int batches)
@@ -39,7 +40,8 @@ static void produce(int batches)
 static void set_up(size_t replica_count, int victim_place)
 {
     const int replicas[] = {1, 2, 0};
-    begin(1, replicas, replica_count, replica_count > 2 ? "2" : "1");
+    begin_nodes(1, "log.dirs", "a");
+    begin_topic(replicas, replica_count, replica_count > 2 ? "2" : "1");
     assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL));
     assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "segment.bytes", "2000"));
     cluster_nodes_run(&cluster, SECOND_US / 10);
@@ -351,6 +353,113 @@ static void test_follower_keeps_an_epoch_that_the_leader_lost(void **unused)
     tear_down();
 }
 
+static void refill_with_segment_bytes(const char *bytes)
+{
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "segment.bytes", bytes));
+    cluster_nodes_run(&cluster, SECOND_US / 10);
+    stop_node(victim);
+    lose(SIM_LOSS_DIRECTORY);
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_restored, "the victim has refilled");
+}
+
+/* The backup holds offsets 0 to 99 in one segment. The live segment from 90 on begins in an older epoch than the backup
+ * ends with, and goes further. Together the files still hold every record. */
+static void test_older_files_overlap_the_segments(void **unused)
+{
+    (void)unused;
+    for (int is_killed = 0; is_killed < 2; is_killed++) {
+        set_up(3, 1);
+        produce(2);
+        stop_node(others[0]);
+        cluster_nodes_start(&cluster);
+        expect_restored();
+        refill_with_segment_bytes("100000");
+        sim_disk_free(backup);
+        backup = sim_disk_copy(server(victim)->disk);
+        produce(1);
+        refill_with_segment_bytes("2000");
+        produce(7);
+        stop_node(victim);
+        if (is_killed) {
+            cluster_nodes_start(&cluster);
+            kill_node(victim, SIM_DEATH_KILL);
+        }
+        lose(SIM_LOSS_OLDER_FILES);
+        incomplete_reports = 0;
+        cluster_nodes_start(&cluster);
+        expect_restored();
+        assert_int_equal(stele_log_bytes(replica(victim)->log), stele_log_bytes(replica(controller)->log));
+        assert_int_equal(incomplete_reports, 0);
+        tear_down();
+    }
+}
+
+static bool is_victim_damaged(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return replica(victim) != NULL && stele_log_damaged_count(replica(victim)->log) > 0;
+}
+
+static bool has_fault_struck(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return sim_disk_has_struck(server(victim)->disk) || server(victim)->state == SIM_SERVER_DOWN;
+}
+
+/* A repair writes far below the recovery point. If its sync fails or never runs, only the page cache has the batches.
+ */
+static void test_interrupted_repair_becomes_durable(void **unused)
+{
+    (void)unused;
+    for (int i = 0; i < 10; i++) {
+        const struct sim_disk_fault fault = {.ops = SIM_DISK_BIT(SIM_DISK_SYNC), .err = STELE_IO, .is_crash = i % 2};
+        char path[STELE_PATH_BYTES + 32];
+        print_message("sync %d, crash %d\n", i / 2 + 1, (int)fault.is_crash);
+        set_up(3, 1);
+        stop_node(victim);
+        lose(SIM_LOSS_FIRST_EMPTIED);
+        sim_server_start(server(victim));
+        cluster_nodes_until(&cluster, is_victim_damaged, "the loss is found");
+        sim_disk_arm(server(victim)->disk, i / 2 + 1, &fault);
+        cluster_nodes_until(&cluster, has_fault_struck, "a sync is interrupted");
+        if (server(victim)->state != SIM_SERVER_DOWN)
+            kill_node(victim, SIM_DEATH_KILL);
+        cluster_nodes_start(&cluster);
+        expect_restored();
+        (void)snprintf(path, sizeof(path), "%s/%020d.log", victim_dir, 0);
+        assert_true(
+            sim_disk_is_durable(server(victim)->disk, path, 0, stele_log_segment(replica(victim)->log, 0)->bytes));
+        tear_down();
+    }
+}
+
+/* Kafka's checkpoints name a partition without its topic id. */
+static void test_new_topic_ignores_checkpoints_of_a_removed_directory(void **unused)
+{
+    (void)unused;
+    const int replicas[] = {1, 2, 0};
+    set_up(3, 0);
+    const struct stele_delete_records_partition part = {.topic_id = topic_id, .offset = 80};
+    const struct stele_request trim = {
+        .header.api = STELE_API_DELETE_RECORDS,
+        .body.delete_records = {.timeout_ms = 3000, .partitions = &part, .partition_count = 1}};
+    const struct stele_request delete = {.header.api = STELE_API_DELETE_TOPIC,
+                                         .body.delete_topic = {.name = "t", .timeout_ms = 3000}};
+    assert_ok(cluster_nodes_ask(&cluster, victim, &trim)->body.delete_records.results[0].err);
+    lose(SIM_LOSS_DIRECTORY);
+    assert_ok(ask(&delete)->body.delete_topic.err);
+    begin_topic(replicas, 3, "2");
+    acknowledged = 0;
+    produce(1);
+    kill_node(victim, SIM_DEATH_KILL);
+    deleted_segments = 0;
+    cluster_nodes_start(&cluster);
+    assert_int_equal(deleted_segments, 0);
+    expect_restored();
+    tear_down();
+}
+
 static bool has_damage(struct cluster_nodes *nodes)
 {
     return is_led(nodes) && stele_log_damaged_count(replica(victim)->log) > 0;
@@ -400,6 +509,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_fetches_before_the_loss_are_fenced),
         cmocka_unit_test(test_older_file_with_truncated_records),
         cmocka_unit_test(test_follower_keeps_an_epoch_that_the_leader_lost),
+        cmocka_unit_test(test_older_files_overlap_the_segments),
+        cmocka_unit_test(test_interrupted_repair_becomes_durable),
+        cmocka_unit_test(test_new_topic_ignores_checkpoints_of_a_removed_directory),
         cmocka_unit_test(test_only_replica),
         cmocka_unit_test(test_every_loss),
     };

@@ -113,10 +113,9 @@ enum stele_err stele_log_dirs__condemn_as(struct stele_log_dirs *dirs, int at, c
     enum stele_err err = condemned_path(dir->path, topic, partition, hex, to);
     if (err == STELE_OK)
         err = vfs_of(dirs)->ops->rename(vfs_of(dirs), path, to);
-    if (err == STELE_OK) {
+    if (err == STELE_OK)
         dir->partitions--;
-        dir->is_stale = true;
-    }
+    dir->is_stale = true; /* also if the directory was already missing: the checkpoints still name it */
     return err == STELE_NOT_FOUND ? STELE_OK : err;
 }
 

@@ -79,7 +79,8 @@ static void note_repair(struct stele_recovery *rec, const struct stele_history_e
     if (event->reason == STELE_REASON_REPAIRED)
         note_repaired(rec, event->offset);
     else
-        add_hint(rec, &(struct stele_recovery_hint){.offset = event->offset, .end = INT64_MAX, .to = event->bytes});
+        add_hint(rec, &(struct stele_recovery_hint){
+                          .offset = event->offset, .end = INT64_MAX, .to = event->bytes, .is_repair = true});
 }
 
 /* A truncation ends what was said of the offsets from there on. It may not have become durable, but for that of a torn
@@ -216,13 +217,57 @@ static enum stele_err resync(struct stele_recovery *rec)
     enum stele_err err = stele_resync_file(rec->env, rec->open->dir, STELE_HISTORY_FILE);
     if (err == STELE_OK)
         err = resync_segments(rec, first);
-    if (err == STELE_OK)
-        err = stele_resync_done(rec->env, rec->open->dir);
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, NULL, "a sync failed before, and what it left cannot be written anew");
     stele_trace(rec->env, STELE_TRACE_LOG_RESYNCED, rec->open->name, NULL,
                 files->count == 0 ? 0 : files->segments[first].base_offset, 0, 0);
     return STELE_OK;
+}
+
+static bool was_being_repaired(const struct stele_recovery *rec, int at)
+{
+    const struct stele_found_files *files = &rec->files;
+    const int64_t next = at + 1 < files->count ? files->segments[at + 1].base_offset : INT64_MAX;
+    for (int i = 0; i < rec->hint_count; i++) {
+        if (rec->hints[i].is_repair && rec->hints[i].offset <= next &&
+            rec->hints[i].to > files->segments[at].base_offset)
+            return true;
+    }
+    return false;
+}
+
+static enum stele_err sync_by_name(const struct stele_recovery *rec, const char *name)
+{
+    struct stele_vfs *vfs = rec->env->vfs;
+    struct stele_file *file = NULL;
+    char path[STELE_PATH_BYTES];
+    enum stele_err err = stele_path_join(path, rec->open->dir, name);
+    if (err == STELE_OK)
+        err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE, &file);
+    if (err != STELE_OK)
+        return err;
+    err = stele_sync_marked(file, rec->open->dir);
+    vfs->ops->close(file);
+    return err;
+}
+
+/* A repair writes below the recovery point, where no flush follows. What an interrupted one left in the page cache
+ * would pass for repaired, so it is made durable first. The mark of a failed sync stays until then. */
+static enum stele_err sync_repairs(struct stele_recovery *rec)
+{
+    const bool has_failed_sync = rec->files.has_failed_sync;
+    enum stele_err err = STELE_OK;
+    for (int at = 0; at < rec->files.count && err == STELE_OK; at++) {
+        char name[STELE_SEGMENT_NAME_BYTES];
+        if (!was_being_repaired(rec, at))
+            continue;
+        stele_segment_name(rec->files.segments[at].base_offset, ".log", name);
+        err = has_failed_sync ? stele_resync_file(rec->env, rec->open->dir, name) : sync_by_name(rec, name);
+        rec->is_changed = true; /* the repair may have created the file */
+    }
+    if (err == STELE_OK && has_failed_sync)
+        err = stele_resync_done(rec->env, rec->open->dir);
+    return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "its files cannot be synced");
 }
 
 static enum stele_err open_segments(struct stele_recovery *rec)
@@ -483,13 +528,15 @@ static enum stele_err sync_segment(struct stele_recovery *rec, struct stele_segm
 }
 
 /* Segments that the scan of the tail does not reach. No later flush will sync what is rebuilt here, so it is at once.
- */
-static enum stele_err heal_sealed(struct stele_recovery *rec, int count)
+ * The scan of the tail begins earlier, at `*inout_first`, if a segment overlaps the next one. Left in place, the
+ * overlap would cost records at a later start, when the replica is relied on again. */
+static enum stele_err heal_sealed(struct stele_recovery *rec, int *inout_first, bool *inout_is_clean)
 {
-    for (int at = 0; at < count; at++) {
+    for (int at = 0; at < *inout_first; at++) {
         struct stele_segment *seg = rec->log->segments[at];
         enum stele_reason reason;
-        bool needs = false;
+        const int damaged_count = rec->log->damaged_count;
+        bool needs = false, overlaps = false;
         enum stele_err err = needs_rebuild(rec, at, &needs, &reason);
         bool must_scan = needs || has_hint_in(rec, at);
         if (err == STELE_OK && !must_scan)
@@ -498,8 +545,15 @@ static enum stele_err heal_sealed(struct stele_recovery *rec, int count)
             err = stele_recovery_scan_one(rec, at, needs);
         if (err == STELE_OK && needs)
             err = sync_segment(rec, seg);
+        if (err == STELE_OK)
+            err = stele_recovery_overlaps(rec, at, &overlaps);
         if (err != STELE_OK)
             return err;
+        if (overlaps) {
+            *inout_first = at;
+            *inout_is_clean = false;
+            rec->log->damaged_count = damaged_count; /* the scan finds this segment's damage again */
+        }
         if (needs) {
             rec->is_changed = true;
             note_rebuild(rec, seg, reason);
@@ -722,9 +776,9 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
         err = load_epochs(rec, first);
     rec->last_epoch = -1;
     if (err == STELE_OK)
-        err = heal_sealed(rec, first);
+        err = heal_sealed(rec, &first, &is_clean);
     if (err == STELE_OK && log->segment_count > 0)
-        err = open->was_clean ? load_clean(rec, &is_clean) : stele_recovery_scan_from(rec, first);
+        err = is_clean ? load_clean(rec, &is_clean) : stele_recovery_scan_from(rec, first);
     if (err == STELE_OK && is_clean && rec->end > rec->start)
         err = check_clean_epochs(rec);
     if (err == STELE_OK)
@@ -757,6 +811,8 @@ static enum stele_err open_log(struct stele_recovery *rec)
         err = stele_recovery_find_missing(rec);
     if (err == STELE_OK)
         err = read_hints(rec);
+    if (err == STELE_OK)
+        err = sync_repairs(rec);
     if (err == STELE_OK)
         err = open_segments(rec);
     if (err == STELE_OK)

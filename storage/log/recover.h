@@ -11,6 +11,7 @@ struct stele_recovery_hint {
     int64_t offset, bytes; /* its first offset, and how much of the file it takes */
     int64_t end;           /* it was cut off there since; INT64_MAX: it was not */
     int64_t to;            /* what is bad at offsets below is damage too: it was being repaired */
+    bool is_repair;        /* a repair began to write [offset, to) and did not finish */
 };
 
 struct stele_recovery {
@@ -44,6 +45,9 @@ bool stele_recovery_is_front_deletion(const struct stele_history_event *event);
 /** Before the segments are opened: accounts for missing first segments, or for a log with none at all. Errors: those of
  * the vfs; NOT_FOUND (must_exist). */
 STELE_MUST_CHECK enum stele_err stele_recovery_find_missing(struct stele_recovery *rec);
+/** Whether sealed segment `at` of a replicated log has offsets of the next one, as when files of two copies are mixed.
+ * Reads at most one index interval. */
+STELE_MUST_CHECK enum stele_err stele_recovery_overlaps(struct stele_recovery *rec, int at, bool *out_overlaps);
 /** Whether sealed segment `at` ends before the next one begins. Reads at most one index interval. */
 STELE_MUST_CHECK enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool *out_is_short);
 /** Names the file and the way out in the error of the open. */

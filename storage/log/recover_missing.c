@@ -120,6 +120,22 @@ enum stele_err stele_recovery_find_missing(struct stele_recovery *rec)
     return STELE_OK;
 }
 
+enum stele_err stele_recovery_overlaps(struct stele_recovery *rec, int at, bool *out_overlaps)
+{
+    struct stele_segment *seg = rec->log->segments[at];
+    struct stele_batch_header header;
+    int64_t pos = 0;
+    *out_overlaps = false;
+    if (!rec->open->is_replicated)
+        return STELE_OK;
+    enum stele_err err = stele_segment_find(seg, rec->log->segments[at + 1]->base_offset, &pos, &header);
+    stele_segment_attach(seg, NULL);
+    *out_overlaps = err == STELE_OK;
+    return err == STELE_OK || err == STELE_END || err == STELE_CORRUPT
+               ? STELE_OK
+               : stele_recovery_fail(rec, err, seg, "it cannot be read");
+}
+
 enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool *out_is_short)
 {
     struct stele_segment *seg = rec->log->segments[at];

@@ -480,6 +480,15 @@ static enum stele_err cut_rest(struct stele_recovery *rec, struct stele_segment 
     return err;
 }
 
+/* Whether `seg` has the last batch of the segment before it too, and so the same records up to there. */
+static bool has_last_batch(const struct stele_recovery *rec, struct stele_segment *seg)
+{
+    struct stele_batch_header header;
+    int64_t pos = 0;
+    return stele_segment_find(seg, rec->end - 1, &pos, &header) == STELE_OK &&
+           stele_batch_last_offset(&header) + 1 == rec->end && header.partition_leader_epoch == rec->last_epoch;
+}
+
 /* Segment `at` begins before the one before it ends: a truncation that did not become durable left one of the two. A
  * batch is known by its offset and epoch, so the newer epoch tells which. */
 static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum join *out_join)
@@ -493,8 +502,8 @@ static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum jo
         return stele_recovery_fail(rec, err, seg, "it cannot be read");
     bool is_stale = err != STELE_OK || header.partition_leader_epoch < rec->last_epoch;
     /* Files of an older copy may split the same records differently. What this leaves missing is refilled. */
-    bool is_copy = !is_stale && rec->open->is_replicated && header.base_offset == seg->base_offset &&
-                   is_below_point(rec, rec->end);
+    bool is_copy = err == STELE_OK && rec->open->is_replicated && header.base_offset == seg->base_offset &&
+                   is_below_point(rec, rec->end) && (!is_stale || has_last_batch(rec, seg));
     if (is_copy || (!is_stale && header.partition_leader_epoch > rec->last_epoch)) {
         int64_t cut = before->bytes;
         err = stele_segment_truncate(before, seg->base_offset);
