@@ -72,6 +72,7 @@ struct stele_clean_choice stele_cleaner_choose(const struct stele_log *log, cons
 struct stele_clean_options {
     int64_t map_bytes_max; /* budget of the offset map; a smaller one than a few keys need counts as that much */
     int64_t step_bytes;    /* a job ends after the batch with which it has read or unpacked this much */
+    int32_t load_percent;  /* how full the map's tables get: clamped to 25..87; 0 means 87 */
 };
 
 /** Totals of a pass so far. */
