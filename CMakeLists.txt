@@ -22,6 +22,7 @@ pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
+pkg_check_modules(XXHASH REQUIRED libxxhash) # only its header: the hash is inlined
 pkg_check_modules(CJSON REQUIRED IMPORTED_TARGET libcjson)
 find_library(SNAPPY_LIBRARY snappy REQUIRED)
 

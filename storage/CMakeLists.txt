@@ -1,5 +1,13 @@
 stele_module(storage
     SOURCES
+        cleaner/batch_filter.c
+        cleaner/clean_choose.c
+        cleaner/clean_map.c
+        cleaner/clean_pass.c
+        cleaner/clean_producers.c
+        cleaner/clean_reader.c
+        cleaner/clean_rewrite.c
+        cleaner/offset_map.c
         dirs/log_dirs.c
         dirs/log_dirs_delete.c
         dirs/log_dirs_move.c
@@ -46,6 +54,7 @@ stele_module(storage
         segment/time_index.c
         segment/txn_index.c
     DEPS stele::proto)
+target_include_directories(stele_storage SYSTEM PRIVATE ${XXHASH_INCLUDE_DIRS})
 
 if(NOT STELE_BUILD_TESTS)
     return()

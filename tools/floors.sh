@@ -80,7 +80,7 @@ check_order() {
         }') || complain "cannot check the layers of $folder"
     [ -z "$findings" ] || while read -r line; do complain "$line"; done <<<"$findings"
 }
-check_order storage files segment log dirs inspect
+check_order storage files segment log cleaner dirs inspect
 check_order node core metadata quorum partition controller broker net observe api .
 
 while read -r file; do

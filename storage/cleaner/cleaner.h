@@ -8,8 +8,8 @@
  *  2. A tombstone is removed only when the delete horizon in its batch has passed on a trusted clock, and its offset is
  *     below both the caller's tombstone_horizon and the offset that an earlier, finished pass has cleaned through. The
  *     older values of its key are durably gone by then, so no crash between two swaps brings the key back.
- *  3. These batches stay, empty if need be: the last of each known producer, the first of each leader epoch, and the
- *     last of each segment that the cleaner writes.
+ *  3. These batches stay, empty if need be: the last of each known producer, the first and last of each leader epoch,
+ *     and the last of each segment that the cleaner writes.
  *  4. A pass that fails or is cancelled leaves a valid log. Segments that it has already replaced stay replaced. */
 #ifndef STELE_STORAGE_CLEANER_H
 #define STELE_STORAGE_CLEANER_H
@@ -73,6 +73,7 @@ struct stele_clean_options {
     int64_t map_bytes_max; /* budget of the offset map; a smaller one than a few keys need counts as that much */
     int64_t step_bytes;    /* a job ends after the batch with which it has read or unpacked this much */
     int32_t load_percent;  /* how full the map's tables get: clamped to 25..87; 0 means 87 */
+    int64_t reserve_bytes; /* the pass fails with NO_SPACE rather than leave less free on the disk; 0: no check */
 };
 
 /** Totals of a pass so far. */
@@ -86,15 +87,15 @@ struct stele_clean_stats {
     int64_t records_removed;           /* for any reason, the next two included */
     int64_t tombstones_removed, keyless_removed;
     int segments_replaced, segments_written, segments_skipped;
+    bool is_waiting; /* for another write of the compaction state: the next work is empty, so delay it a little */
     int64_t corrupt_offset; /* after CORRUPT: an offset for stele_log_doubt_begin; otherwise -1 */
 };
 
 /* A pass:  begin;  while (step) { work, in a job; }  end.  All but work run on the log's loop, never during work.
  * The caller may wait as long as it likes before a work or a step.
  *
- * Appends, rolls, flushes, reads and changes of settings may go on during a pass. Retention should wait: a pass that
- * finds one of its segments deleted ends with CANCELLED. Before the log is truncated, repaired, moved, closed or freed,
- * cancel the pass and run it to its end. One pass at a time for a log. */
+ * Appends, rolls, flushes, reads, retention and changes of settings may go on during a pass. Before the log is
+ * truncated, repaired, moved, closed or freed, cancel the pass and run it to its end. One pass at a time for a log. */
 struct stele_clean_pass;
 
 /** Starts a pass over what stele_cleaner_choose finds cleanable, whether or not it says should_clean.
@@ -113,8 +114,8 @@ const struct stele_clean_stats *stele_cleaner_stats(const struct stele_clean_pas
 /** Frees the pass and returns its result, with a text in `error` (may be NULL) that names the file and the cause.
  * Called before step has returned false (never during work), it abandons the pass as a crash would; the log must then
  * be opened again before the next pass.
- * Errors: CANCELLED; NO_SPACE, NO_MEMORY (try again later); CORRUPT (see corrupt_offset); TOO_LARGE (a batch unpacks
- * beyond the limit, or a segment outgrows 2 GiB); IO, OFFLINE (see stele_log_is_failed). */
+ * Errors: CANCELLED; NO_SPACE, NO_MEMORY (try again later); CORRUPT (see corrupt_offset); DAMAGED_RANGE (a reader found
+ * damage meanwhile); TOO_LARGE (a batch unpacks beyond the limit); IO, OFFLINE (see stele_log_is_failed). */
 STELE_MUST_CHECK enum stele_err stele_cleaner_end(struct stele_clean_pass *pass, struct stele_error *error);
 
 #endif

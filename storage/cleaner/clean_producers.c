@@ -1,0 +1,169 @@
+#include "storage/cleaner/clean_producers.h"
+
+#include "base/sort.h"
+
+#include <string.h>
+
+static void copy_producer(void *arg, const struct stele_producer_entry *entry)
+{
+    struct stele_clean_producers *producers = arg;
+    producers->known[producers->known_count++] =
+        (struct stele_clean_producer){entry->producer_id, entry->last_offset, entry->producer_epoch};
+}
+
+/* Room for one more item; NULL without memory, and then the old block lives on. */
+static void *with_room(struct stele_mem *mem, void *items, size_t item_bytes, size_t count, size_t *inout_capacity)
+{
+    if (count < *inout_capacity)
+        return items;
+    void *grown = stele_mem_resize(mem, STELE_MEM_CLEANER, items, (count * 2 + 8) * item_bytes);
+    if (grown != NULL)
+        *inout_capacity = count * 2 + 8;
+    return grown;
+}
+
+static enum stele_err copy_aborted(struct stele_clean_producers *producers, struct stele_txn_index *index,
+                                   int64_t end_offset, bool *out_is_complete)
+{
+    enum stele_err err = stele_txn_index_load(index);
+    for (int i = 0; err == STELE_OK && i < index->count; i++) {
+        const struct stele_aborted_txn *txn = &index->entries[i];
+        *out_is_complete |= txn->last_stable_offset >= end_offset && txn->last_offset >= end_offset;
+        if (txn->first_offset >= end_offset)
+            continue;
+        struct stele_aborted_txn *aborted = with_room(producers->mem, producers->aborted, sizeof(*aborted),
+                                                      producers->aborted_count, &producers->aborted_capacity);
+        if (aborted == NULL)
+            return STELE_NO_MEMORY;
+        producers->aborted = aborted;
+        aborted[producers->aborted_count++] = *txn;
+    }
+    return err;
+}
+
+enum stele_err stele_clean_producers_init(struct stele_clean_producers *producers, struct stele_log *log,
+                                          int64_t end_offset, struct stele_error *error)
+{
+    const struct stele_producers *state = stele_log_producers(log);
+    *producers = (struct stele_clean_producers){.mem = stele_log_segment(log, 0)->env->mem};
+    producers->known = stele_mem_array(producers->mem, STELE_MEM_CLEANER, (size_t)stele_producers_count(state),
+                                       sizeof(*producers->known));
+    if (producers->known == NULL)
+        return stele_error_set(error, STELE_NO_MEMORY, "cannot clean %s: no memory for its producers",
+                               stele_log_name(log));
+    stele_producers_each(state, copy_producer, producers);
+
+    /* A transaction is listed in the segment of its marker, which may be beyond end_offset. */
+    bool is_complete = false;
+    for (int i = 0; i < stele_log_segment_count(log) && !is_complete; i++) {
+        struct stele_txn_index *index = &stele_log_segment(log, i)->txns;
+        enum stele_err err = copy_aborted(producers, index, end_offset, &is_complete);
+        if (err != STELE_OK)
+            return stele_error_set(error, err, "cannot clean %s: cannot load %s: %s", stele_log_name(log),
+                                   stele_cached_file_path(index->file), stele_err_text(err));
+    }
+    return STELE_OK;
+}
+
+void stele_clean_producers_deinit(struct stele_clean_producers *producers)
+{
+    stele_mem_free(producers->mem, producers->known);
+    stele_mem_free(producers->mem, producers->aborted);
+    stele_mem_free(producers->mem, producers->open);
+}
+
+static int compare_aborted(const void *left, const void *right)
+{
+    const struct stele_aborted_txn *a = left, *b = right;
+    if (a->producer_id != b->producer_id)
+        return a->producer_id < b->producer_id ? -1 : 1;
+    return (a->last_offset > b->last_offset) - (a->last_offset < b->last_offset);
+}
+
+void stele_clean_producers_sort(struct stele_clean_producers *producers)
+{
+    if (!producers->is_sorted)
+        stele_sort(producers->aborted, producers->aborted_count, sizeof(*producers->aborted), compare_aborted);
+    producers->is_sorted = true;
+}
+
+/* The first item that is not below `key`, or `count`. */
+static size_t lower_bound(const void *items, size_t count, size_t item_bytes, const void *key,
+                          int (*compare)(const void *a, const void *b))
+{
+    size_t low = 0;
+    while (low < count) {
+        size_t middle = low + (count - low) / 2;
+        if (compare((const char *)items + middle * item_bytes, key) < 0)
+            low = middle + 1;
+        else
+            count = middle;
+    }
+    return low;
+}
+
+/* For items that begin with a producer id. */
+static int compare_ids(const void *left, const void *right)
+{
+    int64_t a = *(const int64_t *)left, b = *(const int64_t *)right;
+    return (a > b) - (a < b);
+}
+
+const struct stele_aborted_txn *stele_clean_producers_aborted(const struct stele_clean_producers *producers,
+                                                              const struct stele_batch_header *header)
+{
+    if ((header->attributes & (STELE_BATCH_TRANSACTIONAL | STELE_BATCH_CONTROL)) == 0)
+        return NULL;
+    struct stele_aborted_txn key = {.producer_id = header->producer_id, .last_offset = header->base_offset};
+    size_t at = lower_bound(producers->aborted, producers->aborted_count, sizeof(key), &key, compare_aborted);
+    if (at == producers->aborted_count)
+        return NULL;
+    const struct stele_aborted_txn *txn = &producers->aborted[at];
+    return txn->producer_id == header->producer_id && txn->first_offset <= stele_batch_last_offset(header) ? txn : NULL;
+}
+
+bool stele_clean_producers_is_last(const struct stele_clean_producers *producers,
+                                   const struct stele_batch_header *header)
+{
+    if (header->producer_id < 0)
+        return false;
+    size_t at = lower_bound(producers->known, producers->known_count, sizeof(*producers->known), &header->producer_id,
+                            compare_ids);
+    if (at == producers->known_count || producers->known[at].producer_id != header->producer_id)
+        return false;
+    const struct stele_clean_producer *producer = &producers->known[at];
+    if (producer->last_offset >= 0)
+        return producer->last_offset == stele_batch_last_offset(header);
+    return (header->attributes & STELE_BATCH_CONTROL) != 0 && producer->producer_epoch == header->producer_epoch;
+}
+
+static size_t find_open(const struct stele_clean_producers *producers, int64_t producer_id)
+{
+    return lower_bound(producers->open, producers->open_count, sizeof(producer_id), &producer_id, compare_ids);
+}
+
+bool stele_clean_producers_is_open(const struct stele_clean_producers *producers, int64_t producer_id)
+{
+    size_t at = find_open(producers, producer_id);
+    return at < producers->open_count && producers->open[at] == producer_id;
+}
+
+enum stele_err stele_clean_producers_set_open(struct stele_clean_producers *producers, int64_t producer_id,
+                                              bool is_open)
+{
+    if (stele_clean_producers_is_open(producers, producer_id) == is_open)
+        return STELE_OK;
+    size_t at = find_open(producers, producer_id);
+    int64_t *open = producers->open;
+    if (!is_open) {
+        memmove(open + at, open + at + 1, (--producers->open_count - at) * sizeof(*open));
+        return STELE_OK;
+    }
+    open = with_room(producers->mem, open, sizeof(*open), producers->open_count, &producers->open_capacity);
+    if (open == NULL)
+        return STELE_NO_MEMORY;
+    memmove(open + at + 1, open + at, (producers->open_count++ - at) * sizeof(*open));
+    open[at] = producer_id;
+    producers->open = open;
+    return STELE_OK;
+}

@@ -1,0 +1,46 @@
+/* What a pass of the cleaner knows about producers and transactions. It is copied from the log when the pass begins,
+ * and then belongs to the pass's jobs. */
+#ifndef STELE_STORAGE_CLEAN_PRODUCERS_H
+#define STELE_STORAGE_CLEAN_PRODUCERS_H
+
+#include "storage/log/log.h"
+
+struct stele_clean_producer {
+    int64_t producer_id, last_offset; /* of its last data batch; -1: none in its present epoch */
+    int16_t producer_epoch;
+};
+
+struct stele_clean_producers {
+    struct stele_mem *mem;
+    struct stele_clean_producer *known; /* by producer id */
+    struct stele_aborted_txn *aborted;  /* after sort: by producer id, then offset */
+    int64_t *open;                      /* ascending ids of the producers with data since their last marker */
+    size_t known_count, aborted_count, open_count;
+    size_t aborted_capacity, open_capacity;
+    bool is_sorted;
+};
+
+/** Copies the log's producers, and the aborted transactions that begin below `end_offset`. Errors, with a text:
+ * CORRUPT (a transaction index), IO, NO_MEMORY. deinit is due in any case. */
+STELE_MUST_CHECK enum stele_err stele_clean_producers_init(struct stele_clean_producers *producers,
+                                                           struct stele_log *log, int64_t end_offset,
+                                                           struct stele_error *error);
+void stele_clean_producers_deinit(struct stele_clean_producers *producers);
+/** Due before stele_clean_producers_aborted; in a job, because there may be many. */
+void stele_clean_producers_sort(struct stele_clean_producers *producers);
+
+/** The aborted transaction to which this data batch or marker belongs, or NULL. */
+const struct stele_aborted_txn *stele_clean_producers_aborted(const struct stele_clean_producers *producers,
+                                                              const struct stele_batch_header *header);
+/** Whether a replica needs this batch to rebuild its producer's epoch and sequence. */
+bool stele_clean_producers_is_last(const struct stele_clean_producers *producers,
+                                   const struct stele_batch_header *header);
+
+/** Whether a transactional data batch of the producer was seen since its last marker. */
+bool stele_clean_producers_is_open(const struct stele_clean_producers *producers, int64_t producer_id);
+/** To be called for each transactional data batch (true) and each marker (false), in offset order. Errors: NO_MEMORY.
+ */
+STELE_MUST_CHECK enum stele_err stele_clean_producers_set_open(struct stele_clean_producers *producers,
+                                                               int64_t producer_id, bool is_open);
+
+#endif
