@@ -24,6 +24,7 @@ pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(XXHASH REQUIRED libxxhash) # only its header: the hash is inlined
 pkg_check_modules(CJSON REQUIRED IMPORTED_TARGET libcjson)
+pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 find_library(SNAPPY_LIBRARY snappy REQUIRED)
 
 # Flags for our own code only; generated code does not link this.
@@ -129,6 +130,7 @@ add_subdirectory(base)
 add_subdirectory(proto)
 add_subdirectory(storage)
 add_subdirectory(replication)
+add_subdirectory(coordinator)
 add_subdirectory(client)
 add_subdirectory(node)
 add_subdirectory(host)

@@ -18,6 +18,14 @@
 
 struct stele_groups;
 
+/** With these limits, the records of one step take less than 32 MiB. */
+enum {
+    STELE_GROUP_ID_BYTES_MAX = 255,  /* also of a member id, an instance id and a rack */
+    STELE_GROUP_TOPICS_MAX = 10000,  /* that one subscription names */
+    STELE_GROUP_OFFSETS_MAX = 50000, /* of one group, and of one request that commits or deletes */
+    STELE_GROUP_HISTORY_MAX = 50,    /* rebalances that a group remembers */
+};
+
 /** Times are in milliseconds. node/core/settings.def documents the settings. */
 struct stele_groups_config {
     int32_t session_timeout_ms, session_timeout_min_ms, session_timeout_max_ms;
@@ -54,7 +62,9 @@ struct stele_group_topics {
     /** `index` is below `count`. Patterns do not match internal topics. */
     const struct stele_metadata_topic *(*at)(const void *arg, size_t index);
     size_t count;
-    int64_t version; /* grows when topics may have changed */
+    /* The offset of the metadata log that these topics reflect. It is stored with each commit, so that a coordinator
+     * whose topics are older does not take a new topic for a deleted one. */
+    int64_t version;
     const void *arg;
 };
 

@@ -110,7 +110,7 @@ stele_module(node
         quorum/metadata_serve.c
         quorum/peer_address.c
         quorum/peers.c
-    DEPS stele::storage stele::replication)
+    DEPS stele::storage stele::replication stele::coordinator)
 
 if(NOT STELE_BUILD_TESTS)
     return()
@@ -128,13 +128,13 @@ target_link_libraries(stele_node_world PRIVATE stele_flags PUBLIC stele_test_sup
 # takes nothing from the libraries of the two. Builds for users and with sanitizers do without.
 if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     add_library(stele_guarded OBJECT test/guarded.c)
-    foreach(module replication node)
+    foreach(module replication coordinator node)
         get_target_property(sources stele_${module} SOURCES)
         list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/${module}/)
         target_sources(stele_guarded PRIVATE ${sources})
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(stele_guarded PRIVATE stele_flags stele::storage stele::replication)
+    target_link_libraries(stele_guarded PRIVATE stele_flags stele::storage stele::replication stele::coordinator)
     add_executable(node_node_guarded test/test_node.c)
     target_compile_definitions(node_node_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(node_node_guarded PRIVATE stele_flags stele_guarded stele_node_world)

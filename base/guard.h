@@ -1,0 +1,18 @@
+/* Safety guards that tests can switch off one at a time, to prove that the simulators notice (docs/simulator.md).
+ *
+ * A guard is written as `if (STELE_GUARD(18) ? offset > start : offset >= start)`, with the mutation's number. In the
+ * product it is the constant true. A test compiles the sources itself with STELE_MUTATIONS defined, and sets
+ * `stele_mutation` to the number of the guard that is off; 0: none. */
+#ifndef STELE_BASE_GUARD_H
+#define STELE_BASE_GUARD_H
+
+#include <stdbool.h>
+
+#ifdef STELE_MUTATIONS
+extern int stele_mutation;
+#define STELE_GUARD(number) (stele_mutation != (number))
+#else
+#define STELE_GUARD(number) true
+#endif
+
+#endif

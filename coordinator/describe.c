@@ -1,0 +1,245 @@
+/* The steps that only read: fetching offsets, and describing and listing groups. */
+#include "base/sort.h"
+#include "coordinator/state.h"
+
+static void *response_array(struct stele_groups *groups, size_t count, size_t bytes)
+{
+    return count == 0 ? NULL : stele_coord_arena_alloc(groups, groups->step->arena, count, bytes);
+}
+
+/** "" if the topic was deleted. */
+static const char *topic_name(const struct stele_groups *groups, const struct stele_uuid *id)
+{
+    const struct coord_topic *used = stele_coord_topic_by_id(groups, id);
+    if (used != NULL)
+        return used->name;
+    /* A member can still own partitions of a topic that it no longer subscribes to. */
+    const struct stele_group_topics *topics = &groups->step->topics;
+    for (size_t i = 0; i < topics->count; i++) {
+        const struct stele_metadata_topic *topic = topics->at(topics->arg, i);
+        if (stele_uuid_equal(&topic->topic_id, id))
+            return topic->name;
+    }
+    return "";
+}
+
+const struct stele_topic_partitions *stele_coord_response_set(struct stele_groups *groups,
+                                                              const struct stele_partition_set *set, size_t *out_count)
+{
+    struct stele_topic_partitions *topics =
+        response_array(groups, stele_partition_set_topic_count(set), sizeof *topics);
+    int32_t *partitions = response_array(groups, set->count, sizeof *partitions);
+    *out_count = 0;
+    for (size_t i = 0; topics != NULL && partitions != NULL && i < set->count;) {
+        size_t end = stele_partition_set_topic_end(set, i);
+        const struct stele_uuid *id = &set->items[i].topic_id;
+        topics[(*out_count)++] = (struct stele_topic_partitions){
+            *id, stele_coord_response_text(groups, topic_name(groups, id)), &partitions[i], end - i};
+        for (; i < end; i++)
+            partitions[i] = set->items[i].partition;
+    }
+    return topics;
+}
+
+static struct stele_group_offset no_offset(const char *topic, int32_t partition)
+{
+    return (struct stele_group_offset){.topic = topic,
+                                       .partition = partition,
+                                       .offset = -1,
+                                       .leader_epoch = -1,
+                                       .metadata = "",
+                                       .commit_time_ms = -1,
+                                       .high_watermark = -1,
+                                       .lag_records = -1,
+                                       .lag_ms = -1};
+}
+
+/** NULL also for an offset of a deleted topic that the sweep has not reached yet. */
+static const struct coord_offset *find_live(const struct stele_groups *groups, const struct coord_group *group,
+                                            const char *topic, int32_t partition)
+{
+    const struct coord_offset *offset = stele_coord_offset_find(groups, group, topic, partition);
+    return offset != NULL && !stele_coord_offset_is_orphan(groups, offset) ? offset : NULL;
+}
+
+static void copy_texts(struct stele_groups *groups, struct stele_group_offset *entries, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        bool is_same_topic = i > 0 && strcmp(entries[i - 1].topic, entries[i].topic) == 0;
+        entries[i].topic = is_same_topic ? entries[i - 1].topic : stele_coord_response_text(groups, entries[i].topic);
+        entries[i].metadata = stele_coord_response_text(groups, entries[i].metadata);
+    }
+}
+
+static int compare_offsets(const void *left, const void *right)
+{
+    const struct stele_group_offset *a = left, *b = right;
+    int order = strcmp(a->topic, b->topic);
+    return order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+static const struct stele_group_offset *list_offsets(struct stele_groups *groups, const struct coord_group *group,
+                                                     bool with_assigned, size_t *out_count)
+{
+    size_t count = 0, capacity = HASH_COUNT(group->offsets) + (with_assigned ? HASH_COUNT(group->slots) : 0);
+    struct stele_group_offset *entries = response_array(groups, capacity, sizeof *entries);
+    if (entries == NULL)
+        return NULL;
+    for (const struct coord_offset *offset = group->offsets; offset != NULL; offset = offset->hh.next)
+        if (!stele_coord_offset_is_orphan(groups, offset))
+            entries[count++] = stele_coord_offset_entry(offset);
+    for (const struct coord_slot *slot = group->slots; with_assigned && slot != NULL; slot = slot->hh.next) {
+        const struct coord_topic *topic = stele_coord_topic_by_id(groups, &slot->key.topic_id);
+        if (topic == NULL || find_live(groups, group, topic->name, slot->key.partition) != NULL)
+            continue;
+        entries[count] = no_offset(topic->name, slot->key.partition);
+        entries[count++].topic_id = topic->id;
+    }
+    stele_sort(entries, count, sizeof *entries, compare_offsets);
+    copy_texts(groups, entries, count);
+    *out_count = count;
+    return entries;
+}
+
+static void fetch_named(struct stele_groups *groups, const struct coord_group *group,
+                        const struct stele_offset_fetch_request *request, struct stele_offset_fetch_response *response)
+{
+    const struct stele_group_topics *topics = &groups->step->topics;
+    struct stele_group_offset *entries = response_array(groups, request->partition_count, sizeof *entries);
+    if (entries == NULL)
+        return;
+    for (size_t i = 0; i < request->partition_count; i++) {
+        const char *name = coord_text(request->partitions[i].topic);
+        const struct coord_offset *offset = find_live(groups, group, name, request->partitions[i].partition);
+        if (offset != NULL) {
+            entries[i] = stele_coord_offset_entry(offset);
+            continue;
+        }
+        const struct stele_metadata_topic *topic = topics->find(topics->arg, name);
+        entries[i] = no_offset(name, request->partitions[i].partition);
+        if (topic != NULL)
+            entries[i].topic_id = topic->topic_id;
+    }
+    copy_texts(groups, entries, request->partition_count);
+    response->offsets = entries;
+    response->offset_count = request->partition_count;
+}
+
+enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct stele_group_step *step,
+                                          const struct stele_offset_fetch_request *request,
+                                          struct stele_offset_fetch_response *out_response)
+{
+    *out_response = (struct stele_offset_fetch_response){.message = ""};
+    if (!stele_coord_begin(groups, step))
+        return stele_coord_end(groups, 0);
+    struct stele_error error = {0};
+    const struct coord_group *group = stele_coord_group_find(groups, request->group_id);
+    bool has_member = request->member_epoch >= 0 || coord_text(request->member_id)[0] != 0;
+    if (stele_group_id_check(request->group_id, &error) == STELE_OK &&
+        (!has_member || stele_coord_check_member(group, request->group_id, request->member_id, NULL,
+                                                 request->member_epoch, &error) == STELE_OK)) {
+        if (!request->all_partitions)
+            fetch_named(groups, group, request, out_response);
+        else if (group != NULL)
+            out_response->offsets = list_offsets(groups, group, false, &out_response->offset_count);
+    }
+    stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
+    return stele_coord_end(groups, stele_coord_group_end(groups, group));
+}
+
+static void describe_member(struct stele_groups *groups, const struct coord_member *member,
+                            struct stele_group_member *entry)
+{
+    const struct coord_subscription *subscription = member->subscription;
+    const char **topics = response_array(groups, subscription->named_count, sizeof *topics);
+    for (size_t i = 0; topics != NULL && i < subscription->named_count; i++)
+        topics[entry->topic_count++] = stele_coord_response_text(groups, subscription->topics[i]->name);
+    entry->topics = topics;
+    entry->member_id = stele_coord_response_text(groups, member->id);
+    entry->instance_id = stele_coord_response_text(groups, member->instance_id);
+    entry->rack = stele_coord_response_text(groups, member->rack);
+    entry->client_id = stele_coord_response_text(groups, coord_text(member->client_id));
+    entry->client_host = stele_coord_response_text(groups, coord_text(member->client_host));
+    entry->member_epoch = member->epoch;
+    entry->pattern = stele_coord_response_text(groups, subscription->pattern);
+    entry->assignment = stele_coord_response_set(groups, &member->assigned, &entry->assignment_count);
+    entry->revoking = stele_coord_response_set(groups, &member->revoking, &entry->revoking_count);
+    entry->target = stele_coord_response_set(groups, &member->target, &entry->target_count);
+}
+
+static int compare_members(const void *a, const void *b)
+{
+    return strcmp(((const struct stele_group_member *)a)->member_id, ((const struct stele_group_member *)b)->member_id);
+}
+
+static void describe_group(struct stele_groups *groups, const struct coord_group *group,
+                           struct stele_describe_group_response *response)
+{
+    response->state = stele_coord_state(group);
+    response->group_epoch = group->epoch;
+    response->assignment_epoch = group->assignment_epoch;
+    if (group->epoch > 0)
+        response->assignor = stele_assignor_name(stele_coord_assignor(group));
+    response->offsets = list_offsets(groups, group, true, &response->offset_count);
+
+    struct stele_group_member *members = response_array(groups, HASH_COUNT(group->members), sizeof *members);
+    for (const struct coord_member *member = group->members; members != NULL && member != NULL;
+         member = member->hh.next)
+        describe_member(groups, member, &members[response->member_count++]);
+    stele_sort(members, response->member_count, sizeof *members, compare_members);
+    response->members = members;
+
+    struct stele_group_rebalance *history = response_array(groups, group->history_count, sizeof *history);
+    for (struct stele_list *link = group->history.next; history != NULL && link != &group->history; link = link->next) {
+        struct stele_group_rebalance *entry = &history[response->rebalance_count++];
+        *entry = STELE_CONTAINER_OF(link, struct coord_rebalance, link)->entry;
+        entry->cause = stele_coord_response_text(groups, entry->cause);
+        entry->detail = stele_coord_response_text(groups, entry->detail);
+    }
+    response->rebalances = history;
+}
+
+enum stele_err stele_groups_describe(struct stele_groups *groups, struct stele_group_step *step,
+                                     const struct stele_describe_group_request *request,
+                                     struct stele_describe_group_response *out_response)
+{
+    *out_response = (struct stele_describe_group_response){.message = "", .assignor = "", .coordinator_id = -1};
+    if (!stele_coord_begin(groups, step))
+        return stele_coord_end(groups, 0);
+    struct stele_error error = {0};
+    const struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
+    if (group != NULL)
+        describe_group(groups, group, out_response);
+    stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
+    return stele_coord_end(groups, stele_coord_group_end(groups, group));
+}
+
+enum stele_err stele_groups_list(struct stele_groups *groups, struct stele_group_step *step,
+                                 struct stele_list_groups_response *out_response)
+{
+    if (!stele_coord_begin(groups, step))
+        return stele_coord_end(groups, 0);
+    struct stele_listed_group *entries = response_array(groups, HASH_COUNT(groups->groups), sizeof *entries);
+    out_response->groups = entries;
+    out_response->group_count = 0;
+    for (const struct coord_group *group = groups->groups; entries != NULL && group != NULL; group = group->hh.next)
+        entries[out_response->group_count++] =
+            (struct stele_listed_group){.group_id = stele_coord_response_text(groups, group->id),
+                                        .state = stele_coord_state(group),
+                                        .member_count = (int32_t)HASH_COUNT(group->members),
+                                        .offset_count = (int32_t)HASH_COUNT(group->offsets)};
+    return stele_coord_end(groups, groups->end_offset);
+}
+
+void stele_groups_visit_offsets(const struct stele_groups *groups,
+                                void (*visit)(void *arg, const char *group_id, const struct stele_group_offset *offset),
+                                void *arg)
+{
+    for (const struct coord_group *group = groups->groups; group != NULL; group = group->hh.next) {
+        for (const struct coord_offset *offset = group->offsets; offset != NULL; offset = offset->hh.next) {
+            struct stele_group_offset entry = stele_coord_offset_entry(offset);
+            if (!groups->is_loaded || !stele_coord_offset_is_orphan(groups, offset))
+                visit(arg, group->id, &entry);
+        }
+    }
+}

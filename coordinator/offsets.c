@@ -1,0 +1,349 @@
+/* Committed offsets: storing, committing, deleting and expiring them. */
+#include "base/guard.h"
+#include "coordinator/state.h"
+
+#include <inttypes.h>
+
+/** At least what a commit's record takes in a batch, besides its strings. */
+enum { RECORD_OVERHEAD_BYTES = 96, COMMIT_BYTES_MAX = 30 << 20 };
+
+static struct coord_offset *find_offset(const struct coord_group *group, const struct coord_topic *topic,
+                                        int32_t partition)
+{
+    if (group == NULL || topic == NULL)
+        return NULL;
+    struct coord_offset_key key = {topic->serial, partition};
+    struct coord_offset *offset;
+    HASH_FIND(hh, group->offsets, &key, sizeof key, offset);
+    return offset;
+}
+
+struct coord_offset *stele_coord_offset_find(const struct stele_groups *groups, const struct coord_group *group,
+                                             const char *topic, int32_t partition)
+{
+    return find_offset(group, stele_coord_topic_find(groups, coord_text(topic)), partition);
+}
+
+static struct coord_offset *add_offset(struct stele_groups *groups, struct coord_group *group, const char *name,
+                                       int32_t partition)
+{
+    struct coord_topic *topic = stele_coord_topic_acquire(groups, name);
+    if (topic == NULL)
+        return NULL;
+    struct coord_offset *offset = stele_coord_alloc(groups, 1, sizeof *offset);
+    if (offset != NULL) {
+        offset->topic = topic;
+        offset->key = (struct coord_offset_key){topic->serial, partition};
+        HASH_ADD(hh, group->offsets, key, sizeof offset->key, offset);
+        if (offset->hh.tbl != NULL) {
+            groups->offset_count++;
+            return offset;
+        }
+    }
+    stele_mem_free(groups->mem, offset);
+    stele_coord_topic_release(groups, topic);
+    return NULL;
+}
+
+void stele_coord_offset_put(struct stele_groups *groups, struct coord_group *group, const char *topic,
+                            int32_t partition, const struct stele_offset_value *value)
+{
+    struct coord_offset *offset = stele_coord_offset_find(groups, group, topic, partition);
+    if (offset == NULL)
+        offset = add_offset(groups, group, topic, partition);
+    if (offset == NULL)
+        return;
+    stele_coord_set_text(groups, &offset->metadata, value->metadata[0] != 0 ? value->metadata : NULL);
+    offset->value = *value;
+    offset->value.metadata = coord_text(offset->metadata);
+}
+
+void stele_coord_offset_free(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset)
+{
+    HASH_DELETE(hh, group->offsets, offset);
+    groups->offset_count--;
+    stele_coord_topic_release(groups, offset->topic);
+    stele_mem_free(groups->mem, offset->metadata);
+    stele_mem_free(groups->mem, offset);
+}
+
+void stele_coord_offset_delete(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset)
+{
+    stele_coord_emit(groups, group,
+                     &(struct stele_group_record){.type = STELE_GROUP_RECORD_OFFSET,
+                                                  .topic = offset->topic->name,
+                                                  .partition = (int32_t)offset->key.partition,
+                                                  .is_tombstone = true});
+    stele_coord_offset_free(groups, group, offset);
+}
+
+bool stele_coord_offset_is_orphan(const struct stele_groups *groups, const struct coord_offset *offset)
+{
+    const struct stele_offset_value *value = &offset->value;
+    if (groups->topics_version < value->topics_version && STELE_GUARD(59))
+        return false; /* this node may not have learned of the topic yet */
+    return !offset->topic->exists ||
+           (!stele_uuid_is_zero(&value->topic_id) && !stele_uuid_equal(&value->topic_id, &offset->topic->id));
+}
+
+struct stele_group_offset stele_coord_offset_entry(const struct coord_offset *offset)
+{
+    const struct stele_offset_value *value = &offset->value;
+    return (struct stele_group_offset){
+        .topic = offset->topic->name,
+        .topic_id = stele_uuid_is_zero(&value->topic_id) ? offset->topic->id : value->topic_id,
+        .partition = (int32_t)offset->key.partition,
+        .offset = value->offset,
+        .leader_epoch = value->leader_epoch,
+        .metadata = value->metadata,
+        .commit_time_ms = value->commit_time_ms,
+        .high_watermark = -1,
+        .lag_records = -1,
+        .lag_ms = -1,
+    };
+}
+
+static enum stele_err check_partition_count(size_t count, enum stele_err err, struct stele_error *error)
+{
+    if (count <= STELE_GROUP_OFFSETS_MAX)
+        return STELE_OK;
+    return stele_error_set(error, err, "the request has %zu partitions and the limit is %d; split it", count,
+                           STELE_GROUP_OFFSETS_MAX);
+}
+
+static enum stele_err check_commit_size(const struct stele_groups *groups,
+                                        const struct stele_offset_commit_request *request, struct stele_error *error)
+{
+    if (check_partition_count(request->partition_count, STELE_INVALID_COMMIT_OFFSET_SIZE, error) != STELE_OK)
+        return error->err;
+    size_t bytes = request->partition_count * (RECORD_OVERHEAD_BYTES + strlen(request->group_id));
+    for (size_t i = 0; i < request->partition_count; i++)
+        bytes += strlen(coord_text(request->partitions[i].topic)) +
+                 strnlen(coord_text(request->partitions[i].metadata), (size_t)groups->config.metadata_bytes_max);
+    if (bytes <= COMMIT_BYTES_MAX)
+        return STELE_OK;
+    return stele_error_set(error, STELE_INVALID_COMMIT_OFFSET_SIZE,
+                           "the commit takes about %zu bytes and the limit is %d; split it or use less metadata", bytes,
+                           COMMIT_BYTES_MAX);
+}
+
+enum stele_err stele_coord_check_member(const struct coord_group *group, const char *group_id, const char *member_id,
+                                        const char *instance_id, int32_t epoch, struct stele_error *error)
+{
+    const struct coord_member *member = stele_coord_member_require(group, group_id, member_id, instance_id, error);
+    if (member == NULL && !STELE_GUARD(52))
+        return error->err = STELE_OK;
+    if (member == NULL)
+        return error->err;
+    if ((epoch == member->epoch && epoch > 0) || !STELE_GUARD(51))
+        return STELE_OK;
+    return stele_error_set(error, STELE_STALE_MEMBER_EPOCH,
+                           "member %s of group %s sent epoch %d but has epoch %d; send a heartbeat, then retry for the "
+                           "partitions that it still owns",
+                           member->id, group_id, epoch, member->epoch);
+}
+
+static enum stele_err admit_commit(const struct stele_groups *groups, const struct coord_group *group,
+                                   const struct stele_offset_commit_request *request, struct stele_error *error)
+{
+    if (stele_group_id_check(request->group_id, error) != STELE_OK ||
+        check_commit_size(groups, request, error) != STELE_OK)
+        return error->err;
+    if (request->member_epoch >= 0 || coord_text(request->member_id)[0] != 0)
+        return stele_coord_check_member(group, request->group_id, request->member_id, request->instance_id,
+                                        request->member_epoch, error);
+    if (group == NULL)
+        return stele_coord_check_room(groups, request->group_id, error);
+    if (group->members == NULL || !STELE_GUARD(56))
+        return STELE_OK;
+    return stele_error_set(error, STELE_UNKNOWN_MEMBER_ID,
+                           "group %s has active members (%u), so only they can commit its offsets; stop the consumers "
+                           "first. A static member stays until its session timeout",
+                           group->id, HASH_COUNT(group->members));
+}
+
+/** Returns NULL and sets `error` if there is no such partition. */
+static const struct stele_metadata_topic *require_partition(const struct stele_groups *groups, const char *name,
+                                                            int32_t partition, struct stele_error *error)
+{
+    const struct stele_group_topics *topics = &groups->step->topics;
+    const struct stele_metadata_topic *topic = topics->find(topics->arg, name);
+    if (topic == NULL)
+        stele_error_set(error, STELE_UNKNOWN_TOPIC_OR_PARTITION,
+                        "topic %.249s does not exist; `stele topic list` shows the topics", name);
+    else if (partition < 0 || (size_t)partition >= topic->partition_count)
+        stele_error_set(error, STELE_UNKNOWN_TOPIC_OR_PARTITION, "topic %s has no partition %d; use 0 to %zu", name,
+                        partition, topic->partition_count - 1);
+    else
+        return topic;
+    return NULL;
+}
+
+/** Creates the group with its first offset. */
+static enum stele_err commit_partition(struct stele_groups *groups, struct coord_group **inout_group,
+                                       const char *group_id, const struct stele_commit_partition *commit,
+                                       struct stele_error *error)
+{
+    const char *name = coord_text(commit->topic), *metadata = coord_text(commit->metadata);
+    const struct stele_metadata_topic *topic = require_partition(groups, name, commit->partition, error);
+    if (topic == NULL)
+        return error->err;
+    if (!stele_uuid_is_zero(&commit->topic_id) && !stele_uuid_equal(&commit->topic_id, &topic->topic_id))
+        return stele_error_set(error, STELE_UNKNOWN_TOPIC_ID,
+                               "topic %s has another id: it was deleted and created again; refresh the metadata", name);
+    if (commit->offset < 0)
+        return stele_error_set(error, STELE_OFFSET_OUT_OF_RANGE,
+                               "cannot commit offset %" PRId64 " for %s-%d; use 0 or more", commit->offset, name,
+                               commit->partition);
+    int32_t bytes_max = (int32_t)stele_min_i64(groups->config.metadata_bytes_max, INT16_MAX);
+    if (strlen(metadata) > (size_t)bytes_max)
+        return stele_error_set(error, STELE_OFFSET_METADATA_TOO_LARGE,
+                               "the metadata for %s-%d has %zu bytes and the limit is %d; shorten it or raise "
+                               "offset.metadata.max.bytes",
+                               name, commit->partition, strlen(metadata), bytes_max);
+    if (*inout_group == NULL && (*inout_group = stele_coord_group_add(groups, group_id)) == NULL)
+        return STELE_OK;
+    struct coord_group *group = *inout_group;
+    if (HASH_COUNT(group->offsets) >= STELE_GROUP_OFFSETS_MAX &&
+        stele_coord_offset_find(groups, group, name, commit->partition) == NULL)
+        return stele_error_set(error, STELE_INVALID_COMMIT_OFFSET_SIZE,
+                               "group %s has reached the limit of %d committed offsets; delete unused offsets or use "
+                               "several groups",
+                               group->id, STELE_GROUP_OFFSETS_MAX);
+    struct stele_group_record record = {.type = STELE_GROUP_RECORD_OFFSET,
+                                        .topic = name,
+                                        .partition = commit->partition,
+                                        .offset = {.offset = commit->offset,
+                                                   .commit_time_ms = groups->step->wall_ms,
+                                                   .leader_epoch = commit->leader_epoch,
+                                                   .metadata = metadata,
+                                                   .topic_id = topic->topic_id,
+                                                   .topics_version = groups->topics_version,
+                                                   .is_time_untrusted = !groups->step->is_wall_trusted}};
+    stele_coord_offset_put(groups, group, name, commit->partition, &record.offset);
+    stele_coord_emit(groups, group, &record);
+    return STELE_OK;
+}
+
+static void set_result(struct stele_groups *groups, struct stele_group_partition_result *result, const char *topic,
+                       int32_t partition, struct stele_error *error)
+{
+    result->topic = stele_coord_response_text(groups, coord_text(topic));
+    result->partition = partition;
+    stele_coord_respond(groups, error, &result->err, &result->message);
+    error->err = STELE_OK;
+}
+
+enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_group_step *step,
+                                   const struct stele_offset_commit_request *request,
+                                   struct stele_offset_commit_response *out_response)
+{
+    *out_response = (struct stele_offset_commit_response){.message = ""};
+    if (!stele_coord_begin(groups, step))
+        return stele_coord_end(groups, 0);
+    struct stele_error error = {0};
+    struct coord_group *group = stele_coord_group_find(groups, request->group_id);
+    if (admit_commit(groups, group, request, &error) == STELE_OK) {
+        struct stele_group_partition_result *results =
+            stele_coord_arena_alloc(groups, step->arena, request->partition_count, sizeof *results);
+        for (size_t i = 0; i < request->partition_count && !coord_has_failed(groups); i++) {
+            const struct stele_commit_partition *commit = &request->partitions[i];
+            commit_partition(groups, &group, request->group_id, commit, &error);
+            set_result(groups, &results[i], commit->topic, commit->partition, &error);
+        }
+        out_response->results = results;
+        out_response->result_count = request->partition_count;
+    }
+    stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
+    return stele_coord_end(groups, STELE_GUARD(55) ? stele_coord_group_end(groups, group) : 0);
+}
+
+/** Stamps the topics that a member subscribes to. */
+static void stamp_subscribed(struct stele_groups *groups, struct coord_group *group)
+{
+    stele_coord_follow_topics(groups, group);
+    uint64_t stamp = ++groups->stamp;
+    for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
+        struct coord_subscription *subscription = member->subscription;
+        for (size_t i = 0; subscription->stamp != stamp && i < subscription->topic_count; i++)
+            subscription->topics[i]->stamp = stamp;
+        subscription->stamp = stamp;
+    }
+}
+
+static void delete_partition(struct stele_groups *groups, struct coord_group *group,
+                             const struct stele_group_partition *partition, struct stele_error *error)
+{
+    const char *name = coord_text(partition->topic);
+    const struct coord_topic *topic = stele_coord_topic_find(groups, name);
+    struct coord_offset *offset = find_offset(group, topic, partition->partition);
+    if (topic != NULL && topic->stamp == groups->stamp)
+        stele_error_set(error, STELE_GROUP_SUBSCRIBED_TO_TOPIC,
+                        "group %s is subscribed to topic %s; stop the consumers of that topic first", group->id, name);
+    else if (offset != NULL)
+        stele_coord_offset_delete(groups, group, offset);
+    else
+        require_partition(groups, name, partition->partition, error);
+}
+
+enum stele_err stele_groups_delete_offsets(struct stele_groups *groups, struct stele_group_step *step,
+                                           const struct stele_offset_delete_request *request,
+                                           struct stele_offset_delete_response *out_response)
+{
+    *out_response = (struct stele_offset_delete_response){.message = ""};
+    if (!stele_coord_begin(groups, step))
+        return stele_coord_end(groups, 0);
+    struct stele_error error = {0};
+    struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
+    if (group != NULL && check_partition_count(request->partition_count, STELE_INVALID_REQUEST, &error) == STELE_OK) {
+        struct stele_group_partition_result *results =
+            stele_coord_arena_alloc(groups, step->arena, request->partition_count, sizeof *results);
+        stamp_subscribed(groups, group);
+        for (size_t i = 0; i < request->partition_count && !coord_has_failed(groups); i++) {
+            const struct stele_group_partition *partition = &request->partitions[i];
+            delete_partition(groups, group, partition, &error);
+            set_result(groups, &results[i], partition->topic, partition->partition, &error);
+        }
+        out_response->results = results;
+        out_response->result_count = request->partition_count;
+        if (group->offsets == NULL && group->records == 0) { /* no record of it is left */
+            stele_coord_group_delete(groups, group);
+            group = NULL;
+        }
+    }
+    stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
+    return stele_coord_end(groups, stele_coord_group_end(groups, group));
+}
+
+/** A time from a clock that was not trusted may be far in the past. It counts from now instead. */
+static void correct_time(int64_t *inout_time_ms, bool *inout_is_untrusted, int64_t wall_ms)
+{
+    if (*inout_is_untrusted)
+        *inout_time_ms = wall_ms;
+    *inout_is_untrusted = false;
+}
+
+void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *group)
+{
+    const struct stele_group_step *step = groups->step;
+    bool can_expire = step->is_wall_trusted && (group->members == NULL || !STELE_GUARD(58));
+    int64_t cutoff_ms = step->wall_ms - groups->config.retention_ms;
+    if (can_expire)
+        correct_time(&group->idle_since_ms, &group->is_time_untrusted, step->wall_ms);
+    for (struct coord_offset *offset = group->offsets, *next; offset != NULL; offset = next) {
+        struct stele_offset_value *value = &offset->value;
+        next = offset->hh.next;
+        groups->step_work += 4;
+        if (can_expire)
+            correct_time(&value->commit_time_ms, &value->is_time_untrusted, step->wall_ms);
+        bool has_expired = can_expire && stele_max_i64(group->idle_since_ms, value->commit_time_ms) <= cutoff_ms;
+        if (has_expired || stele_coord_offset_is_orphan(groups, offset))
+            stele_coord_offset_delete(groups, group, offset);
+    }
+    if (group->members != NULL || group->offsets != NULL)
+        return;
+    /* A group without offsets stays for one check interval, so that its history can be read. */
+    int64_t grace_ms = stele_min_i64(groups->config.retention_ms, groups->config.retention_check_ms);
+    if (group->records == 0 || (can_expire && group->idle_since_ms <= step->wall_ms - grace_ms))
+        stele_coord_group_delete(groups, group);
+}

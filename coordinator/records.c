@@ -1,0 +1,424 @@
+#include "coordinator/records.h"
+
+#include <string.h>
+
+enum {
+    OFFSET_VERSION = 4,
+    TAG_TOPIC_ID = 0,
+    TAG_TOPICS_HASH = 0,
+    TAG_TOPICS_VERSION = 10000,
+    TAG_TIME,
+    TAG_CAUSE,
+    TAG_DETAIL,
+    TAG_MEMBER_COUNT,
+    TAG_SESSION_TIMEOUT,
+    TAG_TIME_UNTRUSTED,
+};
+
+/** A tagged field that a struct may have. Exactly one pointer is set. Zero and NULL values are not written. */
+struct tag {
+    uint32_t number;
+    int64_t *integer;
+    const char **text;
+    struct stele_uuid *uuid;
+};
+
+static bool has_member_key(enum stele_group_record_type type)
+{
+    return type == STELE_GROUP_RECORD_MEMBER || type == STELE_GROUP_RECORD_TARGET || type == STELE_GROUP_RECORD_CURRENT;
+}
+
+static void write_uvarint(struct stele_writer *writer, size_t value)
+{
+    for (; value >= 0x80; value >>= 7)
+        stele_write_i8(writer, (int8_t)(uint8_t)(value | 0x80));
+    stele_write_i8(writer, (int8_t)value);
+}
+
+static void write_key_string(struct stele_writer *writer, const char *text)
+{
+    size_t bytes = strlen(text);
+    stele_write_i16(writer, (int16_t)bytes);
+    stele_write_bytes(writer, text, bytes);
+}
+
+static void write_string(struct stele_writer *writer, const char *text)
+{
+    write_uvarint(writer, text == NULL ? 0 : strlen(text) + 1);
+    if (text != NULL)
+        stele_write_bytes(writer, text, strlen(text));
+}
+
+static bool is_tag_set(const struct tag *tag)
+{
+    if (tag->integer != NULL)
+        return *tag->integer != 0;
+    return tag->text != NULL ? *tag->text != NULL : !stele_uuid_is_zero(tag->uuid);
+}
+
+static void write_tags(struct stele_writer *writer, const struct tag *tags, size_t count)
+{
+    size_t set = 0;
+    for (size_t i = 0; i < count; i++)
+        set += is_tag_set(&tags[i]);
+    write_uvarint(writer, set);
+    for (size_t i = 0; i < count; i++) {
+        const struct tag *tag = &tags[i];
+        if (!is_tag_set(tag))
+            continue;
+        write_uvarint(writer, tag->number);
+        if (tag->integer != NULL) {
+            write_uvarint(writer, sizeof *tag->integer);
+            stele_write_i64(writer, *tag->integer);
+        } else if (tag->text != NULL) {
+            write_uvarint(writer, strlen(*tag->text));
+            stele_write_bytes(writer, *tag->text, strlen(*tag->text));
+        } else {
+            write_uvarint(writer, sizeof *tag->uuid);
+            stele_write_bytes(writer, tag->uuid, sizeof *tag->uuid);
+        }
+    }
+}
+
+static void write_set(struct stele_writer *writer, const struct stele_partition_set *set)
+{
+    write_uvarint(writer, stele_partition_set_topic_count(set) + 1);
+    for (size_t i = 0; i < set->count;) {
+        size_t end = stele_partition_set_topic_end(set, i);
+        stele_write_bytes(writer, &set->items[i].topic_id, sizeof(struct stele_uuid));
+        write_uvarint(writer, end - i + 1);
+        for (; i < end; i++)
+            stele_write_i32(writer, set->items[i].partition);
+        write_tags(writer, NULL, 0);
+    }
+}
+
+#define OFFSET_TAGS(value, untrusted)                                                                                  \
+    {                                                                                                                  \
+        {TAG_TOPIC_ID, .uuid = &(value)->topic_id}, {TAG_TOPICS_VERSION, .integer = &(value)->topics_version},         \
+            {TAG_TIME_UNTRUSTED, .integer = (untrusted)},                                                              \
+    }
+#define EPOCH_TAGS(value, members, untrusted)                                                                          \
+    {                                                                                                                  \
+        {TAG_TOPICS_HASH, .integer = &(value)->topics_hash}, {TAG_TIME, .integer = &(value)->time_ms},                 \
+            {TAG_CAUSE, .text = &(value)->cause}, {TAG_DETAIL, .text = &(value)->detail},                              \
+            {TAG_MEMBER_COUNT, .integer = (members)}, {TAG_TIME_UNTRUSTED, .integer = (untrusted)},                    \
+    }
+
+static void write_offset(struct stele_writer *writer, struct stele_offset_value value)
+{
+    int64_t untrusted = value.is_time_untrusted;
+    const struct tag tags[] = OFFSET_TAGS(&value, &untrusted);
+    stele_write_i64(writer, value.offset);
+    stele_write_i32(writer, value.leader_epoch);
+    write_string(writer, value.metadata);
+    stele_write_i64(writer, value.commit_time_ms);
+    write_tags(writer, tags, STELE_ARRAY_LEN(tags));
+}
+
+static void write_epoch(struct stele_writer *writer, struct stele_epoch_value value)
+{
+    int64_t members = value.member_count, untrusted = value.is_time_untrusted;
+    const struct tag tags[] = EPOCH_TAGS(&value, &members, &untrusted);
+    stele_write_i32(writer, value.epoch);
+    write_tags(writer, tags, STELE_ARRAY_LEN(tags));
+}
+
+static void write_member(struct stele_writer *writer, const struct stele_member_value *value)
+{
+    int64_t session_timeout_ms = value->session_timeout_ms;
+    write_string(writer, value->instance_id);
+    write_string(writer, value->rack);
+    write_string(writer, value->client_id);
+    write_string(writer, value->client_host);
+    write_uvarint(writer, value->topic_count + 1);
+    for (size_t i = 0; i < value->topic_count; i++)
+        write_string(writer, value->topics[i]);
+    write_string(writer, value->pattern);
+    stele_write_i32(writer, value->rebalance_timeout_ms);
+    write_string(writer, value->assignor);
+    write_tags(writer, &(struct tag){TAG_SESSION_TIMEOUT, .integer = &session_timeout_ms}, 1);
+}
+
+size_t stele_group_record_write(const struct stele_group_record *record, struct stele_writer *writer)
+{
+    size_t start = stele_writer_pos(writer);
+    stele_write_i16(writer, (int16_t)record->type);
+    write_key_string(writer, record->group_id);
+    if (record->type == STELE_GROUP_RECORD_OFFSET) {
+        write_key_string(writer, record->topic);
+        stele_write_i32(writer, record->partition);
+    } else if (has_member_key(record->type)) {
+        write_key_string(writer, record->member_id);
+    }
+    size_t key_bytes = stele_writer_pos(writer) - start;
+    if (record->is_tombstone)
+        return key_bytes;
+
+    stele_write_i16(writer, record->type == STELE_GROUP_RECORD_OFFSET ? OFFSET_VERSION : 0);
+    switch (record->type) {
+    case STELE_GROUP_RECORD_OFFSET:
+        write_offset(writer, record->offset);
+        break;
+    case STELE_GROUP_RECORD_EPOCH:
+        write_epoch(writer, record->epoch);
+        break;
+    case STELE_GROUP_RECORD_MEMBER:
+        write_member(writer, &record->member);
+        break;
+    case STELE_GROUP_RECORD_TARGET_EPOCH:
+        stele_write_i32(writer, record->target_epoch);
+        write_tags(writer, NULL, 0);
+        break;
+    case STELE_GROUP_RECORD_TARGET:
+        write_set(writer, &record->target);
+        write_tags(writer, NULL, 0);
+        break;
+    case STELE_GROUP_RECORD_CURRENT:
+        stele_write_i32(writer, record->current.epoch);
+        stele_write_i32(writer, record->current.previous_epoch);
+        stele_write_i8(writer, record->current.state);
+        write_set(writer, &record->current.assigned);
+        write_set(writer, &record->current.revoking);
+        write_tags(writer, NULL, 0);
+        break;
+    case STELE_GROUP_RECORD_UNKNOWN:
+        break;
+    }
+    return key_bytes;
+}
+
+struct decoder {
+    struct stele_reader reader; /* also fails for lack of memory */
+    struct stele_arena *arena;
+    bool is_out_of_memory;
+};
+
+static void require(struct decoder *decoder, bool condition)
+{
+    decoder->reader.failed |= !condition;
+}
+
+static void *allocate(struct decoder *decoder, size_t count, size_t bytes)
+{
+    if (decoder->reader.failed || count == 0)
+        return NULL;
+    void *items = stele_arena_array(decoder->arena, count, bytes);
+    decoder->reader.failed = decoder->is_out_of_memory = items == NULL;
+    return items;
+}
+
+static const char *read_text(struct decoder *decoder, size_t bytes)
+{
+    const uint8_t *text = stele_read_bytes(&decoder->reader, bytes);
+    if (bytes == 0 || text == NULL)
+        return "";
+    require(decoder, bytes <= INT16_MAX && memchr(text, 0, bytes) == NULL);
+    char *copy = allocate(decoder, bytes + 1, 1);
+    return copy == NULL ? "" : memcpy(copy, text, bytes);
+}
+
+static const char *read_key_string(struct decoder *decoder)
+{
+    return read_text(decoder, (uint16_t)stele_read_i16(&decoder->reader));
+}
+
+static const char *read_nullable_string(struct decoder *decoder)
+{
+    uint32_t length = stele_read_uvarint(&decoder->reader);
+    return length == 0 ? NULL : read_text(decoder, length - 1);
+}
+
+static const char *read_string(struct decoder *decoder)
+{
+    const char *text = read_nullable_string(decoder);
+    require(decoder, text != NULL);
+    return text;
+}
+
+/** The length of an array whose items take at least `item_bytes` each. */
+static size_t read_count(struct decoder *decoder, size_t item_bytes)
+{
+    uint32_t length = stele_read_uvarint(&decoder->reader);
+    require(decoder, length > 0 && length - 1 <= stele_reader_left(&decoder->reader) / item_bytes);
+    return decoder->reader.failed ? 0 : length - 1;
+}
+
+static struct stele_uuid read_uuid(struct decoder *decoder)
+{
+    struct stele_uuid uuid = {0};
+    const uint8_t *bytes = stele_read_bytes(&decoder->reader, sizeof uuid);
+    if (bytes != NULL)
+        memcpy(&uuid, bytes, sizeof uuid);
+    return uuid;
+}
+
+static void read_tags(struct decoder *decoder, const struct tag *tags, size_t count)
+{
+    struct stele_reader *reader = &decoder->reader;
+    for (uint32_t left = stele_read_uvarint(reader); left > 0 && !reader->failed; left--) {
+        uint32_t number = stele_read_uvarint(reader);
+        size_t bytes = stele_read_uvarint(reader), i = 0;
+        while (i < count && tags[i].number != number)
+            i++;
+        if (i == count) {
+            (void)stele_read_bytes(reader, bytes);
+        } else if (tags[i].integer != NULL) {
+            require(decoder, bytes == sizeof(int64_t));
+            *tags[i].integer = stele_read_i64(reader);
+        } else if (tags[i].text != NULL) {
+            *tags[i].text = read_text(decoder, bytes);
+        } else {
+            require(decoder, bytes == sizeof(struct stele_uuid));
+            *tags[i].uuid = read_uuid(decoder);
+        }
+    }
+}
+
+/** Returns the number of partitions, and stores them if `out_items` is not NULL. */
+static size_t read_items(struct decoder *decoder, struct stele_set_item *out_items)
+{
+    size_t count = 0;
+    for (size_t topics = read_count(decoder, sizeof(struct stele_uuid)); topics > 0; topics--) {
+        struct stele_uuid topic_id = read_uuid(decoder);
+        for (size_t left = read_count(decoder, sizeof(int32_t)); left > 0; left--, count++) {
+            int32_t partition = stele_read_i32(&decoder->reader);
+            if (out_items != NULL)
+                out_items[count] = (struct stele_set_item){topic_id, partition};
+        }
+        read_tags(decoder, NULL, 0);
+    }
+    return count;
+}
+
+static struct stele_partition_set read_set(struct decoder *decoder)
+{
+    struct stele_reader start = decoder->reader;
+    struct stele_partition_set set = {.count = read_items(decoder, NULL)};
+    set.items = allocate(decoder, set.count, sizeof *set.items);
+    if (set.items == NULL)
+        return (struct stele_partition_set){0};
+    decoder->reader = start;
+    read_items(decoder, set.items);
+    stele_partition_set_normalize(&set);
+    return set;
+}
+
+static void read_offset(struct decoder *decoder, int16_t version, struct stele_offset_value *value)
+{
+    struct stele_reader *reader = &decoder->reader;
+    int64_t untrusted = 0;
+    const struct tag tags[] = OFFSET_TAGS(value, &untrusted);
+    value->offset = stele_read_i64(reader);
+    value->leader_epoch = version >= 3 ? stele_read_i32(reader) : -1;
+    value->metadata = version >= 4 ? read_string(decoder) : read_key_string(decoder);
+    value->commit_time_ms = stele_read_i64(reader);
+    if (version == 1)
+        (void)stele_read_i64(reader); /* an expiry time, which Kafka has not written since 2.1 */
+    if (version >= 4)
+        read_tags(decoder, tags, STELE_ARRAY_LEN(tags));
+    value->is_time_untrusted = untrusted != 0;
+}
+
+static void read_epoch(struct decoder *decoder, struct stele_epoch_value *value)
+{
+    int64_t members = 0, untrusted = 0;
+    const struct tag tags[] = EPOCH_TAGS(value, &members, &untrusted);
+    value->epoch = stele_read_i32(&decoder->reader);
+    read_tags(decoder, tags, STELE_ARRAY_LEN(tags));
+    require(decoder, value->epoch >= 0 && members >= 0 && members <= INT32_MAX);
+    value->member_count = (int32_t)members;
+    value->is_time_untrusted = untrusted != 0;
+}
+
+static void read_member(struct decoder *decoder, struct stele_member_value *value)
+{
+    int64_t session_timeout_ms = 0;
+    value->instance_id = read_nullable_string(decoder);
+    value->rack = read_nullable_string(decoder);
+    value->client_id = read_string(decoder);
+    value->client_host = read_string(decoder);
+    value->topic_count = read_count(decoder, 1);
+    const char **topics = allocate(decoder, value->topic_count, sizeof *topics);
+    for (size_t i = 0; topics != NULL && i < value->topic_count; i++)
+        topics[i] = read_string(decoder);
+    value->topics = topics;
+    value->pattern = read_nullable_string(decoder);
+    value->rebalance_timeout_ms = stele_read_i32(&decoder->reader);
+    value->assignor = read_nullable_string(decoder);
+    read_tags(decoder, &(struct tag){TAG_SESSION_TIMEOUT, .integer = &session_timeout_ms}, 1);
+    require(decoder, session_timeout_ms >= 0 && session_timeout_ms <= INT32_MAX);
+    value->session_timeout_ms = (int32_t)session_timeout_ms;
+}
+
+static void read_value(struct decoder *decoder, struct stele_group_record *record)
+{
+    struct stele_reader *reader = &decoder->reader;
+    int16_t version = stele_read_i16(reader);
+    require(decoder, version >= 0 && version <= (record->type == STELE_GROUP_RECORD_OFFSET ? OFFSET_VERSION : 0));
+    switch (record->type) {
+    case STELE_GROUP_RECORD_OFFSET:
+        read_offset(decoder, version, &record->offset);
+        break;
+    case STELE_GROUP_RECORD_EPOCH:
+        read_epoch(decoder, &record->epoch);
+        break;
+    case STELE_GROUP_RECORD_MEMBER:
+        read_member(decoder, &record->member);
+        break;
+    case STELE_GROUP_RECORD_TARGET_EPOCH:
+        record->target_epoch = stele_read_i32(reader);
+        require(decoder, record->target_epoch >= 0);
+        read_tags(decoder, NULL, 0);
+        break;
+    case STELE_GROUP_RECORD_TARGET:
+        record->target = read_set(decoder);
+        read_tags(decoder, NULL, 0);
+        break;
+    case STELE_GROUP_RECORD_CURRENT:
+        record->current.epoch = stele_read_i32(reader);
+        record->current.previous_epoch = stele_read_i32(reader);
+        record->current.state = stele_read_i8(reader);
+        record->current.assigned = read_set(decoder);
+        record->current.revoking = read_set(decoder);
+        read_tags(decoder, NULL, 0);
+        break;
+    case STELE_GROUP_RECORD_UNKNOWN:
+        break;
+    }
+}
+
+enum stele_err stele_group_record_read(struct stele_arena *arena, const uint8_t *key, size_t key_bytes,
+                                       const uint8_t *value, size_t value_bytes, struct stele_group_record *out_record)
+{
+    memset(out_record, 0, sizeof *out_record);
+    if (key_bytes < sizeof(int16_t))
+        return STELE_CORRUPT;
+    struct decoder decoder = {.reader = stele_reader_of(key, key_bytes), .arena = arena};
+    int16_t type = stele_read_i16(&decoder.reader);
+    if (type == 0)
+        type = STELE_GROUP_RECORD_OFFSET;
+    if (type != STELE_GROUP_RECORD_OFFSET && type != STELE_GROUP_RECORD_EPOCH &&
+        (type < STELE_GROUP_RECORD_MEMBER || type > STELE_GROUP_RECORD_CURRENT)) {
+        out_record->type = STELE_GROUP_RECORD_UNKNOWN;
+        return STELE_OK;
+    }
+    out_record->type = (enum stele_group_record_type)type;
+    out_record->is_tombstone = value == NULL;
+    out_record->group_id = read_key_string(&decoder);
+    if (type == STELE_GROUP_RECORD_OFFSET) {
+        out_record->topic = read_key_string(&decoder);
+        out_record->partition = stele_read_i32(&decoder.reader);
+    } else if (has_member_key(out_record->type)) {
+        out_record->member_id = read_key_string(&decoder);
+    }
+    require(&decoder, stele_reader_left(&decoder.reader) == 0);
+    if (value != NULL && !decoder.reader.failed) {
+        decoder.reader = stele_reader_of(value, value_bytes);
+        read_value(&decoder, out_record);
+        require(&decoder, stele_reader_left(&decoder.reader) == 0);
+    }
+    if (decoder.is_out_of_memory)
+        return STELE_NO_MEMORY;
+    return decoder.reader.failed ? STELE_CORRUPT : STELE_OK;
+}

@@ -1,0 +1,103 @@
+/* The records of __consumer_offsets, in Kafka's layouts. Integers are big-endian.
+ *
+ * A key is an int16 type and its fields; a string in it has an int16 length. A value is an int16 version and its
+ * fields. Values of type 1 from version 4 on, and of the other types from version 0 on, are "flexible" (KIP-482): the
+ * length of a string or array is a varint of the length plus 1, 0 means null, and each struct ends in tagged fields.
+ *
+ * type  key                      value
+ *  0,1  group, topic, partition  offset i64, leader epoch i32 (3+), metadata, commit time i64, expiry i64 (only 1);
+ *                                tag 0: topic id. Written as type 1, version 4.
+ *   3   group                    group epoch i32; tag 0: hash of the subscribed topics i64
+ *   5   group, member            instance id?, rack?, client id, client host, [topic], pattern?,
+ *                                rebalance timeout i32, assignor?
+ *   6   group                    assignment epoch i32
+ *   7   group, member            target: [topic id, [partition i32]]
+ *   8   group, member            epoch i32, previous epoch i32, state i8, assigned and revoking as in type 7
+ *
+ * Our own tagged fields, which Kafka's tools skip. Numbers are i64, texts have no length of their own.
+ *
+ * type  tag
+ *   1   10000  the metadata version in which the coordinator saw the topic id
+ *   3   10001  Unix time; 10002 cause; 10003 detail; 10004 member count
+ *   5   10005  session timeout
+ *  1,3  10006  1: the coordinator's wall clock was not trusted */
+#ifndef STELE_COORDINATOR_RECORDS_H
+#define STELE_COORDINATOR_RECORDS_H
+
+#include "base/arena.h"
+#include "base/cursor.h"
+#include "coordinator/partition_set.h"
+
+enum stele_group_record_type {
+    STELE_GROUP_RECORD_UNKNOWN = -1,
+    STELE_GROUP_RECORD_OFFSET = 1,
+    STELE_GROUP_RECORD_EPOCH = 3,
+    STELE_GROUP_RECORD_MEMBER = 5,
+    STELE_GROUP_RECORD_TARGET_EPOCH = 6,
+    STELE_GROUP_RECORD_TARGET = 7,
+    STELE_GROUP_RECORD_CURRENT = 8,
+};
+
+enum stele_member_state { STELE_MEMBER_STABLE = 0, STELE_MEMBER_UNREVOKED = 1, STELE_MEMBER_UNRELEASED = 2 };
+
+struct stele_offset_value {
+    int64_t offset, commit_time_ms;
+    int32_t leader_epoch;
+    const char *metadata;
+    struct stele_uuid topic_id; /* zero: not recorded */
+    int64_t topics_version;     /* 0: not recorded */
+    bool is_time_untrusted;
+};
+
+struct stele_epoch_value {
+    int32_t epoch;
+    int64_t topics_hash;
+    int64_t time_ms;            /* 0: not recorded */
+    const char *cause, *detail; /* NULL: not recorded */
+    int32_t member_count;
+    bool is_time_untrusted;
+};
+
+struct stele_member_value {
+    const char *instance_id, *rack, *pattern, *assignor; /* may be NULL */
+    const char *client_id, *client_host;
+    const char *const *topics;
+    size_t topic_count;
+    int32_t rebalance_timeout_ms;
+    int32_t session_timeout_ms; /* 0: the coordinator's default */
+};
+
+struct stele_current_value {
+    int32_t epoch, previous_epoch;
+    int8_t state; /* enum stele_member_state */
+    struct stele_partition_set assigned, revoking;
+};
+
+struct stele_group_record {
+    enum stele_group_record_type type;
+    const char *group_id;
+    const char *member_id; /* MEMBER, TARGET and CURRENT */
+    const char *topic;     /* OFFSET */
+    int32_t partition;     /* OFFSET */
+    bool is_tombstone;
+    union {
+        struct stele_offset_value offset;
+        struct stele_epoch_value epoch;
+        struct stele_member_value member;
+        int32_t target_epoch;
+        struct stele_partition_set target;
+        struct stele_current_value current;
+    };
+};
+
+/** Writes the key, and then the value unless the record is a tombstone. Returns the size of the key. The writer fails
+ * if it is too small. No string may be longer than INT16_MAX bytes. */
+size_t stele_group_record_write(const struct stele_group_record *record, struct stele_writer *writer);
+
+/** Decodes a record into `arena`. `value` is NULL for a tombstone. Other types than the above become UNKNOWN.
+ * Errors: NO_MEMORY, CORRUPT (also a value of a later version, and a string with a zero byte). */
+STELE_MUST_CHECK enum stele_err stele_group_record_read(struct stele_arena *arena, const uint8_t *key, size_t key_bytes,
+                                                        const uint8_t *value, size_t value_bytes,
+                                                        struct stele_group_record *out_record);
+
+#endif

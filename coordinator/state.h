@@ -1,0 +1,361 @@
+/* The inside of a group machine, shared by the files of this folder.
+ *
+ * Invariants, from the end of the load on
+ *  1. A partition is in the `assigned` or `revoking` set of at most one member of a group, its slot's owner, and in
+ *     the `target` of at most one, its slot's heir.
+ *  2. No member epoch and no assignment epoch is above the group epoch.
+ *  3. A member's epoch grows whenever it gives up a partition, so its earlier commits are refused from then on.
+ *
+ * The first failure of a step is kept in `failure`. After it the state only has to be safe to free. */
+#ifndef STELE_COORDINATOR_STATE_H
+#define STELE_COORDINATOR_STATE_H
+
+#include "base/timing_wheel.h"
+#include "coordinator/assignor.h"
+#include "coordinator/groups.h"
+#include "coordinator/pattern.h"
+#include "coordinator/records.h"
+
+#include <string.h>
+
+/* Whoever changes a table has the machine in scope as `groups`. */
+#define HASH_NONFATAL_OOM 1
+#define uthash_malloc(bytes) stele_mem_raw(groups->mem, STELE_MEM_GROUPS, (bytes))
+#define uthash_free(ptr, bytes) stele_mem_free(groups->mem, (ptr))
+#define uthash_nonfatal_oom(element) (groups->failure = STELE_NO_MEMORY)
+#include <uthash.h>
+
+/** A topic name that an offset or a subscription refers to. While there are patterns, every topic has one. */
+struct coord_topic {
+    UT_hash_handle hh, id_hh; /* by name; by id if it exists */
+    struct stele_list link;   /* in `topics_by_age` */
+    uint64_t serial;
+    int64_t refs;
+    bool exists, is_internal;
+    struct stele_uuid id;
+    size_t partition_count;
+    uint64_t created_seq, changed_seq;
+    const char *change; /* the latest, as the cause of a rebalance */
+    uint64_t stamp;     /* see stele_groups.stamp */
+    size_t index;
+    char name[];
+};
+
+/** Shared by all members, of any group, that subscribe to the same topics and pattern. */
+struct coord_subscription {
+    UT_hash_handle hh;
+    int64_t refs;
+    struct coord_topic **topics; /* the named ones, sorted; then the others that the pattern matches */
+    size_t named_count, topic_count, topic_capacity;
+    struct stele_pattern *matcher; /* NULL: no pattern, or a stored one that does not compile */
+    bool is_resolved;
+    uint64_t seen_seq;
+    uint64_t hash; /* of the ids and partition counts of the topics that exist */
+    struct coord_topic *last_changed;
+    uint64_t stamp;
+    size_t index;
+    char pattern[]; /* the key: the pattern and each name, all with their zero byte */
+};
+
+/** A timer that waits in the machine's `due` list once it has fired. */
+struct coord_timer {
+    struct stele_timer timer;
+    struct stele_list due_link;
+    struct stele_groups *groups;
+    void (*expire)(struct stele_groups *groups, struct coord_timer *timer);
+};
+
+struct coord_connection {
+    UT_hash_handle hh;
+    int64_t id;
+    struct stele_list members;
+};
+
+/** Which of its records a member or group has in the log, as far as it is replayed. */
+#define COORD_HAS(type) (1U << STELE_GROUP_RECORD_##type)
+
+struct coord_member {
+    UT_hash_handle hh, instance_hh;
+    struct coord_group *group;
+    unsigned records;
+
+    char *instance_id, *rack, *client_id, *client_host;
+    struct coord_subscription *subscription;
+    enum stele_assignor assignor;
+    int32_t rebalance_timeout_ms;
+    int32_t session_timeout_ms; /* 0: the default */
+
+    int32_t epoch;          /* STELE_EPOCH_STATIC_LEAVE: it has left for now */
+    int32_t previous_epoch; /* the one that it last sent before `epoch` changed */
+    struct stele_partition_set target, assigned, revoking;
+
+    /* The rest is not stored. */
+    uint64_t topics_hash; /* its share of the group's */
+    bool is_settled;      /* it owns exactly its target */
+    bool has_instance_entry;
+    bool is_connected; /* a heartbeat has come over a connection that is still open */
+    struct coord_connection *connection;
+    struct stele_list connection_link;
+    bool has_reported; /* over that connection */
+    struct stele_partition_set reported;
+    struct stele_list waiters;
+    int64_t session_end_ms, revoke_end_ms, grace_end_ms; /* INT64_MAX: none */
+    struct coord_timer timer;
+    char id[];
+};
+
+struct coord_slot {
+    UT_hash_handle hh;
+    struct stele_set_item key;
+    struct coord_member *owner, *heir;
+};
+
+struct coord_offset_key {
+    uint64_t topic_serial;
+    int64_t partition;
+};
+
+struct coord_offset {
+    UT_hash_handle hh;
+    struct coord_offset_key key;
+    struct coord_topic *topic;
+    struct stele_offset_value value; /* its metadata is `metadata`, or "" */
+    char *metadata;
+};
+
+struct coord_rebalance {
+    struct stele_list link;
+    struct stele_group_rebalance entry;
+    int64_t start_ms; /* monotonic; -1: it is over, or began before the load */
+    char text[];      /* the cause and the detail */
+};
+
+struct coord_group {
+    UT_hash_handle hh;
+    unsigned records;
+    int32_t epoch, assignment_epoch;
+    struct coord_member *members, *instances;
+    struct coord_slot *slots;
+    struct coord_offset *offsets;
+    size_t unsettled_count;
+    uint64_t topics_hash, recorded_hash; /* the sum of the members', now and in the latest epoch record */
+    uint64_t seen_seq;
+    int64_t next_assignment_ms;
+    struct coord_timer assignment_timer;
+    int64_t idle_since_ms;  /* Unix time of the latest epoch, which for an empty group is when it became empty */
+    bool is_time_untrusted; /* of idle_since_ms */
+    struct stele_list history;
+    size_t history_count;
+    int64_t end_offset, membership_end_offset; /* after its last record; after the last that is no offset */
+    struct stele_list sweep_link;
+    bool needs_offset_sweep;
+    char id[];
+};
+
+struct stele_groups {
+    struct stele_mem *mem;
+    struct stele_groups_config config;
+    struct stele_groups_sink sink;
+    struct stele_group_step *step; /* during one */
+    enum stele_err failure;
+    bool is_loaded;
+    int64_t end_offset;
+    int64_t removal_end_offset; /* after the last record of a group that is gone */
+    size_t step_work;           /* bytes emitted, and their equivalent in items visited */
+    struct stele_arena scratch; /* emptied after each step */
+
+    struct coord_group *groups;
+    int64_t member_count, offset_count;
+    struct coord_connection *connections;
+
+    struct coord_topic *topics, *topics_by_id;
+    struct stele_list topics_by_age;
+    struct coord_subscription *subscriptions;
+    size_t pattern_count;
+    bool has_all_topics;
+    int64_t topics_version;
+    int64_t awaited_version; /* the highest that a replayed offset has */
+    uint64_t seq;            /* counts the additions and changes of topics */
+    uint64_t changed_seq;    /* of the latest change that a new version brought */
+    uint64_t stamp;          /* an object with this stamp has been seen in the current pass, and `index` is valid */
+
+    struct stele_timing_wheel *wheel; /* NULL until a timer is needed */
+    struct stele_list due, sweeps;
+    int64_t now_ms, next_expiry_ms;
+};
+
+static inline const char *coord_text(const char *text)
+{
+    return text == NULL ? "" : text;
+}
+
+static inline bool coord_text_equal(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+static inline bool coord_has_failed(const struct stele_groups *groups)
+{
+    return groups->failure != STELE_OK;
+}
+
+/* step.c. A function that returns NULL or false for lack of memory has set `failure`. */
+
+/** Zeroed memory. */
+void *stele_coord_alloc(struct stele_groups *groups, size_t count, size_t bytes);
+void *stele_coord_arena_alloc(struct stele_groups *groups, struct stele_arena *arena, size_t count, size_t bytes);
+/** A copy in the step's arena. NULL stays NULL. */
+const char *stele_coord_response_text(struct stele_groups *groups, const char *text);
+/** Replaces an owned string with a copy of `text`, which may be NULL. Returns whether it differed. */
+bool stele_coord_set_text(struct stele_groups *groups, char **inout_text, const char *text);
+/** Replaces an owned set with a copy of `from`, which may point into it. */
+void stele_coord_set_partitions(struct stele_groups *groups, struct stele_partition_set *set,
+                                const struct stele_partition_set *from);
+/** Checks an id that a client chose: 1 to STELE_GROUP_ID_BYTES_MAX bytes of UTF-8. Returns OK or `err`. */
+enum stele_err stele_coord_check_id(const char *what, const char *id, enum stele_err err, struct stele_error *error);
+/** Fills the `err` and `message` of a response from `error`. */
+void stele_coord_respond(struct stele_groups *groups, const struct stele_error *error, enum stele_err *out_err,
+                         const char **out_message);
+/** Sets the record's group id. */
+void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record);
+/** False: the step has failed. */
+bool stele_coord_begin(struct stele_groups *groups, struct stele_group_step *step);
+enum stele_err stele_coord_end(struct stele_groups *groups, int64_t wait_offset);
+void stele_coord_timer_init(struct stele_groups *groups, struct coord_timer *timer,
+                            void (*expire)(struct stele_groups *groups, struct coord_timer *timer));
+/** INT64_MAX cancels. Moving an armed timer to an earlier time cannot fail. */
+void stele_coord_timer_set(struct coord_timer *timer, int64_t deadline_ms);
+
+/* topics.c */
+
+struct coord_topic *stele_coord_topic_find(const struct stele_groups *groups, const char *name);
+struct coord_topic *stele_coord_topic_acquire(struct stele_groups *groups, const char *name);
+void stele_coord_topic_release(struct stele_groups *groups, struct coord_topic *topic);
+/** NULL: no topic in use has that id. */
+struct coord_topic *stele_coord_topic_by_id(const struct stele_groups *groups, const struct stele_uuid *id);
+/** Follows the step's topics, and schedules a sweep of the groups if any in use has changed. */
+void stele_coord_topics_update(struct stele_groups *groups);
+/** Adds the topics that nothing refers to, for patterns to match. */
+void stele_coord_topics_complete(struct stele_groups *groups);
+/** Frees them again. */
+void stele_coord_topics_trim(struct stele_groups *groups);
+
+/* subscriptions.c */
+
+struct coord_subscription *stele_coord_subscription_acquire(struct stele_groups *groups, const char *const *topics,
+                                                            size_t topic_count, const char *pattern);
+/** NULL is fine. */
+void stele_coord_subscription_release(struct stele_groups *groups, struct coord_subscription *subscription);
+/** Matches new topics and updates `hash`. `error`, if not NULL, is set if the pattern is invalid or cannot be matched
+ * against a topic; such a topic does not match. */
+void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_subscription *subscription,
+                                      struct stele_error *error);
+
+/* groups.c */
+
+struct coord_group *stele_coord_group_find(const struct stele_groups *groups, const char *id);
+struct coord_group *stele_coord_group_add(struct stele_groups *groups, const char *id);
+/** Whether another group may be added. Otherwise sets `error`. */
+enum stele_err stele_coord_check_room(const struct stele_groups *groups, const char *id, struct stele_error *error);
+/** Finds a group that must exist. Otherwise sets `error`. */
+struct coord_group *stele_coord_group_require(const struct stele_groups *groups, const char *id,
+                                              struct stele_error *error);
+/** Emits nothing. */
+void stele_coord_group_free(struct stele_groups *groups, struct coord_group *group);
+/** Emits the tombstones of a group without members, and frees it. */
+void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group);
+/** What a response about the group has to wait for. `group` is NULL if there is no such group. */
+int64_t stele_coord_group_end(const struct stele_groups *groups, const struct coord_group *group);
+void stele_coord_schedule_sweep(struct stele_groups *groups, bool with_offsets);
+
+/* members.c */
+
+struct coord_member *stele_coord_member_find(const struct coord_group *group, const char *id);
+struct coord_member *stele_coord_member_by_instance(const struct coord_group *group, const char *instance_id);
+/** Finds the sender of a request. Otherwise sets `error`. `group` and `instance_id` may be NULL. */
+struct coord_member *stele_coord_member_require(const struct coord_group *group, const char *group_id, const char *id,
+                                                const char *instance_id, struct stele_error *error);
+struct coord_member *stele_coord_member_add(struct stele_groups *groups, struct coord_group *group, const char *id);
+/** Makes a static member findable by its instance id. */
+void stele_coord_member_index(struct stele_groups *groups, struct coord_member *member);
+/** Takes over the caller's reference. */
+void stele_coord_member_subscribe(struct stele_groups *groups, struct coord_member *member,
+                                  struct coord_subscription *subscription);
+/** Emits nothing and wakes nobody. Its slots must have been released. */
+void stele_coord_member_free(struct stele_groups *groups, struct coord_member *member);
+/** Releases its partitions, emits its tombstones and frees it. The caller starts a rebalance. */
+void stele_coord_member_delete(struct stele_groups *groups, struct coord_member *member);
+/** Deletes it and starts a rebalance. */
+void stele_coord_member_remove(struct stele_groups *groups, struct coord_member *member, const char *cause);
+/** `type` is MEMBER, TARGET or CURRENT. */
+void stele_coord_member_emit(struct stele_groups *groups, struct coord_member *member,
+                             enum stele_group_record_type type);
+void stele_coord_member_wake(struct stele_groups *groups, struct coord_member *member);
+int32_t stele_coord_session_timeout(const struct stele_groups *groups, const struct coord_member *member);
+/** Restarts its session. */
+void stele_coord_member_touch(struct stele_groups *groups, struct coord_member *member);
+/** Ties it to the step's connection. Returns whether that is the connection of its previous heartbeat. */
+bool stele_coord_member_connect(struct stele_groups *groups, struct coord_member *member);
+void stele_coord_member_disconnect(struct stele_groups *groups, struct coord_member *member);
+
+/* ownership.c */
+
+/** Enters a replayed member's partitions. False: another member has one of them, and nothing was entered. */
+bool stele_coord_claim_stored(struct stele_groups *groups, struct coord_member *member);
+/** Gives up everything that it owns or is to own. Emits nothing. */
+void stele_coord_release_all(struct stele_groups *groups, struct coord_member *member);
+/** Replaces its target, and emits it. */
+void stele_coord_set_target(struct stele_groups *groups, struct coord_member *member,
+                            const struct stele_partition_set *target);
+/** For a member that consumes nothing: it gives up at once whatever is not in its target. Emits nothing. */
+void stele_coord_shed(struct stele_groups *groups, struct coord_member *member);
+/** Moves a member that has sent `sent_epoch` one step toward its target. `has_revoked`: it no longer owns anything in
+ * `revoking`. Emits the change, and returns whether there was one. */
+bool stele_coord_reconcile(struct stele_groups *groups, struct coord_member *member, int32_t sent_epoch,
+                           bool has_revoked);
+
+/* rebalance.c */
+
+enum stele_group_state stele_coord_state(const struct coord_group *group);
+/** The assignor that most members ask for. */
+enum stele_assignor stele_coord_assignor(const struct coord_group *group);
+/** Raises the group epoch and schedules the assignor. */
+void stele_coord_rebalance(struct stele_groups *groups, struct coord_group *group, const char *cause,
+                           const char *detail);
+/** Starts a rebalance if the topics that the members subscribe to have changed. */
+void stele_coord_follow_topics(struct stele_groups *groups, struct coord_group *group);
+/** Runs the assignor if the target assignment is out of date, or schedules it if it ran too recently. */
+void stele_coord_assign(struct stele_groups *groups, struct coord_group *group);
+/** Completes the durations in the history if the group is stable or empty. */
+void stele_coord_note_progress(struct stele_groups *groups, struct coord_group *group);
+struct coord_rebalance *stele_coord_history_add(struct stele_groups *groups, struct coord_group *group,
+                                                const struct stele_epoch_value *value);
+void stele_coord_history_trim(struct stele_groups *groups, struct coord_group *group, size_t count);
+
+/* offsets.c */
+
+struct coord_offset *stele_coord_offset_find(const struct stele_groups *groups, const struct coord_group *group,
+                                             const char *topic, int32_t partition);
+/** Emits nothing. */
+void stele_coord_offset_put(struct stele_groups *groups, struct coord_group *group, const char *topic,
+                            int32_t partition, const struct stele_offset_value *value);
+void stele_coord_offset_free(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset);
+/** Emits its tombstone and frees it. */
+void stele_coord_offset_delete(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset);
+/** Whether its topic is known to have been deleted. */
+bool stele_coord_offset_is_orphan(const struct stele_groups *groups, const struct coord_offset *offset);
+/** Checks that a commit or fetch comes from a member, with its current epoch. `group` and `instance_id` may be NULL. */
+enum stele_err stele_coord_check_member(const struct coord_group *group, const char *group_id, const char *member_id,
+                                        const char *instance_id, int32_t epoch, struct stele_error *error);
+/** Borrows the strings. */
+struct stele_group_offset stele_coord_offset_entry(const struct coord_offset *offset);
+/** Deletes orphaned and expired offsets, and then the group if nothing is left of it. */
+void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *group);
+
+/* describe.c */
+
+/** Converts a set into the step's arena. */
+const struct stele_topic_partitions *stele_coord_response_set(struct stele_groups *groups,
+                                                              const struct stele_partition_set *set, size_t *out_count);
+
+#endif

@@ -1,0 +1,152 @@
+/* What all steps share: memory, errors, records and timers. */
+#include "base/check.h"
+#include "base/utf8.h"
+#include "coordinator/state.h"
+
+enum { WHEEL_SLOTS = 20 };
+
+static void *checked(struct stele_groups *groups, void *block)
+{
+    if (block == NULL)
+        groups->failure = STELE_NO_MEMORY;
+    return block;
+}
+
+void *stele_coord_alloc(struct stele_groups *groups, size_t count, size_t bytes)
+{
+    return checked(groups, stele_mem_array(groups->mem, STELE_MEM_GROUPS, count, bytes));
+}
+
+void *stele_coord_arena_alloc(struct stele_groups *groups, struct stele_arena *arena, size_t count, size_t bytes)
+{
+    return checked(groups, stele_arena_array(arena, count, bytes));
+}
+
+const char *stele_coord_response_text(struct stele_groups *groups, const char *text)
+{
+    if (text == NULL)
+        return NULL;
+    const char *copy = text[0] == 0 ? "" : checked(groups, stele_arena_string(groups->step->arena, text, strlen(text)));
+    return coord_text(copy);
+}
+
+bool stele_coord_set_text(struct stele_groups *groups, char **inout_text, const char *text)
+{
+    if (coord_text_equal(*inout_text, text))
+        return false;
+    stele_mem_free(groups->mem, *inout_text);
+    *inout_text = text == NULL ? NULL : checked(groups, stele_mem_string(groups->mem, STELE_MEM_GROUPS, text));
+    return true;
+}
+
+void stele_coord_set_partitions(struct stele_groups *groups, struct stele_partition_set *set,
+                                const struct stele_partition_set *from)
+{
+    if (stele_partition_set_equal(set, from))
+        return;
+    struct stele_partition_set copy = {0};
+    if (from->count > 0 && (copy.items = stele_coord_alloc(groups, from->count, sizeof *copy.items)) != NULL) {
+        memcpy(copy.items, from->items, from->count * sizeof *copy.items);
+        copy.count = from->count;
+    }
+    stele_mem_free(groups->mem, set->items);
+    *set = copy;
+}
+
+enum stele_err stele_coord_check_id(const char *what, const char *id, enum stele_err err, struct stele_error *error)
+{
+    size_t bytes = strlen(coord_text(id));
+    if (bytes == 0 || bytes > STELE_GROUP_ID_BYTES_MAX)
+        return stele_error_set(error, err, "the %s has %zu bytes; use 1 to %d", what, bytes, STELE_GROUP_ID_BYTES_MAX);
+    for (size_t at = 0; at < bytes;) {
+        bool is_valid;
+        size_t length = stele_utf8_next((const uint8_t *)id + at, bytes - at, &is_valid);
+        if (!is_valid)
+            return stele_error_set(error, err, "the %s is not valid UTF-8 at byte %zu; use UTF-8 text", what, at);
+        at += length;
+    }
+    return STELE_OK;
+}
+
+void stele_coord_respond(struct stele_groups *groups, const struct stele_error *error, enum stele_err *out_err,
+                         const char **out_message)
+{
+    *out_err = error->err;
+    *out_message = error->err == STELE_OK ? "" : stele_coord_response_text(groups, error->text);
+}
+
+void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record)
+{
+    uint8_t small[1024], *large = NULL;
+    size_t capacity = sizeof small;
+    record->group_id = group->id;
+    while (!coord_has_failed(groups)) {
+        uint8_t *bytes = large != NULL ? large : small;
+        struct stele_writer writer = stele_writer_of(bytes, capacity);
+        size_t key_bytes = stele_group_record_write(record, &writer);
+        if (!writer.failed) {
+            size_t total = stele_writer_pos(&writer);
+            groups->failure = groups->sink.emit(groups->sink.arg, bytes, key_bytes,
+                                                record->is_tombstone ? NULL : bytes + key_bytes, total - key_bytes);
+            groups->step_work += total;
+            break;
+        }
+        stele_mem_free(groups->mem, large);
+        capacity *= 4;
+        large = checked(groups, stele_mem_raw(groups->mem, STELE_MEM_GROUPS, capacity));
+    }
+    stele_mem_free(groups->mem, large);
+    group->end_offset = ++groups->end_offset;
+    if (record->type != STELE_GROUP_RECORD_OFFSET)
+        group->membership_end_offset = group->end_offset;
+}
+
+bool stele_coord_begin(struct stele_groups *groups, struct stele_group_step *step)
+{
+    STELE_ASSERT(groups->is_loaded);
+    groups->step = step;
+    groups->step_work = 0;
+    groups->now_ms = step->now_ms;
+    step->wait_offset = 0;
+    if (!coord_has_failed(groups) && step->topics.version != groups->topics_version)
+        stele_coord_topics_update(groups);
+    return !coord_has_failed(groups);
+}
+
+enum stele_err stele_coord_end(struct stele_groups *groups, int64_t wait_offset)
+{
+    groups->step->wait_offset = wait_offset;
+    groups->step = NULL;
+    stele_arena_deinit(&groups->scratch);
+    return groups->failure;
+}
+
+static void on_timer(struct stele_timer *fired)
+{
+    struct coord_timer *timer = STELE_CONTAINER_OF(fired, struct coord_timer, timer);
+    stele_list_push(&timer->groups->due, &timer->due_link);
+}
+
+void stele_coord_timer_init(struct stele_groups *groups, struct coord_timer *timer,
+                            void (*expire)(struct stele_groups *groups, struct coord_timer *timer))
+{
+    stele_timer_init(&timer->timer, on_timer);
+    stele_list_init(&timer->due_link);
+    timer->groups = groups;
+    timer->expire = expire;
+}
+
+void stele_coord_timer_set(struct coord_timer *timer, int64_t deadline_ms)
+{
+    struct stele_groups *groups = timer->groups;
+    stele_list_remove(&timer->due_link);
+    if (deadline_ms == INT64_MAX) {
+        if (groups->wheel != NULL)
+            stele_timer_cancel(groups->wheel, &timer->timer);
+        return;
+    }
+    if (groups->wheel == NULL)
+        groups->wheel = stele_timing_wheel_new(groups->mem, 1, WHEEL_SLOTS, groups->now_ms);
+    if (groups->wheel == NULL || stele_timer_arm(groups->wheel, &timer->timer, deadline_ms) != STELE_OK)
+        groups->failure = STELE_NO_MEMORY;
+}

@@ -1,0 +1,169 @@
+/* Subscriptions, and the topics that they resolve to. A pattern is matched against each topic once. */
+#include "base/sort.h"
+#include "coordinator/state.h"
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/** Builds the key in the scratch arena. */
+static char *build_key(struct stele_groups *groups, const char *const *topics, size_t count, const char *pattern,
+                       size_t *out_bytes)
+{
+    size_t bytes = strlen(pattern) + 1, capacity = bytes;
+    for (size_t i = 0; i < count; i++)
+        capacity += strlen(topics[i]) + 1;
+    const char **sorted = stele_coord_arena_alloc(groups, &groups->scratch, count, sizeof *sorted);
+    char *key = stele_coord_arena_alloc(groups, &groups->scratch, capacity, 1);
+    if (sorted == NULL || key == NULL)
+        return NULL;
+    for (size_t i = 0; i < count; i++)
+        sorted[i] = topics[i];
+    stele_sort(sorted, count, sizeof *sorted, compare_names);
+    memcpy(key, pattern, bytes);
+    for (size_t i = 0; i < count; i++) {
+        if (i > 0 && strcmp(sorted[i - 1], sorted[i]) == 0)
+            continue;
+        memcpy(key + bytes, sorted[i], strlen(sorted[i]) + 1);
+        bytes += strlen(sorted[i]) + 1;
+    }
+    *out_bytes = bytes;
+    return key;
+}
+
+static void add_topic(struct stele_groups *groups, struct coord_subscription *subscription, const char *name)
+{
+    if (subscription->topic_count == subscription->topic_capacity) {
+        size_t capacity = 2 * subscription->topic_capacity + 2;
+        struct coord_topic **topics = stele_mem_resize(groups->mem, STELE_MEM_GROUPS, subscription->topics,
+                                                       capacity * sizeof(struct coord_topic *));
+        if (topics == NULL) {
+            groups->failure = STELE_NO_MEMORY;
+            return;
+        }
+        subscription->topics = topics;
+        subscription->topic_capacity = capacity;
+    }
+    struct coord_topic *topic = stele_coord_topic_acquire(groups, name);
+    if (topic != NULL)
+        subscription->topics[subscription->topic_count++] = topic;
+}
+
+struct coord_subscription *stele_coord_subscription_acquire(struct stele_groups *groups, const char *const *topics,
+                                                            size_t topic_count, const char *pattern)
+{
+    size_t bytes;
+    const char *key = build_key(groups, topics, topic_count, coord_text(pattern), &bytes);
+    if (key == NULL)
+        return NULL;
+    struct coord_subscription *subscription;
+    HASH_FIND(hh, groups->subscriptions, key, (unsigned)bytes, subscription);
+    if (subscription == NULL) {
+        subscription = stele_coord_alloc(groups, 1, sizeof *subscription + bytes);
+        if (subscription == NULL)
+            return NULL;
+        memcpy(subscription->pattern, key, bytes);
+        HASH_ADD_KEYPTR(hh, groups->subscriptions, subscription->pattern, (unsigned)bytes, subscription);
+        if (subscription->hh.tbl == NULL) {
+            stele_mem_free(groups->mem, subscription);
+            return NULL;
+        }
+        groups->pattern_count += key[0] != 0;
+        for (size_t at = strlen(key) + 1; at < bytes; at += strlen(key + at) + 1)
+            add_topic(groups, subscription, key + at);
+        subscription->named_count = subscription->topic_count;
+    }
+    subscription->refs++;
+    return subscription;
+}
+
+void stele_coord_subscription_release(struct stele_groups *groups, struct coord_subscription *subscription)
+{
+    if (subscription == NULL || --subscription->refs > 0)
+        return;
+    HASH_DELETE(hh, groups->subscriptions, subscription);
+    for (size_t i = 0; i < subscription->topic_count; i++)
+        stele_coord_topic_release(groups, subscription->topics[i]);
+    if (subscription->last_changed != NULL)
+        stele_coord_topic_release(groups, subscription->last_changed);
+    if (subscription->pattern[0] != 0 && --groups->pattern_count == 0 && groups->has_all_topics)
+        stele_coord_topics_trim(groups);
+    stele_pattern_free(subscription->matcher);
+    stele_mem_free(groups->mem, subscription->topics);
+    stele_mem_free(groups->mem, subscription);
+}
+
+static void match_new_topics(struct stele_groups *groups, struct coord_subscription *subscription,
+                             struct stele_error *error)
+{
+    uint64_t stamp = ++groups->stamp;
+    for (size_t i = 0; i < subscription->topic_count; i++)
+        subscription->topics[i]->stamp = stamp;
+    for (struct stele_list *link = groups->topics_by_age.prev; link != &groups->topics_by_age; link = link->prev) {
+        struct coord_topic *topic = STELE_CONTAINER_OF(link, struct coord_topic, link);
+        if (topic->created_seq <= subscription->seen_seq || coord_has_failed(groups))
+            return;
+        if (topic->stamp == stamp || !topic->exists || topic->is_internal)
+            continue;
+        bool is_match;
+        enum stele_err err = stele_pattern_match(subscription->matcher, topic->name, &is_match, error);
+        groups->step_work += strlen(topic->name);
+        if (err == STELE_NO_MEMORY)
+            groups->failure = err;
+        else if (err != STELE_OK && error != NULL)
+            return;
+        else if (is_match)
+            add_topic(groups, subscription, topic->name);
+    }
+}
+
+/** FNV-1a. It is stored, so a change here makes every group rebalance once. */
+static uint64_t hash_topic(const struct coord_topic *topic)
+{
+    const uint64_t prime = UINT64_C(1099511628211);
+    uint64_t hash = UINT64_C(14695981039346656037);
+    for (size_t i = 0; i < sizeof topic->id.bytes; i++)
+        hash = (hash ^ topic->id.bytes[i]) * prime;
+    for (int shift = 0; shift < 32; shift += 8)
+        hash = (hash ^ (uint8_t)(topic->partition_count >> shift)) * prime;
+    return hash ^ hash >> 29;
+}
+
+void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_subscription *subscription,
+                                      struct stele_error *error)
+{
+    bool is_first = !subscription->is_resolved;
+    if (!is_first && subscription->seen_seq >= groups->changed_seq)
+        return;
+    if (is_first && subscription->pattern[0] != 0) {
+        if (stele_pattern_new(groups->mem, subscription->pattern, &subscription->matcher, error) == STELE_NO_MEMORY)
+            groups->failure = STELE_NO_MEMORY;
+        if (subscription->matcher != NULL && !groups->has_all_topics)
+            stele_coord_topics_complete(groups);
+    }
+    if (subscription->matcher != NULL)
+        match_new_topics(groups, subscription, is_first ? error : NULL);
+
+    size_t kept = 0;
+    subscription->hash = 0;
+    for (size_t i = 0; i < subscription->topic_count; i++) {
+        struct coord_topic *topic = subscription->topics[i];
+        if (!is_first && topic->changed_seq > subscription->seen_seq) {
+            topic->refs++;
+            if (subscription->last_changed != NULL)
+                stele_coord_topic_release(groups, subscription->last_changed);
+            subscription->last_changed = topic;
+        }
+        if (topic->exists)
+            subscription->hash += hash_topic(topic);
+        if (topic->exists || i < subscription->named_count)
+            subscription->topics[kept++] = topic;
+        else
+            stele_coord_topic_release(groups, topic);
+    }
+    groups->step_work += subscription->topic_count;
+    subscription->topic_count = kept;
+    subscription->seen_seq = groups->seq;
+    subscription->is_resolved = true;
+}
