@@ -1,5 +1,8 @@
 #include "base/utf8.h"
 
+#include <stdio.h>
+#include <string.h>
+
 static size_t length_of(uint8_t first)
 {
     if (first < 0x80)
@@ -34,4 +37,22 @@ size_t stele_utf8_next(const uint8_t *bytes, size_t count, bool *out_is_valid)
     bool is_surrogate = length == 3 && at == 3 && bytes[0] == 0xed && bytes[1] >= 0xa0;
     *out_is_valid = at == length && !is_surrogate;
     return at;
+}
+
+void stele_utf8_printable(const char *text, char *out, size_t bytes)
+{
+    const uint8_t *at = (const uint8_t *)text;
+    size_t used = 0;
+    for (size_t left = strlen(text); left > 0;) {
+        bool is_valid = false;
+        size_t count = stele_utf8_next(at, left, &is_valid);
+        bool is_plain = is_valid && at[0] >= 0x20 && at[0] != 0x7f && at[0] != '\\' && (at[0] != 0xc2 || at[1] >= 0xa0);
+        if (used + (is_plain ? count : 4 * count) >= bytes)
+            break;
+        for (size_t i = 0; i < count; i++)
+            used += (size_t)snprintf(out + used, bytes - used, is_plain ? "%c" : "\\x%02x", at[i]);
+        at += count;
+        left -= count;
+    }
+    out[used] = 0;
 }

@@ -14,4 +14,8 @@
  * surrogate. 0 only when count is. */
 size_t stele_utf8_next(const uint8_t *bytes, size_t count, bool *out_is_valid);
 
+/** Copies a user's text for a log line. Control characters (C0, DEL and C1), backslashes and bytes that are not UTF-8
+ * become \xHH. Text that does not fit in `bytes`, which must be positive, is left out. The result is terminated. */
+void stele_utf8_printable(const char *text, char *out, size_t bytes);
+
 #endif

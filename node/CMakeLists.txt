@@ -1,5 +1,6 @@
 stele_module(node
     SOURCES
+        api/auto_create.c
         api/dispatch.c
         api/forward_call.c
         api/handle_admin.c
@@ -9,14 +10,17 @@ stele_module(node
         api/handle_describe_topic.c
         api/handle_elect_leaders.c
         api/handle_fetch.c
+        api/handle_find_coordinator.c
         api/handle_form.c
         api/handle_groups.c
         api/handle_hello.c
+        api/handle_list_groups.c
         api/handle_list_offsets.c
         api/handle_log.c
         api/handle_log_dirs.c
         api/handle_metadata.c
         api/handle_nodes.c
+        api/handle_offset_lag.c
         api/handle_produce.c
         api/handle_producer_id.c
         api/handle_quorum.c
@@ -52,6 +56,12 @@ stele_module(node
         controller/topic_place.c
         controller/topic_remove.c
         controller_life.c
+        coordinator/group_service.c
+        coordinator/lag.c
+        coordinator/lag_monitor.c
+        coordinator/loader.c
+        coordinator/offset_lookup.c
+        coordinator/runtime.c
         core/context.c
         core/listeners.c
         core/nodes.c
@@ -77,6 +87,7 @@ stele_module(node
         observe/metrics_text.c
         observe/observe.c
         observe/observe_cluster.c
+        observe/observe_groups.c
         observe/samples.c
         partition/fetch_hold.c
         partition/internal_log.c
@@ -152,6 +163,7 @@ stele_test(test/test_node.c DEPS stele_node_world)
 stele_test(test/test_node_disk.c DEPS stele_node_world)
 stele_test(test/test_node_faults.c DEPS stele_node_world)
 stele_test(test/test_node_fetch.c DEPS stele_node_world)
+stele_test(test/test_node_groups.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)

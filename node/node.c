@@ -1,6 +1,7 @@
 #include "node/node.h"
 
 #include "base/check.h"
+#include "node/coordinator/group_service.h"
 #include "node/metadata/metadata_view.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
@@ -26,6 +27,8 @@ enum stele_err stele_node_new(const struct stele_node_options *options, struct s
         node->context.shard_count++;
         stele_partitions_init(&node->context.shards[i]);
         err = stele_shard_init(&node->context.shards[i], &node->context, i);
+        if (err == STELE_OK && i >= STELE_SHARD_DATA)
+            err = stele_group_service_new(&node->context.shards[i]);
     }
     if (err == STELE_OK)
         err = stele_controller_init(&node->control, &node->context);
@@ -96,6 +99,10 @@ void stele_node_free(struct stele_node *node)
     if (node == NULL)
         return;
     node->context.is_freeing = true;
+    for (int i = 0; i < node->context.shard_count; i++) {
+        node->context.shards[i].is_stopping = false; /* nothing below may go on with a stop */
+        stele_group_service_free(&node->context.shards[i]);
+    }
     for (int i = 0; i < node->context.shard_count; i++)
         stele_departures_free(&node->context.shards[i]);
     for (int i = 0; i < node->context.shard_count; i++) {

@@ -44,6 +44,7 @@ enum stele_err stele_node_metrics(struct stele_node *node, void (*done)(void *ar
     ask->observation.active = &node->control.active;
     ask->observation.done = observed;
     ask->observation.topics_max = node->context.limits.metrics_topics_max;
+    ask->observation.groups_max = node->context.limits.metrics_groups_max;
     stele_list_push(&node->asks, &ask->link);
     stele_observe(&ask->observation);
     return STELE_OK;

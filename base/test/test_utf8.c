@@ -59,8 +59,18 @@ static void test_next(void **state)
     }
 }
 
+static void test_printable(void **state)
+{
+    (void)state;
+    char out[64];
+    stele_utf8_printable("a\n\x1b[2J\xc2\x9b\\ \xc3\xa9\xff\x7f", out, sizeof(out));
+    assert_string_equal(out, "a\\x0a\\x1b[2J\\xc2\\x9b\\x5c \xc3\xa9\\xff\\x7f");
+    stele_utf8_printable("ab\xc3\xa9", out, 4); /* never half a character */
+    assert_string_equal(out, "ab");
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_next)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_next), cmocka_unit_test(test_printable)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

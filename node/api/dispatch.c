@@ -67,6 +67,7 @@ void stele_services_init(struct stele_services *services, struct stele_broker *b
     *services = (struct stele_services){.service = {.dispatch = dispatch,
                                                     .responded = stele_observe_answer,
                                                     .heartbeats_closed = stele_session_life_closed,
+                                                    .members_closed = stele_session_members_closed,
                                                     .metadata_offset = &broker->mlog->applied_offset},
                                         .node = broker->node,
                                         .shard = broker->shard,

@@ -1,17 +1,242 @@
-/* Group requests. */
+/* Requests for one group. Each runs as one step of the group's coordinator, on the shard of its partition. */
 #include "node/api/services.h"
+#include "node/coordinator/group_service.h"
 
-#define NOT_SERVED(stem)                                                                                               \
+#include <string.h>
+
+/* Pauses before a member's next heartbeat. */
+enum {
+    HURRIED_HEARTBEAT_MS = 100, /* another request ended the hold, and the two kinds must not chase each other */
+    UNHELD_HEARTBEAT_MS = 10,   /* it was not held, and a client that always sends every field must not spin */
+};
+
+struct group_call {
+    struct stele_group_request group;
+    struct stele_server_call *call;
+    /* Resets the response to an error. */
+    void (*set_error)(struct stele_response *response, enum stele_err err, const char *message);
+    const char *client_host;
+    int64_t connection_id;
+    struct stele_lag_query lag;
+};
+
+static struct group_call *call_of(struct stele_coordinator_request *request)
+{
+    return STELE_CONTAINER_OF(request, struct group_call, group.request);
+}
+
+static void finish(struct stele_coordinator_request *request)
+{
+    struct group_call *group = call_of(request);
+    if (request->error.err != STELE_OK)
+        group->set_error(&group->call->response, request->error.err, request->error.text);
+    group->call->stages.wait_us = request->held_us;
+    stele_server_call_done(group->call);
+}
+
+/* NULL: the call has ended. */
+static struct group_call *begin(struct stele_server_call *call, const char *group_id,
+                                void (*set_error)(struct stele_response *, enum stele_err, const char *))
+{
+    const struct stele_metadata_topic *topic = NULL;
+    struct group_call *group = stele_arena_alloc(&call->arena, sizeof(*group));
+    if (group == NULL) {
+        stele_server_call_fail(call, "memory ran out");
+        return NULL;
+    }
+    struct stele_coordinator_request *request = &group->group.request;
+    group->call = call;
+    group->set_error = set_error;
+    call->state = group;
+    if (stele_group_id_check(group_id, &request->error) != STELE_OK ||
+        stele_offsets_topic(call->shard, &topic, &request->error) != STELE_OK) {
+        finish(request);
+        return NULL;
+    }
+    stele_group_request_address(request, call->shard, topic,
+                                stele_group_partition(group_id, (int32_t)topic->partition_count));
+    request->done = finish;
+    return group;
+}
+
+#define DEFINE_SET_ERROR(stem)                                                                                         \
+    static void stem##_error(struct stele_response *response, enum stele_err err, const char *message)                 \
+    {                                                                                                                  \
+        response->body.stem = (struct stele_##stem##_response){.err = err, .message = message};                        \
+    }
+
+/* A request that is nothing but `step_function`. */
+#define DEFINE_HANDLER(stem, step_function, is_write)                                                                  \
+    DEFINE_SET_ERROR(stem)                                                                                             \
+    static enum stele_err run_##stem(struct stele_coordinator_request *request, struct stele_coordinator *coordinator) \
+    {                                                                                                                  \
+        struct stele_server_call *call = call_of(request)->call;                                                       \
+        struct stele_group_step step = stele_group_step_now(coordinator, &call->arena);                                \
+        enum stele_err err =                                                                                           \
+            step_function(coordinator->machine, &step, &call->request.body.stem, &call->response.body.stem);           \
+        request->wait_offset = step.wait_offset;                                                                       \
+        return err;                                                                                                    \
+    }                                                                                                                  \
     void stele_handle_##stem(struct stele_server_call *call)                                                           \
     {                                                                                                                  \
-        stele_server_call_fail(call, "a request of an api that is not served");                                        \
+        struct group_call *group = begin(call, call->request.body.stem.group_id, stem##_error);                        \
+        if (group == NULL)                                                                                             \
+            return;                                                                                                    \
+        group->group.request.run = run_##stem;                                                                         \
+        group->group.request.writes = (is_write);                                                                      \
+        stele_coordinator_submit(&group->group.request);                                                               \
     }
-NOT_SERVED(offset_commit)
-NOT_SERVED(offset_fetch)
-NOT_SERVED(find_coordinator)
-NOT_SERVED(list_groups)
-NOT_SERVED(delete_group)
-NOT_SERVED(offset_delete)
-NOT_SERVED(group_heartbeat)
-NOT_SERVED(describe_group)
-NOT_SERVED(offset_lag)
+
+DEFINE_HANDLER(offset_commit, stele_groups_commit, true)
+DEFINE_HANDLER(offset_fetch, stele_groups_fetch_offsets, false)
+DEFINE_HANDLER(offset_delete, stele_groups_delete_offsets, true)
+DEFINE_HANDLER(delete_group, stele_groups_delete, true)
+DEFINE_SET_ERROR(describe_group)
+DEFINE_SET_ERROR(group_heartbeat)
+
+/* DescribeGroup. */
+
+static enum stele_err run_describe(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
+{
+    struct stele_server_call *call = call_of(request)->call;
+    struct stele_group_step step = stele_group_step_now(coordinator, &call->arena);
+    enum stele_err err = stele_groups_describe(coordinator->machine, &step, &call->request.body.describe_group,
+                                               &call->response.body.describe_group);
+    call->response.body.describe_group.coordinator_id = call->shard->node->node_id;
+    request->wait_offset = step.wait_offset;
+    return err;
+}
+
+static void lag_measured(struct stele_lag_query *query)
+{
+    finish(&STELE_CONTAINER_OF(query, struct group_call, lag)->group.request);
+}
+
+static void described(struct stele_coordinator_request *request)
+{
+    struct group_call *group = call_of(request);
+    struct stele_server_call *call = group->call;
+    struct stele_describe_group_response *response = &call->response.body.describe_group;
+    bool wants_lag =
+        request->error.err == STELE_OK && call->request.body.describe_group.with_lag && response->offset_count > 0;
+    struct stele_group_offset *offsets =
+        wants_lag ? stele_arena_array(&call->arena, response->offset_count, sizeof(*offsets)) : NULL;
+    if (offsets == NULL) {
+        finish(request);
+        return;
+    }
+    response->offsets = memcpy(offsets, response->offsets, response->offset_count * sizeof(*offsets));
+    group->lag = (struct stele_lag_query){
+        .arena = &call->arena, .offsets = offsets, .count = response->offset_count, .done = lag_measured};
+    stele_lag_measure(&call->shard->groups->lag, &group->lag);
+}
+
+void stele_handle_describe_group(struct stele_server_call *call)
+{
+    struct group_call *group = begin(call, call->request.body.describe_group.group_id, describe_group_error);
+    if (group == NULL)
+        return;
+    group->group.request.run = run_describe;
+    group->group.request.done = described;
+    stele_coordinator_submit(&group->group.request);
+}
+
+/* GroupHeartbeat. */
+
+static enum stele_err run_heartbeat(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
+{
+    struct group_call *group = call_of(request);
+    struct stele_server_call *call = group->call;
+    const struct stele_group_heartbeat_request *heartbeat = &call->request.body.group_heartbeat;
+    struct stele_group_heartbeat_response *response = &call->response.body.group_heartbeat;
+    struct stele_group_step step = stele_group_step_now(coordinator, &call->arena);
+    step.client_id = call->request.header.client_id != NULL ? call->request.header.client_id : "";
+    step.client_host = group->client_host;
+    step.connection_id = group->connection_id;
+    step.waiter = heartbeat->max_wait_ms > 0 ? &group->group.waiter : NULL;
+    stele_list_init(&group->group.waiter.link);
+    enum stele_err err = stele_groups_heartbeat(coordinator->machine, &step, heartbeat, response);
+    request->wait_offset = step.wait_offset;
+    if (!stele_list_is_empty(&group->group.waiter.link))
+        request->hold_ms = stele_max_i64(stele_min_i64(heartbeat->max_wait_ms, response->heartbeat_interval_ms), 1);
+    else if (heartbeat->max_wait_ms > 0) /* the coordinator can reach a member only through a held heartbeat */
+        response->next_heartbeat_ms = (int32_t)stele_min_i64(response->next_heartbeat_ms, UNHELD_HEARTBEAT_MS);
+    return err;
+}
+
+static void heartbeat_released(struct stele_coordinator_request *request)
+{
+    struct group_call *group = call_of(request);
+    struct stele_group_heartbeat_response *response = &group->call->response.body.group_heartbeat;
+    int64_t left_ms = group->group.is_woken ? 0 : stele_max_i64(request->hold_ms - request->held_us / 1000, 0);
+    stele_list_remove(&group->group.waiter.link);
+    response->next_heartbeat_ms =
+        (int32_t)stele_min_i64(stele_min_i64(left_ms, HURRIED_HEARTBEAT_MS), response->next_heartbeat_ms);
+}
+
+static void hurry_heartbeat(struct stele_server_call *call)
+{
+    struct group_call *group = call->state;
+    call->hurry = NULL;
+    stele_coordinator_hurry(&group->group.request);
+}
+
+static int64_t connection_id_of(const struct stele_session *session)
+{
+    return session->id * session->shard->node->shard_count + session->shard->index;
+}
+
+/* Without the port, which changes with every reconnect. NULL: no memory. */
+static const char *client_host_of(struct stele_server_call *call)
+{
+    const char *peer = call->session->conn != NULL ? call->shard->net->ops->peer(call->session->conn) : "";
+    const char *colon = strrchr(peer, ':');
+    return stele_arena_string(&call->arena, peer, colon != NULL ? (size_t)(colon - peer) : strlen(peer));
+}
+
+void stele_handle_group_heartbeat(struct stele_server_call *call)
+{
+    struct group_call *group = begin(call, call->request.body.group_heartbeat.group_id, group_heartbeat_error);
+    if (group == NULL)
+        return;
+    group->client_host = client_host_of(call);
+    if (group->client_host == NULL) {
+        stele_server_call_fail(call, "memory ran out");
+        return;
+    }
+    call->session->has_group_members = true;
+    call->hurry = hurry_heartbeat;
+    group->connection_id = connection_id_of(call->session);
+    group->group.request.run = run_heartbeat;
+    group->group.request.released = heartbeat_released;
+    stele_coordinator_submit(&group->group.request);
+}
+
+/* A closed connection is reported to every data shard in turn. */
+
+static void notice_home(struct stele_task *task)
+{
+    struct stele_session *session = STELE_CONTAINER_OF(task, struct stele_session, members_task);
+    session->members_told = 0;
+    stele_session_unref(session);
+}
+
+static void notice_arrived(struct stele_task *task)
+{
+    struct stele_session *session = STELE_CONTAINER_OF(task, struct stele_session, members_task);
+    struct stele_node_context *node = session->shard->node;
+    stele_group_service_disconnected(node->shards[session->members_told].groups, connection_id_of(session));
+    bool is_last = session->members_told + 1 == node->shard_count;
+    struct stele_env *env = is_last ? session->shard->env : node->shards[++session->members_told].env;
+    task->run = is_last ? notice_home : notice_arrived;
+    env->ops->post(env, task);
+}
+
+void stele_session_members_closed(struct stele_session *session)
+{
+    struct stele_env *env = session->shard->node->shards[STELE_SHARD_DATA].env;
+    session->refs++;
+    session->members_told = STELE_SHARD_DATA;
+    session->members_task.run = notice_arrived;
+    env->ops->post(env, &session->members_task);
+}

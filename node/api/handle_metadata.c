@@ -1,8 +1,7 @@
 /* Metadata: served on the connection's shard from its view, so that many clients cannot delay the metadata quorum. A
  * call goes to the control shard first only to create topics that it names (auto.create.topics.enable), or when the
  * view is stale. */
-#include "node/api/services.h"
-#include "node/broker/topic_change.h"
+#include "node/api/auto_create.h"
 #include "node/metadata/metadata_view.h"
 
 struct metadata {
@@ -10,17 +9,8 @@ struct metadata {
     struct stele_server_call *call;
     struct stele_metadata_view *view; /* a reference: the response points into it */
     bool has_no_memory;
-    struct auto_make *makes; /* one a topic that was named, or NULL */
+    struct stele_auto_create *makes; /* one a topic that was named, or NULL */
     size_t make_count, pending;
-};
-
-/* A topic that is made because it was named: by the controller, which may be another node. */
-struct auto_make {
-    struct stele_topic_change change;
-    struct metadata *metadata;
-    struct stele_forward_ask ask;
-    struct stele_request request;
-    struct stele_response response;
 };
 
 /* What there is to say of a topic that is missing: why it could not be made. */
@@ -116,40 +106,9 @@ static void one_ended(struct metadata *metadata)
         send_home(metadata);
 }
 
-static void made(struct stele_topic_change *change)
+static void made(struct stele_auto_create *create)
 {
-    one_ended(STELE_CONTAINER_OF(change, struct auto_make, change)->metadata);
-}
-
-static void make_here(struct auto_make *one)
-{
-    stele_topic_change_begin(&one->change, services_of(one->metadata)->broker);
-}
-
-static void asked(struct stele_forward_ask *ask, enum stele_forward_end how)
-{
-    struct auto_make *one = STELE_CONTAINER_OF(ask, struct auto_make, ask);
-    if (how == STELE_FORWARD_HERE) {
-        make_here(one);
-        return;
-    }
-    one->change.make.error.err = how == STELE_FORWARD_NO_MEMORY ? STELE_NO_MEMORY : one->response.body.create_topic.err;
-    one_ended(one->metadata);
-}
-
-static void make_one(struct auto_make *one)
-{
-    struct stele_services *services = services_of(one->metadata);
-    if (!services->forward->is_open) {
-        make_here(one);
-        return;
-    }
-    one->request = (struct stele_request){
-        .header = {.api = STELE_API_CREATE_TOPIC},
-        .body.create_topic = {.name = one->change.make.name, .partition_count = -1, .replication_factor = -1}};
-    one->ask = (struct stele_forward_ask){
-        .request = &one->request, .response = &one->response, .arena = &one->metadata->call->arena, .done = asked};
-    stele_forward_take(services->forward, &one->ask);
+    one_ended(create->call->state);
 }
 
 static bool may_make(const struct stele_server_call *call)
@@ -173,12 +132,8 @@ static void release(struct stele_server_call *call)
 {
     struct metadata *metadata = call->state;
     stele_metadata_view_unref(metadata->view);
-    for (size_t i = 0; i < metadata->make_count; i++) { /* under way only when the node is freed in the middle */
-        if (metadata->makes[i].metadata == NULL)
-            continue;
-        stele_forward_drop(&metadata->makes[i].ask);
-        stele_topic_change_drop(&metadata->makes[i].change);
-    }
+    for (size_t i = 0; i < metadata->make_count; i++)
+        stele_auto_create_drop(&metadata->makes[i]);
 }
 
 static void make_missing(struct metadata *metadata)
@@ -193,14 +148,13 @@ static void make_missing(struct metadata *metadata)
     }
     metadata->make_count = request->topic_count;
     for (size_t i = 0; i < request->topic_count; i++) {
-        struct auto_make *one = &metadata->makes[i];
+        struct stele_auto_create *one = &metadata->makes[i];
         if (stele_image_topic_named(&services->mlog->image, request->topics[i]) != NULL)
             continue;
-        one->metadata = metadata;
-        one->change = (struct stele_topic_change){
-            .make = {.name = request->topics[i], .partition_count = -1, .replication_factor = -1}, .done = made};
+        one->call = call;
+        one->done = made;
         metadata->pending++;
-        make_one(one);
+        stele_auto_create_begin(one, request->topics[i]);
     }
 }
 

@@ -36,7 +36,8 @@ struct stele_services {
     /* The handlers' own state, on the control shard. */
     struct stele_producer_ids producer_ids;
     struct stele_voters_call *voters_call; /* the change of voters under way; NULL: none */
-    struct stele_list parked;              /* fetches of the metadata log that wait */
+    bool is_creating_offsets_topic;
+    struct stele_list parked; /* fetches of the metadata log that wait */
 };
 
 /** Borrows the arguments and what `broker` borrows. */
@@ -71,5 +72,7 @@ void stele_forward_call(struct stele_server_call *call, void (*handle)(struct st
 void stele_forward_refuse(struct stele_server_call *call);
 /** Tells the controller that a connection with a broker's heartbeats has closed. */
 void stele_session_life_closed(struct stele_session *session);
+/** Tells the group coordinators that a connection with members' heartbeats has closed. */
+void stele_session_members_closed(struct stele_session *session);
 
 #endif

@@ -107,8 +107,9 @@ static bool may_leave(const struct stele_session *session)
 {
     const struct stele_shard *shard = session->shard;
     return !session->is_settled && session->is_greeted && session->call_count == 1 && session->queued_bytes == 0 &&
-           !session->is_cut && session->replica == NULL && session->life_node_id == STELE_NO_NODE &&
-           session->conn != NULL && shard->net->ops->move != NULL && !shard->is_stopping && shard->node->is_ready;
+           !session->is_cut && session->replica == NULL && !session->has_group_members &&
+           session->life_node_id == STELE_NO_NODE && session->conn != NULL && shard->net->ops->move != NULL &&
+           !shard->is_stopping && shard->node->is_ready;
 }
 
 bool stele_session_depart(struct stele_server_call *call)

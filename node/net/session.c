@@ -69,6 +69,8 @@ static void forget_conn(struct stele_session *session, const char *why)
     stele_trace(shard->env, STELE_TRACE_CONN_CLOSED, NULL, why, session->id, 0, 0);
     if (session->life_node_id != STELE_NO_NODE)
         session->service->heartbeats_closed(session);
+    if (session->has_group_members && !shard->is_stopping)
+        session->service->members_closed(session);
     struct stele_list *at = session->calls.next;
     while (at != &session->calls) { /* nobody waits for the answers: parked ones end now, done ones go */
         struct stele_server_call *call = STELE_CONTAINER_OF(at, struct stele_server_call, link);
@@ -470,6 +472,7 @@ void stele_session_free(struct stele_session *session)
         session->refs--;
     }
     session->refs -= session->is_life_told; /* its task is never run */
+    session->refs -= session->members_told != 0;
     while (!stele_list_is_empty(&session->calls))
         call_free(first_call(session));
     stele_session_unref(session);

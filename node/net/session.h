@@ -25,6 +25,8 @@ struct stele_service {
     void (*responded)(struct stele_server_call *call);
     /** A connection that carried a broker's heartbeats has closed. */
     void (*heartbeats_closed)(struct stele_session *session);
+    /** A connection that carried group heartbeats has closed. */
+    void (*members_closed)(struct stele_session *session);
     const _Atomic int64_t *metadata_offset; /* up to which this node has applied the metadata log */
 };
 
@@ -60,9 +62,12 @@ struct stele_session {
     /* The life of another node whose heartbeats come here (handle_nodes.c); STELE_NO_NODE: none do. */
     int32_t life_node_id;
     int64_t life_node_epoch;
-    int64_t life_heard_ms;       /* the control shard's: when the last one came */
-    struct stele_task life_task; /* says that the connection is gone */
-    bool is_life_told;           /* it is on its way, and holds a reference */
+    int64_t life_heard_ms;          /* the control shard's: when the last one came */
+    struct stele_task life_task;    /* says that the connection is gone */
+    bool is_life_told;              /* it is on its way, and holds a reference */
+    bool has_group_members;         /* it has carried a group heartbeat (node/api/handle_groups.c) */
+    struct stele_task members_task; /* tells the coordinators that the connection is gone, and holds a reference */
+    int members_told;               /* the last shard that the task was sent to; 0: it is not under way */
     struct stele_timer idle_timer, memory_timer;
     int64_t active_ms;
 };

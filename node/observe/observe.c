@@ -184,6 +184,7 @@ static void take_data(struct stele_observation *observation, struct stele_shard 
     for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next)
         views->requests_open += STELE_CONTAINER_OF(at, struct stele_session, link)->call_count;
     stele_partitions_visit(shard, take_partition, observation);
+    stele_observe__groups(observation, shard);
     if (observation->with_slow)
         take_slow(observation, shard);
 }
@@ -297,6 +298,11 @@ void stele_observation_deinit(struct stele_observation *observation)
         return;
     struct stele_mem *mem = observation->home->node->mem;
     topics_free(observation);
+    while (observation->groups != NULL) {
+        struct stele_group_view *group = observation->groups;
+        observation->groups = group->next;
+        stele_mem_free(mem, group);
+    }
     stele_mem_free(mem, observation->directories);
     stele_mem_free(mem, observation->slow);
     observation->directories = NULL;

@@ -40,13 +40,19 @@ struct stele_topic_view {
     char name[];
 };
 
+struct stele_group_view {
+    struct stele_group_view *next;
+    int64_t lag_records, lag_us; /* -1: not known, and then not shown */
+    char name[];
+};
+
 struct stele_observation {
     /* the asker's */
     struct stele_shard *home;
     const struct stele_active *active;                   /* read on the control shard, with its metadata log */
     void (*done)(struct stele_observation *observation); /* on home, never from inside observe */
     bool with_slow;
-    int topics_max;
+    int topics_max, groups_max;
 
     enum stele_err err; /* NO_MEMORY: topics, directories or slow requests are missing */
     struct stele_task task;
@@ -59,7 +65,9 @@ struct stele_observation {
     struct stele_peer_view peers[STELE_PEER_VIEWS_MAX];
     int peer_count;
     struct stele_topic_view *topics; /* a table by name */
-    struct stele_slow_entry *slow;   /* of all shards, the slowest first */
+    struct stele_group_view *groups;
+    int group_count;
+    struct stele_slow_entry *slow; /* of all shards, the slowest first */
     int slow_count;
 };
 
@@ -100,6 +108,8 @@ void stele_observe_answer(struct stele_server_call *call);
 
 /** Of a partition as a replica; on its shard. */
 void stele_observe__replica(struct stele_observation *observation, const struct stele_partition_status *partition);
+/** Of the consumer groups of a data shard; on that shard. */
+void stele_observe__groups(struct stele_observation *observation, const struct stele_shard *shard);
 /** Of the cluster and the metadata quorum; on the control shard. */
 void stele_observe__cluster(struct stele_observation *observation);
 

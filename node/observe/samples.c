@@ -74,7 +74,7 @@ static void put_histogram(struct walk *walk, enum stele_metric_scale scale,
 
 /* Views. */
 
-enum source { FROM_VERSION, FROM_MEMORY, FROM_TOPICS, FROM_DIRECTORIES, FROM_PEERS };
+enum source { FROM_VERSION, FROM_MEMORY, FROM_TOPICS, FROM_DIRECTORIES, FROM_PEERS, FROM_GROUPS };
 
 /* What has a label comes from a list, in which it is one member. */
 struct labelled {
@@ -93,6 +93,8 @@ static const struct labelled all_labelled[] = {
     {"stele_replica_fetcher_partitions", PEER(fetcher_partitions)},
     {"stele_quorum_replica_lag_offsets", PEER(quorum_lag)},
     {"stele_cleaner_tombstones_held_partitions", PEER(tombstones_held)},
+    {"stele_group_lag_records", FROM_GROUPS, offsetof(struct stele_group_view, lag_records)},
+    {"stele_group_lag_seconds", FROM_GROUPS, offsetof(struct stele_group_view, lag_us)},
     {"stele_topic_partitions", TOPIC(partitions)},
     {"stele_topic_bytes", TOPIC(bytes)},
     {"stele_topic_segments", TOPIC(segments)},
@@ -136,6 +138,10 @@ static void put_labelled(struct walk *walk, const struct labelled *labelled)
     case FROM_TOPICS:
         for (const struct stele_topic_view *topic = observation->topics; topic != NULL; topic = topic->hh.next)
             put_known(walk, topic->name, member_of(topic, labelled->member));
+        return;
+    case FROM_GROUPS:
+        for (const struct stele_group_view *group = observation->groups; group != NULL; group = group->next)
+            put_known(walk, group->name, member_of(group, labelled->member));
         return;
     case FROM_DIRECTORIES:
         for (int i = 0; i < observation->directory_count; i++) {

@@ -8,6 +8,7 @@
 struct stele_internal_log {
     int32_t leader_epoch; /* -1: this node does not lead the partition, and the other fields are zero */
     int64_t start_offset, end_offset;
+    int64_t gaps_below;    /* from here on offsets are consecutive */
     int64_t rewrites;      /* changes when stored batches are removed or replaced */
     bool is_under_min_isr; /* the high watermark stands still */
     bool is_disk_full;     /* appends are refused */

@@ -332,6 +332,7 @@ static const struct stele_slow_request sample_slow_request[] = {{.time_ms = 1930
                                                                  .bytes_scanned = 219000001533,
                                                                  .was_cold = true}};
 
+#include "proto/test/samples_group.h"
 #include "proto/test/samples_peer.h"
 
 struct sample_request {
@@ -446,6 +447,7 @@ static const struct sample_request sample_requests[] = {
     {"describe_log_dirs_request",
      {{STELE_API_DESCRIBE_LOG_DIRS, 1, 35, "admin"},
       {.describe_log_dirs = {.node_id = 1802, .topics = sample_topics, .topic_count = 2}}}},
+    SAMPLE_GROUP_REQUESTS,
     SAMPLE_PEER_REQUESTS};
 
 static const struct sample_response sample_responses[] = {
@@ -549,6 +551,7 @@ static const struct sample_response sample_responses[] = {
                              .node_id = 1803,
                              .directories = sample_described_log_dir,
                              .directory_count = STELE_ARRAY_LEN(sample_described_log_dir)}}}},
+    SAMPLE_GROUP_RESPONSES,
     SAMPLE_PEER_RESPONSES};
 
 static const struct stele_voter sample_voters[] = {{1, SAMPLE_ID, "node-1.example", 7836}, {2, {{0}}, "::1", 1}};
@@ -626,6 +629,9 @@ static const struct sample_record sample_records[] = {
     {"record_voters",
      {.kind = STELE_METADATA_VOTERS,
       .u.voters = {.voters = sample_voters, .voter_count = STELE_ARRAY_LEN(sample_voters)}}},
+    {"record_internal_topic",
+     {.kind = STELE_METADATA_TOPIC,
+      .u.topic = {.name = STELE_OFFSETS_TOPIC_NAME, .topic_id = SAMPLE_ID, .is_internal = 1}}},
     {"record_level", {.kind = STELE_METADATA_LEVEL_CHANGE, .u.level = {.level = 2}}},
     {"record_lost_range",
      {.kind = STELE_METADATA_LOST_RANGE,

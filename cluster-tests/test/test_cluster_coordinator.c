@@ -1,0 +1,189 @@
+/* The coordinator runtime on three nodes: failover, too few replicas, and lag across nodes. */
+#include "base/test/support.h"
+#include "cluster-tests/test/one_partition.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static const int places[] = {0, 1, 2};
+static struct stele_commit_partition committing = {.topic = "t", .leader_epoch = -1};
+static const struct stele_request commit_request = {
+    .header.api = STELE_API_OFFSET_COMMIT,
+    .body.offset_commit = {.group_id = "g", .member_epoch = -1, .partitions = &committing, .partition_count = 1}};
+static const struct stele_request describe_request = {.header.api = STELE_API_DESCRIBE_GROUP,
+                                                      .body.describe_group = {.group_id = "g", .with_lag = true}};
+static int32_t coordinator;
+
+struct outcome {
+    enum stele_err err;
+    char message[STELE_ERROR_TEXT_BYTES];
+    struct stele_group_offset offset; /* without its strings */
+    int32_t node_id;
+};
+
+static struct outcome call(int32_t node_id, const struct stele_request *request)
+{
+    struct cluster_ask *asked = cluster_nodes_send(&cluster, node_id, request);
+    const struct stele_response *response = &asked->response;
+    struct outcome outcome = {.offset.offset = -1};
+    const char *message = NULL;
+    cluster_nodes_until(&cluster, all_answered, "the request is answered");
+    assert_ok(asked->err);
+    if (request->header.api == STELE_API_OFFSET_COMMIT) {
+        outcome.err = response->body.offset_commit.err;
+        message = response->body.offset_commit.message;
+    } else if (request->header.api == STELE_API_FIND_COORDINATOR) {
+        outcome.err = response->body.find_coordinator.err;
+        outcome.node_id = response->body.find_coordinator.node_id;
+        message = response->body.find_coordinator.message;
+    } else {
+        outcome.err = response->body.describe_group.err;
+        message = response->body.describe_group.message;
+        if (response->body.describe_group.offset_count > 0)
+            outcome.offset = response->body.describe_group.offsets[0];
+    }
+    (void)snprintf(outcome.message, sizeof(outcome.message), "%s", message);
+    cluster_ask_end(asked);
+    return outcome;
+}
+
+static struct outcome commit(int64_t offset)
+{
+    committing.offset = offset;
+    return call(coordinator, &commit_request);
+}
+
+static struct outcome find(int32_t node_id)
+{
+    return call(node_id, &(struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                                 .body.find_coordinator.group_id = "g"});
+}
+
+static bool has_coordinator(struct cluster_nodes *nodes)
+{
+    int32_t node_id = cluster_nodes_leader(nodes);
+    struct outcome found = node_id > 0 ? find(node_id) : (struct outcome){.err = STELE_NOT_CONTROLLER};
+    if (found.err != STELE_OK || cluster_nodes_control(nodes, found.node_id) == NULL)
+        return false;
+    coordinator = found.node_id;
+    enum stele_err err = call(coordinator, &describe_request).err;
+    return err == STELE_OK || err == STELE_GROUP_ID_NOT_FOUND;
+}
+
+static void begin_group(uint64_t seed)
+{
+    begin_nodes(seed, "offsets.topic.num.partitions", "1");
+    begin_topic(places, 3, NULL);
+    cluster_nodes_until(&cluster, has_coordinator, "the group has a coordinator");
+}
+
+static int32_t next_node(int32_t node_id)
+{
+    return node_id % CLUSTER_NODES + 1;
+}
+
+/* Right after a commit, the followers' high watermarks are still behind it. */
+static void test_an_acknowledged_commit_survives_the_coordinator(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        begin_group(seed);
+        assert_int_equal(call(next_node(coordinator), &commit_request).err, STELE_NOT_COORDINATOR);
+        for (int64_t offset = 1; offset <= 3; offset++) {
+            assert_ok(commit(offset).err);
+            kill_node(coordinator, SIM_DEATH_KILL);
+            cluster_nodes_until(&cluster, has_coordinator, "another node coordinates");
+            assert_int_equal(call(coordinator, &describe_request).offset.offset, offset);
+            cluster_nodes_start(&cluster);
+            cluster_nodes_run(&cluster, 5 * (int64_t)SECOND_US);
+            cluster_nodes_until(&cluster, has_coordinator, "the group has a coordinator");
+        }
+        end();
+    }
+}
+
+static void test_an_isolated_coordinator_acknowledges_nothing(void **state)
+{
+    (void)state;
+    begin_group(1);
+    assert_ok(commit(1).err);
+    cut(coordinator, next_node(coordinator), true);
+    cut(coordinator, next_node(next_node(coordinator)), true);
+    struct outcome outcome = commit(2);
+    assert_int_equal(outcome.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_non_null(strstr(outcome.message, "offsets.commit.timeout.ms"));
+    assert_int_not_equal(call(coordinator, &describe_request).offset.offset, 2);
+    cut(coordinator, next_node(coordinator), false);
+    cut(coordinator, next_node(next_node(coordinator)), false);
+    end();
+}
+
+static void test_below_min_isr_commits_are_refused_and_reads_work(void **state)
+{
+    (void)state;
+    begin_group(2);
+    assert_ok(commit(1).err);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, STELE_OFFSETS_TOPIC_NAME, "min.insync.replicas", "3"));
+    kill_node(coordinator == others[0] ? others[1] : others[0], SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 2 * (int64_t)SECOND_US);
+    cluster_nodes_until(&cluster, has_coordinator, "the group has a coordinator");
+    struct outcome outcome = commit(2);
+    assert_int_equal(outcome.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_non_null(strstr(outcome.message, "min.insync.replicas"));
+
+    cluster_nodes_start(&cluster);
+    cluster_nodes_run(&cluster, 5 * (int64_t)SECOND_US);
+    assert_int_equal(call(coordinator, &describe_request).offset.offset, 1);
+    assert_ok(commit(3).err);
+    end();
+}
+
+static void test_the_topic_gets_no_fewer_replicas_than_configured(void **state)
+{
+    (void)state;
+    begin_nodes(3, "offsets.topic.replication.factor", "4");
+    begin_topic(places, 3, NULL);
+    struct outcome outcome = find(others[0]);
+    assert_int_equal(outcome.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_non_null(strstr(outcome.message, "offsets.topic.replication.factor"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "offsets.topic.replication.factor", "3"));
+    cluster_nodes_until(&cluster, has_coordinator, "the group has a coordinator");
+    end();
+}
+
+static void test_lag_comes_from_the_partitions_leader(void **state)
+{
+    (void)state;
+    int remote_count = 0;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        begin_group(seed);
+        remote_count += coordinator != partition()->leader_id;
+        assert_ok(put(-1, 10));
+        assert_ok(commit(4).err);
+        cluster_nodes_run(&cluster, 3 * (int64_t)SECOND_US);
+        struct stele_group_offset offset = call(coordinator, &describe_request).offset;
+        assert_int_equal(offset.lag_records, 6);
+        assert_in_range(offset.lag_ms, 3000, 3500);
+        if (coordinator != partition()->leader_id) {
+            cut(coordinator, partition()->leader_id, true);
+            offset = call(coordinator, &describe_request).offset;
+            assert_int_equal(offset.offset, 4);
+            assert_int_equal(offset.lag_records, -1);
+            cut(coordinator, partition()->leader_id, false);
+        }
+        end();
+    }
+    assert_true(remote_count > 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_acknowledged_commit_survives_the_coordinator),
+        cmocka_unit_test(test_an_isolated_coordinator_acknowledges_nothing),
+        cmocka_unit_test(test_below_min_isr_commits_are_refused_and_reads_work),
+        cmocka_unit_test(test_the_topic_gets_no_fewer_replicas_than_configured),
+        cmocka_unit_test(test_lag_comes_from_the_partitions_leader),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,26 @@
+/* Creates a topic with default settings for a request that needs it, at whichever node is the active controller. Runs
+ * on the control shard. From feature level 4 on, __consumer_offsets is created as the internal topic. */
+#ifndef STELE_NODE_API_AUTO_CREATE_H
+#define STELE_NODE_API_AUTO_CREATE_H
+
+#include "node/api/services.h"
+#include "node/broker/topic_change.h"
+
+/** Lives in the call's arena. */
+struct stele_auto_create {
+    struct stele_server_call *call;
+    void (*done)(struct stele_auto_create *create); /* perhaps from inside begin */
+    struct stele_topic_change change;               /* change.make.error is the result */
+
+    /* Private; zero before begin. */
+    struct stele_forward_ask ask;
+    struct stele_request request;
+    struct stele_response response;
+};
+
+/** `call` and `done` must be set. `name` is borrowed until `done`. */
+void stele_auto_create_begin(struct stele_auto_create *create, const char *name);
+/** When the call is released. Also safe if it has ended or never began. */
+void stele_auto_create_drop(struct stele_auto_create *create);
+
+#endif

@@ -1,0 +1,242 @@
+#include "node/coordinator/group_service.h"
+
+#include "base/utf8.h"
+#include "node/metadata/metadata_view.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { LOG_TEXT_BYTES = 200 };
+
+static struct stele_group_service *service_of(const struct stele_coordinator *coordinator)
+{
+    return STELE_CONTAINER_OF(coordinator->all, struct stele_group_service, coordinators);
+}
+
+/* Topics. */
+
+static const struct stele_metadata_topic *find_topic(const void *view, const char *name)
+{
+    return stele_metadata_view_topic(view, name);
+}
+
+static const struct stele_metadata_topic *topic_at(const void *arg, size_t index)
+{
+    const struct stele_metadata_view *view = arg;
+    return &view->topics[index]->topic;
+}
+
+static void topics_changed(struct stele_task *task)
+{
+    struct stele_group_service *service = STELE_CONTAINER_OF(task, struct stele_group_service, topics_task);
+    service->is_watching_topics = false; /* the next step watches again */
+    for (struct stele_coordinator *at = service->coordinators.table; at != NULL; at = at->hh.next) {
+        if (stele_coordinator_is_active(at))
+            stele_coordinator_tick_soon(at);
+    }
+}
+
+struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinator, struct stele_arena *arena)
+{
+    struct stele_group_service *service = service_of(coordinator);
+    struct stele_shard *shard = coordinator->all->shard;
+    if (!service->is_watching_topics) { /* before the view is read, so that no change is missed */
+        service->is_watching_topics = true;
+        shard->topics_watch = &service->topics_task;
+    }
+    const struct stele_metadata_view *view = stele_shard_view(shard);
+    if (view->topics_hash != service->topics_hash)
+        service->topics_version = view->offset;
+    service->topics_hash = view->topics_hash;
+    stele_lag_monitor_start(&service->monitor);
+    struct stele_clock_reading clock = stele_node_clock(shard->node, shard->env);
+    return (struct stele_group_step){.now_ms = stele_env_mono_ms(shard->env),
+                                     .wall_ms = clock.timestamp_ms,
+                                     .is_wall_trusted = clock.is_trusted,
+                                     .topics = {.find = find_topic,
+                                                .at = topic_at,
+                                                .count = view->topic_count,
+                                                .version = service->topics_version,
+                                                .arg = view},
+                                     .arena = arena};
+}
+
+/* What a machine calls. */
+
+static enum stele_err emit(void *arg, const uint8_t *key, size_t key_bytes, const uint8_t *value, size_t value_bytes)
+{
+    return stele_coordinator_emit(arg, key, key_bytes, value, value_bytes);
+}
+
+static void wake(void *arg, struct stele_group_waiter *waiter)
+{
+    struct stele_group_request *request = STELE_CONTAINER_OF(waiter, struct stele_group_request, waiter);
+    (void)arg;
+    request->is_woken = true;
+    stele_coordinator_release(&request->request);
+}
+
+static void rebalanced(void *arg, const char *group_id, const struct stele_group_rebalance *rebalance)
+{
+    const struct stele_coordinator *coordinator = arg;
+    struct stele_env *env = coordinator->all->shard->env;
+    char group[LOG_TEXT_BYTES], detail[LOG_TEXT_BYTES], cause[2 * LOG_TEXT_BYTES];
+    stele_utf8_printable(group_id, group, sizeof(group));
+    stele_utf8_printable(rebalance->detail, detail, sizeof(detail));
+    (void)snprintf(cause, sizeof(cause), detail[0] != 0 ? "%s (%s)" : "%s", rebalance->cause, detail);
+    STELE_METRIC_ADD(env->metrics, group_rebalances, 1);
+    stele_trace(env, STELE_TRACE_GROUP_REBALANCED, group, cause, rebalance->group_epoch, rebalance->member_count, 0);
+}
+
+/* What the runtime calls. */
+
+static void *create(struct stele_coordinator *coordinator)
+{
+    struct stele_groups_sink sink = {.emit = emit, .wake = wake, .rebalanced = rebalanced, .arg = coordinator};
+    return stele_groups_new(coordinator->all->shard->env->mem, &service_of(coordinator)->config, &sink);
+}
+
+static void destroy(void *machine)
+{
+    stele_groups_free(machine);
+}
+
+static enum stele_err replay(void *machine, const struct stele_record *record)
+{
+    return stele_groups_replay(machine, record->timestamp, record->key, (size_t)record->key_bytes, record->value,
+                               (size_t)record->value_bytes);
+}
+
+static enum stele_err loaded(struct stele_coordinator *coordinator, int64_t end_offset)
+{
+    struct stele_group_step step = stele_group_step_now(coordinator, NULL);
+    return stele_groups_loaded(coordinator->machine, &step, end_offset);
+}
+
+static int64_t deadline(const void *machine)
+{
+    return stele_groups_deadline(machine);
+}
+
+static enum stele_err tick(struct stele_coordinator *coordinator)
+{
+    struct stele_group_step step = stele_group_step_now(coordinator, NULL);
+    return stele_groups_tick(coordinator->machine, &step);
+}
+
+static const struct stele_coordinator_machine group_machine = {
+    .create = create, .destroy = destroy, .replay = replay, .loaded = loaded, .deadline = deadline, .tick = tick};
+
+/* Requests. */
+
+enum stele_err stele_offsets_topic(struct stele_shard *shard, const struct stele_metadata_topic **out_topic,
+                                   struct stele_error *error)
+{
+    int32_t level = shard->node->feature_level;
+    if (level < STELE_FEATURE_GROUPS)
+        return stele_error_set(error, STELE_UNSUPPORTED_VERSION,
+                               "consumer groups need feature level %d and the cluster is at level %d: upgrade every "
+                               "node, then run: stele cluster level %d",
+                               STELE_FEATURE_GROUPS, (int)level, STELE_FEATURE_GROUPS);
+    const struct stele_metadata_topic *topic =
+        stele_metadata_view_topic(stele_shard_view(shard), STELE_OFFSETS_TOPIC_NAME);
+    if (topic == NULL || topic->partition_count == 0)
+        return stele_error_set(error, STELE_NOT_COORDINATOR, "%s does not exist yet: FindCoordinator creates it",
+                               STELE_OFFSETS_TOPIC_NAME);
+    if (!topic->is_internal)
+        return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
+                               "consumer groups need the topic name %s, but a user created a topic of that name: copy "
+                               "its records to another topic, then run: stele topic delete %s",
+                               STELE_OFFSETS_TOPIC_NAME, STELE_OFFSETS_TOPIC_NAME);
+    *out_topic = topic;
+    return STELE_OK;
+}
+
+void stele_group_request_address(struct stele_coordinator_request *request, struct stele_shard *home,
+                                 const struct stele_metadata_topic *topic, int32_t number)
+{
+    request->home = home;
+    request->key = (struct stele_partition_key){.topic_id = topic->topic_id, .number = number};
+    request->all = &stele_shard_of(home->node, &topic->topic_id, number)->groups->coordinators;
+}
+
+void stele_group_service_disconnected(struct stele_group_service *service, int64_t connection_id)
+{
+    int64_t now_ms = stele_env_mono_ms(service->coordinators.shard->env);
+    for (struct stele_coordinator *at = service->coordinators.table; at != NULL; at = at->hh.next) {
+        if (!stele_coordinator_is_active(at))
+            continue;
+        int64_t before_ms = stele_groups_deadline(at->machine);
+        stele_groups_disconnected(at->machine, connection_id, now_ms);
+        if (stele_groups_deadline(at->machine) != before_ms)
+            stele_coordinator_tick_soon(at);
+    }
+}
+
+/* Start and stop. */
+
+static void leadership_changed(struct stele_shard *shard, const struct stele_partition_key *key)
+{
+    if (shard->groups != NULL)
+        stele_coordinators_leadership_changed(&shard->groups->coordinators, key);
+}
+
+static int32_t int_setting(const struct stele_shard *shard, const char *name)
+{
+    return (int32_t)stele_settings_int(shard->node->settings, name);
+}
+
+enum stele_err stele_group_service_new(struct stele_shard *shard)
+{
+    struct stele_group_service *service = stele_mem_alloc(shard->env->mem, STELE_MEM_GROUPS, sizeof(*service));
+    if (service == NULL)
+        return STELE_NO_MEMORY;
+    service->config = (struct stele_groups_config){
+        .session_timeout_ms = int_setting(shard, "group.consumer.session.timeout.ms"),
+        .session_timeout_min_ms = int_setting(shard, "group.consumer.min.session.timeout.ms"),
+        .session_timeout_max_ms = int_setting(shard, "group.consumer.max.session.timeout.ms"),
+        .heartbeat_interval_ms = int_setting(shard, "group.consumer.heartbeat.interval.ms"),
+        .disconnect_grace_ms = int_setting(shard, "group.consumer.disconnect.grace.ms"),
+        .assignment_interval_ms = int_setting(shard, "group.consumer.assignment.interval.ms"),
+        .members_max = int_setting(shard, "group.consumer.max.size"),
+        .groups_max = int_setting(shard, "group.coordinator.max.groups"),
+        .metadata_bytes_max = int_setting(shard, "offset.metadata.max.bytes"),
+        .retention_ms = (int64_t)int_setting(shard, "offsets.retention.minutes") * 60000,
+        .retention_check_ms = int_setting(shard, "offsets.retention.check.interval.ms")};
+    service->coordinators =
+        (struct stele_coordinators){.shard = shard,
+                                    .topic = STELE_OFFSETS_TOPIC_NAME,
+                                    .ops = &group_machine,
+                                    .commit_timeout_ms = int_setting(shard, "offsets.commit.timeout.ms")};
+    service->topics_task.run = topics_changed;
+    stele_lag_client_init(&service->lag, shard);
+    stele_lag_monitor_init(&service->monitor, &service->coordinators, &service->lag,
+                           int_setting(shard, "group.lag.interval.ms"));
+    shard->groups = service;
+    shard->leadership_changed = leadership_changed;
+    return STELE_OK;
+}
+
+void stele_group_service_stop(struct stele_group_service *service)
+{
+    stele_coordinators_stop(&service->coordinators);
+    stele_lag_client_stop(&service->lag);
+}
+
+bool stele_group_service_is_idle(const struct stele_group_service *service)
+{
+    return service->coordinators.table == NULL && !service->monitor.is_measuring;
+}
+
+void stele_group_service_free(struct stele_shard *shard)
+{
+    struct stele_group_service *service = shard->groups;
+    if (service == NULL)
+        return;
+    shard->topics_watch = NULL;
+    shard->groups = NULL;
+    stele_coordinators_free(&service->coordinators);
+    stele_lag_client_deinit(&service->lag);
+    stele_lag_monitor_deinit(&service->monitor);
+    stele_mem_free(shard->env->mem, service);
+}

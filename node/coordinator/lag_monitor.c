@@ -1,0 +1,153 @@
+#include "node/coordinator/lag_monitor.h"
+
+#include "coordinator/groups.h"
+
+#include <string.h>
+
+enum { OFFSETS_MAX = 200000 }; /* in one measurement */
+
+struct collector {
+    struct stele_lag_monitor *monitor;
+    const struct stele_coordinator *coordinator;
+    size_t groups_max, offsets_max;
+    bool is_full; /* nothing more is taken */
+};
+
+static void take_offset(void *arg, const char *group_id, const struct stele_group_offset *offset)
+{
+    struct collector *collector = arg;
+    struct stele_lag_report *report = &collector->monitor->next;
+    struct stele_lag_query *query = &collector->monitor->query;
+    if (collector->is_full)
+        return;
+    if (report->count == 0 || strcmp(report->groups[report->count - 1].group_id, group_id) != 0) {
+        const char *copy = report->count < collector->groups_max
+                               ? stele_arena_string(&report->arena, group_id, strlen(group_id))
+                               : NULL;
+        collector->is_full = copy == NULL;
+        if (copy == NULL)
+            return;
+        report->groups[report->count++] =
+            (struct stele_group_lag){.group_id = copy, .stored_in = collector->coordinator->key};
+    }
+    const char *topic = query->count > 0 ? query->offsets[query->count - 1].topic : "";
+    if (strcmp(topic, offset->topic) != 0)
+        topic = stele_arena_string(query->arena, offset->topic, strlen(offset->topic));
+    if (topic == NULL || query->count == collector->offsets_max) { /* a partial sum would understate the lag */
+        query->count -= report->groups[--report->count].offset_count;
+        collector->is_full = true;
+        return;
+    }
+    query->offsets[query->count++] = (struct stele_group_offset){.topic = topic,
+                                                                 .topic_id = offset->topic_id,
+                                                                 .partition = offset->partition,
+                                                                 .offset = offset->offset,
+                                                                 .lag_records = -1,
+                                                                 .lag_ms = -1};
+    report->groups[report->count - 1].offset_count++;
+}
+
+static void add_lag(struct stele_group_lag *group, const struct stele_group_offset *offset)
+{
+    if (group->records < 0 || offset->lag_records < 0 ||
+        __builtin_add_overflow(group->records, offset->lag_records, &group->records))
+        group->records = -1;
+    group->age_ms = group->age_ms < 0 || offset->lag_ms < 0 ? -1 : stele_max_i64(group->age_ms, offset->lag_ms);
+}
+
+static void init_arena(const struct stele_lag_monitor *monitor, struct stele_arena *arena)
+{
+    stele_arena_init(arena, monitor->client->shard->env->mem, STELE_MEM_GROUPS, 0);
+}
+
+static void measured(struct stele_lag_query *query)
+{
+    struct stele_lag_monitor *monitor = STELE_CONTAINER_OF(query, struct stele_lag_monitor, query);
+    const struct stele_group_offset *offset = query->offsets;
+    for (size_t i = 0; i < monitor->next.count; i++) {
+        for (size_t k = 0; k < monitor->next.groups[i].offset_count; k++)
+            add_lag(&monitor->next.groups[i], offset++);
+    }
+    stele_arena_deinit(&monitor->last.arena);
+    stele_arena_deinit(&monitor->scratch);
+    monitor->last = monitor->next;
+    monitor->next = (struct stele_lag_report){.count = 0};
+    init_arena(monitor, &monitor->next.arena);
+    init_arena(monitor, &monitor->scratch);
+    monitor->is_measuring = false;
+    stele_shard_check_stopped(monitor->client->shard);
+}
+
+static void measure(struct stele_lag_monitor *monitor, const struct stele_groups_counts *counts)
+{
+    struct collector collector = {
+        .monitor = monitor,
+        .groups_max = (size_t)stele_min_i64(counts->groups, monitor->client->shard->node->limits.metrics_groups_max),
+        .offsets_max = (size_t)stele_min_i64(counts->offsets, OFFSETS_MAX)};
+    struct stele_lag_query *query = &monitor->query;
+    *query = (struct stele_lag_query){.arena = &monitor->scratch, .done = measured};
+    query->offsets = stele_arena_array(query->arena, collector.offsets_max, sizeof(*query->offsets));
+    monitor->next.groups = stele_arena_array(&monitor->next.arena, collector.groups_max, sizeof(*monitor->next.groups));
+    collector.is_full = query->offsets == NULL || monitor->next.groups == NULL;
+    for (collector.coordinator = monitor->coordinators->table; collector.coordinator != NULL && !collector.is_full;
+         collector.coordinator = collector.coordinator->hh.next) {
+        if (stele_coordinator_is_active(collector.coordinator))
+            stele_groups_visit_offsets(collector.coordinator->machine, take_offset, &collector);
+    }
+    monitor->is_measuring = true;
+    stele_lag_measure(monitor->client, query);
+}
+
+static void timer_fired(struct stele_timer *timer)
+{
+    struct stele_lag_monitor *monitor = STELE_CONTAINER_OF(timer, struct stele_lag_monitor, timer);
+    struct stele_groups_counts all = {.groups = 0};
+    for (const struct stele_coordinator *at = monitor->coordinators->table; at != NULL; at = at->hh.next) {
+        if (!stele_coordinator_is_active(at))
+            continue;
+        struct stele_groups_counts counts = stele_groups_count(at->machine);
+        all.groups += counts.groups;
+        all.offsets += counts.offsets;
+    }
+    if (all.offsets > 0 || monitor->is_measuring)
+        stele_lag_monitor_start(monitor);
+    if (!monitor->is_measuring && !monitor->client->is_stopped)
+        measure(monitor, &all);
+}
+
+void stele_lag_monitor_start(struct stele_lag_monitor *monitor)
+{
+    struct stele_shard *shard = monitor->client->shard;
+    if (!stele_timer_is_armed(&monitor->timer) && shard->node->limits.metrics_groups_max > 0 &&
+        !monitor->client->is_stopped)
+        stele_shard_arm(shard, &monitor->timer, stele_env_mono_ms(shard->env) + monitor->interval_ms);
+}
+
+void stele_lag_monitor_visit(const struct stele_lag_monitor *monitor,
+                             void (*visit)(void *arg, const struct stele_group_lag *lag), void *arg)
+{
+    for (size_t i = 0; i < monitor->last.count; i++) {
+        const struct stele_group_lag *lag = &monitor->last.groups[i];
+        const struct stele_coordinator *coordinator = stele_coordinators_find(monitor->coordinators, &lag->stored_in);
+        if (coordinator != NULL && stele_coordinator_is_active(coordinator))
+            visit(arg, lag);
+    }
+}
+
+void stele_lag_monitor_init(struct stele_lag_monitor *monitor, struct stele_coordinators *coordinators,
+                            struct stele_lag_client *client, int64_t interval_ms)
+{
+    *monitor = (struct stele_lag_monitor){.coordinators = coordinators, .client = client, .interval_ms = interval_ms};
+    init_arena(monitor, &monitor->last.arena);
+    init_arena(monitor, &monitor->next.arena);
+    init_arena(monitor, &monitor->scratch);
+    stele_timer_init(&monitor->timer, timer_fired);
+}
+
+void stele_lag_monitor_deinit(struct stele_lag_monitor *monitor)
+{
+    stele_timer_cancel(monitor->client->shard->wheel, &monitor->timer);
+    stele_arena_deinit(&monitor->last.arena);
+    stele_arena_deinit(&monitor->next.arena);
+    stele_arena_deinit(&monitor->scratch);
+}

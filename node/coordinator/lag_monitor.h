@@ -1,0 +1,43 @@
+/* Measures the lag of a shard's groups every group.lag.interval.ms, so that a scrape of /metrics waits for no other
+ * node. It runs only while the shard has offsets. Call these functions on that shard. */
+#ifndef STELE_NODE_COORDINATOR_LAG_MONITOR_H
+#define STELE_NODE_COORDINATOR_LAG_MONITOR_H
+
+#include "node/coordinator/lag.h"
+#include "node/coordinator/runtime.h"
+
+struct stele_group_lag {
+    const char *group_id;
+    struct stele_partition_key stored_in;
+    size_t offset_count;
+    int64_t records, age_ms; /* the sum and the maximum over its offsets; -1: unknown for one of them */
+};
+
+struct stele_lag_report {
+    struct stele_arena arena;
+    struct stele_group_lag *groups;
+    size_t count;
+};
+
+struct stele_lag_monitor {
+    struct stele_coordinators *coordinators; /* their machines are struct stele_groups */
+    struct stele_lag_client *client;
+    int64_t interval_ms;
+    struct stele_lag_report last, next;
+    struct stele_arena scratch;
+    struct stele_lag_query query;
+    bool is_measuring; /* a stopping shard waits until it is false; stele_shard_check_stopped is called then */
+    struct stele_timer timer;
+};
+
+/** Borrows the arguments. */
+void stele_lag_monitor_init(struct stele_lag_monitor *monitor, struct stele_coordinators *coordinators,
+                            struct stele_lag_client *client, int64_t interval_ms);
+/** Call it when the shard may have got its first offsets. */
+void stele_lag_monitor_start(struct stele_lag_monitor *monitor);
+/** Visits the last measured groups that this shard still coordinates. */
+void stele_lag_monitor_visit(const struct stele_lag_monitor *monitor,
+                             void (*visit)(void *arg, const struct stele_group_lag *lag), void *arg);
+void stele_lag_monitor_deinit(struct stele_lag_monitor *monitor);
+
+#endif

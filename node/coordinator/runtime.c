@@ -1,0 +1,643 @@
+/* A partition calls back from the middle of its own work, so those callbacks only take a note and post a turn. The turn
+ * does everything that follows from them. */
+#include "node/coordinator/runtime.h"
+
+#include "base/check.h"
+#include "base/guard.h"
+#include "node/partition/internal_log.h"
+
+enum {
+    BATCHES_IN_FLIGHT = 2,        /* beyond these, steps share the next batch */
+    BATCH_BYTES = 512 << 10,      /* a batch of this size does not wait for that */
+    PENDING_BYTES_MAX = 16 << 20, /* uncommitted, before requests are refused */
+    RETRY_MS = 50,
+    RETRY_MS_MAX = 5000,
+};
+
+struct batch {
+    struct stele_list link;
+    struct stele_coordinator *coordinator;
+    struct stele_produce_op produce;
+    struct stele_buf *bytes; /* NULL: it only waits for the loaded records */
+    int64_t end_offset;      /* as the machine expects it */
+    bool is_done;
+    bool is_orphan; /* its machine was dropped */
+};
+
+static struct stele_env *env_of(const struct stele_coordinator *coordinator)
+{
+    return coordinator->all->shard->env;
+}
+
+static struct batch *batch_at(struct stele_list *link)
+{
+    return STELE_CONTAINER_OF(link, struct batch, link);
+}
+
+static struct stele_coordinator_request *request_at(struct stele_list *link)
+{
+    return STELE_CONTAINER_OF(link, struct stele_coordinator_request, link);
+}
+
+static void post_turn(struct stele_coordinator *coordinator)
+{
+    if (coordinator->is_turn_posted)
+        return;
+    coordinator->is_turn_posted = true;
+    env_of(coordinator)->ops->post(env_of(coordinator), &coordinator->turn);
+}
+
+static void invalidate(struct stele_coordinator *coordinator)
+{
+    coordinator->is_stale = true;
+    coordinator->loader.is_cancelled = true;
+    post_turn(coordinator);
+}
+
+static void retry_later(struct stele_coordinator *coordinator)
+{
+    int64_t delay_ms = (int64_t)RETRY_MS << stele_min_i64(coordinator->failures, 10);
+    coordinator->retry_ms = stele_env_mono_ms(env_of(coordinator)) + stele_min_i64(delay_ms, RETRY_MS_MAX);
+}
+
+static void fail(struct stele_coordinator *coordinator, enum stele_err err, const char *what)
+{
+    (void)stele_error_set(&coordinator->failure, err, "%s", what);
+    if (coordinator->failures == 0)
+        stele_trace(env_of(coordinator), STELE_TRACE_COORDINATOR_FAILED, coordinator->all->topic, what,
+                    coordinator->key.number, 0, 0);
+    STELE_METRIC_ADD(env_of(coordinator)->metrics, coordinator_failures, 1);
+    retry_later(coordinator);
+    coordinator->failures += coordinator->failures < INT32_MAX;
+    invalidate(coordinator);
+}
+
+bool stele_coordinator_is_active(const struct stele_coordinator *coordinator)
+{
+    return coordinator->state == STELE_COORDINATOR_ACTIVE && !coordinator->is_stale;
+}
+
+/* Appending. */
+
+enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, const uint8_t *key, size_t key_bytes,
+                                      const uint8_t *value, size_t value_bytes)
+{
+    static const struct stele_batch_options options = {.codec_level = STELE_CODEC_LEVEL_DEFAULT,
+                                                       .partition_leader_epoch = -1,
+                                                       .producer_id = STELE_NO_PRODUCER_ID,
+                                                       .producer_epoch = -1,
+                                                       .base_sequence = STELE_NO_SEQUENCE};
+    struct stele_env *env = env_of(coordinator);
+    if (key_bytes > INT32_MAX || value_bytes > INT32_MAX)
+        return STELE_TOO_LARGE;
+    if (coordinator->builder == NULL)
+        coordinator->builder = stele_batch_builder_new(env->mem, &options);
+    if (coordinator->builder == NULL)
+        return STELE_NO_MEMORY;
+    struct stele_record_in record = {.timestamp = stele_node_clock(coordinator->all->shard->node, env).timestamp_ms,
+                                     .key = key,
+                                     .value = value,
+                                     .key_bytes = (int32_t)key_bytes,
+                                     .value_bytes = (int32_t)value_bytes};
+    return stele_batch_builder_add(coordinator->builder, &record);
+}
+
+static size_t unsubmitted_bytes(const struct stele_coordinator *coordinator)
+{
+    const struct stele_batch_builder *builder = coordinator->builder;
+    return builder != NULL && stele_batch_builder_count(builder) > 0 ? stele_batch_builder_bytes(builder) : 0;
+}
+
+static void batch_done(struct stele_op *op)
+{
+    struct batch *batch = STELE_CONTAINER_OF(op, struct batch, produce.op);
+    batch->is_done = true;
+    post_turn(batch->coordinator);
+}
+
+static void batch_free(struct batch *batch)
+{
+    struct stele_coordinator *coordinator = batch->coordinator;
+    stele_list_remove(&batch->link);
+    coordinator->batch_count--;
+    coordinator->batch_bytes -= batch->produce.count;
+    stele_buf_unref(batch->bytes);
+    stele_mem_free(env_of(coordinator)->mem, batch->produce.message);
+    stele_mem_free(env_of(coordinator)->mem, batch);
+}
+
+/* Takes over `bytes`. */
+static enum stele_err submit_batch(struct stele_coordinator *coordinator, struct stele_buf *bytes, int32_t record_count)
+{
+    struct batch *batch = stele_mem_alloc(env_of(coordinator)->mem, STELE_MEM_GROUPS, sizeof(*batch));
+    if (batch == NULL) {
+        stele_buf_unref(bytes);
+        return STELE_NO_MEMORY;
+    }
+    coordinator->submitted_offset += record_count;
+    batch->coordinator = coordinator;
+    batch->bytes = bytes;
+    batch->end_offset = coordinator->submitted_offset;
+    batch->produce = (struct stele_produce_op){.op = {.home = coordinator->all->shard,
+                                                      .origin = coordinator,
+                                                      .topic_id = coordinator->key.topic_id,
+                                                      .number = coordinator->key.number,
+                                                      .leader_epoch = coordinator->leader_epoch,
+                                                      .run = stele_partition_produce,
+                                                      .done = batch_done},
+                                               .bytes = bytes != NULL ? bytes->bytes : NULL,
+                                               .count = bytes != NULL ? bytes->count : 0,
+                                               .acks = -1,
+                                               .is_internal = true,
+                                               .appended_us = -1};
+    stele_list_push(&coordinator->batches, &batch->link);
+    coordinator->batch_count++;
+    coordinator->batch_bytes += batch->produce.count;
+    stele_op_submit(&batch->produce.op);
+    return STELE_OK;
+}
+
+/* A batch must not reach the log if the one before it does not. */
+static bool is_last_batch_appended(struct stele_coordinator *coordinator)
+{
+    if (stele_list_is_empty(&coordinator->batches))
+        return true;
+    const struct batch *last = batch_at(coordinator->batches.prev);
+    return last->is_orphan || (last->is_done ? last->produce.op.err == STELE_OK : last->produce.appended_us >= 0);
+}
+
+static void flush(struct stele_coordinator *coordinator)
+{
+    size_t bytes = unsubmitted_bytes(coordinator);
+    if (bytes == 0 || !is_last_batch_appended(coordinator) ||
+        (coordinator->batch_count >= BATCHES_IN_FLIGHT && bytes < BATCH_BYTES))
+        return;
+    struct stele_buf *batch = NULL;
+    int32_t record_count = stele_batch_builder_count(coordinator->builder);
+    enum stele_err err = stele_batch_builder_finish(coordinator->builder, &batch);
+    if (err == STELE_OK)
+        err = submit_batch(coordinator, batch, record_count);
+    if (err != STELE_OK)
+        fail(coordinator, err, stele_err_text(err));
+}
+
+static bool is_leadership_error(enum stele_err err)
+{
+    return err == STELE_NOT_LEADER_OR_FOLLOWER || err == STELE_FENCED_LEADER_EPOCH ||
+           err == STELE_UNKNOWN_LEADER_EPOCH || err == STELE_LEADER_NOT_AVAILABLE || err == STELE_UNKNOWN_TOPIC_ID ||
+           err == STELE_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
+}
+
+static void take_result(struct stele_coordinator *coordinator, const struct batch *batch)
+{
+    const struct stele_produce_op *produce = &batch->produce;
+    enum stele_err err = produce->op.err;
+    /* The high watermark has passed the loaded records, so they can be read although the ISR is too small to write. */
+    if (batch->bytes == NULL && err == STELE_NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+        err = STELE_OK;
+    if (is_leadership_error(err)) {
+        retry_later(coordinator);
+        invalidate(coordinator);
+    } else if (err != STELE_OK) {
+        fail(coordinator, err, produce->message != NULL ? produce->message : stele_err_text(err));
+    } else if (produce->appended.last_offset + 1 != batch->end_offset) {
+        fail(coordinator, STELE_CORRUPT, "the log does not end where the coordinator expects it to");
+    } else {
+        coordinator->committed_offset = batch->end_offset;
+        coordinator->failures = batch->bytes != NULL ? 0 : coordinator->failures;
+    }
+}
+
+/* A failed batch does not wait for those before it. */
+static void reap_batches(struct stele_coordinator *coordinator)
+{
+    for (struct stele_list *at = coordinator->batches.next; at != &coordinator->batches;) {
+        struct batch *batch = batch_at(at);
+        at = at->next;
+        if (!batch->is_done)
+            continue;
+        if (!batch->is_orphan && !coordinator->is_stale)
+            take_result(coordinator, batch);
+        batch_free(batch);
+    }
+}
+
+/* Requests. */
+
+static void came_home(struct stele_coordinator_request *request)
+{
+    if (--request->away == 0)
+        request->done(request);
+}
+
+static void response_home(struct stele_task *task)
+{
+    came_home(STELE_CONTAINER_OF(task, struct stele_coordinator_request, task));
+}
+
+static void end_hold(struct stele_coordinator_request *request)
+{
+    request->is_held = false;
+    request->held_us += stele_env_mono_us(request->all->shard->env);
+    request->released(request);
+}
+
+static void unlink_request(struct stele_coordinator_request *request)
+{
+    if (request->is_held)
+        end_hold(request);
+    stele_list_remove(&request->link);
+    stele_timer_cancel(request->all->shard->wheel, &request->timer);
+}
+
+static void respond(struct stele_coordinator_request *request)
+{
+    unlink_request(request);
+    request->task.run = response_home;
+    stele_shard_send(request->all->shard, request->home, &request->task);
+}
+
+static void refuse(struct stele_coordinator_request *request, enum stele_err err, const char *why)
+{
+    (void)stele_error_set(&request->error, err, "%s-%d on node %d: %s", request->all->topic, (int)request->key.number,
+                          (int)request->all->shard->node->node_id, why);
+    respond(request);
+}
+
+static bool is_committed(const struct stele_coordinator_request *request)
+{
+    const struct stele_coordinator *coordinator = request->coordinator;
+    return !STELE_GUARD(60) ||
+           coordinator->committed_offset >= stele_max_i64(request->wait_offset, coordinator->loaded_offset);
+}
+
+static void enqueue(struct stele_coordinator_request *request, struct stele_list *list, int64_t timeout_ms)
+{
+    struct stele_shard *shard = request->all->shard;
+    stele_list_push(list, &request->link);
+    stele_shard_arm(shard, &request->timer, stele_env_mono_ms(shard->env) + timeout_ms);
+}
+
+void stele_coordinator_release(struct stele_coordinator_request *request)
+{
+    if (!request->is_held)
+        return;
+    unlink_request(request);
+    enqueue(request, &request->coordinator->deferred, request->all->commit_timeout_ms);
+    post_turn(request->coordinator);
+}
+
+static void request_timer_fired(struct stele_timer *timer)
+{
+    struct stele_coordinator_request *request = STELE_CONTAINER_OF(timer, struct stele_coordinator_request, timer);
+    if (request->is_held)
+        stele_coordinator_release(request);
+    else
+        refuse(request, STELE_COORDINATOR_NOT_AVAILABLE,
+               "the records were not replicated within offsets.commit.timeout.ms; the request may still take effect");
+}
+
+static void respond_committed(struct stele_coordinator *coordinator)
+{
+    for (struct stele_list *at = coordinator->deferred.next; at != &coordinator->deferred;) {
+        struct stele_coordinator_request *request = request_at(at);
+        at = at->next;
+        if (is_committed(request))
+            respond(request);
+    }
+}
+
+/* Loading and unloading. */
+
+static void arm(struct stele_coordinator *coordinator, int64_t deadline_ms)
+{
+    struct stele_shard *shard = coordinator->all->shard;
+    if (deadline_ms == INT64_MAX)
+        stele_timer_cancel(shard->wheel, &coordinator->timer);
+    else if (!stele_timer_is_armed(&coordinator->timer) || coordinator->timer.deadline_ms != deadline_ms)
+        stele_shard_arm(shard, &coordinator->timer, deadline_ms);
+}
+
+static void drop_machine(struct stele_coordinator *coordinator)
+{
+    if (coordinator->machine != NULL)
+        coordinator->all->ops->destroy(coordinator->machine);
+    stele_batch_builder_free(coordinator->builder);
+    coordinator->machine = NULL;
+    coordinator->builder = NULL;
+}
+
+static void unload(struct stele_coordinator *coordinator)
+{
+    coordinator->state = STELE_COORDINATOR_WAITING;
+    coordinator->is_stale = false;
+    for (struct stele_list *at = coordinator->batches.next; at != &coordinator->batches; at = at->next)
+        batch_at(at)->is_orphan = true;
+    struct stele_list *const lists[] = {&coordinator->deferred, &coordinator->held};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++) {
+        while (!stele_list_is_empty(lists[i])) {
+            if (coordinator->failure.err != STELE_OK)
+                refuse(request_at(lists[i]->next), STELE_COORDINATOR_NOT_AVAILABLE, coordinator->failure.text);
+            else
+                refuse(request_at(lists[i]->next), STELE_NOT_COORDINATOR, "the partition's leader has changed");
+        }
+    }
+    drop_machine(coordinator);
+}
+
+static void load_done(struct stele_loader *loader)
+{
+    struct stele_coordinator *coordinator = STELE_CONTAINER_OF(loader, struct stele_coordinator, loader);
+    struct stele_env *env = env_of(coordinator);
+    coordinator->state = STELE_COORDINATOR_WAITING;
+    if (loader->error.err == STELE_CANCELLED) {
+        coordinator->retry_ms = coordinator->is_stale ? 0 : stele_env_mono_ms(env) + RETRY_MS;
+        invalidate(coordinator);
+        return;
+    }
+    if (loader->error.err != STELE_OK) {
+        fail(coordinator, loader->error.err, loader->error.text);
+        return;
+    }
+    coordinator->state = STELE_COORDINATOR_ACTIVE;
+    coordinator->failure.err = STELE_OK;
+    coordinator->loaded_offset = coordinator->submitted_offset = loader->offset;
+    coordinator->committed_offset = -1;
+    STELE_METRIC_ADD(env->metrics, coordinator_loads, 1);
+    stele_trace(env, STELE_TRACE_COORDINATOR_LOADED, coordinator->all->topic, NULL, coordinator->key.number,
+                loader->offset, stele_env_mono_ms(env) - coordinator->load_began_ms);
+    enum stele_err err = submit_batch(coordinator, NULL, 0);
+    if (err == STELE_OK)
+        err = coordinator->all->ops->loaded(coordinator, loader->offset);
+    if (err != STELE_OK)
+        fail(coordinator, err, stele_err_text(err));
+    post_turn(coordinator);
+}
+
+static void load(struct stele_coordinator *coordinator, int32_t leader_epoch)
+{
+    struct stele_shard *shard = coordinator->all->shard;
+    struct stele_loader *loader = &coordinator->loader;
+    int64_t now_ms = stele_env_mono_ms(shard->env);
+    /* A machine must not see metadata that is older than its leadership. */
+    if (!shard->node->is_ready || shard->node->is_view_stale)
+        coordinator->retry_ms = now_ms + RETRY_MS;
+    if (coordinator->retry_ms > now_ms) {
+        arm(coordinator, coordinator->retry_ms);
+        return;
+    }
+    coordinator->machine = coordinator->all->ops->create(coordinator);
+    if (coordinator->machine == NULL) {
+        fail(coordinator, STELE_NO_MEMORY, stele_err_text(STELE_NO_MEMORY));
+        return;
+    }
+    coordinator->state = STELE_COORDINATOR_LOADING;
+    coordinator->leader_epoch = leader_epoch;
+    coordinator->load_began_ms = now_ms;
+    loader->shard = shard;
+    loader->key = coordinator->key;
+    loader->leader_epoch = leader_epoch;
+    loader->origin = coordinator;
+    loader->machine = coordinator->machine;
+    loader->replay = coordinator->all->ops->replay;
+    loader->done = load_done;
+    stele_loader_begin(loader);
+}
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wconversion"
+#pragma GCC diagnostic ignored "-Wsign-conversion"
+#pragma GCC diagnostic ignored "-Wswitch-enum"
+
+struct stele_coordinator *stele_coordinators_find(const struct stele_coordinators *all,
+                                                  const struct stele_partition_key *key)
+{
+    struct stele_coordinator *coordinator = NULL;
+    HASH_FIND(hh, all->table, key, sizeof(*key), coordinator);
+    return coordinator;
+}
+
+static bool table_add(struct stele_coordinators *all, struct stele_coordinator *coordinator)
+{
+    struct stele_mem *uthash_mem = all->shard->env->mem;
+    HASH_ADD(hh, all->table, key, sizeof(coordinator->key), coordinator);
+    return coordinator->hh.tbl != NULL;
+}
+
+static void coordinator_free(struct stele_coordinator *coordinator)
+{
+    struct stele_coordinators *all = coordinator->all;
+    struct stele_mem *uthash_mem = all->shard->env->mem;
+    stele_timer_cancel(all->shard->wheel, &coordinator->timer);
+    HASH_DEL(all->table, coordinator);
+    stele_mem_free(uthash_mem, coordinator);
+}
+
+#pragma GCC diagnostic pop
+
+static void serve(struct stele_coordinator *coordinator)
+{
+    const struct stele_coordinator_machine *ops = coordinator->all->ops;
+    enum stele_err err = coordinator->wants_tick ? ops->tick(coordinator) : STELE_OK;
+    coordinator->wants_tick = false;
+    if (err != STELE_OK) {
+        fail(coordinator, err, stele_err_text(err));
+        return;
+    }
+    flush(coordinator);
+    respond_committed(coordinator);
+    arm(coordinator, ops->deadline(coordinator->machine));
+}
+
+static void turn(struct stele_task *task)
+{
+    struct stele_coordinator *coordinator = STELE_CONTAINER_OF(task, struct stele_coordinator, turn);
+    struct stele_coordinators *all = coordinator->all;
+    coordinator->is_turn_posted = false;
+    reap_batches(coordinator);
+    if (coordinator->state == STELE_COORDINATOR_LOADING)
+        return;
+    if (stele_coordinator_is_active(coordinator)) {
+        serve(coordinator);
+        return;
+    }
+    unload(coordinator);
+    int32_t leader_epoch = all->is_stopped ? -1 : stele_internal_log_of(all->shard, &coordinator->key).leader_epoch;
+    if (coordinator->is_turn_posted)
+        return;
+    if (leader_epoch >= 0) {
+        load(coordinator, leader_epoch);
+    } else if (coordinator->batch_count == 0) {
+        coordinator_free(coordinator);
+        stele_shard_check_stopped(all->shard);
+    }
+}
+
+void stele_coordinator_tick_soon(struct stele_coordinator *coordinator)
+{
+    coordinator->wants_tick = true;
+    post_turn(coordinator);
+}
+
+static void timer_fired(struct stele_timer *timer)
+{
+    stele_coordinator_tick_soon(STELE_CONTAINER_OF(timer, struct stele_coordinator, timer));
+}
+
+/* NULL: no memory. The next request tries again. */
+static struct stele_coordinator *coordinator_new(struct stele_coordinators *all, const struct stele_partition_key *key)
+{
+    struct stele_coordinator *coordinator =
+        stele_mem_alloc(all->shard->env->mem, STELE_MEM_GROUPS, sizeof(*coordinator));
+    if (coordinator == NULL)
+        return NULL;
+    coordinator->all = all;
+    coordinator->key = *key;
+    if (!table_add(all, coordinator)) {
+        stele_mem_free(all->shard->env->mem, coordinator);
+        return NULL;
+    }
+    coordinator->turn.run = turn;
+    stele_timer_init(&coordinator->timer, timer_fired);
+    stele_list_init(&coordinator->batches);
+    stele_list_init(&coordinator->held);
+    stele_list_init(&coordinator->deferred);
+    post_turn(coordinator);
+    return coordinator;
+}
+
+void stele_coordinators_leadership_changed(struct stele_coordinators *all, const struct stele_partition_key *key)
+{
+    struct stele_coordinator *coordinator = stele_coordinators_find(all, key);
+    if (coordinator != NULL)
+        invalidate(coordinator);
+    else if (!all->is_stopped)
+        (void)coordinator_new(all, key);
+}
+
+/* Arrival of requests. */
+
+static void refuse_inactive(struct stele_coordinator_request *request, const struct stele_coordinator *coordinator)
+{
+    struct stele_coordinators *all = request->all;
+    if (all->is_stopped || stele_internal_log_of(all->shard, &request->key).leader_epoch < 0)
+        refuse(request, STELE_NOT_COORDINATOR, "this node does not lead the partition");
+    else if (coordinator == NULL && coordinator_new(all, &request->key) == NULL)
+        refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, stele_err_text(STELE_NO_MEMORY));
+    else if (coordinator != NULL && coordinator->failure.err != STELE_OK)
+        refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, coordinator->failure.text);
+    else
+        refuse(request, STELE_COORDINATOR_LOAD_IN_PROGRESS, "the coordinator is loading the partition");
+}
+
+/* NULL: it may run. */
+static const char *why_unavailable(const struct stele_coordinator_request *request)
+{
+    const struct stele_coordinator *coordinator = request->coordinator;
+    if (coordinator->batch_bytes + unsubmitted_bytes(coordinator) > PENDING_BYTES_MAX)
+        return "too many records wait to be replicated; check the partition's ISR";
+    if (!request->writes)
+        return NULL;
+    struct stele_internal_log log = stele_internal_log_of(request->all->shard, &request->key);
+    if (log.is_under_min_isr)
+        return "fewer replicas are in sync than min.insync.replicas; start the missing nodes";
+    return log.is_disk_full ? "the disk is full or below log.dir.reserve.bytes; free some space" : NULL;
+}
+
+static void request_arrived(struct stele_task *task)
+{
+    struct stele_coordinator_request *request = STELE_CONTAINER_OF(task, struct stele_coordinator_request, task);
+    struct stele_coordinator *coordinator = stele_coordinators_find(request->all, &request->key);
+    if (coordinator == NULL || !stele_coordinator_is_active(coordinator)) {
+        refuse_inactive(request, coordinator);
+        return;
+    }
+    request->coordinator = coordinator;
+    const char *why = why_unavailable(request);
+    if (why != NULL) {
+        refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, why);
+        return;
+    }
+    enum stele_err err = request->run(request, coordinator);
+    if (request->hold_ms > 0) {
+        request->is_held = true;
+        request->held_us = -stele_env_mono_us(env_of(coordinator));
+    }
+    if (err != STELE_OK) {
+        fail(coordinator, err, stele_err_text(err));
+        refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, stele_err_text(err));
+        return;
+    }
+    size_t bytes = unsubmitted_bytes(coordinator);
+    if (bytes >= BATCH_BYTES)
+        flush(coordinator);
+    else if (bytes > 0 && coordinator->batch_count < BATCHES_IN_FLIGHT)
+        post_turn(coordinator); /* the other requests of this round of the loop join the batch */
+    arm(coordinator, request->all->ops->deadline(coordinator->machine));
+    if (request->is_held)
+        enqueue(request, &coordinator->held, request->hold_ms);
+    else if (!is_committed(request))
+        enqueue(request, &coordinator->deferred, request->all->commit_timeout_ms);
+    else
+        respond(request);
+}
+
+void stele_coordinator_submit(struct stele_coordinator_request *request)
+{
+    stele_list_init(&request->link);
+    stele_timer_init(&request->timer, request_timer_fired);
+    request->away = 1;
+    request->task.run = request_arrived;
+    stele_shard_send(request->home, request->all->shard, &request->task);
+}
+
+static void hurry_home(struct stele_task *task)
+{
+    came_home(STELE_CONTAINER_OF(task, struct stele_coordinator_request, hurry_task));
+}
+
+static void hurry_arrived(struct stele_task *task)
+{
+    struct stele_coordinator_request *request = STELE_CONTAINER_OF(task, struct stele_coordinator_request, hurry_task);
+    stele_coordinator_release(request);
+    task->run = hurry_home;
+    stele_shard_send(request->all->shard, request->home, task);
+}
+
+void stele_coordinator_hurry(struct stele_coordinator_request *request)
+{
+    struct stele_env *env = request->all->shard->env;
+    STELE_ASSERT(request->away == 1 && request->hurry_task.run == NULL);
+    request->away++;
+    request->hurry_task.run = hurry_arrived;
+    env->ops->post(env, &request->hurry_task);
+}
+
+/* The end. */
+
+void stele_coordinators_stop(struct stele_coordinators *all)
+{
+    all->is_stopped = true;
+    for (struct stele_coordinator *coordinator = all->table; coordinator != NULL; coordinator = coordinator->hh.next)
+        invalidate(coordinator);
+}
+
+void stele_coordinators_free(struct stele_coordinators *all)
+{
+    all->is_stopped = true;
+    while (all->table != NULL) {
+        struct stele_coordinator *coordinator = all->table;
+        while (!stele_list_is_empty(&coordinator->held))
+            unlink_request(request_at(coordinator->held.next));
+        while (!stele_list_is_empty(&coordinator->deferred))
+            unlink_request(request_at(coordinator->deferred.next));
+        while (!stele_list_is_empty(&coordinator->batches)) {
+            stele_list_remove(&batch_at(coordinator->batches.next)->produce.op.link);
+            batch_free(batch_at(coordinator->batches.next));
+        }
+        if (coordinator->state == STELE_COORDINATOR_LOADING)
+            stele_loader_drop(&coordinator->loader);
+        drop_machine(coordinator);
+        coordinator_free(coordinator);
+    }
+}

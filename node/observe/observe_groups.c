@@ -1,0 +1,42 @@
+/* What a node shows of the consumer groups that it coordinates. */
+#include "node/coordinator/group_service.h"
+#include "node/observe/observe.h"
+
+#include <string.h>
+
+static void take_lag(void *arg, const struct stele_group_lag *lag)
+{
+    struct stele_observation *observation = arg;
+    size_t bytes = strlen(lag->group_id) + 1;
+    if (observation->group_count >= observation->groups_max)
+        return;
+    struct stele_group_view *group =
+        stele_mem_alloc(observation->home->node->mem, STELE_MEM_NODE, sizeof(*group) + bytes);
+    if (group == NULL) {
+        observation->err = STELE_NO_MEMORY;
+        return;
+    }
+    memcpy(group->name, lag->group_id, bytes);
+    group->lag_records = lag->records;
+    group->lag_us = lag->age_ms < 0 ? -1 : lag->age_ms * 1000;
+    group->next = observation->groups;
+    observation->groups = group;
+    observation->group_count++;
+}
+
+void stele_observe__groups(struct stele_observation *observation, const struct stele_shard *shard)
+{
+    struct stele_views *views = &observation->views;
+    for (const struct stele_coordinator *at = shard->groups->coordinators.table; at != NULL; at = at->hh.next) {
+        if (!stele_coordinator_is_active(at)) {
+            views->coordinators_loading++;
+            continue;
+        }
+        struct stele_groups_counts counts = stele_groups_count(at->machine);
+        views->coordinators_active++;
+        views->groups += counts.groups;
+        views->group_members += counts.members;
+        views->group_offsets += counts.offsets;
+    }
+    stele_lag_monitor_visit(&shard->groups->monitor, take_lag, observation);
+}

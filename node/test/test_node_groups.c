@@ -1,0 +1,432 @@
+/* The coordinator runtime and the group handlers on one node with two data shards. */
+#include "coordinator/groups.h"
+#include "node/node_struct.h"
+#include "node/test/node_world.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define OFFSETS STELE_OFFSETS_TOPIC_NAME
+
+static struct node_world *world;
+static struct node_conn *conn;
+static struct stele_uuid topic_id;
+
+static struct stele_response take(struct node_conn *from)
+{
+    struct node_answer answer;
+    node_conn_take(from, &answer);
+    return answer.response;
+}
+
+static struct stele_response call(struct stele_request request)
+{
+    (void)node_conn_send(conn, &request, NULL, 0);
+    return take(conn);
+}
+
+static struct stele_find_coordinator_response find(const char *group_id)
+{
+    return call((struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                       .body.find_coordinator.group_id = group_id})
+        .body.find_coordinator;
+}
+
+static void send_commit(const char *group_id, int64_t offset)
+{
+    struct stele_commit_partition partition = {.topic = "t", .offset = offset, .leader_epoch = -1, .metadata = "m"};
+    struct stele_request request = {
+        .header.api = STELE_API_OFFSET_COMMIT,
+        .body.offset_commit = {
+            .group_id = group_id, .member_epoch = -1, .partitions = &partition, .partition_count = 1}};
+    (void)node_conn_send(conn, &request, NULL, 0);
+}
+
+static enum stele_err commit(const char *group_id, int64_t offset)
+{
+    send_commit(group_id, offset);
+    struct stele_offset_commit_response response = take(conn).body.offset_commit;
+    return response.err != STELE_OK ? response.err : response.results[0].err;
+}
+
+static struct stele_request fetch_request(const char *group_id)
+{
+    static const struct stele_group_partition partition = {.topic = "t"};
+    return (struct stele_request){
+        .header.api = STELE_API_OFFSET_FETCH,
+        .body.offset_fetch = {
+            .group_id = group_id, .member_epoch = -1, .partitions = &partition, .partition_count = 1}};
+}
+
+static int64_t committed(const char *group_id)
+{
+    struct stele_offset_fetch_response response = call(fetch_request(group_id)).body.offset_fetch;
+    assert_ok(response.err);
+    return response.offsets[0].offset;
+}
+
+static struct stele_request describe_request(const char *group_id)
+{
+    return (struct stele_request){.header.api = STELE_API_DESCRIBE_GROUP,
+                                  .body.describe_group = {.group_id = group_id, .with_lag = true}};
+}
+
+static struct stele_describe_group_response describe(const char *group_id)
+{
+    return call(describe_request(group_id)).body.describe_group;
+}
+
+static void send_heartbeat(struct node_conn *from, const char *member_id, int32_t epoch, int32_t max_wait_ms)
+{
+    static const char *const topics[] = {"t"};
+    struct stele_request request = {.header.api = STELE_API_GROUP_HEARTBEAT,
+                                    .body.group_heartbeat = {.group_id = "g",
+                                                             .member_id = member_id,
+                                                             .member_epoch = epoch,
+                                                             .rebalance_timeout_ms = epoch == 0 ? 60000 : -1,
+                                                             .has_subscription = epoch == 0,
+                                                             .topics = topics,
+                                                             .topic_count = epoch == 0,
+                                                             .has_owned = epoch == 0,
+                                                             .max_wait_ms = max_wait_ms}};
+    (void)node_conn_send(from, &request, NULL, 0);
+}
+
+static int32_t join(struct node_conn *from, const char *member_id)
+{
+    send_heartbeat(from, member_id, 0, 0);
+    struct stele_group_heartbeat_response response = take(from).body.group_heartbeat;
+    assert_ok(response.err);
+    return response.member_epoch;
+}
+
+static bool has_response(struct node_conn *from)
+{
+    node_world_run(world);
+    return from->out_count > 0;
+}
+
+static void start(void)
+{
+    node_world_start(world);
+    node_world_pass(world, 100);
+    conn = node_world_greet(world, STELE_SHARD_DATA);
+}
+
+static void begin_without_groups(uint64_t seed)
+{
+    world = node_world_new(seed, 2);
+    node_world_set(world, "offsets.topic.num.partitions", "3");
+    node_world_set(world, "offsets.topic.segment.bytes", "1024");
+    node_world_set(world, "group.consumer.assignment.interval.ms", "0");
+    node_world_set(world, "log.flush.before.ack", "true");
+    start();
+    assert_ok(node_conn_create_topic(conn, "t", 2, &topic_id));
+}
+
+static void begin(uint64_t seed)
+{
+    begin_without_groups(seed);
+    assert_ok(find("g").err);
+    node_world_pass(world, 100);
+}
+
+static void end(void)
+{
+    assert_ok(node_world_stop(world));
+    node_world_free(world);
+}
+
+static struct stele_metadata_topic offsets_topic(void)
+{
+    static const char *const name = OFFSETS;
+    return call((struct stele_request){.header.api = STELE_API_METADATA,
+                                       .body.metadata = {.topics = &name, .topic_count = 1}})
+        .body.metadata.topics[0];
+}
+
+static enum stele_err delete_offsets_topic(void)
+{
+    return call((struct stele_request){.header.api = STELE_API_DELETE_TOPIC, .body.delete_topic.name = OFFSETS})
+        .body.delete_topic.err;
+}
+
+static enum stele_err alter(enum stele_subject_kind kind, const char *subject, const char *name, const char *value)
+{
+    const struct stele_altered_setting setting = {name, value};
+    return call(
+               (struct stele_request){
+                   .header.api = STELE_API_ALTER_SETTINGS,
+                   .body.alter_settings = {.kind = kind, .subject = subject, .settings = &setting, .setting_count = 1}})
+        .body.alter_settings.err;
+}
+
+static void test_first_use_creates_a_protected_topic(void **state)
+{
+    (void)state;
+    struct stele_uuid id;
+    begin_without_groups(1);
+    assert_int_equal(node_conn_create_topic(conn, OFFSETS, 1, &id), STELE_INVALID_TOPIC_EXCEPTION);
+    assert_int_equal(find("").err, STELE_INVALID_GROUP_ID);
+    assert_int_equal(commit("g", 1), STELE_NOT_COORDINATOR);
+    assert_int_equal(offsets_topic().err, STELE_UNKNOWN_TOPIC_OR_PARTITION);
+
+    assert_int_equal(find("g").partition, 'g' % 3);
+    struct stele_metadata_topic topic = offsets_topic();
+    assert_true(topic.is_internal);
+    assert_int_equal(topic.partition_count, 3);
+    assert_int_equal(node_conn_produce(conn, &topic.topic_id, 0)->err, STELE_INVALID_TOPIC_EXCEPTION);
+    assert_int_equal(call((struct stele_request){.header.api = STELE_API_CREATE_PARTITIONS,
+                                                 .body.create_partitions = {.name = OFFSETS, .partition_count = 4}})
+                         .body.create_partitions.err,
+                     STELE_INVALID_TOPIC_EXCEPTION);
+    assert_int_equal(alter(STELE_SUBJECT_TOPIC, OFFSETS, "cleanup.policy", NULL), STELE_INVALID_CONFIG);
+    assert_int_equal(alter(STELE_SUBJECT_TOPIC, OFFSETS, "cleanup.policy", "compact,delete"), STELE_INVALID_CONFIG);
+    assert_int_equal(delete_offsets_topic(), STELE_INVALID_TOPIC_EXCEPTION);
+    assert_ok(commit("g", 1));
+
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "offsets.topic.delete.enable", "true"));
+    assert_ok(delete_offsets_topic());
+    assert_ok(find("g").err);
+    node_world_pass(world, 100);
+    assert_int_equal(committed("g"), -1);
+    end();
+}
+
+static void test_old_level_and_a_users_topic_of_the_name(void **state)
+{
+    (void)state;
+    struct stele_uuid id;
+    begin_without_groups(2);
+    world->node->control.mlog.image.level = 3;
+    assert_ok(node_conn_create_topic(conn, OFFSETS, 1, &id));
+    assert_int_equal(find("g").err, STELE_UNSUPPORTED_VERSION);
+    assert_non_null(strstr(find("g").message, "stele cluster level 4"));
+
+    assert_ok(call((struct stele_request){.header.api = STELE_API_UPDATE_LEVEL, .body.update_level.level = 4})
+                  .body.update_level.err);
+    assert_non_null(strstr(find("g").message, "a user created a topic of that name"));
+    assert_int_equal(commit("g", 1), STELE_INVALID_TOPIC_EXCEPTION);
+    assert_ok(node_conn_produce(conn, &id, 0)->err);
+    assert_int_equal(node_world_check_partition(conn, &id, 0, false), 1);
+    assert_ok(delete_offsets_topic());
+    assert_ok(find("g").err);
+    end();
+}
+
+static void test_nothing_is_served_while_loading(void **state)
+{
+    (void)state;
+    int refusals = 0;
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        begin(seed);
+        for (int64_t offset = 1; offset <= 60; offset++) /* several segments, so several jobs */
+            assert_ok(commit("g", offset));
+        node_world_crash(world, SIM_DISK_ADVERSARIAL);
+        node_world_start(world);
+        conn = node_world_greet(world, STELE_SHARD_DATA);
+        world->holds_jobs = true;
+        node_world_pass(world, 100);
+        struct stele_offset_fetch_response response = call(fetch_request("g")).body.offset_fetch;
+        refusals += response.err == STELE_COORDINATOR_LOAD_IN_PROGRESS;
+        assert_true(response.err == STELE_COORDINATOR_LOAD_IN_PROGRESS || response.offsets[0].offset == 60);
+        world->holds_jobs = false;
+        node_world_pass(world, 100);
+        assert_int_equal(committed("g"), 60);
+        end();
+    }
+    assert_true(refusals > 0);
+}
+
+static void test_a_commit_and_a_read_of_it_wait_for_the_high_watermark(void **state)
+{
+    (void)state;
+    begin(3);
+    struct node_conn *reader = node_world_greet(world, STELE_SHARD_DATA + 1);
+    struct stele_request fetch = fetch_request("g");
+    world->holds_jobs = true; /* with flush.before.ack the high watermark follows the syncs */
+    send_commit("g", 7);
+    assert_false(has_response(conn));
+    (void)node_conn_send(reader, &fetch, NULL, 0);
+    assert_false(has_response(reader));
+    world->holds_jobs = false;
+    assert_ok(take(conn).body.offset_commit.err);
+    assert_int_equal(take(reader).body.offset_fetch.offsets[0].offset, 7);
+
+    world->holds_jobs = true;
+    send_commit("g", 8);
+    node_world_pass(world, 5100);
+    assert_int_equal(take(conn).body.offset_commit.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    world->holds_jobs = false;
+    assert_int_equal(committed("g"), 8);
+    end();
+}
+
+static void test_a_held_heartbeat_ends_for_news_a_request_or_its_time(void **state)
+{
+    (void)state;
+    for (int shard = STELE_SHARD_DATA; shard < STELE_SHARD_DATA + 2; shard++) {
+        begin(4);
+        struct node_conn *member = node_world_greet(world, shard);
+        struct stele_request fetch = fetch_request("g");
+        int32_t epoch = join(member, "a");
+        send_heartbeat(member, "a", epoch, 3000);
+        node_world_pass(world, 2900);
+        assert_false(has_response(member));
+        node_world_pass(world, 200);
+        assert_int_equal(take(member).body.group_heartbeat.next_heartbeat_ms, 0);
+
+        send_heartbeat(member, "a", epoch, 3000);
+        assert_false(has_response(member));
+        (void)node_conn_send(member, &fetch, NULL, 0);
+        assert_int_equal(take(member).body.group_heartbeat.next_heartbeat_ms, 100);
+        assert_ok(take(member).body.offset_fetch.err);
+
+        send_heartbeat(member, "a", epoch, 3000);
+        assert_false(has_response(member));
+        assert_ok(call((struct stele_request){.header.api = STELE_API_CREATE_PARTITIONS,
+                                              .body.create_partitions = {.name = "t", .partition_count = 3}})
+                      .body.create_partitions.err);
+        node_world_pass(world, 10);
+        assert_int_equal(take(member).body.group_heartbeat.next_heartbeat_ms, 0);
+        send_heartbeat(member, "a", epoch, 3000);
+        assert_int_equal(take(member).body.group_heartbeat.assignment[0].partition_count, 3);
+        end();
+    }
+}
+
+static void test_a_closed_connection_removes_its_member_unless_it_reconnects(void **state)
+{
+    (void)state;
+    begin(5);
+    struct node_conn *member = node_world_greet(world, STELE_SHARD_DATA + 1);
+    int32_t epoch = join(member, "a");
+    send_heartbeat(member, "a", epoch, 3000);
+    node_world_run(world);
+    node_conn_drop(member);
+    node_world_pass(world, 900);
+    member = node_world_greet(world, STELE_SHARD_DATA);
+    send_heartbeat(member, "a", epoch, 0);
+    assert_ok(take(member).body.group_heartbeat.err);
+    node_world_pass(world, 3000);
+    assert_int_equal(describe("g").member_count, 1);
+    assert_int_equal(describe("g").group_epoch, epoch);
+
+    node_conn_drop(member);
+    node_world_pass(world, 1100);
+    assert_int_equal(describe("g").state, STELE_GROUP_EMPTY);
+    end();
+}
+
+static void keep_text(void *arg, struct stele_buf *text)
+{
+    char **out = arg;
+    *out = stele_arena_string(&world->arena, (const char *)text->bytes, text->count);
+    stele_buf_unref(text);
+}
+
+static void test_lag_is_described_and_exported(void **state)
+{
+    (void)state;
+    char *text = NULL;
+    begin(6);
+    for (int i = 0; i < 5; i++) {
+        assert_ok(node_conn_produce(conn, &topic_id, 0)->err);
+        node_world_pass(world, 1000);
+    }
+    assert_ok(commit("a \"b\"\n", 2));
+    assert_ok(commit("done", 5));
+    struct stele_group_offset offset = describe("a \"b\"\n").offsets[0];
+    assert_int_equal(offset.high_watermark, 5);
+    assert_int_equal(offset.lag_records, 3);
+    assert_int_equal(offset.lag_ms, 3000);
+    assert_int_equal(describe("done").offsets[0].lag_ms, 0);
+
+    node_world_pass(world, 11000);
+    assert_ok(stele_node_metrics(world->node, keep_text, &text));
+    node_world_run(world);
+    assert_non_null(strstr(text, "stele_group_lag_records{group=\"a \\\"b\\\"\\n\"} 3\n"));
+    assert_non_null(strstr(text, "stele_group_lag_seconds{group=\"done\"} 0.000000\n"));
+    assert_non_null(strstr(text, "\nstele_groups 2\n"));
+
+    struct stele_list_groups_response list =
+        call((struct stele_request){.header.api = STELE_API_LIST_GROUPS}).body.list_groups;
+    assert_int_equal(list.group_count, 2);
+    assert_int_equal(list.partition_count, 3);
+    assert_int_equal(list.total_partitions, 3);
+    end();
+}
+
+static void send_traffic(void)
+{
+    struct stele_request requests[] = {describe_request("h"), {.header.api = STELE_API_LIST_GROUPS}};
+    struct node_conn *member = node_world_greet(world, STELE_SHARD_DATA + 1);
+    struct node_conn *leaver = node_world_greet(world, STELE_SHARD_DATA + 1);
+    assert_ok(commit("h", 1));
+    (void)join(leaver, "b");
+    send_heartbeat(member, "a", join(member, "a"), 3000);
+    node_conn_drop(leaver);
+    send_commit("h", 2);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(requests); i++)
+        (void)node_conn_send(conn, &requests[i], NULL, 0);
+}
+
+/* node_world_crash and node_world_stop fail the test if memory or files are left. */
+static void test_stop_or_crash_at_any_step(void **state)
+{
+    (void)state;
+    for (int steps = 0; steps < 120; steps++) {
+        begin((uint64_t)steps);
+        send_traffic();
+        for (int i = 0; i < steps / 2 && node_world_step(world); i++)
+            continue;
+        if (steps % 2 == 0)
+            node_world_crash(world, SIM_DISK_ADVERSARIAL);
+        else
+            assert_ok(node_world_stop(world));
+        node_world_start(world);
+        node_world_jump(world, 100);
+        for (int i = 0; i < steps / 4 && node_world_step(world); i++) /* into the load */
+            continue;
+        node_world_crash(world, SIM_DISK_ADVERSARIAL);
+        start();
+        assert_in_range(committed("h"), 1, 2);
+        end();
+    }
+}
+
+static void test_every_allocation_may_fail(void **state)
+{
+    (void)state;
+    bool has_failed = true;
+    for (int n = 1; has_failed; n++) {
+        begin(7);
+        send_traffic();
+        stele_test_mem_fail(&world->mem, n, false);
+        node_world_pass(world, 1200);
+        has_failed = world->mem.has_failed;
+        stele_test_mem_fail(&world->mem, 0, false);
+        node_world_pass(world, 1000);
+        conn = node_world_greet(world, STELE_SHARD_DATA);
+        assert_in_range(committed("h"), 1, 2);
+        assert_ok(commit("h", 3));
+        assert_int_equal(committed("h"), 3);
+        end();
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_first_use_creates_a_protected_topic),
+        cmocka_unit_test(test_old_level_and_a_users_topic_of_the_name),
+        cmocka_unit_test(test_nothing_is_served_while_loading),
+        cmocka_unit_test(test_a_commit_and_a_read_of_it_wait_for_the_high_watermark),
+        cmocka_unit_test(test_a_held_heartbeat_ends_for_news_a_request_or_its_time),
+        cmocka_unit_test(test_a_closed_connection_removes_its_member_unless_it_reconnects),
+        cmocka_unit_test(test_lag_is_described_and_exported),
+        cmocka_unit_test(test_stop_or_crash_at_any_step),
+        cmocka_unit_test(test_every_allocation_may_fail),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
