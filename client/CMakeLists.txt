@@ -3,6 +3,8 @@ stele_module(client
         admin.c
         admin_cluster.c
         admin_config.c
+        admin_group_list.c
+        admin_groups.c
         admin_logs.c
         admin_moves.c
         admin_node.c
@@ -15,8 +17,16 @@ stele_module(client
         consumer.c
         consumer_fetch.c
         consumer_reset.c
+        coordinator_link.c
+        group_commit.c
+        group_consumer.c
+        group_member.c
+        group_partitions.c
+        group_rebalance.c
+        group_requests.c
         leaders.c
         nodes.c
+        partition_set.c
         partitioner.c
         producer.c
         producer_send.c

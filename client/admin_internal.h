@@ -54,6 +54,17 @@ int64_t stele_client__until_ms(const struct stele_client *client);
 /** and how long the node that is asked may take, so that its answer comes before. */
 int32_t stele_client__timeout_ms(const struct stele_client *client);
 
+/* admin_groups.c */
+
+/** Learns the cluster's nodes. Polls. */
+STELE_MUST_CHECK enum stele_err stele_client__learn_nodes(struct stele_client *client, struct stele_error *error);
+/** Like wait_to_retry, with pauses that suit a coordinator's failover. A fenced request is not retried. */
+bool stele_client__wait_for_groups(struct stele_client *client, struct stele_backoff *backoff, enum stele_err err,
+                                   int64_t until);
+/** Like explain, and tells how to enable groups if the node lacks them. */
+enum stele_err stele_client__explain_groups(struct stele_client *client, struct stele_waited *waited);
+const char *stele_client__group_state(enum stele_group_state state);
+
 /** An object that the caller frees at once. Functions that take memory from it give NULL when there is none, and
  * leave is_out_of_memory behind, so that one look at the end tells. */
 struct stele_answer_memory {

@@ -189,6 +189,7 @@ void stele_client_free(struct stele_client *client)
 {
     if (client == NULL)
         return;
+    stele_client__free_members(client);
     STELE_ASSERT(stele_list_is_empty(&client->producers));
     STELE_ASSERT(stele_list_is_empty(&client->consumers));
     struct stele_mem *mem = client->env->mem;

@@ -8,10 +8,29 @@
 #include "client/stele.h"
 #include "proto/link.h"
 
+struct stele_client_part;
+
+/** The thread that sends a client's group heartbeats. It has an env and a net of its own. */
+struct stele_client_thread {
+    struct stele_env *env;
+    struct stele_net *net;
+    void (*lock)(struct stele_client_thread *thread); /* recursive */
+    void (*unlock)(struct stele_client_thread *thread);
+    void (*wake)(struct stele_client_thread *thread);        /* makes it look at its part's deadline again */
+    void (*wake_client)(struct stele_client_thread *thread); /* ends the current or the next wait of the driver */
+    void (*stop)(struct stele_client_thread *thread);        /* joins it; the caller may then use `env` and `net` */
+    void (*free)(struct stele_client_thread *thread);
+};
+
 /** Waits until something happened or until_ms (monotonic) passed, and runs the net's handlers. Owned by the client. */
 struct stele_client_driver {
     void (*wait)(struct stele_client_driver *driver, int64_t until_ms);
     void (*free)(struct stele_client_driver *driver);
+    /* Writes what is queued, without running handlers. May be NULL. */
+    void (*flush)(struct stele_client_driver *driver);
+    /* Sets *out_thread, then starts a thread that ticks `part`. False: it cannot. NULL: heartbeats run inside poll. */
+    bool (*start_thread)(struct stele_client_driver *driver, struct stele_client_part *part,
+                         struct stele_client_thread **out_thread);
     struct stele_env *env;
     struct stele_net *net;
 };
@@ -47,6 +66,7 @@ struct stele_client {
     uint32_t node_turn;
     bool is_cluster;                        /* more than one was, or is among the bootstrap addresses */
     struct stele_list producers, consumers; /* of struct stele_client_part */
+    struct group_members *members;          /* NULL until a consumer subscribes */
     int callbacks;
     bool is_polling;
 };
@@ -63,6 +83,9 @@ struct stele_client_part {
 /** The monotonic ms when the client has something to do by itself; INT64_MAX: never. 0 when something waits to be
  * handed to the net by the driver. */
 int64_t stele_client__deadline(struct stele_client *client);
+
+/** Stops the heartbeat thread (group_member.c). */
+void stele_client__free_members(struct stele_client *client);
 
 /** Queues a request; `call->done` is called exactly once, from poll, unless cancelled. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_client__call(struct stele_client_node *node, enum stele_purpose purpose,
@@ -104,6 +127,9 @@ bool stele_client__retry(struct stele_client *client, struct stele_backoff *back
 void stele_client__wait_before_retry(struct stele_client *client, struct stele_backoff *backoff);
 /** The code for `err` and a formatted text. */
 struct stele_result stele_client__failure(enum stele_err err, const char *format, ...) STELE_PRINTF(2, 3);
+
+/** Checks offsets that are to be committed (admin_groups.c). Errors: INVALID_ARGUMENT. */
+struct stele_result stele_client__check_offsets(const struct stele_topic_offset *offsets, size_t count);
 
 /** Kafka's murmur2 of a key and the partition it gives. */
 uint32_t stele_murmur2(const void *bytes, size_t count);

@@ -51,6 +51,14 @@ static const struct stele_setting_row rows[] = {
     STRING_ROW("client.rack", "", "Where it is: a consumer may be sent to a replica there."),
     ENUM_ROW("isolation.level", "read_uncommitted", "read_uncommitted,read_committed",
              "Which records a consumer sees."),
+    STRING_ROW("group.id", "", "The group of a group consumer."),
+    STRING_ROW("group.instance.id", "", "Makes the member static: it keeps its partitions across a restart."),
+    STRING_ROW("group.remote.assignor", "", "The coordinator's assignor: uniform or range."),
+    BOOL_ROW("enable.auto.commit", "true", "Commit positions periodically, before a revocation and at close."),
+    INT_ROW("auto.commit.interval.ms", "5000", 0, INT32_MAX, MS, "Time between automatic commits."),
+    INT_ROW("max.poll.interval.ms", "300000", 1, INT32_MAX, MS, "Time without a poll after which a member leaves."),
+    INT_ROW("session.timeout.ms", "10000", 1, INT32_MAX, MS,
+            "Time without a heartbeat after which a member is removed."),
 #undef INT_ROW
 #undef BOOL_ROW
 #undef ENUM_ROW

@@ -58,11 +58,11 @@ void stele_consumer__refetch(struct stele_consumer *consumer, struct assigned *a
         stele_consumer__fail(consumer, assigned, err, stele_err_text(err));
 }
 
-/* Room for `partitions`, of which none is assigned that was not. Errors: NO_MEMORY; then there are as many as could be
- * made. */
-static enum stele_err grow(struct stele_consumer *consumer, int32_t partitions)
+enum stele_err stele_consumer__grow(struct stele_consumer *consumer, int32_t partitions)
 {
     struct stele_mem *mem = consumer->client->env->mem;
+    if (partitions <= consumer->partitions)
+        return STELE_OK;
     struct assigned **assigned =
         stele_mem_resize(mem, STELE_MEM_CLIENT, consumer->assigned, (size_t)partitions * sizeof(*assigned));
     if (assigned == NULL)
@@ -86,6 +86,8 @@ static enum stele_err topic_changed(struct stele_refresh *refresh, const struct 
 {
     struct stele_consumer *consumer = STELE_CONTAINER_OF(refresh, struct stele_consumer, refresh);
     if (!stele_uuid_equal(topic_id, &consumer->topic_id)) {
+        if (consumer->follows_coordinator)
+            return STELE_UNKNOWN_TOPIC_ID; /* the node may be the one that lags: keep asking */
         consumer->failed = NULL;
         consumer->failure = stele_client__failure(STELE_INCONSISTENT_TOPIC_ID,
                                                   "topic '%.200s' was deleted and made anew: its offsets mean other "
@@ -93,7 +95,7 @@ static enum stele_err topic_changed(struct stele_refresh *refresh, const struct 
                                                   consumer->topic);
         return STELE_OK;
     }
-    return partitions > consumer->partitions ? grow(consumer, partitions) : STELE_OK;
+    return stele_consumer__grow(consumer, partitions);
 }
 
 static enum stele_err set_up(struct stele_consumer *consumer)
@@ -104,28 +106,56 @@ static enum stele_err set_up(struct stele_consumer *consumer)
     stele_refresh__init(&consumer->refresh, &consumer->leaders, consumer->settings, consumer->topic);
     consumer->refresh.changed = topic_changed;
     consumer->topic_id = consumer->leaders.topic_id;
-    return grow(consumer, consumer->leaders.count);
+    return stele_consumer__grow(consumer, consumer->leaders.count);
+}
+
+/* One that can be freed. NULL: no memory. */
+static struct stele_consumer *allocate(struct stele_client *client, const char *topic)
+{
+    struct stele_consumer *consumer = stele_mem_alloc(client->env->mem, STELE_MEM_CLIENT, sizeof(*consumer));
+    if (consumer == NULL)
+        return NULL;
+    consumer->client = consumer->leaders.client = client;
+    consumer->part = (struct stele_client_part){.tick = stele_consumer__tick, .deadline = stele_consumer__deadline};
+    stele_list_init(&consumer->fetchers);
+    stele_fetcher__init(&consumer->any, consumer, &client->any);
+    stele_list_init(&consumer->part.link);
+    stele_list_init(&consumer->ready);
+    consumer->topic = stele_mem_string(client->env->mem, STELE_MEM_CLIENT, topic);
+    if (consumer->topic != NULL)
+        return consumer;
+    stele_consumer_free(consumer);
+    return NULL;
+}
+
+struct stele_consumer *stele_consumer__open(struct stele_client *client, const struct stele_settings *settings,
+                                            const char *topic, const struct stele_uuid *topic_id)
+{
+    struct stele_error error;
+    struct stele_consumer *consumer = allocate(client, topic);
+    if (consumer == NULL)
+        return NULL;
+    consumer->leaders.topic_id = *topic_id;
+    if (stele_settings_overlay(settings, NULL, NULL, 0, &consumer->settings, &error) != STELE_OK ||
+        stele_consumer__read_reset(settings, &consumer->reset_to, &consumer->reset_age_ms, &error) != STELE_OK ||
+        set_up(consumer) != STELE_OK) {
+        stele_consumer_free(consumer);
+        return NULL;
+    }
+    consumer->refresh.next_ms = 0;
+    stele_list_push(&client->consumers, &consumer->part.link);
+    return consumer;
 }
 
 struct stele_consumer *stele_consumer_new(struct stele_client *client, const char *topic,
                                           const struct stele_setting *settings, struct stele_result *result)
 {
     struct stele_error error = {.text = ""};
-    struct stele_consumer *consumer = stele_mem_alloc(client->env->mem, STELE_MEM_CLIENT, sizeof(*consumer));
-    enum stele_err err = consumer == NULL ? STELE_NO_MEMORY : STELE_OK;
-    if (err == STELE_OK) {
-        consumer->client = consumer->leaders.client = client;
-        consumer->part = (struct stele_client_part){.tick = stele_consumer__tick, .deadline = stele_consumer__deadline};
-        stele_list_init(&consumer->fetchers);
-        stele_fetcher__init(&consumer->any, consumer, &client->any);
-        stele_list_init(&consumer->part.link);
-        stele_list_init(&consumer->ready);
-        consumer->topic = stele_mem_string(client->env->mem, STELE_MEM_CLIENT, topic);
-        err = consumer->topic == NULL ? STELE_NO_MEMORY
-                                      : stele_client__settings(client, settings, &consumer->settings, &error);
-    }
+    struct stele_consumer *consumer = allocate(client, topic);
+    enum stele_err err =
+        consumer == NULL ? STELE_NO_MEMORY : stele_client__settings(client, settings, &consumer->settings, &error);
     if (err == STELE_OK)
-        err = stele_consumer__read_reset(consumer, &error);
+        err = stele_consumer__read_reset(consumer->settings, &consumer->reset_to, &consumer->reset_age_ms, &error);
     if (err == STELE_OK)
         err = stele_client__topic_to_use(client, topic, &consumer->leaders, &error);
     if (err == STELE_OK)
@@ -175,6 +205,12 @@ struct stele_result stele_consumer_assign(struct stele_consumer *consumer, int32
     if (offset < 0)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "%lld is no offset; stele_offset_at gives one",
                                      (long long)offset);
+    stele_consumer__start(consumer, partition, offset, -1);
+    return stele_client__result(STELE_OK, "");
+}
+
+void stele_consumer__start(struct stele_consumer *consumer, int32_t partition, int64_t offset, int32_t leader_epoch)
+{
     struct assigned *assigned = consumer->assigned[partition];
     stop_walking(consumer, assigned);
     forget_failure(consumer, assigned);
@@ -184,14 +220,14 @@ struct stele_result stele_consumer_assign(struct stele_consumer *consumer, int32
                           .is_assigned = true,
                           .log_start = -1,
                           .log_end = -1,
-                          .position_epoch = -1,
+                          .position_epoch = leader_epoch,
+                          .epoch_start = offset,
                           .replica_id = -1,
                           .diverging_end = -1,
                           .fetcher = assigned->fetcher,
                           .generation = assigned->generation,
                           .max_bytes = (int32_t)stele_settings_int(consumer->settings, "max.partition.fetch.bytes")};
     stele_consumer__restart(assigned, offset);
-    return stele_client__result(STELE_OK, "");
 }
 
 void stele_consumer_unassign(struct stele_consumer *consumer, int32_t partition)

@@ -75,6 +75,8 @@ static struct fetcher *find_fetcher(struct stele_consumer *consumer, struct stel
 /* NULL: not known. */
 static struct stele_client_node *node_to_ask(const struct stele_consumer *consumer, const struct assigned *assigned)
 {
+    if (assigned->partition >= consumer->leaders.count)
+        return NULL; /* a coordinator assigned it before the metadata came */
     struct stele_client_node *replica =
         assigned->replica_id < 0 ? NULL : stele_client__node(consumer->client, assigned->replica_id);
     return replica != NULL ? replica : stele_leaders__route(&consumer->leaders, assigned->partition);
@@ -368,6 +370,13 @@ static bool is_full(const struct stele_consumer *consumer)
     return count == READY_MAX;
 }
 
+/* A fetch without the partition whose first offset is about to be known would wait for records of the others alone. */
+static bool is_starting(const struct fetcher *fetcher)
+{
+    const struct assigned *resetting = fetcher->consumer->resetting;
+    return resetting != NULL && resetting->position < 0 && resetting->fetcher == fetcher;
+}
+
 /* Fetchers that handlers or the loop make known come at the end. */
 /* It was made anew: what is known of leaders and their epochs is the new one's, and a node that does not know yet may
  * take them for those of the one that this consumer reads. */
@@ -381,6 +390,9 @@ void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms)
     struct stele_consumer *consumer = STELE_CONTAINER_OF(part, struct stele_consumer, part);
     for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next)
         stele_client__tick_link(fetcher_of(at)->node, &fetcher_of(at)->connection, now_ms);
+    if (consumer->leaders.count < consumer->partitions && !is_of_another_topic(consumer) &&
+        !consumer->refresh.is_asking && consumer->refresh.backoff.attempts == 0)
+        stele_refresh__note(&consumer->refresh, STELE_LEADER_NOT_AVAILABLE);
     stele_refresh__tick(&consumer->refresh, now_ms);
     if (is_of_another_topic(consumer))
         return;
@@ -391,7 +403,7 @@ void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms)
     stele_consumer__drive_resets(consumer, now_ms);
     for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next) {
         struct fetcher *fetcher = fetcher_of(at);
-        if (!fetcher->is_calling && now_ms >= fetcher->backoff.at_ms && !is_full(consumer))
+        if (!fetcher->is_calling && now_ms >= fetcher->backoff.at_ms && !is_full(consumer) && !is_starting(fetcher))
             start_fetch(fetcher, now_ms);
     }
 }
@@ -405,7 +417,8 @@ static int64_t assigned_deadline(const struct stele_consumer *consumer, const st
         return INT64_MAX;
     if (fetcher == NULL || fetcher->node != node)
         return assigned->backoff.at_ms;
-    return fetcher->is_calling ? INT64_MAX : stele_max_i64(assigned->backoff.at_ms, fetcher->backoff.at_ms);
+    return fetcher->is_calling || is_starting(fetcher) ? INT64_MAX
+                                                       : stele_max_i64(assigned->backoff.at_ms, fetcher->backoff.at_ms);
 }
 
 int64_t stele_consumer__deadline(const struct stele_client_part *part)

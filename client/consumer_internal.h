@@ -39,6 +39,7 @@ struct assigned {
     int64_t log_start, log_end; /* of the partition then */
     int64_t diverging_end;      /* where the leader's log ceases to be the one that was read; -1: it does not */
     int32_t diverging_epoch;
+    int64_t start_time; /* while `position` is -1: the time, or STELE_TIME_, whose offset is being looked up */
 };
 
 /* What is damaged stays so on one node. In a cluster another one is to lead that has it whole. */
@@ -75,6 +76,7 @@ struct stele_consumer {
     struct stele_fetch_partition *asked; /* room for a request */
     enum stele_isolation isolation;
     bool check_crcs;
+    bool follows_coordinator;   /* a topic that was created again is no failure: the coordinator revokes the old one */
     struct stele_list fetchers; /* `any` is the first */
     struct fetcher any;
     struct stele_list ready;
@@ -111,6 +113,21 @@ void stele_consumer__refetch(struct stele_consumer *consumer, struct assigned *a
 /** Asking begins again at `offset`, and what came before is forgotten. */
 void stele_consumer__restart(struct assigned *assigned, int64_t offset);
 
+/** A consumer of a topic whose id is known. It does not poll, and has no partitions until it grows. NULL: no memory. */
+STELE_MUST_CHECK struct stele_consumer *stele_consumer__open(struct stele_client *client,
+                                                             const struct stele_settings *settings, const char *topic,
+                                                             const struct stele_uuid *topic_id);
+/** Makes room for at least `partitions`. Errors: NO_MEMORY; then there are as many as could be made. */
+STELE_MUST_CHECK enum stele_err stele_consumer__grow(struct stele_consumer *consumer, int32_t partitions);
+/** Assigns a partition. `leader_epoch` is that of the record before `offset`, or -1. */
+void stele_consumer__start(struct stele_consumer *consumer, int32_t partition, int64_t offset, int32_t leader_epoch);
+
+/* records.c */
+
+/** The next record that has been fetched; does not poll. Errors: NO_MEMORY. */
+bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_view *out_record,
+                          enum stele_err *out_err);
+
 /* consumer_fetch.c */
 
 void stele_fetcher__init(struct fetcher *fetcher, struct stele_consumer *consumer, struct stele_client_node *node);
@@ -121,7 +138,13 @@ int64_t stele_consumer__deadline(const struct stele_client_part *part);
 /* consumer_reset.c */
 
 /** Errors: INVALID_CONFIG. */
-STELE_MUST_CHECK enum stele_err stele_consumer__read_reset(struct stele_consumer *consumer, struct stele_error *error);
+STELE_MUST_CHECK enum stele_err stele_consumer__read_reset(const struct stele_settings *settings,
+                                                           enum reset_to *out_reset_to, int64_t *out_age_ms,
+                                                           struct stele_error *error);
+/** Assigns a partition at a time or a STELE_TIME_ value, without polling. Its position is -1 until that is found. */
+void stele_consumer__start_at_time(struct stele_consumer *consumer, int32_t partition, int64_t time_ms);
+/** The same where auto.offset.reset says. With `none` the partition fails. */
+void stele_consumer__start_by_policy(struct stele_consumer *consumer, int32_t partition);
 /** The node says that the partition holds [log_start, log_end), and not the position. */
 void stele_consumer__out_of_range(struct stele_consumer *consumer, struct assigned *assigned, int64_t log_start,
                                   int64_t log_end);

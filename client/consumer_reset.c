@@ -62,19 +62,20 @@ static bool parse_duration(const char *text, int64_t *out_ms)
     return has_field;
 }
 
-enum stele_err stele_consumer__read_reset(struct stele_consumer *consumer, struct stele_error *error)
+enum stele_err stele_consumer__read_reset(const struct stele_settings *settings, enum reset_to *out_reset_to,
+                                          int64_t *out_age_ms, struct stele_error *error)
 {
     static const char by_duration[] = "by_duration:";
-    const char *text = stele_settings_text(consumer->settings, "auto.offset.reset");
+    const char *text = stele_settings_text(settings, "auto.offset.reset");
     if (strcmp(text, "latest") == 0)
-        consumer->reset_to = RESET_TO_LATEST;
+        *out_reset_to = RESET_TO_LATEST;
     else if (strcmp(text, "earliest") == 0)
-        consumer->reset_to = RESET_TO_EARLIEST;
+        *out_reset_to = RESET_TO_EARLIEST;
     else if (strcmp(text, "none") == 0)
-        consumer->reset_to = RESET_NEVER;
+        *out_reset_to = RESET_NEVER;
     else if (strncmp(text, by_duration, sizeof(by_duration) - 1) == 0 &&
-             parse_duration(text + sizeof(by_duration) - 1, &consumer->reset_age_ms))
-        consumer->reset_to = RESET_BY_AGE;
+             parse_duration(text + sizeof(by_duration) - 1, out_age_ms))
+        *out_reset_to = RESET_BY_AGE;
     else
         return stele_error_set(
             error, STELE_INVALID_CONFIG,
@@ -135,6 +136,7 @@ static void tell(struct stele_consumer *consumer, const struct assigned *assigne
                                 .new_offset = assigned->position,
                                 .log_start = assigned->log_start,
                                 .log_end = assigned->log_end,
+                                .topic = consumer->topic,
                                 .text = text};
     bool is_below = assigned->log_start < 0 || old < assigned->log_start;
     reset.reason = is_below ? STELE_RESET_BELOW_START : STELE_RESET_ABOVE_END;
@@ -164,7 +166,8 @@ static void finish_reset(struct stele_consumer *consumer, struct assigned *assig
     assigned->position_epoch = assigned->diverging_end >= 0 ? assigned->diverging_epoch : -1;
     assigned->backoff = (struct stele_backoff){0};
     stele_consumer__restart(assigned, offset);
-    tell(consumer, assigned, old);
+    if (old >= 0)
+        tell(consumer, assigned, old);
     assigned->diverging_end = -1;
 }
 
@@ -212,13 +215,35 @@ static void reset_done(struct stele_call *call, enum stele_err err, const struct
     }
 }
 
-static int64_t time_wanted(const struct stele_consumer *consumer, const struct assigned *assigned)
+static int64_t time_of_policy(const struct stele_consumer *consumer)
 {
-    if (assigned->resets_to_latest || consumer->reset_to == RESET_TO_LATEST)
+    if (consumer->reset_to == RESET_TO_LATEST)
         return STELE_TIME_LATEST;
     if (consumer->reset_to == RESET_TO_EARLIEST)
         return STELE_TIME_EARLIEST;
     return stele_max_i64(stele_env_wall_ms(consumer->client->env) - consumer->reset_age_ms, 0);
+}
+
+static int64_t time_wanted(const struct stele_consumer *consumer, const struct assigned *assigned)
+{
+    if (assigned->resets_to_latest)
+        return STELE_TIME_LATEST;
+    return assigned->position < 0 ? assigned->start_time : time_of_policy(consumer);
+}
+
+void stele_consumer__start_at_time(struct stele_consumer *consumer, int32_t partition, int64_t time_ms)
+{
+    stele_consumer__start(consumer, partition, -1, -1);
+    consumer->assigned[partition]->needs_reset = true;
+    consumer->assigned[partition]->start_time = time_ms;
+}
+
+void stele_consumer__start_by_policy(struct stele_consumer *consumer, int32_t partition)
+{
+    stele_consumer__start_at_time(consumer, partition, time_of_policy(consumer));
+    if (consumer->reset_to == RESET_NEVER)
+        stele_consumer__fail(consumer, consumer->assigned[partition], STELE_OFFSET_OUT_OF_RANGE,
+                             "the group has no committed offset and auto.offset.reset is none; seek to an offset");
 }
 
 static void ask(struct stele_consumer *consumer, struct assigned *assigned)

@@ -167,16 +167,23 @@ static void fill_view(const struct stele_consumer *consumer, struct stele_record
                                       .internal = record};
 }
 
+bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_view *out_record,
+                          enum stele_err *out_err)
+{
+    if (!next_record(consumer, out_err))
+        return false;
+    fill_view(consumer, out_record);
+    return true;
+}
+
 struct stele_result stele_consumer_next(struct stele_consumer *consumer, int wait_ms,
                                         struct stele_record_view *out_record)
 {
     int64_t until = 0;
     for (bool has_polled = false;; has_polled = true) {
         enum stele_err err = STELE_OK;
-        if (next_record(consumer, &err)) {
-            fill_view(consumer, out_record);
+        if (stele_consumer__take(consumer, out_record, &err))
             return stele_client__result(STELE_OK, "");
-        }
         if (err != STELE_OK)
             return stele_client__result(err, "");
         if (consumer->failure.code != 0)

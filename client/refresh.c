@@ -97,7 +97,7 @@ void stele_refresh__note(struct stele_refresh *refresh, enum stele_err err)
 static void choose_node(struct stele_refresh *refresh)
 {
     struct stele_client *client = refresh->client;
-    bool takes_turns = refresh->is_urgent && client->is_cluster;
+    bool takes_turns = refresh->is_urgent && client->is_cluster && client->node_count > 0;
     refresh->node = takes_turns ? stele_client__next_node(client) : &client->any;
     if (takes_turns && refresh->is_other_told && refresh->node == refresh->other_from)
         refresh->node = stele_client__next_node(client);

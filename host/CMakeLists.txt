@@ -2,6 +2,7 @@ stele_module(host
     SOURCES
         cache_id.c
         client_host.c
+        client_thread.c
         clock.c
         conn_limits.c
         dirty_files.c

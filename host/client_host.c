@@ -1,5 +1,6 @@
-/* The real world of libstele: a heap, a loop and sockets of its own, driven from stele_client_poll; no thread. */
+/* The real world of libstele: a heap, a loop and sockets of its own, driven from stele_client_poll. */
 #include "client/client_internal.h"
+#include "host/client_thread.h"
 #include "host/clock.h"
 #include "host/heap.h"
 #include "host/loop.h"
@@ -36,6 +37,11 @@ static void host_wait(struct stele_client_driver *handle, int64_t until_ms)
     stele_loop_run_once(driver->loop, left < 0 ? 0 : left);
 }
 
+static void host_flush(struct stele_client_driver *handle)
+{
+    stele_loop_flush(STELE_CONTAINER_OF(handle, struct host_driver, driver)->loop);
+}
+
 static void host_free(struct stele_client_driver *handle)
 {
     struct host_driver *driver = STELE_CONTAINER_OF(handle, struct host_driver, driver);
@@ -57,6 +63,8 @@ static struct host_driver *new_driver(void)
     stele_mem_init(&driver->mem, stele_heap_source(), 0);
     driver->driver.wait = host_wait;
     driver->driver.free = host_free;
+    driver->driver.flush = host_flush;
+    driver->driver.start_thread = stele_client_thread_start;
     driver->loop = stele_loop_new(&(struct stele_loop_options){.mem = &driver->mem});
     driver->tcp = driver->loop == NULL ? NULL : stele_tcp_new(driver->loop);
     if (driver->tcp == NULL) {
