@@ -13,6 +13,7 @@ stele_module(storage
         dirs/log_dirs_move.c
         dirs/log_dirs_open.c
         files/checkpoint.c
+        files/compaction_file.c
         files/election_file.c
         files/history.c
         files/identity_files.c
@@ -23,12 +24,14 @@ stele_module(storage
         inspect/explain.c
         inspect/explain_text.c
         inspect/verify.c
+        inspect/verify_compaction.c
         inspect/verify_log.c
         inspect/verify_points.c
         inspect/verify_state.c
         log/epoch_cache.c
         log/log.c
         log/log_append.c
+        log/log_compaction.c
         log/log_copy.c
         log/log_doubt.c
         log/log_extent.c
@@ -38,11 +41,14 @@ stele_module(storage
         log/log_trim.c
         log/producer_state.c
         log/recover.c
+        log/recover_compaction.c
         log/recover_files.c
         log/recover_missing.c
         log/recover_scan.c
         log/repair.c
         log/retention.c
+        log/swap.c
+        log/swap_writer.c
         log/validate.c
         segment/file_cache.c
         segment/index_file.c

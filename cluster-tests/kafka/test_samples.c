@@ -145,7 +145,7 @@ static void points_of(struct stele_log_open *open)
         assert_ok(stele_checkpoint_read(&checkpoint, vfs, dir, STELE_HIGH_WATERMARK_FILE, &error));
         (void)stele_checkpoint_get(&checkpoint, topic, partition, &open->high_watermark);
         assert_ok(stele_checkpoint_read(&checkpoint, vfs, dir, STELE_CLEANER_OFFSET_FILE, &error));
-        open->is_compacted = stele_checkpoint_get(&checkpoint, topic, partition, &ignored);
+        open->imported_gaps_below = stele_checkpoint_get(&checkpoint, topic, partition, &ignored) ? INT64_MAX : 0;
     }
     stele_checkpoint_deinit(&checkpoint);
     (void)snprintf(dir, sizeof(dir), "/%s/" STELE_CLEAN_SHUTDOWN_FILE, world.sample->set);

@@ -2,6 +2,7 @@
  *  1. An offline directory gets no checkpoint and no marker.
  *  2. A clean marker is written only after the checkpoints. */
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "storage/dirs/log_dirs_struct.h"
 #include "storage/files/resync.h"
 
@@ -236,6 +237,35 @@ static enum stele_err write_one(struct stele_log_dirs *dirs, int dir, const char
     return err;
 }
 
+/* Only Kafka and its tools read this file. It is created when a log is first cleaned, and written when it changes. */
+static enum stele_err write_cleaner_offsets(struct stele_log_dirs *dirs, int dir, const struct stele_log_points *points,
+                                            int count)
+{
+    struct stele_log_dir *log_dir = &dirs->dirs[dir];
+    struct stele_checkpoint checkpoint;
+    struct stele_stat stat;
+    char path[STELE_PATH_BYTES];
+    uint32_t crc = 1;
+    enum stele_err err = stele_path_join(path, log_dir->path, STELE_CLEANER_OFFSET_FILE);
+    stele_checkpoint_init(&checkpoint, dirs->env->mem);
+    for (int i = 0; i < count && err == STELE_OK; i++) {
+        const struct stele_log_points *point = &points[i];
+        const int64_t numbers[] = {point->partition, point->extent.cleaned_offset};
+        if (point->dir != dir || point->extent.cleaned_offset <= 0)
+            continue;
+        crc = stele_crc32c(stele_crc32c(crc, point->topic, strlen(point->topic)), numbers, sizeof(numbers));
+        err = stele_checkpoint_add(&checkpoint, point->topic, point->partition, point->extent.cleaned_offset);
+    }
+    bool is_sound = stele_checkpoint_sort(&checkpoint);
+    STELE_ASSERT(is_sound);
+    if (err == STELE_OK && crc != log_dir->cleaner_crc &&
+        (checkpoint.count > 0 || vfs_of(dirs)->ops->stat(vfs_of(dirs), path, &stat) != STELE_NOT_FOUND))
+        err = stele_checkpoint_write(&checkpoint, vfs_of(dirs), log_dir->path, STELE_CLEANER_OFFSET_FILE);
+    log_dir->cleaner_crc = err == STELE_OK ? crc : 0;
+    stele_checkpoint_deinit(&checkpoint);
+    return err;
+}
+
 enum stele_err stele_log_dirs_checkpoint(struct stele_log_dirs *dirs, const struct stele_log_points *points, int count)
 {
     static const char *const names[] = {STELE_RECOVERY_POINT_FILE, STELE_LOG_START_FILE, STELE_HIGH_WATERMARK_FILE};
@@ -243,8 +273,9 @@ enum stele_err stele_log_dirs_checkpoint(struct stele_log_dirs *dirs, const stru
     for (int dir = 0; dir < dirs->count; dir++) {
         bool is_written = !dirs->dirs[dir].is_offline;
         dirs->dirs[dir].checkpoint_err = is_written ? STELE_OK : STELE_OFFLINE;
-        for (size_t i = 0; i < STELE_ARRAY_LEN(names) && !dirs->dirs[dir].is_offline; i++) {
-            enum stele_err err = write_one(dirs, dir, names[i], points, count);
+        for (size_t i = 0; i <= STELE_ARRAY_LEN(names) && !dirs->dirs[dir].is_offline; i++) {
+            enum stele_err err = i < STELE_ARRAY_LEN(names) ? write_one(dirs, dir, names[i], points, count)
+                                                            : write_cleaner_offsets(dirs, dir, points, count);
             if (err == STELE_OK)
                 continue;
             result = err;

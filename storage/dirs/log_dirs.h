@@ -172,7 +172,7 @@ struct stele_log_points {
     struct stele_uuid topic_id;                               /* with a known `extent`: for the replica checkpoint */
     struct stele_log_extent extent;
 };
-/** Writes the three checkpoints of every live directory (job); points of no partition (a high watermark of -1) are left
+/** Writes the checkpoints of every live directory (job); points of no partition (a high watermark of -1) are left
  * out. A failure takes that directory offline, but for a full disk or lack of memory; the others are written. Returns
  * the last error. Between the condemnation of a partition and this call no points of it were taken. */
 STELE_MUST_CHECK enum stele_err stele_log_dirs_checkpoint(struct stele_log_dirs *dirs,

@@ -208,8 +208,11 @@ static enum stele_err forget_file(struct stele_log_dirs *dirs, const char *dir, 
 enum stele_err stele_log_dirs__forget_in(struct stele_log_dirs *dirs, int at, const char *topic,
                                          const struct stele_log_dirs_gone *gone)
 {
-    static const char *const names[] = {STELE_RECOVERY_POINT_FILE, STELE_LOG_START_FILE, STELE_HIGH_WATERMARK_FILE};
+    static const char *const names[] = {STELE_RECOVERY_POINT_FILE, STELE_LOG_START_FILE, STELE_HIGH_WATERMARK_FILE,
+                                        STELE_CLEANER_OFFSET_FILE};
     enum stele_err result = STELE_OK;
+    if (dirs->dirs[at].is_stale)
+        dirs->dirs[at].cleaner_crc = 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(names) && dirs->dirs[at].is_stale; i++) {
         enum stele_err err =
             dirs->dirs[at].is_offline ? STELE_OK : forget_file(dirs, dirs->dirs[at].path, names[i], topic, gone);

@@ -17,6 +17,7 @@ struct stele_log_dir {
     bool is_told_full;             /* the trace said so */
     enum stele_err checkpoint_err; /* of the last round */
     bool is_stale;                 /* its checkpoints may name partitions that are gone */
+    uint32_t cleaner_crc;          /* of the entries of cleaner-offset-checkpoint as last written; 0: not known */
     bool has_properties;
     struct stele_meta_properties properties;
     int64_t clean_epoch; /* of the marker that was taken; -1: none */

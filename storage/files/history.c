@@ -8,7 +8,7 @@
 
 enum { FILE_BYTES_MAX = 1 << 20, LINE_BYTES_MAX = 160 };
 
-static const char *const kinds[] = {"roll", "delete", "cut", "damage", "rebuild", "repair"};
+static const char *const kinds[] = {"roll", "delete", "cut", "damage", "rebuild", "repair", "clean"};
 static const char *const reason_names[STELE_REASON_COUNT] = {
 #define R(name, text) #name,
     STELE_REASONS(R)
@@ -80,8 +80,12 @@ static enum stele_err append_line(struct stele_env *env, const char *dir, const 
 enum stele_err stele_history_append(struct stele_env *env, const char *dir, const struct stele_history_event *event)
 {
     char line[LINE_BYTES_MAX];
-    int bytes = snprintf(line, sizeof(line), "%lld %s %lld %lld %s\n", (long long)event->wall_ms, kinds[event->kind],
+    int bytes = snprintf(line, sizeof(line), "%lld %s %lld %lld %s", (long long)event->wall_ms, kinds[event->kind],
                          (long long)event->offset, (long long)event->bytes, reason_names[event->reason]);
+    if (event->kind == STELE_HISTORY_CLEAN)
+        bytes += snprintf(line + bytes, sizeof(line) - (size_t)bytes, " %lld %lld", (long long)event->end_offset,
+                          (long long)event->bytes_before);
+    line[bytes++] = '\n';
     return append_line(env, dir, line, (size_t)bytes);
 }
 
@@ -128,6 +132,13 @@ static int index_of(const char *const *words, int count, const char *word, size_
     return -1;
 }
 
+static bool parse_number(struct stele_text_scan *words, int64_t *out_number)
+{
+    const char *word;
+    size_t count;
+    return stele_text_word(words, &word, &count) && stele_text_number(word, count, out_number);
+}
+
 static bool parse_line(const char *line, size_t bytes, struct stele_history_event *out_event)
 {
     struct stele_text_scan words = {.at = line, .end = line + bytes};
@@ -141,6 +152,10 @@ static bool parse_line(const char *line, size_t bytes, struct stele_history_even
     int reason = index_of(reason_names, STELE_REASON_COUNT, word[4], count[4]);
     out_event->kind = (enum stele_history_kind)kind;
     out_event->reason = (enum stele_reason)reason;
+    out_event->end_offset = out_event->bytes_before = 0;
+    if (kind == STELE_HISTORY_CLEAN &&
+        (!parse_number(&words, &out_event->end_offset) || !parse_number(&words, &out_event->bytes_before)))
+        return false;
     return kind >= 0 && reason >= 0 && stele_text_number(word[0], count[0], &out_event->wall_ms) &&
            stele_text_number(word[2], count[2], &out_event->offset) &&
            stele_text_number(word[3], count[3], &out_event->bytes);

@@ -1,6 +1,6 @@
 /* Why segments came and went: one small append-only text file beside the segments, "stele-history", a line an event:
- * wall_ms SP kind SP offset SP bytes SP reason. Kafka ignores the name (no dot). Kept short: above 1 MiB the older half
- * is dropped. */
+ * wall_ms SP kind SP offset SP bytes SP reason; a clean adds SP end_offset SP bytes_before. Kafka ignores the name (no
+ * dot). Kept short: above 1 MiB the older half is dropped. */
 #ifndef STELE_STORAGE_HISTORY_H
 #define STELE_STORAGE_HISTORY_H
 
@@ -30,7 +30,9 @@
     R(INDEX_MISSING, "index missing")                                                                                  \
     R(INDEX_WRONG, "index disagrees with the log")                                                                     \
     R(SNAPSHOT, "a snapshot of the metadata was taken")                                                                \
-    R(REPAIRED, "fetched from another replica")
+    R(REPAIRED, "fetched from another replica")                                                                        \
+    R(COMPACTED, "compacted")                                                                                          \
+    R(GAP, "the log ended in a gap that compaction left")
 
 enum stele_reason {
 #define R(name, text) STELE_REASON_##name,
@@ -46,10 +48,11 @@ enum stele_history_kind {
     STELE_HISTORY_CUT,
     STELE_HISTORY_DAMAGE,
     STELE_HISTORY_REBUILD,
-    STELE_HISTORY_REPAIR
+    STELE_HISTORY_REPAIR,
+    STELE_HISTORY_CLEAN /* a swap replaced segments */
 };
 
-/** "roll", "delete", "cut", "damage", "rebuild", "repair". */
+/** "roll", "delete", "cut", "damage", "rebuild", "repair", "clean". */
 const char *stele_history_kind_name(enum stele_history_kind kind);
 
 struct stele_history_event {
@@ -58,6 +61,7 @@ struct stele_history_event {
     int64_t offset; /* new base, deleted base, first offset cut, damaged or repaired */
     int64_t bytes;  /* of the deleted segment, the cut or the range */
     enum stele_reason reason;
+    int64_t end_offset, bytes_before; /* CLEAN: [offset, end_offset) took `bytes_before`, and now takes `bytes` */
 };
 
 /** Appends a line; not synced. A failure is returned but never fails the operation that it records. */

@@ -4,11 +4,11 @@
  *
  * Format, big-endian:
  *   u32       CRC-32C of all that follows
- *   i32       version, 0
+ *   i32       version: 0, or 1 if a log has a compaction state
  *   16 bytes  page cache id
  *   entries, ascending by topic id and partition:
  *     16 bytes topic id, i32 partition, i64 first segment base, i64 log start offset, i64 high watermark,
- *     i64 log end offset, i32 epoch */
+ *     i64 log end offset, i32 epoch; in version 1 also i64 gaps_below */
 #ifndef STELE_STORAGE_REPLICA_CHECKPOINT_H
 #define STELE_STORAGE_REPLICA_CHECKPOINT_H
 
@@ -22,6 +22,8 @@ struct stele_log_extent {
     bool is_known;
     int32_t epoch; /* of the record below the high watermark; -1: not known */
     int64_t first_base, start_offset, high_watermark, end_offset;
+    int64_t gaps_below;     /* of its compaction state, at most the high watermark; 0: none above the start */
+    int64_t cleaned_offset; /* for cleaner-offset-checkpoint; not stored in this file */
 };
 
 struct stele_replica_extent {

@@ -288,6 +288,10 @@ static void scan(struct stele_log_explain *explain)
 /* Pins what is to be read next; an empty slice: all was. */
 static enum stele_err pin_next(struct stele_log *log, struct stele_log_explain *explain)
 {
+    /* After a swap or a truncation the position may be one of another file, so the rest of that segment is left out. */
+    if (explain->scan_base >= 0 && explain->cut_count != log->cut_count)
+        explain->is_segment_read = true;
+    explain->cut_count = log->cut_count;
     for (;;) {
         struct stele_segment *seg = log->segments[stele_log__floor(log, explain->scan_base)];
         if (explain->is_segment_read || seg->base_offset < explain->scan_base) { /* the next one */

@@ -53,6 +53,7 @@ struct stele_log_explain {
     int segment_count, deleted_count;
 
     int64_t scan_base, scan_pos; /* what is read next */
+    int64_t cut_count;           /* of the log, for which scan_pos holds */
     struct stele_slice slice;    /* what `work` reads; empty: nothing is to be done */
     struct stele_file *file;
     bool is_segment_read;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SENTENCE_BYTES = 384, DAY_MS = 86400000 };
+enum { SENTENCE_BYTES = 384, SWAP_TEXT_BYTES = 176, DAY_MS = 86400000 };
 
 /* Days since 1970-01-01 to a date, by eras of 400 years that begin on the first of March. */
 static void date_of(int64_t days, int64_t *out_year, int *out_month, int *out_day)
@@ -55,7 +55,7 @@ static int64_t active_breaches_size_at(const struct stele_log_explain *explain, 
     const struct stele_described_segment *active = &explain->segments[explain->segment_count - 1];
     int64_t first_ms = active->first_timestamp >= 0 ? active->first_timestamp : explain->wall_ms;
     int64_t roll_ms = stele_min_i64(grown_at(explain, stele_max_i64(config->segment_bytes - active->bytes, 0)),
-                                    saturated_add(first_ms, config->segment_ms));
+                                    saturated_add(first_ms, stele_log_config_roll_ms(config)));
     return saturated_add(grown_at(explain, due_bytes), stele_max_i64(roll_ms - explain->wall_ms, 0));
 }
 
@@ -181,6 +181,17 @@ static void tell_rolled(struct stele_log_explain *explain)
     }
 }
 
+/* NULL: out of memory. */
+static const char *swap_text(struct stele_log_explain *explain, const struct stele_history_event *event)
+{
+    char *text = stele_arena_array(explain->arena, SWAP_TEXT_BYTES, 1);
+    if (text != NULL)
+        (void)snprintf(text, SWAP_TEXT_BYTES, "offsets %lld to %lld %s: %lld bytes became %lld",
+                       (long long)event->offset, (long long)stele_max_i64(event->end_offset, 1) - 1,
+                       stele_reason_text(event->reason), (long long)event->bytes_before, (long long)event->bytes);
+    return text;
+}
+
 static enum stele_err tell_events(struct stele_log_explain *explain)
 {
     struct stele_log_event *events = stele_arena_array(explain->arena, (size_t)explain->history_count, sizeof(*events));
@@ -194,6 +205,8 @@ static enum stele_err tell_events(struct stele_log_explain *explain)
                                              .offset = event->offset,
                                              .bytes = event->bytes,
                                              .reason = stele_reason_text(event->reason)};
+        if (event->kind == STELE_HISTORY_CLEAN && (events[i].reason = swap_text(explain, event)) == NULL)
+            return STELE_NO_MEMORY;
         if (event->kind != STELE_HISTORY_ROLL)
             continue;
         if (last_roll_ms >= 0 && event->wall_ms >= last_roll_ms)

@@ -127,6 +127,7 @@ static enum stele_err see_file(struct stele_verifying *v, const char *name, cons
 {
     const char *suffix;
     int64_t offset, epoch;
+    v->has_swap_file = v->has_swap_file || ends_with(name, ".log.swap");
     if (ends_with(name, ".deleted") || ends_with(name, ".cleaned") || ends_with(name, ".swap") ||
         ends_with(name, ".tmp") || ends_with(name, ".part")) {
         stele_verify__found(v, STELE_FINDING_CRASH, path, -1, "a leftover of a deletion, a clean or a crash");
@@ -200,7 +201,7 @@ static void begin(struct stele_verifying *v, const char *dir, const char *topic,
     v->has_next = false;
     v->has_epoch_file = v->is_epoch_file_bad = v->is_epoch_told = v->was_lost = false;
     stele_verify__points_of(v, topic, partition);
-    v->is_compacted = v->options->is_compacted || v->point[STELE_POINT_CLEANER] >= 0;
+    v->has_swap_file = false;
 }
 
 static enum stele_err read_segments(struct stele_verifying *v)
@@ -221,6 +222,10 @@ static enum stele_err verify_partition(struct stele_verifying *v, const char *di
                     kind == STELE_DIR_LIVE;
     begin(v, dir, is_named ? topic : NULL, partition);
     enum stele_err err = list(v, dir, see_file);
+    if (err == STELE_OK)
+        err = stele_verify__compaction_load(v);
+    if (err == STELE_OK)
+        err = stele_verify__compaction_list(v);
     if (err == STELE_OK)
         err = load_epochs(v);
     if (err == STELE_OK)
@@ -339,6 +344,8 @@ static enum stele_err verify_file(struct stele_verifying *v, const char *path)
     if (strcmp(suffix, ".snapshot") != 0)
         err = note_offset(v, offset, true);
     if (err == STELE_OK)
+        err = stele_verify__compaction_load(v);
+    if (err == STELE_OK)
         err = stele_verify__path(v, offset, ".snapshot", snapshot);
     if (err != STELE_OK)
         return err;
@@ -359,6 +366,7 @@ static void deinit(struct stele_verifying *v)
     stele_epoch_cache_deinit(&v->epochs);
     stele_epoch_cache_deinit(&v->file_epochs);
     stele_producers_free(v->producers);
+    stele_mem_free(mem, v->compaction.segments);
     stele_mem_free(mem, v->batches);
     stele_mem_free(mem, v->aborts);
     stele_mem_free(mem, v->bases);

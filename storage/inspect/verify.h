@@ -30,7 +30,7 @@ struct stele_verify_report {
 };
 
 struct stele_verify_options {
-    bool is_compacted; /* gaps in offsets are fine everywhere */
+    bool is_compacted; /* gaps in offsets are fine everywhere, whatever the log's compaction state says */
     void (*found)(void *arg, const struct stele_finding *finding);
     /* how far it is, after every batch: `path` is the log that is read; NULL: nobody asks */
     void (*went_on)(void *arg, const char *path, const struct stele_verify_report *so_far);

@@ -1,6 +1,7 @@
 /* Batches, and the offset and time index beside them. */
 #include "storage/files/history.h"
 #include "storage/inspect/verify_struct.h"
+#include "storage/segment/batch_order.h"
 #include "storage/segment/scan.h"
 #include "storage/segment/segment.h"
 
@@ -153,19 +154,22 @@ static void check_order(struct stele_verifying *v, const struct reading *reading
 {
     const struct stele_batch_header *header = &scanned->header;
     int64_t last = stele_batch_last_offset(header);
+    const struct stele_batch_order order = {
+        .next_offset = v->expected >= 0 ? v->expected : header->base_offset, .gaps_below = v->gaps_below, .epoch = -1};
+    const enum stele_batch_place place = stele_batch_place(&order, header);
     if (header->base_offset < reading->base)
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, scanned->pos,
                             "offset %lld is below the first one of the file", (long long)header->base_offset);
-    else if (v->expected >= 0 && header->base_offset < v->expected)
+    else if (place == STELE_BATCH_OVERLAPS)
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, scanned->pos, "offset %lld comes after %lld",
                             (long long)header->base_offset, (long long)v->expected - 1);
-    else if (v->expected >= 0 && header->base_offset > v->expected && !v->is_compacted)
+    else if (place == STELE_BATCH_LEAVES_GAP)
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, scanned->pos, "offsets %lld to %lld are missing",
                             (long long)v->expected, (long long)header->base_offset - 1);
     if (reading->next_base >= 0 && last >= reading->next_base)
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, scanned->pos,
                             "offset %lld is beyond the first one of the next file", (long long)last);
-    if (!v->is_compacted && header->record_count != (int64_t)header->last_offset_delta + 1)
+    if (header->base_offset >= v->gaps_below && header->record_count != (int64_t)header->last_offset_delta + 1)
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, scanned->pos,
                             "%d records for the offsets %lld to %lld", header->record_count,
                             (long long)header->base_offset, (long long)last);
@@ -381,9 +385,9 @@ static enum stele_err check_index(struct stele_verifying *v, int64_t base, bool 
 }
 
 /* The file's name is the offset of its first batch, but where that was compacted away. */
-static void join(struct stele_verifying *v, const struct reading *reading)
+static void join(struct stele_verifying *v, const struct reading *reading, int at)
 {
-    if (v->expected >= 0 && v->expected < reading->base && !v->is_compacted &&
+    if (v->expected >= 0 && v->expected < reading->base && !stele_verify__is_gap(v, at) &&
         v->point[STELE_POINT_START] < reading->base)
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, 0, "offsets %lld to %lld are missing",
                             (long long)v->expected, (long long)reading->base - 1);
@@ -410,7 +414,8 @@ enum stele_err stele_verify__segment(struct stele_verifying *v, int at)
         return err;
     reading.bytes = bytes;
     reading.next_base = at + 1 < v->base_count ? v->bases[at + 1] : -1;
-    join(v, &reading);
+    join(v, &reading, at);
+    stele_verify__compaction_compare(v, path, base, bytes, reading.count);
     err = stele_verify__snapshots(v, base);
     if (err == STELE_OK)
         err = read_log(v, &reading);

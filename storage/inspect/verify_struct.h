@@ -1,9 +1,11 @@
 /* The inside of verify: verify.c walks directories, verify_log.c reads batches and the indexes beside them,
- * verify_state.c replays producers and epochs, verify_points.c compares checkpoints. */
+ * verify_state.c replays producers and epochs, verify_points.c compares checkpoints, verify_compaction.c knows the
+ * legal gaps. */
 #ifndef STELE_STORAGE_VERIFY_STRUCT_H
 #define STELE_STORAGE_VERIFY_STRUCT_H
 
 #include "storage/files/checkpoint.h"
+#include "storage/files/compaction_file.h"
 #include "storage/inspect/verify.h"
 #include "storage/log/epoch_cache.h"
 #include "storage/log/producer_state.h"
@@ -68,8 +70,13 @@ struct stele_verifying {
     bool has_epoch_file, is_epoch_file_bad, is_epoch_told;
     struct stele_producers *producers;
     enum stele_verify_state state;
-    bool was_lost;  /* a batch could not be read */
-    bool is_at_end; /* of the log: only the last snapshots are left */
+    bool was_lost;                           /* a batch could not be read */
+    bool is_at_end;                          /* of the log: only the last snapshots are left */
+    struct stele_compaction_file compaction; /* all zero without one */
+    int64_t gaps_below;
+    int64_t deleted_base; /* segments up to this base were deleted on purpose */
+    bool allows_any_gap;  /* also between segments, without an entry of the state */
+    bool has_swap_file;
 
     /* of the segment */
     struct stele_seen_batch *batches;
@@ -114,6 +121,16 @@ STELE_MUST_CHECK enum stele_err stele_verify__apply(struct stele_verifying *v, i
                                                     const struct stele_control *control);
 STELE_MUST_CHECK enum stele_err stele_verify__txn_index(struct stele_verifying *v, int64_t base);
 STELE_MUST_CHECK enum stele_err stele_verify__epochs(struct stele_verifying *v);
+
+/* verify_compaction.c */
+STELE_MUST_CHECK enum stele_err stele_verify__compaction_load(struct stele_verifying *v);
+/** Compares the segments that were found with those that the state lists. */
+STELE_MUST_CHECK enum stele_err stele_verify__compaction_list(struct stele_verifying *v);
+/** `bytes` is the whole .log at `path`. */
+void stele_verify__compaction_compare(struct stele_verifying *v, const char *path, int64_t base, const uint8_t *bytes,
+                                      size_t count);
+/** Whether the offsets from v->expected up to segment `at` may be missing. */
+bool stele_verify__is_gap(const struct stele_verifying *v, int at);
 
 /* verify_points.c */
 STELE_MUST_CHECK enum stele_err stele_verify__points_load(struct stele_verifying *v, const char *dir);

@@ -17,6 +17,7 @@ enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_lo
     log->config = open->config;
     log->last_snapshot = -1;
     log->suspect_offset = -1;
+    log->compaction.state = STELE_COMPACTION_NONE;
     log->opened_point = open->recovery_point;
     log->last_flush_ms = stele_env_mono_ms(open->env);
     log->opened_ms = log->last_flush_ms;
@@ -37,12 +38,13 @@ void stele_log_free(struct stele_log *log)
     if (log == NULL)
         return;
     struct stele_mem *mem = log->env->mem;
-    STELE_ASSERT(!log->is_flushing);
+    STELE_ASSERT(!log->is_flushing && !log->is_writing_compaction && log->swap_end == 0);
     for (int i = 0; i < log->segment_count; i++)
         stele_segment_free(log->segments[i]);
     stele_mem_free(mem, log->segments);
     stele_epoch_cache_deinit(&log->epochs);
     stele_producers_free(log->producers);
+    stele_mem_free(mem, log->compaction.segments);
     stele_mem_free(mem, log->unlinks);
     stele_mem_free(mem, log->damaged);
     stele_mem_free(mem, log->headers);
@@ -66,10 +68,12 @@ static enum stele_err grow(struct stele_log *log, void **inout_array, int *inout
     return STELE_OK;
 }
 
-static enum stele_err reserve_segment(struct stele_log *log)
+enum stele_err stele_log__reserve_segments(struct stele_log *log, int more)
 {
     void *array = log->segments;
-    enum stele_err err = grow(log, &array, &log->segment_capacity, log->segment_count, sizeof(*log->segments));
+    enum stele_err err = STELE_OK;
+    while (err == STELE_OK && log->segment_count + more > log->segment_capacity)
+        err = grow(log, &array, &log->segment_capacity, log->segment_capacity, sizeof(*log->segments));
     log->segments = array;
     return err;
 }
@@ -77,7 +81,7 @@ static enum stele_err reserve_segment(struct stele_log *log)
 enum stele_err stele_log__add_segment(struct stele_log *log, struct stele_segment *seg)
 {
     STELE_ASSERT(log->segment_count == 0 || stele_log__active(log)->base_offset < seg->base_offset);
-    enum stele_err err = reserve_segment(log);
+    enum stele_err err = stele_log__reserve_segments(log, 1);
     if (err == STELE_OK)
         log->segments[log->segment_count++] = seg;
     return err;
@@ -135,15 +139,20 @@ enum stele_err stele_log__usable(const struct stele_log *log)
     return log->is_failed ? STELE_OFFLINE : log->is_closed ? STELE_CLOSED : STELE_OK;
 }
 
+enum stele_err stele_log__note_event(struct stele_log *log, const struct stele_history_event *event)
+{
+    enum stele_err err = stele_history_append(log->env, log->dir, event);
+    if (err != STELE_OK)
+        stele_trace(log->env, STELE_TRACE_CHECKPOINT_BAD, log->dir, "its history could not be written", 0, 0, 0);
+    return err;
+}
+
 static enum stele_err note(struct stele_log *log, enum stele_history_kind kind, int64_t offset, int64_t bytes,
                            enum stele_reason reason)
 {
     struct stele_history_event event = {
         .wall_ms = stele_env_wall_ms(log->env), .kind = kind, .offset = offset, .bytes = bytes, .reason = reason};
-    enum stele_err err = stele_history_append(log->env, log->dir, &event);
-    if (err != STELE_OK)
-        stele_trace(log->env, STELE_TRACE_CHECKPOINT_BAD, log->dir, "its history could not be written", 0, 0, 0);
-    return err;
+    return stele_log__note_event(log, &event);
 }
 
 void stele_log__note(struct stele_log *log, enum stele_history_kind kind, int64_t offset, int64_t bytes,
@@ -190,8 +199,7 @@ enum stele_err stele_log__write_snapshot(struct stele_log *log, int64_t offset)
     return err;
 }
 
-/* The segment's own snapshot dies with it. */
-static enum stele_err condemn_snapshot(struct stele_log *log, int64_t base_offset)
+enum stele_err stele_log__condemn_snapshot(struct stele_log *log, int64_t base_offset)
 {
     char path[STELE_PATH_BYTES], deleted[STELE_PATH_BYTES];
     enum stele_err err = snapshot_path(log, base_offset, ".snapshot", path);
@@ -242,7 +250,7 @@ enum stele_err stele_log__drop_segments(struct stele_log *log, int from, int to,
         if (err == STELE_OK)
             err = stele_segment_mark_deleted(seg);
         if (err == STELE_OK)
-            err = condemn_snapshot(log, seg->base_offset);
+            err = stele_log__condemn_snapshot(log, seg->base_offset);
         if (err == STELE_OK && one_by_one)
             err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
         if (err != STELE_OK)
@@ -282,7 +290,7 @@ enum stele_err stele_log_close(struct stele_log *log)
     enum stele_err err = stele_log__usable(log);
     if (err != STELE_OK)
         return err;
-    if (log->is_flushing)
+    if (log->is_flushing || log->is_writing_compaction || log->swap_end > 0)
         return STELE_EXISTS;
     err = settle_files(log);
     if (err != STELE_OK)
@@ -389,6 +397,11 @@ bool stele_log_is_failed(const struct stele_log *log)
     return log->is_failed;
 }
 
+int64_t stele_log_cut_count(const struct stele_log *log)
+{
+    return log->cut_count;
+}
+
 void stele_log_set_high_watermark(struct stele_log *log, int64_t offset)
 {
     int64_t bounded = stele_min_i64(offset, log->log_end_offset);
@@ -444,6 +457,8 @@ void stele_log_check(const struct stele_log *log)
     STELE_ASSERT(log->high_watermark <= log->log_end_offset);
     STELE_ASSERT(log->checkpoint_point <= log->recovery_point);
     STELE_ASSERT(log->recovery_point <= log->log_end_offset);
+    STELE_ASSERT(log->compaction.state.cleaned_offset <= log->log_end_offset);
+    STELE_ASSERT(stele_compaction_file_find(&log->compaction, stele_log__active(log)->base_offset) == NULL);
     STELE_ASSERT(stele_log__active(log)->base_offset <= log->log_end_offset);
     for (int i = 0; i < log->segment_count; i++) {
         stele_segment_check(log->segments[i]);

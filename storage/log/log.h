@@ -30,7 +30,6 @@ struct stele_log_open {
     struct stele_log_config config;
     bool is_new;              /* the caller has just made the directory: none of the log's files is there */
     bool is_unnamed;          /* the caller will sync the directory; see directory_synced */
-    bool is_compacted;        /* cleaner-offset-checkpoint names it: gaps between offsets are no damage */
     bool was_clean;           /* the log directory's clean-shutdown marker was there */
     int64_t recovery_point;   /* of its checkpoint; 0 without */
     int64_t log_start_offset; /* of its checkpoint; 0 without */
@@ -40,7 +39,10 @@ struct stele_log_open {
     int64_t written_end; /* no crash can have torn what is below: the page cache has survived; 0: not known */
     struct stele_log_extent expected; /* what the node last recorded of it */
     bool was_open;                    /* this process closed it, and recorded `expected` then */
-    bool is_replicated; /* it has other replicas, which copy no gaps: so it has none, whatever cleanup.policy says */
+    /* Of a log without a compaction state, which Kafka may have compacted: gaps below it are no damage. With 0, that
+     * holds for segments that Kafka rolled if cleanup.policy has compact and the log is not replicated. */
+    int64_t imported_gaps_below;
+    bool is_replicated; /* it has other replicas, from which it can be refilled */
     bool must_exist;    /* without any segment, fail with NOT_FOUND instead of creating one */
 };
 
@@ -64,7 +66,7 @@ void stele_log_directory_synced(struct stele_log *log);
 void stele_log_attach(struct stele_log *log, struct stele_file_cache *cache);
 /** Clean close: writes the snapshot at the end offset, seals indexes, syncs everything (facts 8.8); nothing, when it
  * was opened after one and no file of it has changed since. The log must then be freed also when this failed, but for
- * EXISTS: a flush is under way, nothing was done. */
+ * EXISTS: a flush, a swap or a write of the compaction state is under way, nothing was done. */
 STELE_MUST_CHECK enum stele_err stele_log_close(struct stele_log *log);
 /** Frees without touching a file (after close, or as a crash does). NULL is fine. No job and no slice may hold it. */
 void stele_log_free(struct stele_log *log);
@@ -91,6 +93,8 @@ const struct stele_producers *stele_log_producers(const struct stele_log *log);
 const struct stele_log_config *stele_log_config(const struct stele_log *log);
 void stele_log_set_config(struct stele_log *log, const struct stele_log_config *config);
 bool stele_log_is_failed(const struct stele_log *log);
+/** Changes whenever positions in its files become void: at every truncation and every swap. */
+int64_t stele_log_cut_count(const struct stele_log *log);
 /** A slice of it could not be read: the log is FAILED. */
 void stele_log_unreadable(struct stele_log *log);
 /** Raised by whoever knows (one node: the end offset after every append). Lower values are ignored but by truncation.
@@ -121,7 +125,8 @@ struct stele_appended {
 
 /** Appends; stamps offsets and epoch into `bytes` (facts 5.1). No sync.
  * Errors: those of stele_producers_check; RECORD_LIST_TOO_LARGE; CORRUPT_MESSAGE, OFFSET_OUT_OF_RANGE (replication:
- * batches that do not follow); IO, NO_SPACE (NO_SPACE cuts back what was written and leaves the log OPEN when the cut
+ * batches that do not follow, see log_compaction.h); EXISTS (a gap of more than 2^31 offsets while the compaction state
+ * is being written: try again); IO, NO_SPACE (NO_SPACE cuts back what was written and leaves the log OPEN when the cut
  * succeeds), OFFLINE, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_append(struct stele_log *log, const struct stele_append *append,
                                                  struct stele_appended *out);
@@ -175,7 +180,7 @@ struct stele_log_doubt {
 
     /* the log's */
     int64_t segment_base;
-    int64_t cut_count;
+    int64_t cut_count, gaps_below;
     struct stele_slice slice;
     struct stele_file *file;
     struct stele_mem *mem;
@@ -233,8 +238,8 @@ STELE_MUST_CHECK enum stele_err stele_log_offset_at(struct stele_log *log, int64
  * appended after it. Before the call the checkpointed high watermark and log start are lowered to `offset` and the
  * checkpointed recovery point to stele_log_point_after_cut, or a start after a crash would take what is missing for
  * damage. Errors: EXISTS while a flush is under way, whose files these are, unless only epochs
- * are trimmed: nothing was done, ask again after flush_end; IO, NO_SPACE, NO_MEMORY (the log is now FAILED, and its
- * points say what a checkpoint may say of it), OFFLINE. */
+ * are trimmed, and as log_compaction.h and swap.h say: nothing was done, ask again after that; IO, NO_SPACE, NO_MEMORY
+ * (the log is now FAILED, and its points say what a checkpoint may say of it), OFFLINE. */
 STELE_MUST_CHECK enum stele_err stele_log_truncate(struct stele_log *log, int64_t offset);
 /** What a truncation to `offset` makes of the checkpoint's recovery point: no more than the base of the segment that is
  * cut, whose files are in doubt until the next flush. */
@@ -257,7 +262,7 @@ STELE_MUST_CHECK enum stele_err stele_log_restart_at(struct stele_log *log, int6
  * watermark refused). */
 STELE_MUST_CHECK enum stele_err stele_log_set_start_offset(struct stele_log *log, int64_t offset);
 /** Deletes what retention says. `*out_deleted` segments were renamed; unlink_due says when they are to be unlinked.
- * While a flush is under way nothing is deleted: the next call does it. */
+ * While a flush or a swap is under way nothing is deleted: the next call does it. */
 STELE_MUST_CHECK enum stele_err stele_log_retain(struct stele_log *log, int *out_deleted);
 /** The same with only the rules of `scope`, and with `wall_ms` (Unix time) in place of the local clock. */
 STELE_MUST_CHECK enum stele_err stele_log_retain_by(struct stele_log *log, enum stele_retention_scope scope,
@@ -331,7 +336,8 @@ int64_t stele_log_suspect_offset(const struct stele_log *log);
 struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max);
 /** Whether the log still has the last committed record of `extent`, or has deleted it. True for an unknown extent. */
 bool stele_log_reaches(const struct stele_log *log, const struct stele_log_extent *extent);
-/** Whether the file of a segment is gone, or shorter than the log has written it. One stat call. */
+/** Whether the file of a segment is gone, shorter than the log has written it, or not the one that a swap wrote. One
+ * stat call as a rule. With index 0 it also checks that the compaction state is neither missing nor rolled back. */
 bool stele_log_has_lost_segment(const struct stele_log *log, int index);
 /** The same for all segments; also true if the log failed for want of any other of its files. */
 bool stele_log_has_lost_files(const struct stele_log *log);

@@ -1,6 +1,7 @@
 /* Appending and rolling (facts 4 and 5.1). Nothing is allocated for a batch; one write takes all batches of a call. */
 #include "base/check.h"
 #include "storage/log/log_struct.h"
+#include "storage/segment/batch_order.h"
 
 #include <string.h>
 
@@ -41,11 +42,15 @@ static bool is_assigned_here(enum stele_origin origin)
 /* A follower's and the metadata leader's batches carry their offsets, which must follow. */
 static enum stele_err check_given(const struct appending *a, const struct stele_batch_header *header)
 {
-    int64_t floor =
-        a->batches == 0 ? a->log->log_end_offset : stele_batch_last_offset(&a->log->headers[a->batches - 1]) + 1;
+    const struct stele_log *log = a->log;
+    const struct stele_batch_order order = {
+        .next_offset =
+            a->batches == 0 ? log->log_end_offset : stele_batch_last_offset(&log->headers[a->batches - 1]) + 1,
+        .gaps_below = log->compaction.state.gaps_below,
+        .epoch = -1};
     if (header->last_offset_delta < 0 || header->base_offset > INT64_MAX - UINT32_MAX)
         return STELE_CORRUPT_MESSAGE; /* no checksum covers the base offset, and none helps against a wrong peer */
-    if (header->base_offset < floor)
+    if (stele_batch_place(&order, header) != STELE_BATCH_FOLLOWS)
         return STELE_OFFSET_OUT_OF_RANGE;
     if (a->in->origin == STELE_ORIGIN_METADATA && header->partition_leader_epoch != a->in->leader_epoch)
         return STELE_INVALID_RECORD;
@@ -106,8 +111,8 @@ static enum stele_err take_all(struct appending *a)
     return STELE_OK;
 }
 
-static enum stele_err read_control(struct stele_env *env, const uint8_t *batch, const struct stele_batch_header *header,
-                                   struct stele_control *out_control)
+enum stele_err stele_log__read_control(struct stele_env *env, const uint8_t *batch,
+                                       const struct stele_batch_header *header, struct stele_control *out_control)
 {
     struct stele_record_walker walker;
     struct stele_record record;
@@ -140,7 +145,7 @@ static enum stele_err check_producers(struct appending *a, struct stele_duplicat
         struct stele_control *control = has_control(header) ? &log->controls[i] : NULL;
         enum stele_err err = STELE_OK;
         if (control != NULL)
-            err = read_control(log->env, at, header, control);
+            err = stele_log__read_control(log->env, at, header, control);
         if (err == STELE_OK)
             err = stele_producers_check(log->producers, header, control, a->in->origin, &is_duplicate, out_duplicate);
         if (err == STELE_OK && !is_duplicate)
@@ -151,12 +156,6 @@ static enum stele_err check_producers(struct appending *a, struct stele_duplicat
         at += header->length + STELE_BATCH_PREFIX_BYTES;
     }
     return STELE_OK;
-}
-
-static int64_t segment_ms_of(const struct stele_log_config *config)
-{
-    bool is_bounded_by_lag = config->cleanup_compact && config->max_compaction_lag_ms > 0;
-    return is_bounded_by_lag ? stele_min_i64(config->segment_ms, config->max_compaction_lag_ms) : config->segment_ms;
 }
 
 /* Why the active segment must be rolled before this append; STELE_REASON_COUNT: it need not. */
@@ -173,7 +172,7 @@ static enum stele_err roll_reason(const struct appending *a, enum stele_reason *
     *out_reason = STELE_REASON_COUNT;
     if (seg->bytes > config->segment_bytes - (int64_t)a->count && seg->bytes > 0)
         *out_reason = STELE_REASON_SIZE;
-    else if (seg->bytes > 0 && waited > segment_ms_of(config) - seg->jitter_ms)
+    else if (seg->bytes > 0 && waited > stele_log_config_roll_ms(config) - seg->jitter_ms)
         *out_reason = STELE_REASON_TIME;
     else if (seg->bytes > 0 && stele_offset_index_is_full(&seg->offsets))
         *out_reason = STELE_REASON_OFFSET_INDEX_FULL;
@@ -191,7 +190,7 @@ static void count_roll(struct stele_log *log, enum stele_reason reason)
         STELE_METRIC_ADD(metrics, log_rolls_size, 1);
     else if (reason == STELE_REASON_TIME)
         STELE_METRIC_ADD(metrics, log_rolls_time, 1);
-    else if (reason == STELE_REASON_OFFSET_RANGE)
+    else if (reason == STELE_REASON_OFFSET_RANGE || reason == STELE_REASON_GAP)
         STELE_METRIC_ADD(metrics, log_rolls_offset, 1);
     else if (reason == STELE_REASON_RETENTION_ALL)
         STELE_METRIC_ADD(metrics, log_rolls_retention, 1);
@@ -288,6 +287,16 @@ enum stele_err stele_log_roll(struct stele_log *log, enum stele_reason reason)
     return settle(log, roll_to(log, log->log_end_offset, reason), "a roll that failed");
 }
 
+enum stele_err stele_log__roll_over_gap(struct stele_log *log, int64_t base_offset, enum stele_reason reason)
+{
+    enum stele_err err = stele_log__record_gap(log, base_offset);
+    if (err == STELE_OK)
+        err = settle(log, roll_to(log, base_offset, reason), "a roll that failed");
+    if (err == STELE_OK)
+        stele_producers_set_map_end(log->producers, base_offset);
+    return err;
+}
+
 enum stele_err stele_log_roll_if_old(struct stele_log *log, bool *out_rolled)
 {
     int64_t first = -1;
@@ -302,7 +311,7 @@ enum stele_err stele_log_roll_if_old(struct stele_log *log, bool *out_rolled)
     if (err != STELE_OK)
         return settle(log, err, "a segment that cannot be read");
     /* Both the records' time and the segment's own age must say so: an old record just written is no idle segment. */
-    int64_t now = stele_env_wall_ms(log->env), limit = segment_ms_of(&log->config) - seg->jitter_ms;
+    int64_t now = stele_env_wall_ms(log->env), limit = stele_log_config_roll_ms(&log->config) - seg->jitter_ms;
     int64_t since = stele_max_i64(first >= 0 ? first : seg->created_ms, seg->created_ms);
     if (now - since <= limit)
         return STELE_OK;
@@ -323,14 +332,17 @@ static enum stele_err reserve_epochs(struct appending *a)
     return stele_epoch_cache_reserve(&a->log->epochs, changes);
 }
 
+/* A log that starts in a gap has no earlier epoch that the gap could belong to. */
 static void assign_epochs(struct appending *a)
 {
     for (int i = 0; i < a->batches; i++) {
         const struct stele_batch_header *header = &a->log->headers[i];
         if (header->partition_leader_epoch < 0)
             continue;
-        enum stele_err err =
-            stele_epoch_cache_assign(&a->log->epochs, header->partition_leader_epoch, header->base_offset);
+        const bool is_first = i == 0 && a->log->epochs.count == 0 && stele_log_bytes(a->log) == (int64_t)a->count;
+        enum stele_err err = stele_epoch_cache_assign(
+            &a->log->epochs, header->partition_leader_epoch,
+            is_first ? stele_min_i64(a->log->log_start_offset, header->base_offset) : header->base_offset);
         STELE_ASSERT(err == STELE_OK); /* there is room */
     }
 }
@@ -393,10 +405,14 @@ static enum stele_err reserve_txns(struct appending *a)
     return markers == 0 ? STELE_OK : stele_txn_index_reserve(&stele_log__active(a->log)->txns, markers);
 }
 
+/* A new segment begins at the log end offset, also before a gap, so that recovery can tell whether the previous one is
+ * whole. Only a gap that its indexes cannot span lies between two segments, and is recorded in the compaction state. */
 static enum stele_err roll_when_due(struct appending *a)
 {
     enum stele_reason reason;
-    int64_t base_offset = stele_max_i64(a->log->headers[0].base_offset, a->log->log_end_offset);
+    const int64_t base_offset = a->log->log_end_offset;
+    if (stele_batch_last_offset(&a->log->headers[a->batches - 1]) - base_offset > INT32_MAX)
+        return stele_log__roll_over_gap(a->log, a->log->headers[0].base_offset, STELE_REASON_OFFSET_RANGE);
     enum stele_err err = stele_segment_activate(stele_log__active(a->log));
     if (err == STELE_OK)
         err = roll_reason(a, &reason);

@@ -1,6 +1,7 @@
 /* Batches that a reader or another replica could not use, looked at where they lie. */
 #include "base/check.h"
 #include "storage/log/log_struct.h"
+#include "storage/segment/batch_order.h"
 #include "storage/segment/scan.h"
 
 /* Also the batches before it since an entry of the index: an offset or an epoch that rotted is told by its neighbours
@@ -25,8 +26,12 @@ static enum stele_err pin(struct stele_segment *seg, int64_t pos, const struct s
 enum stele_err stele_log_doubt_begin(struct stele_log *log, int64_t offset, struct stele_log_doubt *out_doubt)
 {
     struct stele_batch_header header;
-    struct stele_log_doubt doubt = {
-        .offset = offset, .bad_pos = -1, .first_offset = -1, .cut_count = log->cut_count, .mem = log->env->mem};
+    struct stele_log_doubt doubt = {.offset = offset,
+                                    .bad_pos = -1,
+                                    .first_offset = -1,
+                                    .cut_count = log->cut_count,
+                                    .gaps_below = log->compaction.state.gaps_below,
+                                    .mem = log->env->mem};
     int64_t pos = 0;
     enum stele_err err = stele_log__usable(log);
     if (err != STELE_OK)
@@ -35,6 +40,11 @@ enum stele_err stele_log_doubt_begin(struct stele_log *log, int64_t offset, stru
         return STELE_END;
     int at = stele_log__floor(log, offset);
     err = stele_log__find(log, at, offset, &pos, &header);
+    /* A read that starts in the gap after a segment is served from a later one. */
+    while (err == STELE_END && at + 1 < log->segment_count && log->segments[at + 1]->base_offset <= doubt.gaps_below) {
+        doubt.offset = log->segments[++at]->base_offset;
+        err = stele_log__find(log, at, doubt.offset, &pos, &header);
+    }
     if (err == STELE_CORRUPT)
         return stele_log__report_damage(log, log->segments[at], offset, pos);
     if (err == STELE_OK) {
@@ -54,8 +64,8 @@ void stele_log_doubt_work(struct stele_log_doubt *doubt)
 {
     struct stele_scan scan;
     struct stele_scanned batch;
-    int64_t next = doubt->segment_base;
-    int32_t epoch = -1;
+    /* What precedes the first batch is not known, so it may begin anywhere in the segment. */
+    struct stele_batch_order order = {.next_offset = doubt->segment_base, .gaps_below = INT64_MAX, .epoch = -1};
     stele_scan_init(&scan, doubt->mem);
     enum stele_err err =
         stele_scan_start(&scan, doubt->file, doubt->slice.pos, doubt->slice.pos + (int64_t)doubt->slice.bytes);
@@ -63,14 +73,17 @@ void stele_log_doubt_work(struct stele_log_doubt *doubt)
         doubt->bad_pos = scan.pos;
         err = stele_scan_next(&scan, &batch);
         if (err == STELE_CORRUPT && doubt->bad_pos > doubt->slice.pos)
-            doubt->first_offset = next;
+            doubt->first_offset = order.next_offset;
         if (err != STELE_OK)
             break;
-        if (batch.header.base_offset < next ||
-            (batch.header.partition_leader_epoch >= 0 && batch.header.partition_leader_epoch < epoch))
+        const enum stele_batch_place place = stele_batch_place(&order, &batch.header);
+        if (place == STELE_BATCH_LEAVES_GAP)
+            doubt->first_offset = order.next_offset;
+        if (place != STELE_BATCH_FOLLOWS)
             err = STELE_CORRUPT;
-        next = stele_batch_last_offset(&batch.header) + 1;
-        epoch = batch.header.partition_leader_epoch;
+        order = (struct stele_batch_order){.next_offset = stele_batch_last_offset(&batch.header) + 1,
+                                           .gaps_below = doubt->gaps_below,
+                                           .epoch = batch.header.partition_leader_epoch};
     }
     stele_scan_deinit(&scan);
     doubt->err = err == STELE_END ? STELE_OK : err;
@@ -87,6 +100,8 @@ static enum stele_err measure(struct stele_log *log, int at, const struct stele_
     if (err != STELE_OK)
         return err == STELE_CORRUPT ? STELE_END : err;
     int64_t first_offset = doubt->first_offset >= 0 ? doubt->first_offset : header.base_offset;
+    if (first_offset <= doubt->gaps_below) /* with the gap before it, from which reads lead here */
+        first_offset = stele_log__gap_start(log, stele_min_i64(first_offset, doubt->offset));
     struct stele_damaged_range range = {.first_offset = stele_max_i64(first_offset, log->log_start_offset),
                                         .segment_base = seg->base_offset,
                                         .pos = doubt->bad_pos,

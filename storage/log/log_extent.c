@@ -11,6 +11,11 @@ struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t of
         extent.first_base = stele_min_i64(extent.first_base, log->segments[0]->base_offset);
     if (extent.high_watermark > extent.start_offset && log->damaged_count == 0)
         extent.epoch = stele_epoch_cache_epoch_at(&log->epochs, extent.high_watermark - 1);
+    const struct stele_compaction *state = &log->compaction.state;
+    const int64_t gaps_below = stele_min_i64(state->gaps_below, extent.high_watermark);
+    if (stele_log__has_compaction_file(log) && gaps_below > extent.start_offset)
+        extent.gaps_below = gaps_below;
+    extent.cleaned_offset = stele_min_i64(state->cleaned_offset, extent.high_watermark);
     return extent;
 }
 
@@ -22,12 +27,26 @@ bool stele_log_reaches(const struct stele_log *log, const struct stele_log_exten
            stele_epoch_cache_epoch_at(&log->epochs, extent->high_watermark - 1) == extent->epoch;
 }
 
+/* Two cleans of the same keys often leave files of the same size, so another modification time makes it look inside. */
+static bool is_replaced(const struct stele_log *log, const struct stele_segment *seg, const struct stele_stat *stat)
+{
+    const struct stele_compacted_segment *entry = stele_compaction_file_find(&log->compaction, seg->base_offset);
+    if (entry == NULL || (stat->bytes == seg->bytes && stat->mtime_ms == seg->mtime_ms))
+        return false;
+    if (entry->next_offset <= log->log_start_offset || stele_log__is_damaged(log, entry->next_offset - 1))
+        return false; /* nobody reads it, or it is known */
+    return stele_compacted_segment_check(log->env->vfs, stele_cached_file_path(seg->file), entry) == STELE_CORRUPT;
+}
+
 bool stele_log_has_lost_segment(const struct stele_log *log, int index)
 {
     const struct stele_segment *seg = stele_log_segment(log, index);
     struct stele_stat stat;
     enum stele_err err = log->env->vfs->ops->stat(log->env->vfs, stele_cached_file_path(seg->file), &stat);
-    return err == STELE_NOT_FOUND || (err == STELE_OK && stat.bytes < seg->bytes);
+    if (err == STELE_NOT_FOUND || (err == STELE_OK && (stat.bytes < seg->bytes || is_replaced(log, seg, &stat))))
+        return true;
+    return index == 0 && log->compaction.generation > 0 && !log->is_writing_compaction &&
+           stele_compaction_file_is_lost(log->env, log->dir, log->compaction.generation);
 }
 
 bool stele_log_has_lost_files(const struct stele_log *log)

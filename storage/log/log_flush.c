@@ -11,7 +11,8 @@ struct stele_log_flush {
     struct stele_env *env;
     char *dir; /* the log's: a log outlives its flush */
     int64_t target, begun_us;
-    int first_segment, segment_count;
+    int64_t first_base, last_base; /* of the pinned segments; a swap may change their indexes in the log */
+    int segment_count;
     struct stele_segment_sync *segments;
     int64_t *snapshots; /* of segments made since the last flush */
     int snapshot_count;
@@ -43,7 +44,7 @@ static enum stele_err pin_segments(struct stele_log *log, struct stele_log_flush
     if (flush->segments == NULL || flush->snapshots == NULL)
         return STELE_NO_MEMORY;
     flush->sync_dir = log->has_new_names || count > 1;
-    flush->first_segment = first;
+    flush->first_base = log->segments[first]->base_offset;
     for (int at = first; at < log->segment_count; at++) {
         if (at > first)
             flush->snapshots[flush->snapshot_count++] = log->segments[at]->base_offset;
@@ -58,6 +59,7 @@ static enum stele_err pin_segments(struct stele_log *log, struct stele_log_flush
         if (err != STELE_OK)
             return err;
         flush->segment_count++;
+        flush->last_base = log->segments[at]->base_offset;
     }
     return STELE_OK;
 }
@@ -68,6 +70,13 @@ static int segments_allowed(const struct stele_log *log)
     if (log->cache == NULL)
         return UNCACHED_SEGMENTS_MAX;
     return (stele_file_cache_room(log->cache) / SEGMENT_FILES + 1) / 2;
+}
+
+static void mark_unsynced(struct stele_log *log, const struct stele_log_flush *flush, bool is_unsynced)
+{
+    const int last = stele_log__floor(log, flush->last_base);
+    for (int at = stele_log__floor(log, flush->first_base); at <= last; at++)
+        log->segments[at]->is_unsynced = is_unsynced;
 }
 
 static enum stele_err begin(struct stele_log *log, int segments_max, struct stele_log_flush **out_flush)
@@ -95,8 +104,7 @@ static enum stele_err begin(struct stele_log *log, int segments_max, struct stel
     }
     if (flush->epochs != NULL)
         log->epochs.is_dirty = false;
-    for (int i = 0; i < flush->segment_count; i++)
-        log->segments[flush->first_segment + i]->is_unsynced = false;
+    mark_unsynced(log, flush, false);
     log->has_new_names = false;
     log->is_flushing = true;
     *out_flush = flush;
@@ -180,8 +188,7 @@ void stele_log_flush_end(struct stele_log *log, struct stele_log_flush *flush, e
         stele_log__raise_checkpoint_point(log);
     } else if (flush->lacks_room) { /* the old file is there still, and no sync failed but that of its successor */
         log->epochs.is_dirty = true;
-        for (int i = 0; i < flush->segment_count; i++) /* the next flush finds their snapshots by this */
-            log->segments[flush->first_segment + i]->is_unsynced = true;
+        mark_unsynced(log, flush, true); /* the next flush finds their snapshots by this */
         log->has_new_names = log->has_new_names || flush->sync_dir;
     } else {
         (void)stele_log__fail(log, result, "a sync that failed");

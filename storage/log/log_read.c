@@ -1,6 +1,7 @@
 /* Reads and aborted transactions (facts 5.3). */
 #include "base/check.h"
 #include "storage/log/log_struct.h"
+#include "storage/segment/batch_order.h"
 #include "storage/segment/scan.h"
 
 enum {
@@ -134,6 +135,19 @@ bool stele_log_is_warm(const struct stele_log *log, int64_t offset)
     return age_ms >= 0 && age_ms < WARM_MS;
 }
 
+/* The segment in which a read of `offset` finds its first batch, as far as that is known without reading. */
+static int first_to_read(const struct stele_log *log, int64_t offset)
+{
+    int at = stele_log__floor(log, offset);
+    for (; at + 1 < log->segment_count; at++) {
+        const struct stele_compacted_segment *gap = stele_compaction_file_gap(
+            &log->compaction, log->segments[at]->base_offset, -1, log->segments[at + 1]->base_offset);
+        if (gap == NULL || stele_max_i64(offset, gap->base_offset) < gap->end_offset)
+            break;
+    }
+    return at;
+}
+
 enum stele_err stele_log_locate(struct stele_log *log, int64_t offset, size_t max_bytes, struct stele_slice *out_slice)
 {
     struct stele_segment_range range = {.bytes = 0};
@@ -141,7 +155,7 @@ enum stele_err stele_log_locate(struct stele_log *log, int64_t offset, size_t ma
     *out_slice = (struct stele_slice){.file = NULL};
     if (err != STELE_OK || offset < log->log_start_offset || offset >= log->log_end_offset)
         return err;
-    struct stele_segment *seg = log->segments[stele_log__floor(log, offset)];
+    struct stele_segment *seg = log->segments[first_to_read(log, offset)];
     err = stele_segment_range_of(seg, offset, (int64_t)stele_min_size(max_bytes, INT32_MAX), &range);
     if (err == STELE_OK)
         err = stele_log__pin_range(seg, &range, out_slice);
@@ -226,6 +240,15 @@ static enum stele_err claims_others(struct stele_log *log, int at, int64_t pos, 
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
 }
 
+/* Whether the batch that a find returned leaves an illegal gap after the offset that was wanted. */
+static bool skips_offsets(const struct stele_log *log, int at, int64_t offset, const struct stele_batch_header *header)
+{
+    const struct stele_batch_order order = {.next_offset = stele_max_i64(offset, log->segments[at]->base_offset),
+                                            .gaps_below = log->compaction.state.gaps_below,
+                                            .epoch = -1};
+    return stele_batch_place(&order, header) == STELE_BATCH_LEAVES_GAP;
+}
+
 enum stele_err stele_log__find(struct stele_log *log, int at, int64_t offset, int64_t *out_pos,
                                struct stele_batch_header *out_header)
 {
@@ -235,11 +258,20 @@ enum stele_err stele_log__find(struct stele_log *log, int at, int64_t offset, in
     enum stele_err err = stele_segment_find(log->segments[at], offset, out_pos, out_header);
     if (err == STELE_OK && out_header->base_offset < offset)
         err = claims_others(log, at, *out_pos, out_header, &claims);
-    /* A gap is of a compacted log, or a size that rotted led over what is there. */
-    bool is_gap = err == STELE_OK && out_header->base_offset > offset;
-    if (err == STELE_CORRUPT || claims || is_gap)
+    /* A corrupt size may have led over batches that are there. */
+    if (err == STELE_CORRUPT || claims || (err == STELE_OK && skips_offsets(log, at, offset, out_header)))
         err = find_behind(log, at, offset, out_pos, out_header);
-    return err;
+    return err == STELE_OK && skips_offsets(log, at, offset, out_header) ? STELE_CORRUPT : err;
+}
+
+/* A read that starts in a gap must not skip a damaged range on its way to the next batch. */
+static bool passes_damage(const struct stele_log *log, int64_t from, int64_t to)
+{
+    for (int i = 0; i < log->damaged_count; i++) {
+        if (log->damaged[i].first_offset > from && log->damaged[i].first_offset < to)
+            return true;
+    }
+    return false;
 }
 
 enum stele_err stele_log_read(struct stele_log *log, const struct stele_read *read, struct stele_slice *out_slice)
@@ -258,8 +290,10 @@ enum stele_err stele_log_read(struct stele_log *log, const struct stele_read *re
         struct stele_batch_header header;
         int64_t pos = 0;
         if (log->segments[at]->base_offset >= read->bound)
-            return STELE_OK;
-        err = stele_log__find(log, at, read->offset, &pos, &header);
+            break;
+        err = log->segments[at]->bytes == 0 ? STELE_END : stele_log__find(log, at, read->offset, &pos, &header);
+        if (err == STELE_OK && passes_damage(log, read->offset, header.base_offset))
+            return STELE_DAMAGED_RANGE;
         if (err == STELE_OK)
             return stele_log__settle_read(log, make_slice(log, at, read, pos, &header, out_slice));
         if (err == STELE_CORRUPT)
@@ -267,7 +301,7 @@ enum stele_err stele_log_read(struct stele_log *log, const struct stele_read *re
         if (err != STELE_END)
             return stele_log__settle_read(log, err);
     }
-    return STELE_OK;
+    return passes_damage(log, read->offset, read->bound) ? STELE_DAMAGED_RANGE : STELE_OK;
 }
 
 void stele_slice_release(struct stele_slice *slice)

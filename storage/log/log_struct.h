@@ -2,7 +2,7 @@
 #ifndef STELE_STORAGE_LOG_STRUCT_H
 #define STELE_STORAGE_LOG_STRUCT_H
 
-#include "storage/log/log.h"
+#include "storage/log/log_compaction.h"
 
 struct stele_unlink_due {
     int64_t base_offset, next_offset, bytes;
@@ -37,7 +37,11 @@ struct stele_log {
     bool is_first_unnamed; /* the first and only segment's name is perhaps the page cache's alone */
     int64_t last_flush_ms; /* monotonic */
 
-    int64_t cut_count; /* truncations: what a step-wise lookup knows from before is void */
+    struct stele_compaction_file compaction;
+    bool is_writing_compaction; /* an update or the commit of a swap is under way */
+    int64_t swap_end;           /* end offset of the open swap; 0: none */
+
+    int64_t cut_count; /* truncations and swaps: what a step-wise lookup knows from before is void */
 
     struct stele_unlink_due *unlinks; /* renamed files that wait, oldest first */
     int unlink_count, unlink_capacity;
@@ -55,6 +59,8 @@ struct stele_log {
 STELE_MUST_CHECK enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_log **out_log);
 /** Puts a segment at the end; its base is above the others. It is the log's on success. */
 STELE_MUST_CHECK enum stele_err stele_log__add_segment(struct stele_log *log, struct stele_segment *seg);
+/** Room for `more` segments. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log__reserve_segments(struct stele_log *log, int more);
 STELE_MUST_CHECK enum stele_err stele_log__add_damaged(struct stele_log *log, const struct stele_damaged_range *range);
 /** To what the recovery point and the files not yet synced below it allow (log_flush.c). */
 void stele_log__raise_checkpoint_point(struct stele_log *log);
@@ -78,6 +84,9 @@ static inline void stele_log__touch(struct stele_log *log)
 /** Writes a line of history; a failure of it is not the operation's. */
 void stele_log__note(struct stele_log *log, enum stele_history_kind kind, int64_t offset, int64_t bytes,
                      enum stele_reason reason);
+STELE_MUST_CHECK enum stele_err stele_log__note_event(struct stele_log *log, const struct stele_history_event *event);
+/** Renames the producer snapshot of a segment that goes to *.deleted; OK when there is none. */
+STELE_MUST_CHECK enum stele_err stele_log__condemn_snapshot(struct stele_log *log, int64_t base_offset);
 /** Renames the files of segments [from, to) and forgets them; they are unlinked after file.delete.delay.ms. */
 STELE_MUST_CHECK enum stele_err stele_log__drop_segments(struct stele_log *log, int from, int to,
                                                          const enum stele_reason *reasons);
@@ -97,5 +106,33 @@ STELE_MUST_CHECK enum stele_err stele_log__pin_range(struct stele_segment *seg, 
                                                      struct stele_slice *out);
 /** Replays producer state up to `offset` from the newest snapshot at or below it and the batches after. */
 STELE_MUST_CHECK enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset);
+/** The first record of a whole control batch that has one. */
+STELE_MUST_CHECK enum stele_err stele_log__read_control(struct stele_env *env, const uint8_t *batch,
+                                                        const struct stele_batch_header *header,
+                                                        struct stele_control *out_control);
+/** Rolls to a base above the log end offset. Errors: as stele_log_skip_to. */
+STELE_MUST_CHECK enum stele_err stele_log__roll_over_gap(struct stele_log *log, int64_t base_offset,
+                                                         enum stele_reason reason);
+
+/* log_compaction.c */
+
+/** Whether the log has a state file, or should have one. */
+bool stele_log__has_compaction_file(const struct stele_log *log);
+/** The next generation of the state, without the deleted segments and with room for `more` entries. The caller frees
+ * its entries unless the log adopts it. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log__compaction_copy(const struct stele_log *log, int more,
+                                                           struct stele_compaction_file *out_file);
+/** Makes `file` the log's state and takes its entries. */
+void stele_log__compaction_adopt(struct stele_log *log, struct stele_compaction_file *file);
+/** Records durably that the active segment ends in a gap up to `next_offset`. */
+STELE_MUST_CHECK enum stele_err stele_log__record_gap(struct stele_log *log, int64_t next_offset);
+/** Where the recorded gaps between segments begin that lead up to `offset`; `offset` if there are none. */
+int64_t stele_log__gap_start(const struct stele_log *log, int64_t offset);
+/** Around a truncation or a restart. They write the state only if it changes, and block then. */
+STELE_MUST_CHECK enum stele_err stele_log__compaction_before_cut(struct stele_log *log, int64_t offset,
+                                                                 bool *out_ends_in_gap);
+STELE_MUST_CHECK enum stele_err stele_log__compaction_after_cut(struct stele_log *log, int64_t offset);
+STELE_MUST_CHECK enum stele_err stele_log__compaction_before_restart(struct stele_log *log);
+STELE_MUST_CHECK enum stele_err stele_log__compaction_after_restart(struct stele_log *log);
 
 #endif

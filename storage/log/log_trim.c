@@ -163,7 +163,7 @@ enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
     enum stele_err err = stele_log__usable(log);
     if (err != STELE_OK)
         return err;
-    if (log->is_flushing)
+    if (log->is_flushing || log->is_writing_compaction || log->swap_end > 0)
         return STELE_EXISTS;
     stele_log__touch(log);
     /* Tells recovery, before a segment of the new life is there, that deletions told of before are no longer true. */
@@ -171,12 +171,16 @@ enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
     bool must_know = offset < log->log_start_offset || log->damaged_count > 0;
     err = stele_history_sync(log->env, log->dir);
     if (err == STELE_OK || (!must_know && err != STELE_IO))
+        err = stele_log__compaction_before_restart(log);
+    if (err == STELE_OK)
         err = replace_all(log, offset);
     if (err == STELE_OK)
         err = log->env->vfs->ops->list(log->env->vfs, log->dir, see_name, &search);
     /* The recovery point is to be the new start: nothing from below it may come back. */
     if (err == STELE_OK)
         err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
+    if (err == STELE_OK)
+        err = stele_log__compaction_after_restart(log);
     if (err != STELE_OK) {
         log->log_start_offset = stele_min_i64(log->log_start_offset, offset);
         log->recovery_point = log->checkpoint_point = log->log_start_offset;
@@ -268,7 +272,10 @@ static enum stele_err cut_files(struct stele_log *log, int64_t offset)
     enum stele_reason reason = STELE_REASON_TRUNCATED;
     int count = log->segment_count;
     enum stele_err err = STELE_OK;
-    while (log->segment_count > 1 && stele_log__active(log)->base_offset >= offset && err == STELE_OK)
+    /* A compacted segment must not become the active one: the segment that begins at `offset` is emptied instead. */
+    const bool keeps_base = offset <= stele_max_i64(log->compaction.state.gaps_below, log->swap_end);
+    const int64_t dropped_from = keeps_base ? offset + 1 : offset;
+    while (log->segment_count > 1 && stele_log__active(log)->base_offset >= dropped_from && err == STELE_OK)
         err = stele_log__drop_segments(log, log->segment_count - 1, log->segment_count, &reason);
     struct stele_segment *seg = stele_log__active(log);
     int64_t before = seg->bytes;
@@ -279,7 +286,10 @@ static enum stele_err cut_files(struct stele_log *log, int64_t offset)
 
 static enum stele_err cut(struct stele_log *log, int64_t offset)
 {
-    enum stele_err err = note_cut(log, offset);
+    bool ends_in_gap = false;
+    enum stele_err err = stele_log__compaction_before_cut(log, offset, &ends_in_gap);
+    if (err == STELE_OK)
+        err = note_cut(log, offset);
     if (err == STELE_OK)
         err = cut_files(log, offset);
     if (err != STELE_OK)
@@ -303,7 +313,9 @@ static enum stele_err cut(struct stele_log *log, int64_t offset)
         log->suspect_offset = -1;
     err = stele_log__rebuild_producers(log, offset);
     if (err == STELE_OK)
-        err = roll_behind_hole(log, offset, is_damaged);
+        err = ends_in_gap ? stele_log_roll(log, STELE_REASON_GAP) : roll_behind_hole(log, offset, is_damaged);
+    if (err == STELE_OK)
+        err = stele_log__compaction_after_cut(log, offset);
     STELE_METRIC_ADD(log->env->metrics, log_truncations, 1);
     stele_trace(log->env, STELE_TRACE_LOG_TRUNCATED, log->name, stele_reason_text(STELE_REASON_TRUNCATED), offset, 0,
                 0);
@@ -322,7 +334,7 @@ enum stele_err stele_log_truncate(struct stele_log *log, int64_t offset)
     if (offset < log->segments[0]->base_offset)
         return stele_log_restart_at(log, offset);
     stele_log__touch(log);
-    if (log->is_flushing)
+    if (log->is_flushing || log->is_writing_compaction || offset < log->swap_end)
         return STELE_EXISTS;
     int64_t point = stele_log_point_after_cut(log, offset);
     err = cut(log, offset);
@@ -439,7 +451,7 @@ enum stele_err stele_log_retain_by(struct stele_log *log, enum stele_retention_s
 {
     enum stele_err err = stele_log__usable(log);
     *out_deleted = 0;
-    if (err != STELE_OK || log->is_flushing)
+    if (err != STELE_OK || log->is_flushing || log->swap_end > 0)
         return err;
     size_t count = (size_t)log->segment_count;
     struct stele_mem *mem = log->env->mem;

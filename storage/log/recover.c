@@ -114,6 +114,18 @@ static void note_deletion(struct stele_recovery *rec, int64_t offset)
     }
 }
 
+/* The files that earlier lines told of in this range are gone. */
+static void note_swap(struct stele_recovery *rec, const struct stele_history_event *event)
+{
+    int kept = 0;
+    for (int i = 0; i < rec->hint_count; i++) {
+        if (rec->hints[i].offset < event->offset || rec->hints[i].offset >= event->end_offset)
+            rec->hints[kept++] = rec->hints[i];
+    }
+    rec->hint_count = kept;
+    rec->cleaned_to = stele_max_i64(rec->cleaned_to, event->end_offset);
+}
+
 bool stele_recovery_is_front_deletion(const struct stele_history_event *event)
 {
     return event->kind == STELE_HISTORY_DELETE &&
@@ -130,6 +142,10 @@ static void note_event(void *arg, const struct stele_history_event *event)
         note_repair(rec, event);
     else if (event->kind == STELE_HISTORY_CUT)
         note_cut(rec, event->offset, event->reason);
+    else if (event->kind == STELE_HISTORY_CLEAN)
+        note_swap(rec, event);
+    else if (event->kind == STELE_HISTORY_ROLL)
+        rec->first_roll = stele_min_i64(rec->first_roll, event->offset);
     else if (stele_recovery_is_front_deletion(event))
         note_deletion(rec, event->offset);
 }
@@ -611,6 +627,28 @@ static enum stele_err new_segment(struct stele_recovery *rec, int64_t base_offse
     return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "a new segment cannot be made");
 }
 
+static enum stele_err roll_at(struct stele_recovery *rec, int64_t base_offset, enum stele_reason reason)
+{
+    struct stele_log *log = rec->log;
+    struct stele_segment *last = stele_log__active(log);
+    enum stele_err err = stele_segment_seal(last);
+    if (err != STELE_OK)
+        return stele_recovery_fail(rec, err, last, "it cannot be sealed");
+    err = new_segment(rec, base_offset);
+    if (err != STELE_OK)
+        return err;
+    if (reason == STELE_REASON_DAMAGE)
+        STELE_METRIC_ADD(rec->env->metrics, log_rolls_damage, 1);
+    else
+        STELE_METRIC_ADD(rec->env->metrics, log_rolls_offset, 1);
+    stele_trace(rec->env, STELE_TRACE_LOG_ROLLED, rec->open->name, stele_reason_text(reason), rec->end, 0, 0);
+    stele_log__note(log, STELE_HISTORY_ROLL, rec->end, last->bytes, reason);
+    err = stele_log__write_snapshot(log, rec->end);
+    if (err == STELE_OK)
+        stele_producers_set_map_end(log->producers, rec->end);
+    return err;
+}
+
 /* The log ends before offsets that were acknowledged, or in damage: what is missing is a damaged range, and the log
  * goes on behind it, so that no offset is given out twice. */
 static enum stele_err go_on_after_damage(struct stele_recovery *rec)
@@ -625,29 +663,17 @@ static enum stele_err go_on_after_damage(struct stele_recovery *rec)
     if (range.last_offset < range.first_offset)
         range.last_offset = range.first_offset; /* bytes that name no offset: one at least is lost to them */
     enum stele_err err = stele_recovery_damage(rec, last, &range);
-    if (err == STELE_OK)
-        err = stele_segment_seal(log->segments[last]);
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, log->segments[last], "it cannot be closed behind its damage");
-    err = new_segment(rec, range.last_offset + 1);
-    if (err == STELE_OK) {
-        STELE_METRIC_ADD(rec->env->metrics, log_rolls_damage, 1);
-        stele_trace(rec->env, STELE_TRACE_LOG_ROLLED, rec->open->name, stele_reason_text(STELE_REASON_DAMAGE), rec->end,
-                    0, 0);
-        stele_log__note(log, STELE_HISTORY_ROLL, rec->end, log->segments[last]->bytes, STELE_REASON_DAMAGE);
-    }
-    if (err == STELE_OK)
-        err = stele_log__write_snapshot(log, rec->end);
-    if (err == STELE_OK)
-        stele_producers_set_map_end(log->producers, rec->end);
-    return err;
+    return roll_at(rec, range.last_offset + 1, STELE_REASON_DAMAGE);
 }
 
 static enum stele_err settle_end(struct stele_recovery *rec)
 {
     struct stele_log *log = rec->log;
     enum stele_err err = STELE_OK;
-    bool is_empty = log->segment_count == 0 && !rec->had_epochs && !rec->open->expected.is_known;
+    bool is_empty =
+        log->segment_count == 0 && !rec->had_epochs && !rec->open->expected.is_known && log->compaction.count == 0;
     if (log->segment_count > 0 && rec->end < rec->open->log_start_offset && !rec->ends_in_damage) {
         err = stele_recovery_delete_from(rec, 0, STELE_REASON_LOG_START);
         if (err != STELE_OK)
@@ -664,7 +690,10 @@ static enum stele_err settle_end(struct stele_recovery *rec)
             rec->is_changed = was_changed;
         stele_producers_clear(log->producers, rec->start);
     }
-    if (rec->ends_in_damage || (rec->end < rec->point && !is_empty))
+    const int64_t next_base = rec->ends_in_damage ? -1 : stele_recovery_next_base(rec);
+    if (next_base >= 0)
+        err = roll_at(rec, next_base, STELE_REASON_GAP);
+    if (err == STELE_OK && (rec->ends_in_damage || (rec->end < rec->point && !is_empty)))
         err = go_on_after_damage(rec);
     return err;
 }
@@ -745,7 +774,8 @@ static enum stele_err check_before(struct stele_recovery *rec, int *inout_first)
         return STELE_OK;
     enum stele_err err = stele_recovery_read_tail(rec, *inout_first - 1, &is_sound);
     int64_t base_offset = rec->log->segments[*inout_first]->base_offset;
-    bool joins = rec->end == base_offset || (rec->has_gaps && rec->end < base_offset);
+    bool joins =
+        rec->end == base_offset || (rec->end < base_offset && stele_recovery_is_gap(rec, *inout_first - 1, rec->end));
     if (err != STELE_OK || (is_sound && joins))
         return err;
     rec->last_epoch = -1;
@@ -784,6 +814,8 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
     if (err == STELE_OK)
         err = settle_end(rec);
     if (err == STELE_OK)
+        err = stele_recovery_check_compaction(rec);
+    if (err == STELE_OK)
         err = settle_epochs(rec);
     if (err == STELE_OK)
         err = drop_stray_snapshots(rec);
@@ -813,8 +845,10 @@ static enum stele_err open_log(struct stele_recovery *rec)
         err = read_hints(rec);
     if (err == STELE_OK)
         err = sync_repairs(rec);
-    if (err == STELE_OK)
+    if (err == STELE_OK) {
+        stele_recovery_take_compaction(rec);
         err = open_segments(rec);
+    }
     if (err == STELE_OK)
         err = recover(rec, &is_clean);
     if (err != STELE_OK)
@@ -836,7 +870,7 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
         .point = stele_max_i64(stele_max_i64(open->recovery_point, open->high_watermark), open->written_end),
         .last_epoch = -1,
         .deleted_to = -1,
-        .has_gaps = (open->config.cleanup_compact && !open->is_replicated) || open->is_compacted,
+        .first_roll = INT64_MAX,
     };
     stele_found_files_init(&rec.files, open->env, open->dir);
     stele_scan_init(&rec.scan, open->env->mem);

@@ -31,10 +31,12 @@ struct stele_recovery {
     int64_t deleted_to; /* base of the last segment that history says was deleted from the front; -1 none */
     struct stele_recovery_hint *hints;
     int hint_count, hint_capacity;
-    bool has_gaps;       /* offsets may be missing: the log is or was compacted */
-    bool ends_in_damage; /* the last segment does */
-    bool had_epochs;     /* the epoch file had entries: a directory without a segment is then not a new one */
-    bool has_error;      /* `error` is filled */
+    int64_t first_roll;     /* the lowest base that history tells of; INT64_MAX: none */
+    int64_t cleaned_to;     /* the end of the highest swap that history tells of; 0: none */
+    int64_t imported_below; /* Kafka may have compacted the log below it, so any gap there is legal */
+    bool ends_in_damage;    /* the last segment does */
+    bool had_epochs;        /* the epoch file had entries: a directory without a segment is then not a new one */
+    bool has_error;         /* `error` is filled */
     bool hints_failed;
     bool is_changed;         /* names or sizes changed on disk: one sync of the directory is due */
     bool is_snapshot_behind; /* the producer state is made of an older snapshot than that of the end */
@@ -50,6 +52,17 @@ STELE_MUST_CHECK enum stele_err stele_recovery_find_missing(struct stele_recover
 STELE_MUST_CHECK enum stele_err stele_recovery_overlaps(struct stele_recovery *rec, int at, bool *out_overlaps);
 /** Whether sealed segment `at` ends before the next one begins. Reads at most one index interval. */
 STELE_MUST_CHECK enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool *out_is_short);
+/** Whether history says that a damaged range begins at `offset`. */
+bool stele_recovery_is_hinted(const struct stele_recovery *rec, int64_t offset);
+/** After the history is read: gives the log its compaction state, or concludes that it was lost or never existed. */
+void stele_recovery_take_compaction(struct stele_recovery *rec);
+/** Whether the offsets from `end_offset`, where the batches of segment `at` end, up to the next segment may be missing.
+ */
+bool stele_recovery_is_gap(const struct stele_recovery *rec, int at, int64_t end_offset);
+/** Where the compaction state says that a segment follows the last one that was found; -1: it does not. */
+int64_t stele_recovery_next_base(const struct stele_recovery *rec);
+/** Once the end is settled: turns a lost state and every listed segment that is not as written into damaged ranges. */
+STELE_MUST_CHECK enum stele_err stele_recovery_check_compaction(struct stele_recovery *rec);
 /** Names the file and the way out in the error of the open. */
 enum stele_err stele_recovery_fail(struct stele_recovery *rec, enum stele_err err, const struct stele_segment *seg,
                                    const char *what);

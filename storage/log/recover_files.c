@@ -2,10 +2,13 @@
  *  1. A swap that had a *.cleaned file beside or below it was never complete: it goes, and its sources stay.
  *  2. A complete swap replaces its sources in steps, each durable before the next: sources gone, then logs renamed from
  * the highest base down, then the other files. So a log that is still *.swap has none of its sources' files left that
- * matter, and no step deletes what an earlier one put in place. */
+ * matter, and no step deletes what an earlier one put in place.
+ *  3. Those two are Kafka's rules. In a log with a compaction state, a swap is complete if and only if the state lists
+ * its file. */
 #include "storage/log/recover_files.h"
 
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/history.h"
 #include "storage/files/resync.h"
@@ -60,6 +63,7 @@ void stele_found_files_deinit(struct stele_found_files *files)
     stele_mem_free(mem, files->segments);
     stele_mem_free(mem, files->snapshots);
     stele_mem_free(mem, files->leftovers);
+    stele_mem_free(mem, files->compaction.segments);
     stele_found_files_init(files, files->env, files->dir);
 }
 
@@ -131,7 +135,7 @@ static enum stele_err note_segment(struct stele_found_files *files, const struct
 static bool is_temporary(const char *name)
 {
     static const char *const names[] = {"leader-epoch-checkpoint.tmp", "partition.metadata.tmp",
-                                        STELE_HISTORY_FILE ".tmp"};
+                                        STELE_HISTORY_FILE ".tmp", STELE_COMPACTION_FILE ".tmp"};
     for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
         if (strcmp(name, names[i]) == 0)
             return true;
@@ -147,6 +151,8 @@ static enum stele_err note_name(void *arg, const char *text)
         files->has_history = true;
     if (strcmp(text, STELE_LEADER_EPOCH_FILE) == 0)
         files->has_epochs = true;
+    if (strcmp(text, STELE_COMPACTION_FILE) == 0)
+        files->has_compaction = true;
     if (strcmp(text, STELE_SYNC_FAILED_FILE) == 0)
         files->has_failed_sync = true;
     if (!name_parse(text, &name))
@@ -166,6 +172,7 @@ static enum stele_err list(struct stele_found_files *files)
     files->leftover_count = 0;
     files->has_history = false;
     files->has_epochs = false;
+    files->has_compaction = false;
     files->has_failed_sync = false;
     return files->env->vfs->ops->list(files->env->vfs, files->dir, note_name, files);
 }
@@ -377,6 +384,114 @@ static enum stele_err settle_swaps(struct stele_found_files *files, int64_t base
     return any ? complete_swaps(files, first, end, error) : STELE_OK;
 }
 
+static enum stele_err file_crc(struct stele_found_files *files, const char *path, int64_t bytes, uint32_t *out_crc)
+{
+    struct stele_vfs *vfs = files->env->vfs;
+    struct stele_file *file = NULL;
+    uint8_t *buffer = stele_mem_raw(files->env->mem, STELE_MEM_LOG, STELE_SCAN_BUFFER_BYTES);
+    enum stele_err err = buffer == NULL ? STELE_NO_MEMORY : vfs->ops->open(vfs, path, STELE_OPEN_READ, &file);
+    *out_crc = 0;
+    for (int64_t pos = 0; pos < bytes && err == STELE_OK; pos += STELE_SCAN_BUFFER_BYTES) {
+        const size_t count = (size_t)stele_min_i64(bytes - pos, STELE_SCAN_BUFFER_BYTES);
+        err = stele_file_read(file, buffer, count, pos);
+        if (err == STELE_OK)
+            *out_crc = stele_crc32c(*out_crc, buffer, count);
+    }
+    if (file != NULL)
+        vfs->ops->close(file);
+    stele_mem_free(files->env->mem, buffer);
+    return err;
+}
+
+/* Whether the file `name` is the one that the state lists at `base_offset`. A *.swap file is read whole: it may also be
+ * of a later swap of that segment, which was not committed. */
+static enum stele_err is_listed(struct stele_found_files *files, int64_t base_offset, bool is_swap, bool *out_is_listed)
+{
+    const struct stele_compacted_segment *entry = stele_compaction_file_find(&files->compaction, base_offset);
+    char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
+    uint32_t crc = 0;
+    stele_segment_name(base_offset, is_swap ? ".log.swap" : ".log", name);
+    enum stele_err err = entry == NULL ? STELE_NOT_FOUND : stele_path_join(path, files->dir, name);
+    if (err == STELE_OK)
+        err = stele_compacted_segment_check(files->env->vfs, path, entry);
+    if (err == STELE_OK && is_swap)
+        err = file_crc(files, path, entry->bytes, &crc);
+    *out_is_listed = err == STELE_OK && (!is_swap || crc == entry->file_crc);
+    return err == STELE_CORRUPT || err == STELE_NOT_FOUND ? STELE_OK : err;
+}
+
+/* Renames of one swap may have become durable in any order, so the indexes of a base with any *.swap file may belong
+ * to either .log. They go first and durably, and recovery rebuilds them. */
+static enum stele_err settle_listed_swaps(struct stele_found_files *files, bool *out_any)
+{
+    struct file_name name;
+    enum stele_err err = STELE_OK;
+    for (int i = 0; i < files->leftover_count && err == STELE_OK; i++) {
+        if (!name_parse(files->leftovers[i], &name) || name.state != STATE_SWAP)
+            continue;
+        *out_any = true;
+        for (int kind = KIND_INDEX; kind <= KIND_TIME_INDEX && err == STELE_OK; kind++)
+            err = stele_segment_unlink(files->env, files->dir, name.base_offset, kind_suffix[kind]);
+    }
+    if (err != STELE_OK || !*out_any)
+        return err;
+    err = sync_names(files);
+    for (int i = 0; i < files->leftover_count && err == STELE_OK; i++) {
+        bool is_committed = false;
+        if (!name_parse(files->leftovers[i], &name) || name.state != STATE_SWAP)
+            continue;
+        if (name.kind == KIND_LOG)
+            err = is_listed(files, name.base_offset, true, &is_committed);
+        if (err == STELE_OK)
+            err = is_committed ? swap_in(files, files->leftovers[i])
+                               : unlink_name(files->env, files->dir, files->leftovers[i]);
+    }
+    return err == STELE_OK ? sync_names(files) : err;
+}
+
+/* Deletes the sources that a completed swap left behind: segments that begin inside a listed one. */
+static enum stele_err delete_covered(struct stele_found_files *files, bool *out_any)
+{
+    const struct stele_compacted_segment *cover = NULL;
+    enum stele_err err = STELE_OK;
+    for (int i = 0; i < files->count && err == STELE_OK; i++) {
+        const int64_t base_offset = files->segments[i].base_offset;
+        bool is_covered = false;
+        if (cover == NULL || base_offset >= cover->next_offset)
+            cover = stele_compaction_file_find(&files->compaction, base_offset);
+        else if (files->segments[i].has_log)
+            err = is_listed(files, cover->base_offset, false, &is_covered);
+        if (err == STELE_OK && is_covered && !*out_any)
+            err = sync_names(files); /* the names that justify it */
+        if (err == STELE_OK && is_covered)
+            err = stele_segment_unlink_files(files->env, files->dir, base_offset);
+        *out_any = *out_any || is_covered;
+    }
+    return err == STELE_OK && *out_any ? sync_names(files) : err;
+}
+
+static enum stele_err load_compaction(struct stele_found_files *files, struct stele_error *error)
+{
+    bool has_swapped = false, has_deleted = false;
+    enum stele_err err = stele_compaction_file_read(files->env, files->dir, &files->compaction);
+    if (err == STELE_CORRUPT)
+        return STELE_OK;
+    if (err != STELE_OK)
+        return stele_error_set(error, err, "%s/" STELE_COMPACTION_FILE " cannot be read: %s", files->dir,
+                               stele_err_text(err));
+    err = settle_listed_swaps(files, &has_swapped);
+    if (err == STELE_OK && has_swapped)
+        err = list(files);
+    if (err == STELE_OK)
+        err = delete_covered(files, &has_deleted);
+    if (err == STELE_OK && has_deleted)
+        err = list(files);
+    if (err != STELE_OK)
+        return stele_error_set(error, err, "%s: a clean that a crash interrupted cannot be completed: %s", files->dir,
+                               stele_err_text(err));
+    return STELE_OK;
+}
+
 /* Indexes without a log. */
 static enum stele_err drop_orphans(struct stele_found_files *files, struct stele_error *error)
 {
@@ -403,6 +518,9 @@ enum stele_err stele_found_files_load(struct stele_found_files *files, struct st
     enum stele_err err = list(files);
     if (err != STELE_OK)
         return stele_error_set(error, err, "%s cannot be listed: %s", files->dir, stele_err_text(err));
+    err = files->has_compaction ? load_compaction(files, error) : STELE_OK;
+    if (err != STELE_OK)
+        return err;
     bool any_swap = false;
     int64_t base_min = cleaned_base(files);
     err = give_up_cleans(files, base_min, error);

@@ -3,7 +3,7 @@
 #ifndef STELE_STORAGE_RECOVER_FILES_H
 #define STELE_STORAGE_RECOVER_FILES_H
 
-#include "base/env.h"
+#include "storage/files/compaction_file.h"
 
 /* The files of one base offset. */
 struct stele_found_segment {
@@ -21,9 +21,10 @@ struct stele_found_files {
     int count, capacity;
     int64_t *snapshots; /* ascending offsets */
     int snapshot_count, snapshot_capacity;
-    bool has_history, has_epochs;
-    bool has_failed_sync;  /* the mark of resync.h */
-    char (*leftovers)[64]; /* names to be unlinked or renamed */
+    bool has_history, has_epochs, has_compaction;
+    struct stele_compaction_file compaction; /* generation 0: the file is missing or corrupt */
+    bool has_failed_sync;                    /* the mark of resync.h */
+    char (*leftovers)[64];                   /* names to be unlinked or renamed */
     int leftover_count, leftover_capacity;
 };
 

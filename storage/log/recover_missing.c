@@ -76,6 +76,32 @@ static enum stele_err add_empty_segment(struct stele_recovery *rec, int64_t base
     return stele_found_files_load(&rec->files, rec->error);
 }
 
+/* The history's rolls say nothing about segments that a swap merged, but the compaction state lists them, and each was
+ * deleted only after its own line of history was synced. `*out_is_settled` is false if an unlisted segment precedes the
+ * first one that exists and no listed one is missing. */
+static enum stele_err check_listed_front(struct stele_recovery *rec, struct front front, bool *out_is_settled)
+{
+    const struct stele_compaction_file *file = &rec->files.compaction;
+    const int64_t start = stele_max_i64(rec->start, rec->open->expected.start_offset);
+    *out_is_settled = false;
+    if (file->count == 0 || file->segments[0].base_offset >= front.first_base)
+        return STELE_OK;
+    const enum stele_err err = stele_history_read(rec->env, rec->open->dir, replay_front, &front);
+    if (err != STELE_OK)
+        return err == STELE_TOO_LARGE ? STELE_OK : err;
+    for (int i = 0; i < file->count && file->segments[i].base_offset < front.first_base; i++) {
+        const struct stele_compacted_segment *entry = &file->segments[i];
+        if (entry->bytes < 0)
+            continue;
+        if (entry->next_offset > start && entry->base_offset > front.deleted_base) {
+            *out_is_settled = true;
+            return add_empty_segment(rec, entry->base_offset);
+        }
+        *out_is_settled = entry->next_offset >= front.first_base;
+    }
+    return STELE_OK;
+}
+
 /* After a crash the checkpoint is old, and only the history tells a deletion from a loss. It can lack entries, so only
  * a log that other replicas can correct goes by it. */
 static enum stele_err check_front(struct stele_recovery *rec)
@@ -89,13 +115,18 @@ static enum stele_err check_front(struct stele_recovery *rec)
                           .previous_base = expected->first_base,
                           .deleted_base = -1,
                           .live_base = first_base};
-    if (first_base <= stele_max_i64(rec->start, expected->start_offset))
+    if (first_base <=
+        stele_max_i64(stele_max_i64(rec->start, expected->start_offset), rec->files.compaction.first_base))
         return STELE_OK;
     if (expected->is_known && (open->was_clean || open->was_open) && first_base <= expected->end_offset)
         return add_empty_segment(rec, expected->first_base);
-    if (!open->is_replicated || stele_history_has_gap(rec->env, open->dir))
+    if ((!open->is_replicated && rec->files.compaction.count == 0) || stele_history_has_gap(rec->env, open->dir))
         return STELE_OK;
-    enum stele_err err = stele_history_read(rec->env, open->dir, replay_front, &front);
+    bool is_settled = false;
+    enum stele_err err = check_listed_front(rec, front, &is_settled);
+    if (err != STELE_OK || is_settled || !open->is_replicated)
+        return err;
+    err = stele_history_read(rec->env, open->dir, replay_front, &front);
     if (err != STELE_OK || front.state == FRONT_DELETED || (front.state == FRONT_UNKNOWN && !expected->is_known))
         return err == STELE_TOO_LARGE ? STELE_OK : err;
     if (front.deleted_base < expected->first_base)
@@ -115,7 +146,7 @@ enum stele_err stele_recovery_find_missing(struct stele_recovery *rec)
         rec->has_error = true;
         return stele_error_set(rec->error, STELE_NOT_FOUND, "%.300s has no segments", rec->open->dir);
     }
-    rec->start = stele_max_i64(rec->start, expected->start_offset);
+    rec->start = stele_max_i64(stele_max_i64(rec->start, expected->start_offset), rec->files.compaction.first_base);
     rec->point = stele_max_i64(rec->point, expected->high_watermark);
     return STELE_OK;
 }
@@ -143,9 +174,19 @@ enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool 
     struct stele_batch_header header;
     int64_t pos = 0;
     *out_is_short = false;
-    if (rec->has_gaps || next_base <= rec->start)
+    const struct stele_compaction_file *file = &rec->log->compaction;
+    if (next_base <= stele_max_i64(rec->start, stele_max_i64(rec->imported_below, file->lost_below)))
         return STELE_OK;
+    const struct stele_compacted_segment *listed = stele_compaction_file_find(file, seg->base_offset);
+    if (listed != NULL && listed->next_offset == next_base)
+        return STELE_OK; /* it is compared with its entry */
     enum stele_err err = stele_segment_find(seg, next_base - 1, &pos, &header);
+    if (err == STELE_END && stele_compaction_file_gap(file, seg->base_offset, -1, next_base) != NULL) {
+        int64_t end_offset = 0;
+        err = stele_segment_end_before(seg, next_base, &end_offset);
+        if (err == STELE_OK && !stele_recovery_is_gap(rec, at, end_offset))
+            err = STELE_END;
+    }
     stele_segment_attach(seg, NULL); /* unmaps the index: no budget bounds the maps of a log that is being opened */
     *out_is_short = err == STELE_END || err == STELE_CORRUPT;
     return err == STELE_OK || *out_is_short ? STELE_OK : stele_recovery_fail(rec, err, seg, "it cannot be read");

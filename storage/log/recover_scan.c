@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "storage/files/resync.h"
+#include "storage/segment/batch_order.h"
 
 #include <string.h>
 
@@ -43,15 +44,9 @@ static const struct stele_recovery_hint *hint_at(const struct stele_recovery *re
     return NULL;
 }
 
-static bool is_hinted(const struct stele_recovery *rec, int64_t offset)
+bool stele_recovery_is_hinted(const struct stele_recovery *rec, int64_t offset)
 {
     return hint_at(rec, offset) != NULL;
-}
-
-/* Are offsets that are missing from `offset` on lost? In a compacted log only those that were said to be. */
-static bool is_loss(const struct stele_recovery *rec, int64_t offset)
-{
-    return !rec->has_gaps || is_hinted(rec, offset);
 }
 
 static enum stele_err read_control(struct stele_recovery *rec, const struct stele_scanned *batch,
@@ -98,7 +93,7 @@ static enum stele_err note_aborted(struct segment_scan *scan, const struct stele
 static void keep_aborted(struct segment_scan *scan, const struct stele_batch_header *marker)
 {
     const struct stele_txn_index *txns = &scan->seg->txns;
-    if (!scan->rec->has_gaps || scan->txn_count == txns->count)
+    if (scan->seg->base_offset >= scan->rec->log->compaction.state.gaps_below || scan->txn_count == txns->count)
         return;
     const struct stele_aborted_txn *have = &txns->entries[scan->txn_count];
     if (have->last_offset == marker->base_offset && have->producer_id == marker->producer_id)
@@ -140,18 +135,22 @@ static enum stele_err apply_producer(struct stele_recovery *rec, struct stele_pr
     return STELE_OK;
 }
 
-/* What a batch must be to follow the last one. In the scan of the tail it must also leave no gap and be of no older
- * epoch: bytes of an earlier life of the file, before a truncation, may lie behind a lost write. */
+/* What a batch must be to follow the last one. In the scan of the tail it must also be of no older epoch: bytes of an
+ * earlier life of the file, before a truncation, may lie behind a lost write. */
 static bool follows(const struct segment_scan *scan, const struct stele_batch_header *header)
 {
-    const struct stele_recovery *rec = scan->rec;
-    if (header->base_offset < scan->expected || stele_batch_last_offset(header) - scan->seg->base_offset > INT32_MAX)
-        return false;
-    if (!scan->is_main)
-        return true;
-    if (header->base_offset > scan->expected && !rec->has_gaps)
-        return false;
-    return header->partition_leader_epoch < 0 || header->partition_leader_epoch >= rec->last_epoch;
+    const struct stele_batch_order order = {.next_offset = scan->expected,
+                                            .gaps_below = scan->rec->log->compaction.state.gaps_below,
+                                            .epoch = scan->is_main ? scan->rec->last_epoch : -1};
+    return stele_batch_place(&order, header) == STELE_BATCH_FOLLOWS &&
+           stele_batch_last_offset(header) - scan->seg->base_offset <= INT32_MAX;
+}
+
+/* Where the epoch of a batch starts if it is a new one. A gap at the start of the log belongs to the first epoch. */
+static int64_t epoch_start(const struct stele_log *log, int at, int64_t pos, const struct stele_batch_header *header)
+{
+    const bool is_first = at == 0 && pos == 0 && log->epochs.count == 0;
+    return is_first ? log->segments[0]->base_offset : header->base_offset;
 }
 
 static enum stele_err take_batch(struct segment_scan *scan, const struct stele_scanned *batch)
@@ -170,7 +169,8 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
     if (err != STELE_OK)
         return err;
     if (scan->is_main && header->partition_leader_epoch >= 0) {
-        err = stele_epoch_cache_assign(&rec->log->epochs, header->partition_leader_epoch, header->base_offset);
+        err = stele_epoch_cache_assign(&rec->log->epochs, header->partition_leader_epoch,
+                                       epoch_start(rec->log, scan->at, batch->pos, header));
         if (err != STELE_OK)
             return err;
     }
@@ -369,7 +369,7 @@ enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at, const s
     struct stele_segment *seg = log->segments[at];
     struct stele_damaged_range damaged = *range;
     int64_t bytes = stele_min_i64(range->end_pos, seg->bytes) - range->pos;
-    damaged.first_offset = stele_max_i64(range->first_offset, rec->start);
+    damaged.first_offset = stele_max_i64(stele_log__gap_start(log, range->first_offset), rec->start);
     damaged.segment_base = seg->base_offset;
     damaged.pos_offset = range->first_offset;
     /* Below the start nobody can ask for it, but later starts must know where the segment goes on. */
@@ -382,7 +382,7 @@ enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at, const s
     rec->report.found_damage = rec->report.found_damage || !is_passed;
     if (!is_passed)
         stele_segment_hides(seg);
-    if (is_hinted(rec, range->first_offset))
+    if (stele_recovery_is_hinted(rec, range->first_offset))
         return STELE_OK;
     if (!is_passed) {
         STELE_METRIC_ADD(rec->env->metrics, log_damaged_ranges, 1);
@@ -533,7 +533,7 @@ static enum stele_err join_segment(struct stele_recovery *rec, int at, enum join
     if (seg->base_offset < rec->end)
         return settle_overlap(rec, at, out_join);
     bool is_below = is_below_point(rec, rec->end);
-    if (seg->base_offset <= rec->start || !is_loss(rec, rec->end) || (rec->has_gaps && !is_below))
+    if (seg->base_offset <= rec->start || stele_recovery_is_gap(rec, at - 1, rec->end))
         return STELE_OK;
     if (is_below)
         return stele_recovery_damage(rec, at - 1, &range);
@@ -755,7 +755,7 @@ enum stele_err stele_recovery_scan_one(struct stele_recovery *rec, int at, bool 
     if (err != STELE_OK)
         return err;
     int64_t next = at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : scan.expected;
-    bool is_gap = scan.bad_pos < 0 && is_loss(rec, scan.expected);
+    bool is_gap = scan.bad_pos < 0 && scan.expected < next && !stele_recovery_is_gap(rec, at, scan.expected);
     struct stele_damaged_range range = {.first_offset = scan.expected,
                                         .last_offset = next - 1,
                                         .pos = is_gap ? scan.seg->bytes : scan.bad_pos,
@@ -793,7 +793,7 @@ static enum stele_err assign_epochs(struct stele_recovery *rec, int at)
         end = stele_batch_last_offset(&batch.header) + 1;
         if (batch.header.partition_leader_epoch > stele_epoch_cache_latest(&rec->log->epochs))
             err = stele_epoch_cache_assign(&rec->log->epochs, batch.header.partition_leader_epoch,
-                                           batch.header.base_offset);
+                                           epoch_start(log, at, batch.pos, &batch.header));
     }
     stele_cached_file_unpin(seg->file);
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;

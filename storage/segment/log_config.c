@@ -37,3 +37,10 @@ void stele_log_config_default(struct stele_log_config *out_config)
         .write_back_bytes = 4194304,
     };
 }
+
+int64_t stele_log_config_roll_ms(const struct stele_log_config *config)
+{
+    const bool is_bounded_by_lag = config->cleanup_compact && config->max_compaction_lag_ms > 0 &&
+                                   config->max_compaction_lag_ms < config->segment_ms;
+    return is_bounded_by_lag ? config->max_compaction_lag_ms : config->segment_ms;
+}

@@ -38,5 +38,7 @@ struct stele_log_config {
 
 /** Kafka's defaults. */
 void stele_log_config_default(struct stele_log_config *out_config);
+/** The age at which the active segment rolls: segment.ms, or max.compaction.lag.ms of a compacted topic if lower. */
+int64_t stele_log_config_roll_ms(const struct stele_log_config *config);
 
 #endif

@@ -60,44 +60,80 @@ static struct stele_segment *new_segment(struct stele_env *env, char *dir, int64
     return seg;
 }
 
-/* The three indexes of a new or an existing segment. */
-static enum stele_err set_up_indexes(struct stele_segment *seg, struct stele_file_cache *cache,
-                                     const struct stele_log_config *config, bool is_new)
+static enum stele_err path_as(const char *dir, int64_t base_offset, const char *suffix, const char *state,
+                              char out[STELE_PATH_BYTES])
+{
+    char both[STELE_SEGMENT_NAME_BYTES / 2];
+    (void)snprintf(both, sizeof(both), "%s%s", suffix, state);
+    return path_of(dir, base_offset, both, out);
+}
+
+/* How the files of a segment are named, and which of them exist. */
+struct naming {
+    const char *state;
+    bool is_new, has_txn_index;
+};
+
+static enum stele_err set_up_files(struct stele_segment *seg, struct stele_file_cache *cache,
+                                   const struct stele_log_config *config, const struct naming *naming)
 {
     char path[STELE_PATH_BYTES];
-    struct stele_stat stat;
     enum stele_err (*init)(struct stele_index *, struct stele_env *, struct stele_file_cache *, const char *, int64_t,
-                           int, int64_t) = is_new ? stele_index_create : stele_index_open;
-    enum stele_err err = path_of(seg->dir, seg->base_offset, ".index", path);
+                           int, int64_t) = naming->is_new ? stele_index_create : stele_index_open;
+    enum stele_err err = path_as(seg->dir, seg->base_offset, ".log", naming->state, path);
+    if (err == STELE_OK)
+        err = stele_cached_file_new(seg->env, cache, path, &seg->file);
+    if (err == STELE_OK)
+        err = path_as(seg->dir, seg->base_offset, ".index", naming->state, path);
     if (err == STELE_OK)
         err = init(&seg->offsets, seg->env, cache, path, seg->base_offset, STELE_OFFSET_ENTRY_BYTES,
                    config->segment_index_bytes);
     if (err == STELE_OK)
-        err = path_of(seg->dir, seg->base_offset, ".timeindex", path);
+        err = path_as(seg->dir, seg->base_offset, ".timeindex", naming->state, path);
     if (err == STELE_OK)
         err = init(&seg->times, seg->env, cache, path, seg->base_offset, STELE_TIME_ENTRY_BYTES,
                    config->segment_index_bytes);
     if (err == STELE_OK)
-        err = path_of(seg->dir, seg->base_offset, ".txnindex", path);
+        err = path_as(seg->dir, seg->base_offset, ".txnindex", naming->state, path);
     if (err != STELE_OK)
         return err;
-    enum stele_err found = is_new ? STELE_NOT_FOUND : seg->env->vfs->ops->stat(seg->env->vfs, path, &stat);
-    if (found != STELE_OK && found != STELE_NOT_FOUND)
-        return found;
-    return stele_txn_index_init(&seg->txns, seg->env, cache, path, seg->base_offset, found == STELE_OK);
+    return stele_txn_index_init(&seg->txns, seg->env, cache, path, seg->base_offset, naming->has_txn_index);
 }
 
-enum stele_err stele_segment_unlink_files(struct stele_env *env, const char *dir, int64_t base_offset)
+enum stele_err stele_segment_unlink_as(struct stele_vfs *vfs, const char *dir, int64_t base_offset, const char *state)
 {
     char path[STELE_PATH_BYTES];
     for (size_t i = 0; i < STELE_ARRAY_LEN(suffixes); i++) {
-        enum stele_err err = path_of(dir, base_offset, suffixes[i], path);
+        enum stele_err err = path_as(dir, base_offset, suffixes[i], state, path);
         if (err == STELE_OK)
-            err = env->vfs->ops->unlink(env->vfs, path);
+            err = vfs->ops->unlink(vfs, path);
         if (err != STELE_OK && err != STELE_NOT_FOUND)
             return err;
     }
     return STELE_OK;
+}
+
+enum stele_err stele_segment_unlink_files(struct stele_env *env, const char *dir, int64_t base_offset)
+{
+    return stele_segment_unlink_as(env->vfs, dir, base_offset, "");
+}
+
+enum stele_err stele_segment_rename_as(struct stele_vfs *vfs, const char *dir, int64_t base_offset, const char *from,
+                                       const char *to)
+{
+    char from_path[STELE_PATH_BYTES], to_path[STELE_PATH_BYTES];
+    enum stele_err result = STELE_OK;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(suffixes); i++) {
+        enum stele_err err = path_as(dir, base_offset, suffixes[i], from, from_path);
+        if (err == STELE_OK)
+            err = path_as(dir, base_offset, suffixes[i], to, to_path);
+        if (err == STELE_OK)
+            err = vfs->ops->rename(vfs, from_path, to_path);
+        if (err != STELE_OK && err != STELE_NOT_FOUND)
+            return err;
+        result = i == 0 ? err : result;
+    }
+    return result;
 }
 
 static enum stele_err create_log_file(struct stele_segment *seg, const char *path,
@@ -122,25 +158,20 @@ enum stele_err stele_segment_create(struct stele_env *env, struct stele_file_cac
     return err == STELE_OK ? stele_segment_create_only(env, cache, dir, base_offset, config, out_seg) : err;
 }
 
-enum stele_err stele_segment_create_only(struct stele_env *env, struct stele_file_cache *cache, char *dir,
-                                         int64_t base_offset, const struct stele_log_config *config,
-                                         struct stele_segment **out_seg)
+/* Frees `seg` when it fails. */
+static enum stele_err create_files(struct stele_segment *seg, struct stele_file_cache *cache,
+                                   const struct stele_log_config *config, const char *state,
+                                   struct stele_segment **out_seg)
 {
-    char path[STELE_PATH_BYTES];
-    struct stele_segment *seg = new_segment(env, dir, base_offset, config);
     if (seg == NULL)
         return STELE_NO_MEMORY;
     seg->is_max_known = true;
     seg->is_first_known = true;
     seg->is_unsynced = true;
     seg->mtime_ms = seg->created_ms;
-    enum stele_err err = path_of(dir, base_offset, ".log", path);
-    if (err == STELE_OK)
-        err = stele_cached_file_new(env, cache, path, &seg->file);
-    if (err == STELE_OK)
-        err = set_up_indexes(seg, cache, config, true);
+    enum stele_err err = set_up_files(seg, cache, config, &(struct naming){.state = state, .is_new = true});
     if (err == STELE_OK) {
-        err = create_log_file(seg, path, config);
+        err = create_log_file(seg, stele_cached_file_path(seg->file), config);
         /* Empty, and yet there: after a crash Kafka scans a segment without them before the older ones, and takes its
          * first batch for the start of its leader epoch. */
         if (err == STELE_OK)
@@ -148,9 +179,46 @@ enum stele_err stele_segment_create_only(struct stele_env *env, struct stele_fil
         if (err == STELE_OK)
             err = stele_index_write(&seg->times);
         /* A file without room for its preallocation must not be met as a segment later. */
-        if (err != STELE_OK && stele_segment_unlink_files(env, dir, base_offset) != STELE_OK)
+        if (err != STELE_OK && stele_segment_unlink_as(seg->env->vfs, seg->dir, seg->base_offset, state) != STELE_OK)
             err = STELE_IO;
     }
+    if (err != STELE_OK) {
+        stele_segment_free(seg);
+        return err;
+    }
+    *out_seg = seg;
+    return STELE_OK;
+}
+
+enum stele_err stele_segment_create_only(struct stele_env *env, struct stele_file_cache *cache, char *dir,
+                                         int64_t base_offset, const struct stele_log_config *config,
+                                         struct stele_segment **out_seg)
+{
+    return create_files(new_segment(env, dir, base_offset, config), cache, config, "", out_seg);
+}
+
+enum stele_err stele_segment_create_cleaned(struct stele_env *env, char *dir, int64_t base_offset,
+                                            const struct stele_log_config *config, struct stele_segment **out_seg)
+{
+    enum stele_err err = stele_segment_unlink_as(env->vfs, dir, base_offset, STELE_SEGMENT_CLEANED);
+    if (err != STELE_OK)
+        return err;
+    return create_files(new_segment(env, dir, base_offset, config), NULL, config, STELE_SEGMENT_CLEANED, out_seg);
+}
+
+enum stele_err stele_segment_successor(const struct stele_segment *cleaned, const struct stele_log_config *config,
+                                       bool has_txn_index, struct stele_segment **out_seg)
+{
+    struct stele_segment *seg = new_segment(cleaned->env, cleaned->dir, cleaned->base_offset, config);
+    if (seg == NULL)
+        return STELE_NO_MEMORY;
+    seg->bytes = cleaned->bytes;
+    seg->mtime_ms = cleaned->mtime_ms;
+    seg->max_timestamp = cleaned->max_timestamp;
+    seg->offset_of_max_timestamp = cleaned->offset_of_max_timestamp;
+    seg->first_timestamp = cleaned->first_timestamp;
+    seg->is_max_known = seg->is_first_known = true;
+    enum stele_err err = set_up_files(seg, NULL, config, &(struct naming){.state = "", .has_txn_index = has_txn_index});
     if (err != STELE_OK) {
         stele_segment_free(seg);
         return err;
@@ -176,9 +244,11 @@ enum stele_err stele_segment_open(struct stele_env *env, struct stele_file_cache
         return STELE_NO_MEMORY;
     seg->bytes = stat.bytes;
     seg->mtime_ms = stat.mtime_ms;
-    err = stele_cached_file_new(env, cache, path, &seg->file);
+    err = path_of(dir, base_offset, ".txnindex", path);
     if (err == STELE_OK)
-        err = set_up_indexes(seg, cache, config, false);
+        err = env->vfs->ops->stat(env->vfs, path, &stat);
+    if (err == STELE_OK || err == STELE_NOT_FOUND)
+        err = set_up_files(seg, cache, config, &(struct naming){.state = "", .has_txn_index = err == STELE_OK});
     if (err != STELE_OK) {
         stele_segment_free(seg);
         return err;

@@ -63,6 +63,26 @@ STELE_MUST_CHECK enum stele_err stele_segment_create_only(struct stele_env *env,
                                                           char *dir, int64_t base_offset,
                                                           const struct stele_log_config *config,
                                                           struct stele_segment **out_seg);
+/* What follows the suffix of a file that is not part of the log. */
+#define STELE_SEGMENT_CLEANED ".cleaned"
+#define STELE_SEGMENT_SWAP ".swap"
+#define STELE_SEGMENT_DELETED ".deleted"
+/** As create, for a job's private use, with the names *.cleaned. */
+STELE_MUST_CHECK enum stele_err stele_segment_create_cleaned(struct stele_env *env, char *dir, int64_t base_offset,
+                                                             const struct stele_log_config *config,
+                                                             struct stele_segment **out_seg);
+/** The segment that the sealed `cleaned` will be once its files have their final names. It must not be used before.
+ * Touches no file. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_segment_successor(const struct stele_segment *cleaned,
+                                                        const struct stele_log_config *config, bool has_txn_index,
+                                                        struct stele_segment **out_seg);
+/** Renames the four files from one state to another; "" is the live one. Errors: NOT_FOUND (there is no .log; the
+ * others were renamed), those of the vfs. */
+STELE_MUST_CHECK enum stele_err stele_segment_rename_as(struct stele_vfs *vfs, const char *dir, int64_t base_offset,
+                                                        const char *from, const char *to);
+/** Unlinks the four files of one state. Missing ones are fine. */
+STELE_MUST_CHECK enum stele_err stele_segment_unlink_as(struct stele_vfs *vfs, const char *dir, int64_t base_offset,
+                                                        const char *state);
 /** An existing one, sealed, its files not yet opened. Errors: NOT_FOUND, TOO_LARGE (beyond INT32_MAX bytes), IO. */
 STELE_MUST_CHECK enum stele_err stele_segment_open(struct stele_env *env, struct stele_file_cache *cache, char *dir,
                                                    int64_t base_offset, const struct stele_log_config *config,
@@ -101,6 +121,10 @@ const struct stele_segment_recent *stele_segment_recent(const struct stele_segme
  * batch that runs past `bytes`). */
 STELE_MUST_CHECK enum stele_err stele_segment_header_at(struct stele_segment *seg, int64_t pos,
                                                         struct stele_batch_header *out_header, int64_t *out_bytes);
+
+/** The offset after the last batch that ends below `offset`; the base offset if there is none. Reads headers from an
+ * index entry on. Errors: CORRUPT, IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_segment_end_before(struct stele_segment *seg, int64_t offset, int64_t *out_end);
 
 /** An offset that no batch before position `pos` reaches, from the first index entry at or after it. END: no entry. */
 STELE_MUST_CHECK enum stele_err stele_segment_offset_after(struct stele_segment *seg, int64_t pos, int64_t *out_offset);

@@ -345,6 +345,27 @@ enum stele_err stele_segment_find(struct stele_segment *seg, int64_t offset, int
     return err;
 }
 
+enum stele_err stele_segment_end_before(struct stele_segment *seg, int64_t offset, int64_t *out_end)
+{
+    struct header_scan scan;
+    struct stele_batch_header header;
+    int64_t pos = 0, bytes = 0, compared = 0, end = seg->base_offset;
+    enum stele_err err = scan_begin(&scan, seg);
+    if (err != STELE_OK)
+        return err;
+    err = scan_start(&scan, offset - 1, &pos, &compared);
+    while (err == STELE_OK && (err = scan_header(&scan, pos, &header, &bytes)) == STELE_OK &&
+           stele_batch_last_offset(&header) < offset) {
+        end = stele_batch_last_offset(&header) + 1;
+        pos += bytes;
+    }
+    scan_end(&scan);
+    if (err != STELE_OK && err != STELE_END)
+        return err;
+    *out_end = end;
+    return STELE_OK;
+}
+
 const struct stele_segment_recent *stele_segment_recent(const struct stele_segment *seg, int64_t offset)
 {
     for (uint32_t i = 1; i <= STELE_RECENT_MAX; i++) {

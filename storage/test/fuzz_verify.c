@@ -100,7 +100,7 @@ static void open_sound(struct stele_test_env *test, struct sim_disk *disk, const
     STELE_ASSERT(stele_checkpoint_read(&checkpoint, vfs, DIR, STELE_HIGH_WATERMARK_FILE, NULL) == STELE_OK);
     (void)stele_checkpoint_get(&checkpoint, "t", 0, &open.high_watermark);
     STELE_ASSERT(stele_checkpoint_read(&checkpoint, vfs, DIR, STELE_CLEANER_OFFSET_FILE, NULL) == STELE_OK);
-    open.is_compacted = stele_checkpoint_get(&checkpoint, "t", 0, &ignored);
+    open.imported_gaps_below = stele_checkpoint_get(&checkpoint, "t", 0, &ignored) ? INT64_MAX : 0;
     open.was_clean = disk_has(disk, DIR "/" STELE_CLEAN_SHUTDOWN_FILE);
     stele_checkpoint_deinit(&checkpoint);
     enum stele_err err = stele_log_open(&open, &log, &report, &error);

@@ -205,6 +205,13 @@ void world_fill(struct log_world *w, int count)
 
 /* --- what is there --- */
 
+void world_allow_gaps(struct log_world *w, int64_t gaps_below)
+{
+    struct stele_compaction state = *stele_log_compaction(w->log);
+    state.gaps_below = gaps_below;
+    assert_ok(stele_log_compaction_set(w->log, &state));
+}
+
 int64_t world_base(struct log_world *w, int at)
 {
     return stele_log_segment(w->log, at)->base_offset;

@@ -7,7 +7,7 @@
 
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_disk.h"
-#include "storage/log/log.h"
+#include "storage/log/log_compaction.h"
 
 enum { WORLD_SEGMENT_BYTES = 600, WORLD_TIME = 1000000 };
 #define WORLD_DIR "log"
@@ -61,6 +61,8 @@ void world_append_txn(struct log_world *w, int64_t producer_id, int32_t sequence
 void world_append_abort(struct log_world *w, int64_t producer_id);
 /** Opens an empty log and appends `count` batches of epoch 0, flushed. */
 void world_fill(struct log_world *w, int count);
+/** Raises gaps_below durably. */
+void world_allow_gaps(struct log_world *w, int64_t gaps_below);
 
 int64_t world_base(struct log_world *w, int at);
 int64_t world_last_base(struct log_world *w);

@@ -134,6 +134,7 @@ static void append_far(struct log_world *w, int64_t offset)
 static void roll_by_offset_range(struct log_world *w)
 {
     world_fill(w, 2);
+    world_allow_gaps(w, INT32_MAX);
     append_far(w, INT32_MAX);
     assert_int_equal(stele_log_segment_count(w->log), 1);
     append_far(w, (int64_t)INT32_MAX + 1);
@@ -276,6 +277,13 @@ static void append_to_full_disk(struct log_world *w)
     world_check_readable(w, 0, 4);
 }
 
+static void roll_after_gap(struct log_world *w)
+{
+    world_fill(w, 2);
+    world_allow_gaps(w, 10);
+    assert_ok(stele_log_skip_to(w->log, 10));
+}
+
 static const struct reason_case cases[] = {
     {"size", roll_by_size, STELE_HISTORY_ROLL, STELE_REASON_SIZE, 1},
     {"time of records", roll_by_record_time, STELE_HISTORY_ROLL, STELE_REASON_TIME, 1},
@@ -284,6 +292,7 @@ static const struct reason_case cases[] = {
     {"offset index", roll_by_offset_index, STELE_HISTORY_ROLL, STELE_REASON_OFFSET_INDEX_FULL, 1},
     {"time index", roll_by_time_index, STELE_HISTORY_ROLL, STELE_REASON_TIME_INDEX_FULL, 1},
     {"offset range", roll_by_offset_range, STELE_HISTORY_ROLL, STELE_REASON_OFFSET_RANGE, 1},
+    {"gap", roll_after_gap, STELE_HISTORY_ROLL, STELE_REASON_GAP, 1},
     {"snapshot", roll_for_snapshot, STELE_HISTORY_ROLL, STELE_REASON_SNAPSHOT, 1},
     {"nothing left", retain_nothing, STELE_HISTORY_ROLL, STELE_REASON_RETENTION_ALL, 1},
     {"damage at the end", open_damaged, STELE_HISTORY_ROLL, STELE_REASON_DAMAGE, 1},
@@ -329,6 +338,7 @@ static int64_t metric_of(const struct log_world *w, const struct reason_case *c)
                                                [STELE_REASON_OFFSET_INDEX_FULL] = m->log_rolls_index,
                                                [STELE_REASON_TIME_INDEX_FULL] = m->log_rolls_index,
                                                [STELE_REASON_OFFSET_RANGE] = m->log_rolls_offset,
+                                               [STELE_REASON_GAP] = m->log_rolls_offset,
                                                [STELE_REASON_RETENTION_ALL] = m->log_rolls_retention,
                                                [STELE_REASON_SNAPSHOT] = m->log_rolls_snapshot,
                                                [STELE_REASON_DAMAGE] = m->log_rolls_damage};
@@ -351,7 +361,8 @@ static void test_every_reason_is_told(void **state)
         assert_int_equal(world_tear_down(state), 0);
     }
     for (int reason = 0; reason < STELE_REASON_COUNT; reason++) {
-        if (!is_seen[reason] && reason != STELE_REASON_REPAIRED) /* by who fetched it: test_repair.c */
+        /* test_repair.c and test_swap.c have these two */
+        if (!is_seen[reason] && reason != STELE_REASON_REPAIRED && reason != STELE_REASON_COMPACTED)
             fail_msg("never seen: %s", stele_reason_text((enum stele_reason)reason));
     }
 }

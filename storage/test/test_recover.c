@@ -107,7 +107,7 @@ static void test_hole_in_a_compacted_log_is_kept(void **state)
     int64_t pos = world_pos(w, second - 2, 0);
     world_drop(w);
     world_resize(w, world_file(0, ".log"), pos);
-    w->open.is_compacted = true;
+    w->open.imported_gaps_below = INT64_MAX;
     world_reopen(w, 0, 0);
     world_check_untouched(w);
     assert_int_equal(stele_log_end_offset(w->log), 30);
@@ -628,7 +628,7 @@ static void test_batches_that_do_not_follow(void **state)
         stele_batch_stamp(buf->bytes, stray->offset, stray->epoch);
         world_write(w, world_file(0, ".log"), buf->bytes, buf->count, world_pos(w, 5, 0));
         stele_buf_unref(buf);
-        w->open.is_compacted = stray->is_compacted;
+        w->open.imported_gaps_below = stray->is_compacted ? INT64_MAX : 0;
         world_reopen(w, 0, is_acknowledged ? 6 : 0);
         int64_t end = stele_log_end_offset(w->log);
         if (end != (is_acknowledged && !is_sound ? stele_max_i64(6, end) : stray->end))
@@ -659,7 +659,7 @@ static void test_empty_segment_in_the_middle(void **state)
     world_check_damaged(w, second, third - 1);
     world_check_readable(w, 0, second);
     world_check_readable(w, third, 16);
-    w->open.is_compacted = true;
+    w->open.imported_gaps_below = INT64_MAX;
     world_reopen(w, 0, 16); /* all of it compacted away */
     assert_int_equal(stele_log_end_offset(w->log), 16);
     int64_t base_offset = -1;
@@ -676,14 +676,14 @@ static void test_segment_that_begins_above_its_base(void **state)
     world_drop(w);
     assert_ok(world_vfs(w)->ops->rename(world_vfs(w), world_file(0, ".log").text, world_path("kept").text));
     assert_ok(world_vfs(w)->ops->rename(world_vfs(w), world_file(second, ".log").text, world_file(3, ".log").text));
-    w->open.is_compacted = true;
+    w->open.imported_gaps_below = INT64_MAX;
     world_reopen(w, 0, 16);
     world_check_untouched(w);
     assert_int_equal(stele_log_start_offset(w->log), 3);
     int64_t base_offset = -1;
     assert_ok(world_read(w, 3, &base_offset));
     assert_int_equal(base_offset, second);
-    w->open.is_compacted = false;
+    w->open.imported_gaps_below = 0;
     world_reopen(w, 0, 16);
     assert_true(w->report.found_damage);
     assert_int_equal(world_read(w, 3, &base_offset), STELE_DAMAGED_RANGE);

@@ -1,4 +1,5 @@
 #include "cluster-tests/sim/log/log_crash.h"
+#include "storage/log/log_compaction.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -226,6 +227,13 @@ static enum stele_err work_resend(struct crash_world *world)
     return STELE_OK;
 }
 
+static enum stele_err allow_gaps(struct crash_world *world, int64_t gaps_below)
+{
+    struct stele_compaction state = *stele_log_compaction(world->log);
+    state.gaps_below = gaps_below;
+    return stele_log_compaction_set(world->log, &state);
+}
+
 /* One to three batches as a follower gets them, at times of a new leader, in a gappy world with holes. */
 static enum stele_err work_replicate(struct crash_world *world)
 {
@@ -254,7 +262,11 @@ static enum stele_err work_replicate(struct crash_world *world)
         stele_buf_unref(buf);
         offset += records;
     }
-    enum stele_err err = append(world, all, STELE_ORIGIN_REPLICATION, &outcome);
+    enum stele_err err = world->is_gappy ? allow_gaps(world, offset) : STELE_OK;
+    if (err == STELE_OK)
+        err = append(world, all, STELE_ORIGIN_REPLICATION, &outcome);
+    else
+        stele_buf_unref(all);
     world->reached[POINT_REPLICATED] += err == STELE_OK;
     return err;
 }

@@ -237,7 +237,6 @@ static enum stele_err open_log(struct crash_world *world, struct stele_recovery_
                                   .name = "t-0",
                                   .config = world->config,
                                   .is_new = world->is_new,
-                                  .is_compacted = world->is_gappy,
                                   .was_clean = checkpoint->is_clean,
                                   .recovery_point = checkpoint->recovery_point,
                                   .log_start_offset = checkpoint->log_start_offset,
