@@ -130,6 +130,22 @@ int64_t stele_document_get(const cJSON *object, const char *key, int64_t otherwi
     return cJSON_IsRaw(item) ? strtoll(item->valuestring, NULL, 10) : otherwise;
 }
 
+/* cJSON escapes only C0 characters. DEL and C1 can occur only inside strings, where an escape means the same. */
+static void put_json(const char *text)
+{
+    const char *from = text;
+    for (const char *at = text; *at != 0; at++) {
+        size_t bytes = (unsigned char)*at < 0x20 ? 0 : stele_format_control(at);
+        if (bytes == 0)
+            continue;
+        (void)fwrite(from, 1, (size_t)(at - from), stdout);
+        at += bytes - 1;
+        printf("\\u%04x", (unsigned char)*at);
+        from = at + 1;
+    }
+    puts(from);
+}
+
 bool stele_document_print(struct stele_document *document, const struct stele_cli *cli, int *inout_status)
 {
     bool is_json = strcmp(cli->output, "json") == 0;
@@ -139,7 +155,7 @@ bool stele_document_print(struct stele_document *document, const struct stele_cl
         fprintf(stderr, "stele %s: out of memory\n", cli->command->name);
         *inout_status = STELE_CLI_FAILED;
     } else if (is_json)
-        puts(text);
+        put_json(text);
     cJSON_free(text);
     return is_json || is_bad;
 }
@@ -206,10 +222,7 @@ bool stele_view_cell(const cJSON *object, const struct stele_view_column *column
     }
     if (bytes >= capacity && capacity > 3)
         memcpy(out_text + capacity - 4, "...", 3);
-    for (char *at = out_text; *at != 0; at++) { /* a peer's name may not write to the terminal */
-        if ((unsigned char)*at < 0x20 || *at == 0x7f)
-            *at = '?';
-    }
+    stele_format_printable(out_text); /* a peer's name may not write to the terminal */
     return bytes < capacity;
 }
 

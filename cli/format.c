@@ -1,6 +1,9 @@
 #include "cli/format.h"
 
+#include "base/utf8.h"
+
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 /* A number from 0.1 to below 1024 with three digits that count. */
@@ -68,4 +71,27 @@ void stele_format_span(int64_t us, char out_text[STELE_FORMAT_BYTES])
         print_scaled((double)us / 1000, "ms", out_text);
     else
         print_scaled((double)us / 1000000, "s", out_text);
+}
+
+size_t stele_format_control(const char *text)
+{
+    const uint8_t *bytes = (const uint8_t *)text;
+    if (bytes[0] == 0xc2)
+        return bytes[1] >= 0x80 && bytes[1] <= 0x9f ? 2 : 0;
+    return (bytes[0] != 0 && bytes[0] < 0x20) || bytes[0] == 0x7f;
+}
+
+void stele_format_printable(char *text)
+{
+    size_t count = strlen(text), end = 0;
+    for (size_t at = 0, taken; at < count; at += taken) {
+        bool is_valid = false;
+        taken = stele_utf8_next((const uint8_t *)text + at, count - at, &is_valid);
+        if (is_valid && stele_format_control(text + at) == 0) {
+            memmove(text + end, text + at, taken);
+            end += taken;
+        } else
+            text[end++] = '?';
+    }
+    text[end] = 0;
 }

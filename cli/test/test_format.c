@@ -286,6 +286,29 @@ static void test_long_cell(void **state)
     stele_document_deinit(&document);
 }
 
+static void test_printable(void **state)
+{
+    static const char *const cases[][2] = {
+        {"", ""},
+        {"plain \xc3\xa4 \xc2\xa0 \xe2\x82\xac", "plain \xc3\xa4 \xc2\xa0 \xe2\x82\xac"},
+        {"a\x1b[2J\r\n\t\x7f", "a?[2J????"},
+        {"\xc2\x9b"
+         "2J\xc2\x80",
+         "?2J?"},
+        {"\x9b"
+         "2J\xe2\x82",
+         "?2J?"},
+        {"\xc2", "?"},
+    };
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        char text[32];
+        (void)snprintf(text, sizeof(text), "%s", cases[i][0]);
+        stele_format_printable(text);
+        assert_string_equal(text, cases[i][1]);
+    }
+}
+
 /* Percentiles are right to less than a hundredth, at every size of time. */
 static void test_latency(void **state)
 {
@@ -318,10 +341,10 @@ static void test_latency(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sizes),   cmocka_unit_test(test_spans),  cmocka_unit_test(test_times),
-        cmocka_unit_test(test_places),  cmocka_unit_test(test_pairs),  cmocka_unit_test(test_table),
-        cmocka_unit_test(test_json),    cmocka_unit_test(test_memory), cmocka_unit_test(test_long_cell),
-        cmocka_unit_test(test_latency),
+        cmocka_unit_test(test_sizes),   cmocka_unit_test(test_spans),     cmocka_unit_test(test_times),
+        cmocka_unit_test(test_places),  cmocka_unit_test(test_pairs),     cmocka_unit_test(test_table),
+        cmocka_unit_test(test_json),    cmocka_unit_test(test_memory),    cmocka_unit_test(test_long_cell),
+        cmocka_unit_test(test_latency), cmocka_unit_test(test_printable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
