@@ -7,7 +7,7 @@
 
 struct describe {
     struct stele_cli_words words;
-    bool only_ailing;
+    bool only_ailing, with_internal;
 };
 
 /* Logs in the order of topics and partitions, of which each is asked for once, in that order. */
@@ -139,6 +139,8 @@ static int add_topics(const struct stele_cli *cli, struct stele_client *client, 
         const struct stele_topic_description *topic = topics->topics[i];
         struct stele_log_descriptions *logs = NULL;
         int one = STELE_CLI_DONE;
+        if (is_all && topic->is_internal && !options->with_internal && !options->only_ailing)
+            continue;
         if (topic->code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
             one = stele_cli_fail(cli, STELE_CLI_MISSING,
                                  "there is no topic '%s'; stele topic list shows those that are", topic->name);
@@ -222,7 +224,12 @@ static const struct stele_cli_option describe_options[] = {
     {.name = "--ailing",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct describe, only_ailing),
-     .help = "only partitions without a leader, with replicas that are not in sync, or under way to other nodes"},
+     .help = "only partitions without a leader, with replicas that are not in sync, or under way to other nodes; "
+             "includes internal topics"},
+    {.name = "--internal",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct describe, with_internal),
+     .help = "without TOPIC, also show internal topics, such as __consumer_offsets"},
     {.name = NULL},
 };
 
@@ -232,7 +239,8 @@ const struct stele_cli_command stele_cmd_topic_describe = {
     .words_max = STELE_CLI_LIST_MAX,
     .summary = "show partitions, replicas, offsets and own settings of topics",
     .details =
-        "Without TOPIC, every one. EPOCH rises with every leader, CHANGE with every change of who leads, who is in "
+        "Without TOPIC, every one that is not internal. EPOCH rises with every leader, CHANGE with every change of who "
+        "leads, who is in "
         "sync or where the replicas lie. The first of the REPLICAS is the preferred leader; LAG is, in their order, "
         "how many records each lacks of those that the leader has ('?': the leader is not heard of, or has not "
         "heard of it yet). MAY LEAD TOO are replicas that are not in sync and have all that was committed. Records "

@@ -176,7 +176,7 @@ const struct stele_cli_command stele_cmd_topic_alter = {
 
 struct names {
     struct stele_cli_words words;
-    bool if_there;
+    bool if_there, with_internal;
 };
 
 static int run_list(const struct stele_cli *cli, void *line)
@@ -188,7 +188,7 @@ static int run_list(const struct stele_cli *cli, void *line)
     struct stele_topics *topics = NULL;
     struct stele_document document;
     int status = STELE_CLI_DONE;
-    (void)line;
+    const struct names *names = line;
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
@@ -198,6 +198,8 @@ static int run_list(const struct stele_cli *cli, void *line)
     cJSON *list = stele_document_list(&document, document.root, "topics");
     for (size_t i = 0; status == STELE_CLI_DONE && i < topics->topic_count; i++) {
         const struct stele_topic_info *topic = topics->topics[i];
+        if (topic->is_internal && !names->with_internal)
+            continue;
         cJSON *row = stele_document_row(&document, list);
         stele_document_text(&document, row, "name", topic->name);
         stele_document_number(&document, row, "partitions", topic->partition_count);
@@ -212,10 +214,19 @@ static int run_list(const struct stele_cli *cli, void *line)
     return status;
 }
 
+static const struct stele_cli_option list_options[] = {
+    {.name = "--internal",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct names, with_internal),
+     .help = "also list internal topics, such as __consumer_offsets"},
+    {.name = NULL},
+};
+
 const struct stele_cli_command stele_cmd_topic_list = {
     .name = "topic list",
     .arguments = "",
     .summary = "list the topics",
+    .options = list_options,
     .line_bytes = sizeof(struct names),
     .run = run_list,
 };
