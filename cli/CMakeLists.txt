@@ -8,6 +8,9 @@ stele_module(cli
         cmd_consume.c
         cmd_describe.c
         cmd_dump.c
+        cmd_group.c
+        cmd_group_describe.c
+        cmd_group_reset.c
         cmd_log.c
         cmd_move.c
         cmd_node.c
@@ -19,6 +22,8 @@ stele_module(cli
         cmd_topic.c
         commands.c
         complete.c
+        consume.c
+        consume_group.c
         document.c
         format.c
         help.c
@@ -26,6 +31,9 @@ stele_module(cli
         line.c
         move_throttle.c
         options.c
+        output.c
+        places.c
+        printer.c
         progress.c
         rates.c
         shadows.c
@@ -40,4 +48,5 @@ endif()
 
 stele_test(test/test_format.c DEPS stele::cli)
 stele_test(test/test_line.c DEPS stele::cli)
+stele_test(test/test_output.c DEPS stele::cli)
 stele_test(test/test_rates.c DEPS stele::cli)

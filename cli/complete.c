@@ -4,6 +4,7 @@
 #include "cli/options.h"
 #include "node/core/settings.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,6 +43,8 @@ static void offer_topics(const char *bootstrap, const char *begun, bool with_par
         result = stele_topic_list(client, &topics);
     for (size_t i = 0; result.code == 0 && i < topics->topic_count; i++) {
         const struct stele_topic_info *topic = topics->topics[i];
+        if (topic->is_internal && begun[0] == 0)
+            continue;
         size_t bytes = strlen(topic->name);
         bool has_slash = with_partitions && strncmp(topic->name, begun, bytes) == 0 && begun[bytes] == '/';
         if (!has_slash && strncmp(topic->name, begun, strlen(begun)) == 0)
@@ -51,6 +54,32 @@ static void offer_topics(const char *bootstrap, const char *begun, bool with_par
     }
     if (result.code == 0)
         stele_topics_free(topics);
+    stele_client_free(client);
+}
+
+/* A shell inserts a candidate as it is, so ids that would need quoting are left out. */
+static bool is_plain_word(const char *text)
+{
+    for (; *text != 0; text++) {
+        if (!isalnum((unsigned char)*text) && strchr("._-+/@", *text) == NULL)
+            return false;
+    }
+    return true;
+}
+
+static void offer_groups(const char *bootstrap, const char *begun)
+{
+    struct stele_client *client = client_of(bootstrap);
+    struct stele_group_listings *groups = NULL;
+    struct stele_result result = {.code = -1};
+    if (client != NULL)
+        result = stele_group_list(client, &groups);
+    for (size_t i = 0; result.code == 0 && i < groups->group_count; i++) {
+        const char *name = groups->groups[i]->group_id;
+        if (strncmp(name, begun, strlen(begun)) == 0 && is_plain_word(name))
+            printf("%s\tgroup\n", name);
+    }
+    stele_group_listings_free(groups);
     stele_client_free(client);
 }
 
@@ -79,6 +108,8 @@ void stele_complete(int count, char **words)
     stele_help_complete(stdout, count, words, &completion);
     if (completion.wants_topic)
         offer_topics(bootstrap, begun, completion.wants_partition);
+    if (completion.wants_group)
+        offer_groups(bootstrap, begun);
     if (completion.wants_node)
         offer_nodes(bootstrap, begun);
     if (completion.wants_setting)

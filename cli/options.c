@@ -1,6 +1,7 @@
 #include "cli/options.h"
 
 #include "base/err.h"
+#include "cli/format.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -9,10 +10,14 @@
 #include <string.h>
 #include <time.h>
 
-static struct stele_client *new_client(const struct stele_cli *cli, const char *timeout_ms, int *out_status)
+enum { MESSAGE_BYTES = 8192 };
+
+static struct stele_client *new_client(const struct stele_cli *cli, const char *client_id, const char *timeout_ms,
+                                       int *out_status)
 {
     struct stele_result result;
-    const struct stele_setting settings[] = {{"client.id", "stele"}, {"request.timeout.ms", timeout_ms}, {NULL, NULL}};
+    const struct stele_setting settings[] = {
+        {"client.id", client_id}, {"request.timeout.ms", timeout_ms}, {NULL, NULL}};
     struct stele_client *client = stele_client_new(cli->bootstrap, settings, &result);
     if (client == NULL) {
         *out_status = stele_cli_report(cli, &result);
@@ -25,12 +30,17 @@ static struct stele_client *new_client(const struct stele_cli *cli, const char *
 /* A person waits: less patience than the library's half minute. */
 struct stele_client *stele_cli_client(const struct stele_cli *cli, int *out_status)
 {
-    return new_client(cli, "10000", out_status);
+    return stele_cli_client_as(cli, "stele", out_status);
+}
+
+struct stele_client *stele_cli_client_as(const struct stele_cli *cli, const char *client_id, int *out_status)
+{
+    return new_client(cli, client_id, "10000", out_status);
 }
 
 struct stele_client *stele_cli_client_patient(const struct stele_cli *cli, int *out_status)
 {
-    return new_client(cli, "900000", out_status);
+    return new_client(cli, "stele", "900000", out_status);
 }
 
 int stele_cli_exit_of(int code)
@@ -41,6 +51,7 @@ int stele_cli_exit_of(int code)
     case STELE_UNKNOWN_TOPIC_OR_PARTITION:
     case STELE_UNKNOWN_TOPIC_ID:
     case STELE_NOT_FOUND:
+    case STELE_GROUP_ID_NOT_FOUND:
     case STELE_BROKER_ID_NOT_REGISTERED:
     case STELE_VOTER_NOT_FOUND:
     case STELE_NO_REASSIGNMENT_IN_PROGRESS:
@@ -64,9 +75,18 @@ int stele_cli_report(const struct stele_cli *cli, const struct stele_result *res
     bool has_no_way_out = status == STELE_CLI_MISSING && strstr(result->text, "no topic") != NULL &&
                           strstr(result->text, "topic list") == NULL; /* a node does not know of commands */
     if (result->code != 0)
-        fprintf(stderr, "stele %s: %s%s\n", cli->command->name, result->text,
-                has_no_way_out ? "; stele topic list shows those that are" : "");
+        (void)stele_cli_fail(cli, status, "%s%s", result->text,
+                             has_no_way_out ? "; stele topic list shows those that are" : "");
     return status;
+}
+
+int stele_cli_report_group(const struct stele_cli *cli, const struct stele_result *result)
+{
+    int status = stele_cli_exit_of(result->code);
+    if (result->code <= 0 || result->code >= STELE_IO || result->code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
+        return stele_cli_report(cli, result);
+    return stele_cli_fail(cli, status, "%s (%s, error %d)", result->text, stele_err_name((enum stele_err)result->code),
+                          result->code);
 }
 
 int stele_cli_report_controlled(const struct stele_cli *cli, const struct stele_result *result)
@@ -95,10 +115,12 @@ int stele_cli_report_controlled(const struct stele_cli *cli, const struct stele_
 int stele_cli_fail(const struct stele_cli *cli, int status, const char *format, ...)
 {
     va_list arguments;
-    fprintf(stderr, "stele %s: ", cli->command->name);
+    char text[MESSAGE_BYTES];
     va_start(arguments, format);
-    (void)vfprintf(stderr, format, arguments);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
+    stele_format_printable(text);
+    fprintf(stderr, "stele %s: %s", cli->command->name, text);
     fputs(status == STELE_CLI_USAGE ? "; see stele " : "\n", stderr);
     if (status == STELE_CLI_USAGE)
         fprintf(stderr, "%s --help\n", cli->command->name);
@@ -230,9 +252,9 @@ bool stele_cli_time(const char *text, int64_t now_ms, int64_t *out_ms)
 {
     int64_t ms = now_ms;
     bool is_good = true;
-    if (strcmp(text, "beginning") == 0)
+    if (strcmp(text, "beginning") == 0 || strcmp(text, "earliest") == 0)
         ms = STELE_OFFSET_EARLIEST;
-    else if (strcmp(text, "end") == 0)
+    else if (strcmp(text, "end") == 0 || strcmp(text, "latest") == 0)
         ms = STELE_OFFSET_LATEST;
     else if (text[0] == '@')
         is_good = stele_cli_number(text + 1, 0, INT64_MAX, &ms);

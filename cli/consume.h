@@ -1,0 +1,51 @@
+/* What the two modes of `stele consume` share: reading by assignment (cmd_consume.c), and in a group. */
+#ifndef STELE_CLI_CONSUME_H
+#define STELE_CLI_CONSUME_H
+
+#include "cli/printer.h"
+#include "cli/progress.h"
+
+struct stele_consume {
+    struct stele_cli_words words;
+    const char *format, *rack, *client_id;
+    int64_t partition; /* -1: all */
+    int64_t limit;     /* of records; -1: none */
+    struct stele_cli_place from, to;
+    bool shows_null;
+    const char *group, *instance_id, *assignor;     /* NULL: not given */
+    int64_t session_timeout_ms, commit_interval_ms; /* -1: not given */
+
+    const struct stele_cli *cli;
+    const char *topic;
+    struct stele_client *client;
+    struct stele_printer printer;
+    struct stele_progress progress; /* on when the records do not go to the terminal */
+    int64_t records;                /* given to the printer */
+};
+
+/* Throughput counts here: a fetch response is a large part of a segment. Records that were deleted before they were
+ * read are skipped. */
+#define STELE_CONSUME_SETTINGS(consume)                                                                                \
+    {"max.partition.fetch.bytes", "8388608"}, {"auto.offset.reset", "earliest"},                                       \
+    {                                                                                                                  \
+        "client.rack", (consume)->rack                                                                                 \
+    }
+
+/** From now on SIGINT and SIGTERM, and with --group SIGHUP, only make stele_consume_is_interrupted true. */
+void stele_consume_catch_signals(const struct stele_consume *consume);
+bool stele_consume_is_interrupted(void);
+/** Counts a printed record and shows the progress. */
+void stele_consume_count(struct stele_consume *consume, const struct stele_record_view *record);
+/** Prints a line on standard error. */
+__attribute__((format(printf, 2, 3))) void stele_consume_say(struct stele_consume *consume, const char *format, ...);
+/** An on_reset callback; `arg` is the struct stele_consume. */
+void stele_consume_say_reset(void *arg, const struct stele_reset *reset);
+/** Fails if --from is an offset beyond the partition's end, since reading would then start elsewhere. Polls. */
+struct stele_result stele_consume_check_from(struct stele_consume *consume, int32_t partition);
+/** Ends the progress line, reports the printer's error, an early stop or `result`, and returns the exit code. */
+int stele_consume_end(struct stele_consume *consume, const struct stele_result *result, bool is_before_to);
+
+/** Runs the command with --group. Returns the exit code. */
+int stele_consume_in_group(struct stele_consume *consume);
+
+#endif

@@ -1,0 +1,268 @@
+#include "cli/printer.h"
+
+#include "base/utf8.h"
+#include "cli/options.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { WRITABLE_WAIT_MS = 100 };
+
+static bool grow(struct stele_printer *printer, size_t count)
+{
+    size_t capacity = 2 * (printer->bytes + count) + STELE_PRINTER_FULL_BYTES;
+    char *larger = printer->error != 0 ? NULL : realloc(printer->text, capacity);
+    if (larger == NULL) {
+        printer->error = printer->error != 0 ? printer->error : ENOMEM;
+        return false;
+    }
+    printer->text = larger;
+    printer->capacity = capacity;
+    return true;
+}
+
+static void put(struct stele_printer *printer, const void *bytes, size_t count)
+{
+    if (count == 0 || (count > printer->capacity - printer->bytes && !grow(printer, count)))
+        return;
+    memcpy(printer->text + printer->bytes, bytes, count);
+    printer->bytes += count;
+}
+
+static void put_number(struct stele_printer *printer, int64_t number)
+{
+    char text[20];
+    put(printer, text, stele_cli_digits(number, text));
+}
+
+static void put_headers(struct stele_printer *printer, const struct stele_record_view *record)
+{
+    const char *key;
+    const void *value;
+    size_t key_bytes, value_bytes;
+    for (size_t i = 0; stele_record_view_header(record, i, &key, &key_bytes, &value, &value_bytes); i++) {
+        if (i > 0)
+            put(printer, ",", 1);
+        put(printer, key, key_bytes);
+        put(printer, "=", 1);
+        if (value == NULL)
+            put(printer, "NULL", 4);
+        else
+            put(printer, value, value_bytes);
+    }
+}
+
+static void put_nullable(struct stele_printer *printer, const void *bytes, size_t count)
+{
+    if (bytes == NULL && printer->shows_null)
+        put(printer, "NULL", 4);
+    else
+        put(printer, bytes, count);
+}
+
+static void put_directive(struct stele_printer *printer, const struct stele_record_view *record, char directive)
+{
+    switch (directive) {
+    case 'k':
+        put_nullable(printer, record->key, record->key_bytes);
+        break;
+    case 's':
+        put_nullable(printer, record->value, record->value_bytes);
+        break;
+    case 'o':
+        put_number(printer, record->offset);
+        break;
+    case 'p':
+        put_number(printer, record->partition);
+        break;
+    case 't':
+        put(printer, printer->topic, strlen(printer->topic));
+        break;
+    case 'T':
+        put_number(printer, record->timestamp);
+        break;
+    case 'h':
+        put_headers(printer, record);
+        break;
+    case 'K':
+        put_number(printer, record->key == NULL ? -1 : (int64_t)record->key_bytes);
+        break;
+    default: /* 'S': the format was checked */
+        put_number(printer, record->value == NULL ? -1 : (int64_t)record->value_bytes);
+        break;
+    }
+}
+
+/* JSON */
+
+static void put_text(struct stele_printer *printer, const char *text)
+{
+    put(printer, text, strlen(text));
+}
+
+/* The bytes between quotes. Only those that JSON wants escaped are. */
+static void put_quoted(struct stele_printer *printer, const uint8_t *bytes, size_t count)
+{
+    char escape[8];
+    size_t from = 0;
+    put(printer, "\"", 1);
+    for (size_t at = 0; at < count; at++) {
+        if (bytes[at] >= 0x20 && bytes[at] != '"' && bytes[at] != '\\')
+            continue;
+        put(printer, bytes + from, at - from);
+        (void)snprintf(escape, sizeof(escape), "\\u%04x", bytes[at]);
+        put(printer, escape, 6);
+        from = at + 1;
+    }
+    put(printer, bytes + from, count - from);
+    put(printer, "\"", 1);
+}
+
+static void put_base64(struct stele_printer *printer, const uint8_t *bytes, size_t count)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    put(printer, "\"", 1);
+    for (size_t at = 0; at < count; at += 3) {
+        size_t left = count - at;
+        unsigned group = (unsigned)bytes[at] << 16;
+        group |= left > 1 ? (unsigned)bytes[at + 1] << 8 : 0;
+        group |= left > 2 ? (unsigned)bytes[at + 2] : 0;
+        char text[4] = {digits[group >> 18], digits[group >> 12 & 63], left > 1 ? digits[group >> 6 & 63] : '=',
+                        left > 2 ? digits[group & 63] : '='};
+        put(printer, text, 4);
+    }
+    put(printer, "\"", 1);
+}
+
+/* "name":..., or "name_base64":... when the bytes are no text. */
+static void put_member(struct stele_printer *printer, const char *name, const void *bytes, size_t count)
+{
+    bool is_text = true;
+    for (size_t at = 0, taken; bytes != NULL && is_text && at < count; at += taken)
+        taken = stele_utf8_next((const uint8_t *)bytes + at, count - at, &is_text);
+    put_text(printer, ",\"");
+    put_text(printer, name);
+    put_text(printer, is_text ? "\":" : "_base64\":");
+    if (bytes == NULL)
+        put_text(printer, "null");
+    else if (is_text)
+        put_quoted(printer, bytes, count);
+    else
+        put_base64(printer, bytes, count);
+}
+
+static void put_json(struct stele_printer *printer, const struct stele_record_view *record)
+{
+    const char *key;
+    const void *value;
+    size_t key_bytes, value_bytes;
+    put_text(printer, "{\"topic\":\"");
+    put_text(printer, printer->topic); /* a legal name: letters, digits, points, dashes */
+    put_text(printer, "\",\"partition\":");
+    put_number(printer, record->partition);
+    put_text(printer, ",\"offset\":");
+    put_number(printer, record->offset);
+    put_text(printer, ",\"timestamp\":");
+    put_number(printer, record->timestamp);
+    put_member(printer, "key", record->key, record->key_bytes);
+    put_member(printer, "value", record->value, record->value_bytes);
+    put_text(printer, ",\"headers\":[");
+    for (size_t i = 0; stele_record_view_header(record, i, &key, &key_bytes, &value, &value_bytes); i++) {
+        put_text(printer, i > 0 ? ",{\"index\":" : "{\"index\":");
+        put_number(printer, (int64_t)i);
+        put_member(printer, "key", key, key_bytes);
+        put_member(printer, "value", value, value_bytes);
+        put_text(printer, "}");
+    }
+    put_text(printer, "]}\n");
+}
+
+void stele_printer_add(struct stele_printer *printer, const struct stele_record_view *record)
+{
+    if (stele_cli_is_json(printer->cli)) {
+        put_json(printer, record);
+        return;
+    }
+    for (int i = 0; i < printer->piece_count; i++) {
+        const struct stele_printer_piece *piece = &printer->pieces[i];
+        if (piece->directive == 0)
+            put(printer, piece->text, piece->bytes);
+        else
+            put_directive(printer, record, piece->directive);
+    }
+}
+
+/* Takes the format apart; literal characters are gathered in `literals`. */
+static bool parse_format(struct stele_printer *printer, const char *format)
+{
+    const char *at = format;
+    size_t used = 0;
+    printer->literals = malloc(strlen(at) + 1);
+    while (printer->literals != NULL && *at != 0) {
+        struct stele_printer_piece *last = printer->piece_count > 0 ? &printer->pieces[printer->piece_count - 1] : NULL;
+        bool is_directive = at[0] == '%' && at[1] != '%';
+        if (is_directive && (at[1] == 0 || strchr("ksoptThKS", at[1]) == NULL)) {
+            (void)stele_cli_fail(printer->cli, STELE_CLI_USAGE, "-f has no directive %.2s", at);
+            return false;
+        }
+        if (!is_directive)
+            at += at[0] == '%';
+        if (!is_directive && !stele_cli_character(&at, &printer->literals[used])) {
+            (void)stele_cli_fail(printer->cli, STELE_CLI_USAGE, "-f has no escape %.2s", at);
+            return false;
+        }
+        if (!is_directive && last != NULL && last->directive == 0) {
+            last->bytes++;
+            used++;
+            continue;
+        }
+        if (printer->piece_count == STELE_PRINTER_PIECES_MAX) {
+            (void)stele_cli_fail(printer->cli, STELE_CLI_USAGE, "-f has more than %d parts", STELE_PRINTER_PIECES_MAX);
+            return false;
+        }
+        printer->pieces[printer->piece_count++] =
+            is_directive ? (struct stele_printer_piece){.directive = at[1]}
+                         : (struct stele_printer_piece){.text = printer->literals + used, .bytes = 1};
+        used += !is_directive;
+        at += is_directive ? 2 : 0;
+    }
+    return printer->literals != NULL;
+}
+
+bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *cli, const char *topic,
+                        const char *format, bool shows_null)
+{
+    *printer = (struct stele_printer){.cli = cli, .topic = topic, .shows_null = shows_null};
+    return parse_format(printer, format);
+}
+
+void stele_printer_deinit(struct stele_printer *printer)
+{
+    free(printer->literals);
+    free(printer->text);
+}
+
+void stele_printer_write(struct stele_printer *printer)
+{
+    struct pollfd out = {.fd = STDOUT_FILENO, .events = POLLOUT};
+    if (printer->error != 0 || printer->written == printer->bytes)
+        return;
+    ssize_t done = write(STDOUT_FILENO, printer->text + printer->written, printer->bytes - printer->written);
+    if (done >= 0)
+        printer->written += (size_t)done;
+    else if (errno == EAGAIN) /* the parent made the descriptor non-blocking */
+        (void)poll(&out, 1, WRITABLE_WAIT_MS);
+    else if (errno != EINTR)
+        printer->error = errno;
+}
+
+void stele_printer_flush(struct stele_printer *printer)
+{
+    while (printer->error == 0 && printer->written < printer->bytes)
+        stele_printer_write(printer);
+    printer->bytes = printer->written = 0;
+}
