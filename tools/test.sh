@@ -9,7 +9,7 @@
 
 # `make test` runs these scripts. `make test-full` runs every other script that the second list matches.
 test_scripts=(docs/test_*.sh cluster-tests/golden/test_*.sh
-    cluster-tests/process/test_{steled,cli,cluster,failover,install,demo}.sh)
+    cluster-tests/process/test_{steled,cli,cluster,failover,groups,install,demo}.sh)
 full_scripts=()
 for script in cluster-tests/process/test_*.sh cluster-tests/kafka/test_*.sh; do
     [[ " ${test_scripts[*]} " == *" $script "* ]] || full_scripts+=("$script")
