@@ -49,7 +49,7 @@ expect() {
         "PEERS="* | "printf "* | "stele topic create "*) silent ;;
 
         # README.md and cli.md
-        "stele topic list") prints '^greetings +3 ' ;;
+        "stele topic list" | "stele topic list  "*) prints '^greetings +3 ' ;;
         "stele consume greetings "*)
             [ "$(wc -l <"$output")" = 3 ] || die "does not print three records"
             prints '^1/0 de says hallo$' '^0/0 it says ciao$' '^0/1 it says buongiorno$' ;;
@@ -64,6 +64,22 @@ expect() {
         "stele topic delete "*) ! stele topic describe scratch &>/dev/null || die "leaves the topic" ;;
         "stele dump --verify "*) prints '0 damages' ;;
         "stele dump "*) prints '^Log starting offset: 0$' '^baseOffset: 0 lastOffset: 1 count: 2 ' ;;
+
+        "stele consume prices "*) prints '^tea=3$' '^tea=NULL$' ;;
+
+        # groups.md
+        "stele consume orders --group billing --count "*) seq 600 | cmp -s - "$output" || die "prints other records" ;;
+        "stele consume orders --group billing --to "*) seq 601 900 | cmp -s - "$output" || die "does not resume" ;;
+        "stele group list") prints '^billing +Empty +0 +1 ' ;;
+        "stele group history "*) prints 'member joined' 'member left' ;;
+        "stele group describe "*) prints '^orders +0 +900 +1000 +100 ' ;;
+        *" --to earliest --dry-run") prints '^orders +0 +900 +0$' 'nothing was changed' ;;
+        *" --to -1h"*) prints '^orders +0 +900 +0$' ;;
+        *" orders/0 --to 500"*) prints '^orders +0 +0 +500$' ;;
+        *" --shift-by -100") prints '^orders +0 +500 +400$' ;;
+        *" --to latest --create"*) prints '^orders +0 +1000$' ;;
+        "stele group delete "*) silent ;;
+        "stele topic list --internal") prints '^__consumer_offsets +50 ' ;;
 
         # cluster.md
         "steled --node "[123]" "*) ;;
