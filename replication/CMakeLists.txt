@@ -2,6 +2,7 @@ stele_module(replication
     SOURCES
         alter_partition.c
         clock_check.c
+        compaction.c
         election.c
         election_scan.c
         fetch_session.c
@@ -33,6 +34,9 @@ target_link_libraries(stele_replication_test PRIVATE stele_flags stele_test_supp
 
 stele_test(test/test_alter_partition.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_clock_check.c DEPS stele::replication)
+stele_test(test/test_compaction.c DEPS stele::replication)
+target_sources(replication_compaction PRIVATE compaction.c follower.c leader.c) # with the guards that can be off
+target_compile_definitions(replication_compaction PRIVATE STELE_MUTATIONS)
 stele_test(test/test_election.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_fetch_session.c DEPS stele::replication)
 stele_test(test/test_follower.c DEPS stele::replication)
@@ -52,6 +56,7 @@ stele_test(test/test_types.c DEPS stele::replication)
 # The model world compiles the machines itself, with guards that can be switched off (guard.h).
 add_library(partition_world OBJECT
     alter_partition.c
+    compaction.c
     election.c
     follower.c
     leader.c

@@ -17,12 +17,19 @@ enum {
 /** A `known_high_watermark` that no high watermark passes: do not wake me for it (KIP-1166). */
 #define STELE_HIGH_WATERMARK_NO_WAKE INT64_MAX
 
+/** What compaction may have removed from a log (replication/compaction.h). Zero: nothing. */
+struct stele_compaction_marks {
+    int64_t gaps_below, tombstone_horizon;
+};
+
 /** What a machine is told of the log that it decides on; of the moment of the event. */
 struct stele_log_view {
     int64_t start_offset, end_offset;
     int64_t synced_offset; /* everything below is on the disk; at most the end */
     int64_t high_watermark;
     int32_t last_epoch; /* the latest entry of the epoch index, -1: it is empty */
+    struct stele_compaction_marks marks;
+    int64_t cleaned_offset; /* at least marks.tombstone_horizon */
 };
 
 /** A fetch of one partition. */
@@ -37,6 +44,7 @@ struct stele_fetch_line {
      * answered at once when there is one; NO_WAKE: only for data. Kafka's data partitions do not wake (2.3.3, half more
      * fetches), so a follower asks for it only while somebody reads from it. */
     int64_t known_high_watermark;
+    int64_t cleaned_offset; /* of a replica; else 0 */
 };
 
 struct stele_fetch_answer {
@@ -48,6 +56,9 @@ struct stele_fetch_answer {
     int32_t leader_id;            /* with NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH: who is; otherwise -1 */
     int32_t current_leader_epoch; /* likewise */
     int64_t read_end_offset;      /* the leader's own: records below it may be sent */
+    struct stele_compaction_marks marks; /* of the leader's log when the records were read from it */
+    int64_t all_cleaned_offset;          /* the lowest cleaned_offset of all assigned replicas */
+    int64_t gap_end_offset; /* no batch lies between the fetch offset and this one, nor after it; 0: not said */
 };
 
 static inline bool stele_epoch_end_is_known(const struct stele_epoch_end *end)

@@ -157,14 +157,16 @@ bool stele_fetch_session_settle(struct stele_fetch_session_entry *entry, const s
     if (stele_epoch_end_is_known(&answer->diverging)) {
         return true;
     }
-    bool is_moved =
-        answer->high_watermark != entry->sent_high_watermark || answer->log_start_offset != entry->sent_start_offset;
+    bool is_moved = answer->high_watermark != entry->sent_high_watermark ||
+                    answer->log_start_offset != entry->sent_start_offset ||
+                    answer->all_cleaned_offset != entry->sent_all_cleaned_offset;
+    entry->sent_all_cleaned_offset = answer->all_cleaned_offset;
     entry->sent_high_watermark = answer->high_watermark;
     entry->sent_start_offset = answer->log_start_offset;
     if (has_records) {
         make_ready(entry);
     }
-    return has_records || is_moved;
+    return has_records || is_moved || answer->gap_end_offset > 0;
 }
 
 void stele_fetch_session_round_end(struct stele_fetch_session *session)

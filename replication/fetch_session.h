@@ -44,6 +44,7 @@ struct stele_fetch_session_entry {
     struct stele_fetch_line line;
     int32_t max_bytes;
     int64_t sent_high_watermark, sent_start_offset; /* -1: to be said again */
+    int64_t sent_all_cleaned_offset;
 };
 
 void stele_fetch_session_init(struct stele_fetch_session *session);

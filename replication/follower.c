@@ -47,6 +47,7 @@ static void begin_generation(struct stele_follower *follower)
 {
     follower->generation++;
     follower->has_agreed = false;
+    follower->all_cleaned_offset = 0;
     follower->reported_synced_offset = STELE_OFFSET_NONE;
 }
 
@@ -68,6 +69,8 @@ static void follow(struct stele_follower *follower, const struct stele_follower_
     }
     follower->partition_epoch = state->partition_epoch;
     follower->unclean_epoch = state->unclean_epoch;
+    follower->is_relied_on =
+        stele_node_set_has(&state->isr, follower->node_id) || stele_node_set_has(&state->elr, follower->node_id);
     if (state->leader_epoch == follower->leader_epoch) {
         STELE_REACHED(follower, STELE_FOLLOWER_REACHED_SAME_EPOCH); /* the fetcher goes on (2.10.2) */
         return;
@@ -99,10 +102,12 @@ static void follow(struct stele_follower *follower, const struct stele_follower_
     }
 }
 
-/* What retention took already is no loss: a cut may go below the start of a log. */
+/* What retention took already is no loss: a cut may go below the start of a log. What was cleaned is committed,
+ * also when a crash has taken the high watermark back. */
 static bool loses_committed(const struct stele_log_view *log, int64_t cut_offset)
 {
-    return stele_max_i64(cut_offset, log->start_offset) < log->high_watermark;
+    const int64_t committed = stele_max_i64(log->high_watermark, stele_min_i64(log->cleaned_offset, log->end_offset));
+    return stele_max_i64(cut_offset, log->start_offset) < committed;
 }
 
 /* All that this log holds is behind what it shares with the leader: it begins where the leader does. Cut to where the
@@ -115,6 +120,31 @@ static void start_over(struct stele_follower *follower, const struct stele_follo
     update->has_restart = true;
     update->restart_offset = event->answer.log_start_offset;
     update->lost_committed = loses_committed(&event->log, update->restart_offset);
+}
+
+static bool follows_unclean_election(const struct stele_follower *follower, const struct stele_log_view *log)
+{
+    return follower->unclean_epoch > stele_max_i64(log->last_epoch, follower->agreed_epoch);
+}
+
+/* Invariants 4 and 6 of compaction.h. True: the update is now a restart. A replica that is back in the ISR has made
+ * this check since the election, though a restart of its node made it forget. */
+static bool refill(struct stele_follower *follower, const struct stele_follower_event *event, int64_t kept_end,
+                   struct stele_follower_update *update)
+{
+    const bool is_unclean = follows_unclean_election(follower, &event->log) && !follower->is_relied_on;
+    const enum stele_refill_reason reason =
+        stele_compaction_must_refill(&event->log, kept_end, &event->answer.marks, is_unclean);
+    if (reason == STELE_REFILL_NONE || event->answer.log_start_offset < 0) {
+        return false;
+    }
+    begin_generation(follower);
+    end_delay(follower);
+    update->has_cut = false;
+    update->has_restart = true;
+    update->restart_offset = event->answer.log_start_offset;
+    update->refill = reason;
+    return true;
 }
 
 /* Rule 3.3.3. The leader's (epoch, end) and what this log has of that epoch. */
@@ -209,6 +239,16 @@ static bool cannot_compare(const struct stele_follower *follower, const struct s
            event->log.start_offset < event->log.end_offset;
 }
 
+static void take_marks(const struct stele_follower_event *event, struct stele_follower_update *update)
+{
+    struct stele_log_view log = event->log;
+    if (update->has_restart) {
+        log = (struct stele_log_view){.start_offset = update->restart_offset, .end_offset = update->restart_offset};
+    }
+    update->marks = stele_compaction_marks_to_follow(&log, &event->answer.marks);
+    update->has_marks = !stele_compaction_marks_equal(&update->marks, &log.marks);
+}
+
 /* Append, then the watermark, then the start (2.7.3). */
 static void take_records(struct stele_follower *follower, const struct stele_follower_event *event,
                          struct stele_follower_update *update)
@@ -221,6 +261,10 @@ static void take_records(struct stele_follower *follower, const struct stele_fol
         start_over(follower, event, update);
         return;
     }
+    if (refill(follower, event, event->log.end_offset, update)) {
+        return;
+    }
+    follower->all_cleaned_offset = event->answer.all_cleaned_offset;
     follower->has_agreed = true;
     follower->agreed_epoch = follower->leader_epoch;
     if (records->end_offset > event->log.end_offset) {
@@ -232,6 +276,7 @@ static void take_records(struct stele_follower *follower, const struct stele_fol
             update->has_high_watermark = update->has_start = true;
             update->high_watermark = update->start_offset = start_offset;
         }
+        take_marks(event, update);
     }
     if (event->answer.high_watermark >= 0) {
         update->has_high_watermark = true;
@@ -260,7 +305,7 @@ static void take_records(struct stele_follower *follower, const struct stele_fol
 static void keep_committed(struct stele_follower *follower, const struct stele_follower_event *event,
                            struct stele_follower_update *update)
 {
-    const bool is_unclean = follower->unclean_epoch > stele_max_i64(event->log.last_epoch, follower->agreed_epoch);
+    const bool is_unclean = follows_unclean_election(follower, &event->log);
     const int64_t offset = update->has_cut ? update->cut_offset : update->restart_offset;
     if (follower->damaged_offset >= 0 && event->answer.log_end_offset >= event->log.high_watermark && !is_unclean) {
         update->lost_committed = false;
@@ -350,6 +395,9 @@ void stele_follower_step(struct stele_follower *follower, const struct stele_fol
     case STELE_FOLLOWER_ANSWER:
         take_answer(follower, event, update);
         keep_committed(follower, event, update);
+        if (update->has_cut) {
+            (void)refill(follower, event, update->cut_offset, update);
+        }
         break;
     case STELE_FOLLOWER_LOST:
         if (follower->state == STELE_FOLLOWER_FETCHING && event->ticket.generation == follower->generation) {
@@ -397,6 +445,7 @@ bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const
         .log_start_offset = log->start_offset,
         .damaged_offset = follower->damaged_offset,
         .known_high_watermark = follower->is_read_from ? log->high_watermark : STELE_HIGH_WATERMARK_NO_WAKE,
+        .cleaned_offset = log->cleaned_offset,
     };
     return true;
 }
@@ -416,7 +465,9 @@ bool stele_follower_takes(const struct stele_follower_ticket *ticket, const stru
     bool is_first = records->base_offset == STELE_OFFSET_NONE;
     bool is_straddling = is_first && log->start_offset == log->end_offset && batch->base_offset >= 0 &&
                          batch->base_offset < log->end_offset && batch->end_offset > log->end_offset;
-    if (records->is_cut || (batch->base_offset != records->end_offset && !is_straddling) ||
+    bool is_compacted_gap =
+        batch->base_offset > records->end_offset && (batch->base_offset <= records->gaps_below || !STELE_GUARD(42));
+    if (records->is_cut || (batch->base_offset != records->end_offset && !is_straddling && !is_compacted_gap) ||
         batch->end_offset <= records->end_offset || batch->epoch < 0 || batch->epoch < records->last_epoch ||
         batch->epoch > ticket->leader_epoch) {
         records->is_cut = true;

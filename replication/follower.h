@@ -2,7 +2,7 @@
  * position is the log's end, so it holds none.
  *
  * An update is carried out in this order, and no other event is fed before the log changes are done:
- *   1. log: cut, or restart at an offset; append; set the high watermark; raise the start
+ *   1. log: cut, or restart at an offset; store the marks; append; set the high watermark; raise the start
  *   2. send: the fetch when it is due (stele_follower_fetch); the sync, beside the next fetch and not before it
  *
  * Invariants
@@ -16,6 +16,7 @@
  * leader's start: what it holds below may never have been committed.
  *  6. Metadata alone names the leader. A leader epoch never falls.
  *  7. Committed records are truncated only if the metadata records an unclean election since they were committed.
+ *  8. Those of replication/compaction.h.
  *
  * While the node itself leads, the owner feeds it nothing: the next FOLLOW is of a newer epoch.
  *
@@ -24,7 +25,7 @@
 #ifndef STELE_REPLICATION_FOLLOWER_H
 #define STELE_REPLICATION_FOLLOWER_H
 
-#include "replication/fetch.h"
+#include "replication/compaction.h"
 
 enum stele_follower_state { STELE_FOLLOWER_IDLE, STELE_FOLLOWER_FETCHING, STELE_FOLLOWER_FAILED };
 
@@ -75,8 +76,10 @@ struct stele_follower {
     int64_t reported_synced_offset; /* in the last fetch of this leader epoch; -1: none */
     int64_t damaged_offset;         /* -1: whole */
     bool is_read_from;
-    bool has_agreed;  /* with this leader, on what is below the log's end: since the last cut or restart */
-    uint64_t reached; /* bits of enum stele_follower_reached, for tests */
+    int64_t all_cleaned_offset; /* as the leader last sent it in this generation; 0: not known */
+    bool is_relied_on;          /* the last metadata has it in the ISR or the ELR */
+    bool has_agreed;            /* with this leader, on what is below the log's end: since the last cut or restart */
+    uint64_t reached;           /* bits of enum stele_follower_reached, for tests */
 };
 
 /** Goes with a question and comes back with its answer, unchanged; it stays on this node. */
@@ -103,7 +106,8 @@ struct stele_fetched_records {
     int64_t base_offset; /* of the first one; -1: none */
     int64_t end_offset;  /* after the last one */
     int32_t last_epoch;
-    bool is_cut; /* more followed that was not taken */
+    bool is_cut;        /* more followed that was not taken */
+    int64_t gaps_below; /* of the answer; set it before the first batch is offered */
 };
 
 enum stele_follower_event_kind {
@@ -137,6 +141,9 @@ struct stele_follower_update {
     bool has_restart; /* drop everything, begin empty at restart_offset: start and high watermark too, until what
                          follows raises them */
     int64_t restart_offset;
+    enum stele_refill_reason refill; /* why it restarts, if compaction is the cause */
+    bool has_marks;                  /* store them durably; a restart resets them before that */
+    struct stele_compaction_marks marks;
     int64_t append_end_offset; /* append the batches before it; -1: none */
     bool has_high_watermark;
     int64_t high_watermark; /* after the append; may be lower than it was (2.7.2) */
@@ -165,10 +172,10 @@ bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const
 
 /** Nothing taken yet. */
 struct stele_fetched_records stele_fetched_records_begin(const struct stele_follower_ticket *ticket);
-/** Whether the next batch of an answer may be taken: it follows without a gap, and its epoch is not below the one
- * before nor above the question's. Counts it in, or notes that the answer is cut. A batch that fails its checksum is
- * not offered: it and what follows are left, which is no failure of the partition. A first batch that begins below an
- * empty log's end and ends above is taken: the log begins with it (KAFKA-6975). */
+/** Whether the next batch of an answer may be taken: it follows, without a gap above gaps_below, and its epoch is not
+ * below the one before nor above the question's. Counts it in, or notes that the answer is cut. A batch that fails its
+ * checksum is not offered: it and what follows are left, which is no failure of the partition. A first batch that
+ * begins below an empty log's end and ends above is taken: the log begins with it (KAFKA-6975). */
 bool stele_follower_takes(const struct stele_follower_ticket *ticket, const struct stele_log_view *log,
                           const struct stele_fetched_batch *batch, struct stele_fetched_records *records);
 

@@ -125,6 +125,7 @@ static void begin_followers(struct stele_leader *leader, bool is_kept)
             fresh.synced_offset = replica->synced_offset;
             fresh.start_offset = replica->start_offset;
             fresh.damaged_offset = replica->damaged_offset;
+            fresh.cleaned_offset = replica->cleaned_offset;
             fresh.fetch_mark_offset = leader->log.end_offset;
             fresh.fetch_mark_ms = since_ms;
             fresh.sync_mark_offset = leader->log.end_offset;
@@ -266,6 +267,8 @@ struct stele_fetch_answer stele_leader_look(struct stele_leader *leader, const s
     answer.high_watermark = leader->high_watermark;
     answer.log_start_offset = fetch->log.start_offset;
     answer.log_end_offset = fetch->log.end_offset;
+    answer.marks = fetch->log.marks;
+    answer.all_cleaned_offset = leader->all_cleaned_offset;
     answer.read_end_offset = fetch->fetcher_id >= 0 ? fetch->log.end_offset : leader->high_watermark;
     /* A replica takes batches as they are: one that is to have the start begins with the batch around it. */
     if (line->fetch_offset < fetch->log.start_offset && !(fetch->fetcher_id >= 0 && fetch->is_at_first_batch)) {
@@ -325,6 +328,7 @@ static void believe(struct stele_leader *leader, const struct stele_leader_event
     replica->end_offset = line->fetch_offset;
     replica->synced_offset = synced_offset;
     replica->start_offset = line->log_start_offset;
+    replica->cleaned_offset = line->cleaned_offset;
     replica->damaged_offset = line->damaged_offset >= 0 ? line->damaged_offset : STELE_OFFSET_NONE;
     replica->node_epoch = fetch->fetcher_epoch;
     replica->has_fetched = true;
@@ -386,6 +390,39 @@ static void take_nodes(struct stele_leader *leader, const struct stele_leader_ev
     }
 }
 
+int64_t stele_leader_cleaned_offset(const struct stele_leader *leader, int32_t index)
+{
+    const struct stele_leader_replica *replica = &leader->followers[index];
+    if (leader->replicas.ids[index] == leader->node_id) {
+        return leader->log.cleaned_offset;
+    }
+    return replica->node_epoch >= replica->status.node_epoch ? replica->cleaned_offset : 0;
+}
+
+struct stele_node_set stele_leader_tombstone_holders(const struct stele_leader *leader, int64_t offset)
+{
+    struct stele_node_set holders = {.count = 0};
+    for (int32_t i = 0; i < leader->replicas.count; i++) {
+        if (stele_leader_cleaned_offset(leader, i) <= offset) {
+            holders.ids[holders.count++] = leader->replicas.ids[i];
+        }
+    }
+    return holders;
+}
+
+/* Invariant 3 of compaction.h. */
+static void note_cleaned(struct stele_leader *leader, struct stele_leader_update *update)
+{
+    int64_t lowest = leader->log.cleaned_offset;
+    for (int32_t i = 0; i < leader->replicas.count && lowest > 0; i++) {
+        if (STELE_GUARD(44) || stele_node_set_has(&leader->isr, leader->replicas.ids[i])) {
+            lowest = stele_min_i64(lowest, stele_leader_cleaned_offset(leader, i));
+        }
+    }
+    update->wakes_fetches |= lowest != leader->all_cleaned_offset;
+    leader->all_cleaned_offset = lowest;
+}
+
 void stele_leader_step(struct stele_leader *leader, const struct stele_leader_event *event,
                        struct stele_leader_update *out_update)
 {
@@ -421,6 +458,7 @@ void stele_leader_step(struct stele_leader *leader, const struct stele_leader_ev
         break;
     }
     if (leader->is_leading) {
+        note_cleaned(leader, update);
         stele_leader__advance(leader, update);
         stele_leader__propose(leader, event->kind == STELE_LEADER_FETCH ? event->fetcher_id : STELE_NO_NODE, update);
     }

@@ -90,7 +90,8 @@ struct stele_leader_replica {
 
     int64_t node_epoch; /* of the last accepted fetch; -1: none */
     int64_t end_offset, synced_offset, start_offset, damaged_offset;
-    bool has_fetched; /* in this leader epoch */
+    int64_t cleaned_offset; /* of its last fetch; 0: not known */
+    bool has_fetched;       /* in this leader epoch */
 
     /* The leader's end at the last fetch and when that was; a mark for the synced offset, left when it is reached. */
     int64_t fetch_mark_offset, fetch_mark_ms;
@@ -140,6 +141,7 @@ struct stele_leader {
     int64_t epoch_start_offset;
     int64_t high_watermark;
     int64_t now_ms;
+    int64_t all_cleaned_offset; /* the lowest stele_leader_cleaned_offset; it falls when a replica is wiped or added */
 
     struct stele_node_set replicas;
     struct stele_leader_replica followers[STELE_REPLICAS_MAX]; /* in the order of `replicas` */
@@ -264,6 +266,11 @@ STELE_MUST_CHECK enum stele_err stele_leader_delete_to(const struct stele_leader
                                                        int64_t *out_start_offset);
 /** The smallest start of all replicas that live; -1 while one's is not known. A deletion is done when it reaches it. */
 int64_t stele_leader_low_watermark(const struct stele_leader *leader);
+
+/** How far replicas.ids[index] has cleaned, as far as it has told this leader in its present life. */
+int64_t stele_leader_cleaned_offset(const struct stele_leader *leader, int32_t index);
+/** The replicas that keep a tombstone at `offset` from being removed. */
+struct stele_node_set stele_leader_tombstone_holders(const struct stele_leader *leader, int64_t offset);
 
 /** Who should serve a consumer of `rack` that reads from `offset` (KIP-392): a replica in sync in its rack that has the
  * offset, the one with the most; this node when it is of that rack or none is. */

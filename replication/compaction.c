@@ -1,0 +1,43 @@
+/* Invariants: compaction.h. */
+#include "replication/compaction.h"
+
+#include "replication/guard.h"
+
+static bool is_empty(const struct stele_log_view *log)
+{
+    return log->start_offset == log->end_offset;
+}
+
+enum stele_refill_reason stele_compaction_must_refill(const struct stele_log_view *log, int64_t kept_end,
+                                                      const struct stele_compaction_marks *leaders, bool is_unclean)
+{
+    if (is_empty(log))
+        return STELE_REFILL_NONE;
+    if (STELE_GUARD(46) && is_unclean && kept_end < stele_max_i64(log->marks.gaps_below, leaders->gaps_below))
+        return STELE_REFILL_UNCLEAN;
+    if (STELE_GUARD(45) && stele_max_i64(kept_end, log->marks.tombstone_horizon) < leaders->tombstone_horizon)
+        return STELE_REFILL_TOMBSTONES;
+    return STELE_REFILL_NONE;
+}
+
+struct stele_compaction_marks stele_compaction_marks_to_follow(const struct stele_log_view *log,
+                                                               const struct stele_compaction_marks *leaders)
+{
+    struct stele_compaction_marks marks = log->marks;
+    if (leaders->gaps_below > log->end_offset)
+        marks.gaps_below = stele_max_i64(marks.gaps_below, leaders->gaps_below);
+    if (leaders->tombstone_horizon > log->end_offset && STELE_GUARD(43))
+        marks.tombstone_horizon = stele_max_i64(marks.tombstone_horizon, leaders->tombstone_horizon);
+    if (STELE_GUARD(47))
+        marks.tombstone_horizon =
+            stele_min_i64(marks.tombstone_horizon, stele_max_i64(leaders->tombstone_horizon, log->end_offset));
+    return marks;
+}
+
+struct stele_compaction_marks stele_compaction_marks_to_lead(const struct stele_log_view *log)
+{
+    struct stele_compaction_marks marks = log->marks;
+    if (STELE_GUARD(47))
+        marks.tombstone_horizon = stele_min_i64(marks.tombstone_horizon, log->end_offset);
+    return marks;
+}
