@@ -89,16 +89,20 @@ stele_module(node
         observe/observe_cluster.c
         observe/observe_groups.c
         observe/samples.c
+        partition/clean_queue.c
         partition/fetch_hold.c
         partition/internal_log.c
         partition/isr_wish.c
         partition/partition.c
-        partition/partition_clean.c partition/partition_describe.c
+        partition/partition_clean.c
+        partition/partition_clean_describe.c
+        partition/partition_describe.c
         partition/partition_doubt.c
         partition/partition_flush.c
         partition/partition_follow.c
         partition/partition_handle.c
         partition/partition_integrity.c
+        partition/partition_marks.c
         partition/partition_move.c
         partition/partition_name.c
         partition/partition_open.c

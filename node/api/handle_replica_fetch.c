@@ -76,6 +76,10 @@ static void fill(struct stele_fetch_result *out, const struct stele_replica_resu
                                        .current_leader_id = -1,
                                        .current_leader_epoch = -1};
     out->log_end_offset = answer->log_end_offset;
+    out->gaps_below = answer->marks.gaps_below;
+    out->tombstone_horizon = answer->marks.tombstone_horizon;
+    out->all_cleaned_offset = answer->all_cleaned_offset;
+    out->gap_end_offset = answer->gap_end_offset;
     out->diverging_epoch = answer->diverging.epoch;
     out->diverging_end_offset = answer->diverging.end_offset;
     if (answer->err == STELE_NOT_LEADER_OR_FOLLOWER || answer->err == STELE_FENCED_LEADER_EPOCH) {

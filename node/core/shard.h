@@ -17,7 +17,6 @@
 #include "storage/segment/file_cache.h"
 
 struct stele_group_service;
-struct stele_clean_queue;
 struct stele_metadata_view;
 struct stele_node_context;
 struct stele_partition;
@@ -52,6 +51,17 @@ struct stele_replica_fetchers {
     struct stele_list all;
     struct stele_link_group group;
     bool has_group, is_stopped;
+};
+
+enum { STELE_CLEAN_PRIORITIES = 102 }; /* the dirty percentages, and above them the overdue logs */
+
+/** The compacted logs of a shard (node/partition/clean_queue.h). */
+struct stele_clean_queue {
+    struct stele_list logs;
+    struct stele_list due[STELE_CLEAN_PRIORITIES];
+    _Atomic int32_t bid; /* 1 + the highest priority at which a log waits, 0: none; other shards read it */
+    struct stele_timer timer;
+    int64_t timer_ms, checked_ms; /* monotonic */
 };
 
 struct stele_shard {
@@ -100,8 +110,7 @@ struct stele_shard {
     struct stele_repairs *repairs;      /* NULL: nothing was ever damaged */
     struct stele_list replica_sessions; /* of its connections (node/partition/replica_session.h) */
 
-    struct stele_clean_queue *clean_queue; /* NULL: no log here was ever compacted */
-    _Atomic int32_t clean_bid;             /* the priority of its dirtiest waiting log, 0: none; other shards read it */
+    struct stele_clean_queue clean_queue;
 
     _Atomic bool is_changed; /* an offset that the checkpoints hold moved since the last round; other shards ask */
     struct stele_timer retain_timer, expire_timer;

@@ -30,11 +30,35 @@ static void take_leader(struct stele_views *views, const struct stele_partition_
     views->reassigning += partition->assignment->adding.count + partition->assignment->removing.count > 0;
 }
 
+static void take_cleaning(struct stele_observation *observation, const struct stele_partition_status *partition)
+{
+    const struct stele_clean_choice *choice = partition->cleaning;
+    struct stele_views *views = &observation->views;
+    views->compacted++;
+    views->cleaner_running += partition->is_cleaning;
+    views->cleaner_queued += partition->is_clean_queued;
+    views->cleaner_uncleanable += partition->is_uncleanable;
+    views->cleaner_dirty_bytes += choice->dirty_bytes;
+    views->cleaner_dirty_max = stele_max_i64(views->cleaner_dirty_max, choice->dirty_permille / 10);
+    views->cleaner_delay_max =
+        stele_max_i64(views->cleaner_delay_max, stele_min_i64(choice->overdue_ms, INT64_MAX / 1000) * 1000);
+    if (partition->leader == NULL || choice->held_offset < 0)
+        return;
+    const struct stele_node_set holders = stele_leader_tombstone_holders(partition->leader, choice->held_offset);
+    for (int32_t i = 0; i < holders.count; i++) {
+        struct stele_peer_view *peer = peer_of(observation, holders.ids[i]);
+        if (peer != NULL)
+            peer->tombstones_held = stele_max_i64(peer->tombstones_held, 0) + 1;
+    }
+}
+
 void stele_observe__replica(struct stele_observation *observation, const struct stele_partition_status *partition)
 {
     int32_t leader_id = partition->fetches_from;
     struct stele_peer_view *peer = leader_id != STELE_NO_NODE ? peer_of(observation, leader_id) : NULL;
     observation->views.damaged += partition->is_damaged;
+    if (partition->cleaning != NULL)
+        take_cleaning(observation, partition);
     if (partition->leader != NULL)
         take_leader(&observation->views, partition);
     if (peer == NULL)

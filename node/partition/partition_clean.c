@@ -1,6 +1,284 @@
+/* Runs one compaction pass. Invariants: partition_clean.h. */
 #include "node/partition/partition_clean.h"
 
+#include "base/check.h"
+#include "node/partition/clean_queue.h"
+#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
+#include "storage/log/log_compaction.h"
+
+#include <stdio.h>
+
+enum {
+    RETRY_MS_MIN = 100,
+    RETRY_MS_MAX = 600000,
+    THROTTLE_SLICES_PER_S = 10 /* a long wait is served in slices, so that a new rate applies at once */
+};
+
+/* Conditions. */
+
+static bool is_filling(const struct stele_partition *partition)
+{
+    const struct stele_replica *replica = &partition->replica;
+    return replica->role == STELE_REPLICA_FOLLOWER &&
+           stele_log_end_offset(partition->log) <
+               stele_min_i64(stele_log_compaction(partition->log)->gaps_below, replica->leader_end_offset);
+}
+
+static struct stele_clean_obstacle obstacle(const char *name, const char *text)
+{
+    return (struct stele_clean_obstacle){.name = name, .text = text};
+}
+
+static struct stele_clean_obstacle obstacle_of(enum stele_clean_reason reason)
+{
+    return obstacle(stele_clean_reason_name(reason), stele_clean_reason_text(reason));
+}
+
+struct stele_clean_obstacle stele_partition__clean_obstacle(const struct stele_partition *partition)
+{
+    const struct stele_shard *shard = partition->shard;
+    const struct stele_node_context *node = shard->node;
+    if (partition->state != STELE_PARTITION_OPEN || shard->is_stopping)
+        return obstacle_of(STELE_CLEAN_OFFLINE);
+    if (!stele_log_config(partition->log)->cleanup_compact)
+        return obstacle_of(STELE_CLEAN_NOT_COMPACTED);
+    if (node->feature_level < STELE_FEATURE_COMPACTION)
+        return obstacle("feature_level",
+                        "compaction needs feature level 4: upgrade every node, then run `stele cluster level 4`");
+    if (!node->limits.cleaner.is_enabled)
+        return obstacle("disabled", "log.cleaner.enable is false on this node");
+    if (node->limits.cleaner.threads == 0)
+        return obstacle("paused", "log.cleaner.threads is 0 on this node");
+    if (partition->is_damaged)
+        return obstacle_of(STELE_CLEAN_DAMAGED);
+    if (partition->mover != NULL)
+        return obstacle("moving", "the replica is being moved to another log directory");
+    if (partition->truncating != NULL || partition->replica.cut != STELE_CUT_NONE)
+        return obstacle("truncating", "the replica is adjusting its log to the leader's");
+    if (!partition->is_named)
+        return obstacle_of(STELE_CLEAN_UNFLUSHED);
+    if (is_filling(partition))
+        return obstacle("filling", "the replica is still copying the leader's compacted range");
+    return obstacle(NULL, NULL);
+}
+
+struct stele_clean_input stele_partition__clean_input(const struct stele_partition *partition)
+{
+    const struct stele_clock_reading clock = stele_partition__clock(partition);
+    return (struct stele_clean_input){.wall_ms = clock.expiry_ms,
+                                      .is_clock_trusted = clock.is_trusted,
+                                      .tombstone_horizon =
+                                          stele_max_i64(stele_log_compaction(partition->log)->tombstone_horizon,
+                                                        stele_replica__all_cleaned_offset(partition))};
+}
+
+/* The end of a pass. */
+
+static void set_failure(struct stele_partition *partition, const char *text)
+{
+    struct stele_mem *mem = partition->shard->env->mem;
+    stele_mem_free(mem, partition->cleaning.failure);
+    partition->cleaning.failure = text != NULL ? stele_mem_string(mem, STELE_MEM_NODE, text) : NULL;
+}
+
+static void note_finished(struct stele_partition *partition, const struct stele_clean_stats *stats)
+{
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    struct stele_env *env = partition->shard->env;
+    const int64_t duration_us = stele_env_mono_us(env) - cleaning->began_us;
+    char text[256];
+    cleaning->last = *stats;
+    cleaning->last_ms = stele_env_wall_ms(env);
+    cleaning->last_duration_ms = duration_us / 1000;
+    cleaning->failures = 0;
+    set_failure(partition, NULL);
+    STELE_METRIC_ADD(env->metrics, cleaner_passes, 1);
+    STELE_METRIC_ADD(env->metrics, cleaner_map_full, stats->is_map_full);
+    STELE_METRIC_RAISE(env->metrics, cleaner_longest, duration_us);
+    (void)snprintf(text, sizeof(text), "%lld bytes became %lld; removed %lld records, %lld of them tombstones%s",
+                   (long long)stats->bytes_before, (long long)stats->bytes_after, (long long)stats->records_removed,
+                   (long long)stats->tombstones_removed,
+                   stats->is_map_full ? "; the offset map was full (log.cleaner.dedupe.buffer.size)" : "");
+    stele_trace(env, STELE_TRACE_CLEANER_DONE, partition->name, text, stats->end_offset, cleaning->last_duration_ms, 0);
+}
+
+static void note_failed(struct stele_partition *partition, enum stele_err err, const struct stele_error *error)
+{
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    struct stele_env *env = partition->shard->env;
+    const char *text = error->text[0] != 0 ? error->text : stele_err_text(err);
+    const int64_t first_ms = stele_max_i64(partition->shard->node->limits.cleaner.backoff_ms, RETRY_MS_MIN);
+    const int64_t delay_ms = stele_min_i64(first_ms << stele_min_i64(cleaning->failures, 16), RETRY_MS_MAX);
+    cleaning->failures += cleaning->failures < INT32_MAX;
+    cleaning->retry_ms = stele_env_mono_ms(env) + delay_ms;
+    set_failure(partition, text);
+    STELE_METRIC_ADD(env->metrics, cleaner_failures, 1);
+    stele_trace(env, STELE_TRACE_CLEANER_FAILED, partition->name, text, (delay_ms + 999) / 1000, 0, 0);
+}
+
+/* What waited for the pass goes on. Each call may close the partition. */
+static void resume_others(struct stele_partition *partition)
+{
+    if (partition->state == STELE_PARTITION_OPEN && stele_log_is_failed(partition->log))
+        stele_partition_fail(partition);
+    stele_repair_look(partition);
+    if (partition->state == STELE_PARTITION_OPEN)
+        stele_replica__cleaned(partition);
+    if (partition->wants_retention && !partition->shard->is_stopping)
+        stele_partition_retain(partition);
+}
+
+static void conclude(struct stele_partition *partition, enum stele_err err, const struct stele_clean_stats *stats,
+                     const struct stele_error *error)
+{
+    struct stele_metrics *metrics = partition->shard->env->metrics;
+    STELE_METRIC_ADD(metrics, cleaner_records, stats->records_removed);
+    STELE_METRIC_ADD(metrics, cleaner_tombstones, stats->tombstones_removed);
+    partition->shard->is_changed = true;
+    if (err == STELE_OK)
+        note_finished(partition, stats);
+    else if (err != STELE_CANCELLED && err != STELE_END)
+        note_failed(partition, err, error);
+    if (err == STELE_CORRUPT && stats->corrupt_offset >= 0)
+        stele_partition_doubt(partition, stats->corrupt_offset);
+    resume_others(partition);
+    stele_clean_queue_ended(partition, err == STELE_OK && stats->end_offset > stats->first_dirty_offset);
+    stele_partition__job_done(partition);
+}
+
+static void end(struct stele_partition *partition)
+{
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    const struct stele_clean_stats stats = *stele_cleaner_stats(cleaning->pass);
+    struct stele_error error = {.err = STELE_OK};
+    const enum stele_err err = stele_cleaner_end(cleaning->pass, &error);
+    cleaning->pass = NULL;
+    conclude(partition, err, &stats, &error);
+}
+
+/* Steps. */
+
+static void count_io(struct stele_partition *partition)
+{
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    struct stele_metrics *metrics = partition->shard->env->metrics;
+    const struct stele_clean_stats *stats = stele_cleaner_stats(cleaning->pass);
+    const int64_t read = stats->bytes_read - cleaning->counted_read;
+    const int64_t written = stats->bytes_written - cleaning->counted_written;
+    STELE_METRIC_ADD(metrics, cleaner_read, read);
+    STELE_METRIC_ADD(metrics, cleaner_written, written);
+    cleaning->counted_read = stats->bytes_read;
+    cleaning->counted_written = stats->bytes_written;
+    cleaning->unpaid_bytes += read + written;
+}
+
+/* Books `bytes` on the schedule that all passes of the node share. Returns when they are paid for. The schedule may lag
+ * by one slice, so that the time of the work itself counts. */
+static int64_t book(struct stele_node_context *node, int64_t now_us, int64_t bytes, int64_t bytes_per_s)
+{
+    const int64_t cost_us = (int64_t)((double)bytes * 1e6 / (double)bytes_per_s);
+    int64_t seen_us = node->clean_due_us, due_us;
+    do
+        due_us = stele_max_i64(seen_us, now_us - 1000000 / THROTTLE_SLICES_PER_S) + cost_us;
+    while (!atomic_compare_exchange_weak(&node->clean_due_us, &seen_us, due_us));
+    return due_us;
+}
+
+/* True: the throttle's timer is armed. */
+static bool is_throttled(struct stele_partition *partition)
+{
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    struct stele_shard *shard = partition->shard;
+    const int64_t bytes_per_s = shard->node->limits.cleaner.bytes_per_s, now_us = stele_env_mono_us(shard->env);
+    while (cleaning->unpaid_bytes > 0 && !cleaning->is_cancelled) {
+        const int64_t bytes =
+            stele_min_i64(cleaning->unpaid_bytes, stele_max_i64(bytes_per_s / THROTTLE_SLICES_PER_S, 1));
+        const int64_t due_us = book(shard->node, now_us, bytes, bytes_per_s);
+        cleaning->unpaid_bytes -= bytes;
+        if (due_us - now_us >= 1000) {
+            STELE_METRIC_ADD(shard->env->metrics, cleaner_throttled, due_us - now_us);
+            stele_shard_arm(shard, &cleaning->throttle_timer, due_us / 1000);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void cancel_if_obstructed(struct stele_partition *partition)
+{
+    if (stele_partition__clean_obstacle(partition).name != NULL)
+        stele_partition__cancel_cleaning(partition);
+}
+
+static void step(struct stele_partition *partition);
+
+static void work(struct stele_job *job)
+{
+    stele_cleaner_work(STELE_CONTAINER_OF(job, struct stele_cleaning, job)->pass);
+}
+
+static void work_done(struct stele_job *job)
+{
+    step(STELE_CONTAINER_OF(job, struct stele_partition, cleaning.job));
+}
+
+static void start_work(struct stele_partition *partition)
+{
+    struct stele_env *env = partition->shard->env;
+    if (is_throttled(partition))
+        return;
+    partition->cleaning.job = (struct stele_job){.work = work, .done = work_done};
+    env->ops->job(env, &partition->cleaning.job);
+}
+
+static void throttle_fired(struct stele_timer *timer)
+{
+    struct stele_partition *partition = STELE_CONTAINER_OF(timer, struct stele_partition, cleaning.throttle_timer);
+    cancel_if_obstructed(partition);
+    start_work(partition);
+}
+
+static void step(struct stele_partition *partition)
+{
+    cancel_if_obstructed(partition);
+    const bool has_work = stele_cleaner_step(partition->cleaning.pass);
+    count_io(partition);
+    if (has_work)
+        start_work(partition);
+    else
+        end(partition);
+}
+
+/* Clients are no longer read at 80 % of the limit, so the map takes half of what is free below that. */
+static int64_t map_budget(const struct stele_shard *shard)
+{
+    const struct stele_mem *mem = shard->env->mem;
+    const int64_t limit = mem->limit_bytes, share = shard->node->limits.cleaner.map_bytes;
+    return limit > 0 ? stele_min_i64(share, stele_max_i64((limit / 5 * 4 - mem->total_bytes) / 2, 0)) : share;
+}
+
+void stele_partition__clean(struct stele_partition *partition)
+{
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    const struct stele_cleaner_limits *limits = &partition->shard->node->limits.cleaner;
+    const struct stele_clean_input input = stele_partition__clean_input(partition);
+    const struct stele_clean_options options = {.map_bytes_max = map_budget(partition->shard),
+                                                .step_bytes = limits->step_bytes,
+                                                .load_percent = limits->load_percent > 0 ? limits->load_percent : 1,
+                                                .reserve_bytes = partition->shard->node->limits.reserve_bytes / 2};
+    struct stele_error error = {.err = STELE_OK};
+    STELE_ASSERT(cleaning->pass == NULL);
+    cleaning->is_cancelled = false;
+    cleaning->began_us = stele_env_mono_us(partition->shard->env);
+    cleaning->counted_read = cleaning->counted_written = cleaning->unpaid_bytes = 0;
+    partition->job_count++;
+    const enum stele_err err = stele_cleaner_begin(partition->log, &input, &options, &cleaning->pass, &error);
+    if (err == STELE_OK)
+        step(partition);
+    else
+        conclude(partition, err, &(struct stele_clean_stats){.corrupt_offset = -1}, &error);
+}
 
 bool stele_partition__is_cleaning(const struct stele_partition *partition)
 {
@@ -9,5 +287,33 @@ bool stele_partition__is_cleaning(const struct stele_partition *partition)
 
 void stele_partition__cancel_cleaning(struct stele_partition *partition)
 {
-    partition->cleaning.is_cancelled = partition->cleaning.pass != NULL;
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    if (cleaning->pass == NULL || cleaning->is_cancelled)
+        return;
+    cleaning->is_cancelled = true;
+    stele_cleaner_cancel(cleaning->pass);
+    if (stele_timer_is_armed(&cleaning->throttle_timer)) {
+        stele_timer_cancel(partition->shard->wheel, &cleaning->throttle_timer);
+        start_work(partition);
+    }
+}
+
+void stele_partition__init_cleaning(struct stele_partition *partition)
+{
+    partition->cleaning.last_ms = -1;
+    stele_timer_init(&partition->cleaning.throttle_timer, throttle_fired);
+    stele_clean_queue_init_partition(partition);
+}
+
+void stele_partition__free_cleaning(struct stele_partition *partition)
+{
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    stele_timer_cancel(partition->shard->wheel, &cleaning->throttle_timer);
+    stele_clean_queue_leave(partition);
+    if (cleaning->pass != NULL) {
+        const enum stele_err err = stele_cleaner_end(cleaning->pass, NULL);
+        (void)err; /* recovery deals with its files */
+    }
+    cleaning->pass = NULL;
+    set_failure(partition, NULL);
 }

@@ -1,26 +1,71 @@
-/* Compaction passes over a partition's log (storage/cleaner/cleaner.h), on its shard.
+/* Compaction passes over a partition's log (storage/cleaner/cleaner.h), on its shard. node/partition/clean_queue.h
+ * decides when they start.
  *
  * Invariants
  *  1. Cleaning yields to all other maintenance. A pass starts only while the partition is open, undamaged, and neither
  *     being moved nor truncated. Whoever starts one of these cancels the pass, and waits for its end.
  *  2. A pass counts as a job of its partition from its start to its end, so a stop, a removal and a reopening wait too.
- */
+ *  3. Retention deletes nothing during a swap, so a check that comes during a pass is repeated after it. */
 #ifndef STELE_NODE_PARTITION_PARTITION_CLEAN_H
 #define STELE_NODE_PARTITION_PARTITION_CLEAN_H
 
-#include <stdbool.h>
+#include "base/timing_wheel.h"
+#include "storage/cleaner/cleaner.h"
 
+struct stele_arena;
+struct stele_described_log;
 struct stele_partition;
 
 /** A partition's share of the cleaner. */
 struct stele_cleaning {
-    struct stele_clean_pass *pass; /* NULL: none runs */
+    /* the queue's */
+    struct stele_list link, due_link;
+    struct stele_timer check_timer;
+    struct stele_clean_choice choice; /* of the last check */
+    bool awaits_flush;
+
+    /* the running pass */
+    struct stele_clean_pass *pass; /* NULL: none */
+    struct stele_job job;
+    struct stele_timer throttle_timer;
     bool is_cancelled;
+    int64_t began_us;
+    int64_t counted_read, counted_written; /* bytes that are in the metrics */
+    int64_t unpaid_bytes;                  /* for which the throttle has not made it wait yet */
+
+    /* earlier passes since the node started */
+    struct stele_clean_stats last;
+    int64_t last_ms, last_duration_ms; /* Unix time of the end of the last one that finished; -1: none */
+    int32_t failures;                  /* in a row */
+    int64_t retry_ms;                  /* monotonic; no pass starts before it */
+    char *failure;                     /* the text of the last one; may be NULL */
 };
 
+/** Why the node does not clean a log, whatever is in it. Both texts are constants. */
+struct stele_clean_obstacle {
+    const char *name; /* NULL: there is none */
+    const char *text;
+};
+
+void stele_partition__init_cleaning(struct stele_partition *partition);
+/** Before its log is freed. A running pass is abandoned, as by a crash. */
+void stele_partition__free_cleaning(struct stele_partition *partition);
+
+struct stele_clean_obstacle stele_partition__clean_obstacle(const struct stele_partition *partition);
+/** Of an open partition. */
+struct stele_clean_input stele_partition__clean_input(const struct stele_partition *partition);
+
+/** Starts a pass of a partition without an obstacle. Its end, which may come within this call, is reported with
+ * stele_clean_queue_ended. */
+void stele_partition__clean(struct stele_partition *partition);
 /** True from the start of a pass until it has deleted its temporary files and ended. */
 bool stele_partition__is_cleaning(const struct stele_partition *partition);
 /** Makes a running pass end soon, always in a later turn of the loop. Does nothing if none runs. */
 void stele_partition__cancel_cleaning(struct stele_partition *partition);
+
+/** Adds the compaction state of an open partition to its description. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_partition__describe_cleaning(const struct stele_partition *partition,
+                                                                   struct stele_arena *arena,
+                                                                   struct stele_described_log *out);
 
 #endif

@@ -49,7 +49,8 @@ static enum stele_err describe_replicas(const struct stele_partition *partition,
                                             .log_end_offset = -1,
                                             .synced_offset = -1,
                                             .last_caught_up_ms = is_self ? 0 : caught_up_ms_ago(partition, follower),
-                                            .is_in_sync = stele_node_set_has(&leader->isr, leader->replicas.ids[i])};
+                                            .is_in_sync = stele_node_set_has(&leader->isr, leader->replicas.ids[i]),
+                                            .cleaned_offset = stele_leader_cleaned_offset(leader, i)};
         if (is_self || follower->has_fetched) {
             replicas[i].log_end_offset = is_self ? view.end_offset : follower->end_offset;
             replicas[i].synced_offset = is_self ? view.synced_offset : follower->synced_offset;
@@ -112,6 +113,8 @@ static void describe_step(struct stele_partition *partition, struct stele_descri
     if (!waits) {
         if (err == STELE_OK)
             err = describe_replicas(partition, describe);
+        if (err == STELE_OK)
+            err = stele_partition__describe_cleaning(partition, describe->arena, describe->out);
         if (err == STELE_OK && describe->with_epochs)
             err = describe_for_election(partition, describe);
         stele_op__finish(&describe->op, err);

@@ -1,6 +1,7 @@
 /* What a partition does beside its requests: flushes, write-back, retention, unlinking. */
 #include "base/check.h"
 #include "node/core/context.h"
+#include "node/partition/clean_queue.h"
 #include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_session.h"
@@ -37,6 +38,7 @@ static void flush_done(struct stele_job *job)
             stele_partition__flush(partition);
         stele_partition__advance(partition);
         stele_partition__arm_flush(partition);
+        stele_clean_queue_flushed(partition);
     }
     stele_partition__job_done(partition);
 }
@@ -52,6 +54,7 @@ void stele_partition__try_later(struct stele_partition *partition, struct stele_
 
 void stele_partition_hurry(struct stele_partition *partition)
 {
+    stele_partition__cancel_cleaning(partition);
     if (partition->mover != NULL)
         stele_mover_hurry(partition->mover);
     if (partition->state != STELE_PARTITION_OPEN)
@@ -279,7 +282,7 @@ void stele_partition_retain(struct stele_partition *partition)
     bool has_rolled = false;
     if (partition->state != STELE_PARTITION_OPEN || partition->is_held)
         return;
-    partition->wants_retention = partition->flush != NULL;
+    partition->wants_retention = partition->flush != NULL || stele_partition__is_cleaning(partition);
     struct stele_clock_reading clock = stele_partition__clock(partition);
     enum stele_err err = stele_log_roll_if_old(partition->log, &has_rolled);
     if (err == STELE_OK)

@@ -5,6 +5,7 @@
 #include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_fetcher.h"
+#include "storage/log/log_compaction.h"
 
 #include <string.h>
 
@@ -37,7 +38,8 @@ static void ask(struct stele_partition *partition, int64_t deadline_ms)
 }
 
 static void go_on(struct stele_partition *partition);
-static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, size_t count);
+static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, size_t count,
+                             const struct stele_follower_update *update);
 static void raise(struct stele_partition *partition, const struct stele_follower_update *update);
 
 static void fetch_fired(struct stele_timer *timer)
@@ -108,31 +110,37 @@ static enum stele_err take_behind_cut(struct stele_partition *partition)
 {
     struct stele_replica *replica = &partition->replica;
     enum stele_err err = STELE_OK;
-    if (replica->behind_cut != NULL && replica->role == STELE_REPLICA_FOLLOWER) {
-        err = append(partition, replica->behind_cut, replica->behind_cut_bytes);
+    if (replica->behind_cut != NULL && replica->role == STELE_REPLICA_FOLLOWER && !partition->is_held) {
+        err = append(partition, replica->behind_cut, replica->behind_cut_bytes, &replica->behind_update);
         partition->shard->is_changed = true;
         if (err == STELE_OK)
             raise(partition, &replica->behind_update);
         if (stele_log_is_failed(partition->log))
             stele_partition_fail(partition);
+        if (replica->behind_update.wants_sync)
+            stele_partition__flush(partition);
+        stele_partition__arm_flush(partition);
     }
     drop_behind_cut(partition);
     return err;
 }
 
-static void cut_done(struct stele_op *op)
+void stele_replica__cut_ended(struct stele_partition *partition, enum stele_err cut_err)
 {
-    struct stele_partition *partition = op->partition;
     struct stele_replica *replica = &partition->replica;
     replica->is_cutting = false;
     if (partition->state != STELE_PARTITION_OPEN) {
         replica->cut = STELE_CUT_NONE;
         drop_behind_cut(partition);
-    } else if (op->err != STELE_OK) {
+    } else if (cut_err != STELE_OK) {
         retry_later(partition, RETRY_MS);
-    } else {
-        replica->cut = STELE_CUT_NONE;
+    } else if (replica->cut == STELE_CUT_RESTART && replica->behind_cut != NULL && replica->behind_update.has_marks) {
         replica->mark_count = 0;
+        stele_replica__await_marks(partition, &replica->behind_update.marks);
+    } else {
+        if (replica->cut != STELE_CUT_MARKS)
+            replica->mark_count = 0;
+        replica->cut = STELE_CUT_NONE;
         tell_damage(partition);
         enum stele_err err = take_behind_cut(partition);
         stele_repair_look(partition);
@@ -144,12 +152,24 @@ static void cut_done(struct stele_op *op)
     }
 }
 
+static void cut_done(struct stele_op *op)
+{
+    stele_replica__cut_ended(op->partition, op->err);
+}
+
 static void go_on(struct stele_partition *partition)
 {
     struct stele_replica *replica = &partition->replica;
     if (replica->cut == STELE_CUT_NONE || replica->is_cutting || partition->shard->is_stopping)
         return;
+    stele_partition__cancel_cleaning(partition);
+    if (stele_partition__is_cleaning(partition))
+        return; /* stele_replica__cleaned comes back here */
     replica->is_cutting = true;
+    if (replica->cut == STELE_CUT_MARKS) {
+        stele_replica__store_marks(partition);
+        return;
+    }
     replica->truncate = (struct stele_truncate_op){
         .op = {.home = partition->shard,
                .shard = partition->shard,
@@ -180,16 +200,28 @@ static void begin_cut(struct stele_partition *partition, enum stele_replica_cut 
     go_on(partition);
 }
 
+void stele_replica__await_marks(struct stele_partition *partition, const struct stele_compaction_marks *marks)
+{
+    partition->replica.cut = STELE_CUT_MARKS;
+    partition->replica.marks_to_store = *marks;
+    go_on(partition);
+}
+
 /* Records. */
 
 /* The batches that may be taken, and their bytes. One that fails its checksum, or does not follow, ends it: the leader
- * is to look at what it has there. */
+ * is to look at what it has there.
+ *
+ * No checksum covers a base offset, so one that has grown looks like a gap. Only the next batch tells, by overlapping
+ * it. A batch after a gap therefore waits for the next response if it is the last of several, and is refused if the
+ * next one overlaps it. */
 static size_t take_batches(struct stele_partition *partition, const struct stele_follower_ticket *ticket,
                            const struct stele_replica_answer *answer, struct stele_fetched_records *records)
 {
     struct stele_log_view view = stele_replica__view(partition);
-    size_t at = 0;
-    bool is_bad = false;
+    struct stele_fetched_records before_gap = *records;
+    size_t at = 0, gap_at = SIZE_MAX; /* of the last batch taken, if it follows a gap */
+    bool is_bad = false, is_overlapped = false;
     while (answer->count - at >= STELE_BATCH_HEADER_BYTES) {
         struct stele_batch_header header;
         int64_t bytes = stele_batch_size(answer->bytes + at);
@@ -204,11 +236,23 @@ static size_t take_batches(struct stele_partition *partition, const struct stele
         struct stele_fetched_batch batch = {.base_offset = header.base_offset,
                                             .end_offset = stele_batch_last_offset(&header) + 1,
                                             .epoch = header.partition_leader_epoch};
+        const struct stele_fetched_records before = *records;
         is_bad = !stele_follower_takes(ticket, &view, &batch, records);
+        is_overlapped = batch.base_offset < before.end_offset && batch.base_offset >= before_gap.end_offset;
         if (is_bad)
             break;
+        before_gap = before;
+        gap_at = batch.base_offset > before.end_offset ? at : SIZE_MAX;
         at += (size_t)bytes;
     }
+    if (gap_at != SIZE_MAX && (is_bad ? is_overlapped : gap_at > 0)) {
+        *records = before_gap;
+        records->is_cut = is_bad;
+        at = gap_at;
+    }
+    const int64_t gap_end = answer->answer.gap_end_offset;
+    if (answer->count == 0 && gap_end > records->end_offset && gap_end <= records->gaps_below)
+        records->base_offset = records->end_offset = gap_end;
     partition->replica.doubted_offset = is_bad ? records->end_offset : -1;
     return at;
 }
@@ -227,8 +271,12 @@ static size_t bytes_of_batches(const uint8_t *bytes, int batches)
     return at;
 }
 
-static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, size_t count)
+/* Without batches, the leader's log ends in a gap. */
+static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, size_t count,
+                             const struct stele_follower_update *update)
 {
+    if (count == 0)
+        return stele_log_skip_to(partition->log, update->append_end_offset);
     struct stele_log_dirs *dirs = partition->shard->node->log_dirs;
     enum stele_err err = stele_log_dirs_is_full(dirs, partition->dir) ? STELE_NO_SPACE : STELE_OK;
     for (size_t at = 0; at < count && err == STELE_OK;) {
@@ -262,7 +310,7 @@ static void give_up(struct stele_partition *partition, const struct stele_follow
         stele_partition_fail(partition);
         return;
     }
-    if (err != STELE_NO_SPACE && err != STELE_NO_MEMORY)
+    if (err != STELE_NO_SPACE && err != STELE_NO_MEMORY && err != STELE_EXISTS)
         stele_trace(partition->shard->env, STELE_TRACE_REPLICA_REFUSED, partition->name, stele_err_text(err),
                     stele_log_end_offset(partition->log), 0, 0);
     stele_replica__lost(partition, ticket);
@@ -282,6 +330,17 @@ static void report_kept(struct stele_partition *partition, const struct stele_fo
         stele_replica_report_send(partition, STELE_REPORT_LEADER_INCOMPLETE);
 }
 
+static void report_refill(struct stele_partition *partition, enum stele_refill_reason reason)
+{
+    struct stele_env *env = partition->shard->env;
+    STELE_METRIC_ADD(env->metrics, replica_refills, 1);
+    stele_trace(env, STELE_TRACE_REPLICA_REFILLS, partition->name,
+                reason == STELE_REFILL_TOMBSTONES
+                    ? "the leader has removed tombstones that this replica never received"
+                    : "an unclean election may have lost records in favour of which older ones were removed",
+                stele_log_end_offset(partition->log), partition->replica.leader_id, 0);
+}
+
 /* True: the question that follows is due as the update says. */
 static bool carry_out(struct stele_partition *partition, const struct stele_follower_update *update)
 {
@@ -291,13 +350,17 @@ static bool carry_out(struct stele_partition *partition, const struct stele_foll
                     stele_log_high_watermark(log), 0);
     if (update->keeps_committed)
         report_kept(partition, update);
+    if (update->refill != STELE_REFILL_NONE)
+        report_refill(partition, update->refill);
     if (update->stops)
         stele_replica_fetcher_leave(partition);
     if (update->has_cut)
         begin_cut(partition, STELE_CUT_TRUNCATE, update->cut_offset);
     else if (update->has_restart)
         begin_cut(partition, STELE_CUT_RESTART, update->restart_offset);
-    return !update->has_cut && !update->has_restart;
+    else if (update->has_marks)
+        stele_replica__await_marks(partition, &update->marks);
+    return !update->has_cut && !update->has_restart && !update->has_marks;
 }
 
 static void raise(struct stele_partition *partition, const struct stele_follower_update *update)
@@ -408,12 +471,17 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
         STELE_METRIC_ADD(partition->shard->env->metrics, replica_fetch_errors, 1);
     event.own_end = stele_replica__epoch_end(partition, answer->answer.diverging.epoch);
     event.records = stele_fetched_records_begin(ticket);
+    event.records.gaps_below = answer->answer.marks.gaps_below;
     replica->is_agreed = replica->is_agreed || agrees(partition, ticket, &answer->answer);
     if (answer->answer.err == STELE_OK && ticket->generation == replica->follower.generation &&
         ticket->fetch_offset == stele_log_end_offset(partition->log))
         bytes = take_batches(partition, ticket, answer, &event.records);
     step(partition, &event, &update);
-    if (update.has_restart && update.append_end_offset >= 0 &&
+    if (update.has_marks && partition->shard->node->feature_level < STELE_FEATURE_COMPACTION) {
+        give_up(partition, ticket, STELE_UNSUPPORTED_VERSION); /* the state file is a format of that level */
+        return;
+    }
+    if ((update.has_restart || update.has_marks) && update.append_end_offset >= 0 &&
         !keep_behind_cut(partition, &update, answer->bytes, bytes)) {
         retry_later(partition, RETRY_MS);
         return;
@@ -421,7 +489,7 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
     if (!carry_out(partition, &update))
         return;
     if (update.append_end_offset >= 0) {
-        enum stele_err err = append(partition, answer->bytes, bytes);
+        enum stele_err err = append(partition, answer->bytes, bytes, &update);
         if (err != STELE_OK) {
             raise_start_only(partition, &update);
             give_up(partition, ticket, err);

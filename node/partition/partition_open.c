@@ -1,6 +1,7 @@
 /* A partition from its making to its end: open in a job, close on the loop. */
 #include "base/check.h"
 #include "node/core/context.h"
+#include "node/partition/clean_queue.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_integrity.h"
 #include "node/partition/partition_repair.h"
@@ -163,6 +164,7 @@ static void open_failed(struct stele_partition *partition)
 static void use_config(struct stele_partition *partition, const struct stele_log_config *config)
 {
     stele_log_set_config(partition->log, config);
+    stele_clean_queue_configured(partition);
     stele_replica__configured(partition);
     stele_timer_cancel(partition->shard->wheel, &partition->flush_timer); /* flush.ms may be nearer now */
     stele_partition__advance(partition);
@@ -183,6 +185,7 @@ static void use_opened(struct stele_partition *partition)
         stele_partition__name(partition);
     if (partition->has_next_config)
         stele_log_set_config(partition->log, &partition->next_config);
+    stele_clean_queue_configured(partition);
     stele_replica__opened(partition);
     stele_partition__advance(partition);
     stele_partition__arm_flush(partition);
@@ -320,6 +323,7 @@ enum stele_err stele_partition_open(struct stele_node_context *node, const struc
     stele_list_init(&partition->name_link);
     stele_list_init(&partition->repair_link);
     stele_partition__init_timers(partition);
+    stele_partition__init_cleaning(partition);
     stele_list_push(&node->partitions, &partition->all);
     partition->open_done = open_done_fn;
     partition->open_arg = arg;
@@ -387,6 +391,8 @@ void stele_partition_free(struct stele_partition *partition)
     stele_list_remove(&partition->replica.truncate.wait.link);
     if (partition->flush != NULL)
         stele_log_flush_end(partition->log, partition->flush, STELE_CANCELLED);
+    stele_partition__free_cleaning(partition);
+    stele_replica__drop_marks(partition);
     stele_slice_release(&partition->write_back); /* these two only when the node ends in the middle */
     stele_slice_release(&partition->doubt.slice);
     stele_log_free(partition->opened);
@@ -438,6 +444,7 @@ static void remove_arrived(struct stele_task *task)
     }
     stele_partition__name_never(partition);
     partition->state = STELE_PARTITION_REMOVED;
+    stele_clean_queue_leave(partition);
     stele_repair_forget(partition);
     stele_replica__end(partition);
     stele_partition__refuse_acks(partition, partition->remove_err);

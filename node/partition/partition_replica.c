@@ -21,12 +21,14 @@ struct stele_log_view stele_replica__view(const struct stele_partition *partitio
 {
     const struct stele_log *log = partition->log;
     int64_t start_offset = stele_log_start_offset(log);
-    return (struct stele_log_view){.start_offset = start_offset,
-                                   .end_offset = stele_log_end_offset(log),
-                                   /* Bytes under a name that is not synced are as good as not synced. */
-                                   .synced_offset = partition->is_named ? stele_log_recovery_point(log) : start_offset,
-                                   .high_watermark = stele_log_high_watermark(log),
-                                   .last_epoch = stele_epoch_cache_latest(stele_log_epochs(log))};
+    struct stele_log_view view = {.start_offset = start_offset,
+                                  .end_offset = stele_log_end_offset(log),
+                                  /* Bytes under a name that is not synced are as good as not synced. */
+                                  .synced_offset = partition->is_named ? stele_log_recovery_point(log) : start_offset,
+                                  .high_watermark = stele_log_high_watermark(log),
+                                  .last_epoch = stele_epoch_cache_latest(stele_log_epochs(log))};
+    stele_replica__view_compaction(partition, &view);
+    return view;
 }
 
 struct stele_epoch_end stele_replica__epoch_end(const struct stele_partition *partition, int32_t epoch)
@@ -243,12 +245,25 @@ static bool is_old(const struct stele_replica *replica, const struct stele_parti
            (state->leader_epoch == replica->leader_epoch && state->partition_epoch < replica->partition_epoch);
 }
 
+/* True: the state is taken when the log has the marks with which it may lead. */
+static bool awaits_marks(struct stele_partition *partition, const struct stele_partition_state *state)
+{
+    if (state->leader_id != partition->shard->node->node_id || is_old(&partition->replica, state))
+        return false;
+    const struct stele_log_view view = stele_replica__view(partition);
+    const struct stele_compaction_marks marks = stele_compaction_marks_to_lead(&view);
+    if (stele_compaction_marks_equal(&marks, &view.marks))
+        return false;
+    stele_replica__await_marks(partition, &marks);
+    return true;
+}
+
 void stele_replica__take_state(struct stele_partition *partition)
 {
     struct stele_replica *replica = &partition->replica;
     const struct stele_partition_state *state = &replica->state;
     if (!replica->has_state || partition->state != STELE_PARTITION_OPEN || replica->cut != STELE_CUT_NONE ||
-        partition->is_held)
+        partition->is_held || awaits_marks(partition, state))
         return;
     replica->has_state = false;
     if (is_old(replica, state))
@@ -362,10 +377,10 @@ void stele_replica__suspend(struct stele_partition *partition)
 void stele_replica__end(struct stele_partition *partition)
 {
     struct stele_replica *replica = &partition->replica;
+    stele_partition__cancel_cleaning(partition);
     if (replica->role == STELE_REPLICA_LEADER)
         resign(partition, STELE_REPLICA_NONE);
-    else if (replica->role == STELE_REPLICA_FOLLOWER)
-        stele_replica__unfollow(partition);
+    stele_replica__unfollow(partition); /* also without a role, marks may wait */
     replica->role = STELE_REPLICA_NONE;
     if (partition->state == STELE_PARTITION_REMOVED)
         stele_replica_watchers_part(partition);

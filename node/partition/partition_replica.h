@@ -19,12 +19,14 @@
 #include "replication/follower.h"
 #include "replication/leader.h"
 
+struct stele_compaction_update;
 struct stele_log_points;
 struct stele_replica_line;
 
 enum stele_replica_role { STELE_REPLICA_NONE, STELE_REPLICA_LEADER, STELE_REPLICA_FOLLOWER };
 
-enum stele_replica_cut { STELE_CUT_NONE, STELE_CUT_TRUNCATE, STELE_CUT_RESTART };
+/** MARKS removes nothing: it stores compaction marks, for which the machines wait as for a truncation. */
+enum stele_replica_cut { STELE_CUT_NONE, STELE_CUT_TRUNCATE, STELE_CUT_RESTART, STELE_CUT_MARKS };
 
 enum { STELE_VISIBLE_MARKS = 16, STELE_FETCHES_IN_FLIGHT = 2 };
 
@@ -64,10 +66,13 @@ struct stele_replica {
     enum stele_replica_cut cut;
     int64_t cut_offset;
     bool is_cutting;     /* `truncate` is under way */
-    uint8_t *behind_cut; /* the batches that a restart is for, to be taken when it is done; NULL: none */
+    uint8_t *behind_cut; /* the batches that a restart or marks are for, to be taken afterwards; NULL: none */
     size_t behind_cut_bytes;
     struct stele_follower_update behind_update;
     struct stele_truncate_op truncate;
+    struct stele_compaction_marks marks_to_store;
+    struct stele_compaction_update *marks_update; /* NULL: `marks_job` does not run */
+    struct stele_job marks_job;
     int64_t told_recovery_point, told_log_start, told_high_watermark;
 
     /* a state on its way here; the first three are the control shard's, the next two whoever's has the task */
@@ -146,5 +151,22 @@ void stele_replica__follow_again(struct stele_partition *partition);
 void stele_replica__released(struct stele_partition *partition);
 /** Feeds the state that waited for the log to be opened or cut. */
 void stele_replica__take_state(struct stele_partition *partition);
+/** Starts a cut of the kind MARKS. */
+void stele_replica__await_marks(struct stele_partition *partition, const struct stele_compaction_marks *marks);
+/** An attempt at the waiting cut is over. */
+void stele_replica__cut_ended(struct stele_partition *partition, enum stele_err err);
+
+/* Compaction (partition_marks.c). */
+
+/** Sets the marks and the cleaned offset of a view. */
+void stele_replica__view_compaction(const struct stele_partition *partition, struct stele_log_view *view);
+/** The offset through which every assigned replica is known to have cleaned. */
+int64_t stele_replica__all_cleaned_offset(const struct stele_partition *partition);
+/** A pass has ended: a cut that waited for it goes on, and the other replicas learn the cleaned offset. */
+void stele_replica__cleaned(struct stele_partition *partition);
+/** Writes `marks_to_store` in a job, then calls stele_replica__cut_ended; after an error, possibly at once. */
+void stele_replica__store_marks(struct stele_partition *partition);
+/** At the end of the node, before the log is freed. */
+void stele_replica__drop_marks(struct stele_partition *partition);
 
 #endif

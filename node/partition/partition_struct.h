@@ -43,7 +43,7 @@ struct stele_partition {
     struct stele_log_flush *flush;
     enum stele_err flush_err;
     bool wants_flush;     /* again, after the one that runs */
-    bool wants_retention; /* a retention check came during the flush and is repeated after it */
+    bool wants_retention; /* a retention check came during a flush or a compaction pass and is repeated after it */
     struct stele_task flush_task;
     bool is_flush_soon; /* it is on its way */
     struct stele_timer flush_timer;

@@ -142,7 +142,8 @@ static void revoke_all(struct stele_partition *partition)
 static enum stele_err begin(struct stele_partition *partition, struct stele_truncate_op *truncate)
 {
     const struct stele_node_context *node = partition->shard->node;
-    if (partition->truncating != NULL || partition->is_held)
+    stele_partition__cancel_cleaning(partition);
+    if (partition->truncating != NULL || partition->is_held || stele_partition__is_cleaning(partition))
         return STELE_EXISTS;
     if (partition->revokes == NULL)
         partition->revokes =

@@ -1,5 +1,6 @@
 #include "node/partition/partitions.h"
 
+#include "node/partition/clean_queue.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_integrity.h"
 #include "node/partition/partition_repair.h"
@@ -39,6 +40,7 @@ void stele_partitions_init(struct stele_shard *shard)
     stele_list_init(&shard->wishes);
     stele_list_init(&shard->replica_sessions);
     stele_replica_fetchers_init(shard);
+    stele_clean_queue_init(shard);
     stele_timer_init(&shard->retain_timer, retain_fired);
     stele_timer_init(&shard->expire_timer, expire_fired);
     stele_timer_init(&shard->file_check_timer, stele_integrity_check_files);
@@ -81,6 +83,7 @@ void stele_partitions_stop(struct stele_shard *shard)
 {
     struct stele_partition *partition, *next;
     stele_repairs_stop(shard);
+    stele_clean_queue_stop(shard);
     stele_replica_fetchers_stop(shard);
     stele_timer_cancel(shard->wheel, &shard->retain_timer);
     stele_timer_cancel(shard->wheel, &shard->expire_timer);
@@ -269,6 +272,12 @@ void stele_partitions_visit(const struct stele_shard *shard,
             status.copy_dir = mover->dir;
             status.copy_bytes = mover->copied_bytes;
             status.copy_end_offset = mover->copy_end;
+        }
+        if (partition->state == STELE_PARTITION_OPEN && stele_log_config(partition->log)->cleanup_compact) {
+            status.cleaning = &partition->cleaning.choice;
+            status.is_cleaning = stele_partition__is_cleaning(partition);
+            status.is_clean_queued = stele_clean_queue_holds(partition);
+            status.is_uncleanable = partition->cleaning.failures > 0 || partition->is_damaged;
         }
         visit(arg, &status);
     }

@@ -3,6 +3,7 @@
 #define STELE_NODE_PARTITION_PARTITIONS_H
 
 #include "node/partition/partition.h"
+#include "storage/cleaner/cleaner.h"
 #include "storage/dirs/log_dirs.h"
 
 /** Sets up the partition layer's fields of a shard. Call it before stele_shard_init. */
@@ -46,6 +47,8 @@ struct stele_partition_status {
     int64_t leader_end_offset;                      /* as that node last reported it; -1: not known */
     int copy_dir;                                   /* the log directory that it is being copied to; -1: none */
     int64_t copy_bytes, copy_end_offset;
+    const struct stele_clean_choice *cleaning; /* as of the cleaner's last check; NULL: not open, or not compacted */
+    bool is_cleaning, is_clean_queued, is_uncleanable;
 };
 void stele_partitions_visit(const struct stele_shard *shard,
                             void (*visit)(void *arg, const struct stele_partition_status *status), void *arg);

@@ -151,13 +151,17 @@ static const struct stele_follower_ticket *ticket_of(const struct stele_replica_
 
 static struct stele_fetch_answer answer_of(const struct stele_fetch_result *result)
 {
-    return (struct stele_fetch_answer){.err = result->err,
-                                       .diverging = {result->diverging_epoch, result->diverging_end_offset},
-                                       .high_watermark = result->high_watermark,
-                                       .log_start_offset = result->log_start_offset,
-                                       .log_end_offset = result->log_end_offset,
-                                       .leader_id = result->current_leader_id,
-                                       .current_leader_epoch = result->current_leader_epoch};
+    return (struct stele_fetch_answer){
+        .err = result->err,
+        .diverging = {result->diverging_epoch, result->diverging_end_offset},
+        .high_watermark = result->high_watermark,
+        .log_start_offset = result->log_start_offset,
+        .log_end_offset = result->log_end_offset,
+        .leader_id = result->current_leader_id,
+        .current_leader_epoch = result->current_leader_epoch,
+        .marks = {.gaps_below = result->gaps_below, .tombstone_horizon = result->tombstone_horizon},
+        .all_cleaned_offset = result->all_cleaned_offset,
+        .gap_end_offset = result->gap_end_offset};
 }
 
 static void take_result(struct stele_replica_fetcher *fetcher, const struct request *request,
@@ -172,7 +176,8 @@ static void take_result(struct stele_replica_fetcher *fetcher, const struct requ
     if (known == NULL)
         return;
     struct stele_follower_ticket ticket = *known;
-    if (result->err != STELE_OK || result->diverging_epoch >= 0 || result->records_bytes > 0 || partition->is_held)
+    if (result->err != STELE_OK || result->diverging_epoch >= 0 || result->records_bytes > 0 ||
+        result->gap_end_offset > 0 || partition->is_held)
         line->is_used_up = true;
     struct stele_replica_answer answer = {.answer = answer_of(result), .bytes = bytes, .count = result->records_bytes};
     stele_fetcher_touch(&line->entry);
@@ -248,7 +253,8 @@ static bool is_said(const struct stele_replica_line *line, const struct stele_fo
     const struct stele_fetch_line *a = &line->sent, *b = &question->line;
     return line->entry.is_known && !line->is_used_up && is_same_ticket(&line->asked[0].ticket, &question->ticket) &&
            a->synced_offset == b->synced_offset && a->log_start_offset == b->log_start_offset &&
-           a->damaged_offset == b->damaged_offset && a->known_high_watermark == b->known_high_watermark;
+           a->damaged_offset == b->damaged_offset && a->known_high_watermark == b->known_high_watermark &&
+           a->cleaned_offset == b->cleaned_offset;
 }
 
 static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica_line *line)
@@ -274,6 +280,7 @@ static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica
                                        .synced_offset = question.line.synced_offset,
                                        .known_high_watermark = question.line.known_high_watermark,
                                        .damaged_offset = question.line.damaged_offset,
+                                       .cleaned_offset = question.line.cleaned_offset,
                                        .doubted_offset = stele_replica__doubted_offset(partition)};
     for (int i = STELE_FETCHES_IN_FLIGHT - 1; i > 0; i--)
         line->asked[i] = line->asked[i - 1];

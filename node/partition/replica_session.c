@@ -144,7 +144,8 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
                                     .synced_offset = in->synced_offset,
                                     .log_start_offset = in->log_start_offset,
                                     .damaged_offset = in->damaged_offset,
-                                    .known_high_watermark = in->known_high_watermark};
+                                    .known_high_watermark = in->known_high_watermark,
+                                    .cleaned_offset = stele_max_i64(in->cleaned_offset, 0)};
     struct stele_partition *partition = stele_partition_find(part->shard, &key);
     if (partition == NULL)
         return refuse_line(part, &key, STELE_UNKNOWN_TOPIC_ID);
@@ -273,6 +274,17 @@ static void count_throttled(const struct stele_partition *partition, const struc
     STELE_METRIC_ADD(partition->shard->env->metrics, throttled_sent, hold->slice.bytes);
 }
 
+/* No batch follows the fetch offset, though the log ends later. Without this the follower would never catch up. It must
+ * stay within the epoch that it has, or its next fetch would diverge. */
+static void offer_gap(struct look *look)
+{
+    const struct stele_fetch_line *line = &look->entry->entry.line;
+    const struct stele_epoch_end end = stele_replica__epoch_end(look->entry->partition, line->last_fetched_epoch);
+    const int64_t gap_end = stele_min_i64(look->answer.read_end_offset, end.end_offset);
+    if (gap_end > line->fetch_offset && gap_end <= look->answer.marks.gaps_below)
+        look->answer.gap_end_offset = gap_end;
+}
+
 static void read(struct stele_replica_part *part, struct look *look, int64_t bytes_left, bool is_first)
 {
     struct stele_replica_entry *entry = look->entry;
@@ -308,6 +320,8 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
         count_throttled(partition, hold);
         return;
     }
+    if (err == STELE_OK && !hold->slice.is_first_too_large && hold->slice.base_offset == 0) /* it found no batch */
+        offer_gap(look);
     stele_fetch_hold_free(hold);
     look->is_put_off = err == STELE_NO_MEMORY;
     if (stele_log_is_failed(partition->log))
@@ -332,7 +346,7 @@ static struct look look_at(struct stele_replica_part *part, struct stele_replica
     if (look.answer.err != STELE_OK || stele_epoch_end_is_known(&look.answer.diverging))
         return look;
     read(part, &look, bytes_left, is_first);
-    look.has_reason = look.answer.err != STELE_OK || look.hold != NULL ||
+    look.has_reason = look.answer.err != STELE_OK || look.hold != NULL || look.answer.gap_end_offset > 0 ||
                       look.answer.high_watermark > in->line.known_high_watermark ||
                       (in->sent_start_offset >= 0 && look.answer.log_start_offset != in->sent_start_offset);
     return look;
