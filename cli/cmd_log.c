@@ -49,6 +49,47 @@ static void add_damage(struct stele_document *document, cJSON *list, const struc
     stele_document_number(document, row, "pos", damage->pos);
 }
 
+static void add_last_pass(struct stele_document *document, cJSON *to, const struct stele_compaction_description *from)
+{
+    const bool is_known = from->last_clean_ms >= 0;
+    stele_document_known(document, to, "last_clean_at", from->last_clean_ms);
+    stele_document_known(document, to, "last_duration_ms", is_known ? from->last_duration_ms : -1);
+    stele_document_known(document, to, "last_bytes_before", is_known ? from->last_bytes_before : -1);
+    stele_document_known(document, to, "last_bytes_after", is_known ? from->last_bytes_after : -1);
+    stele_document_known(document, to, "last_records_removed", is_known ? from->last_records_removed : -1);
+    stele_document_known(document, to, "last_tombstones_removed", is_known ? from->last_tombstones_removed : -1);
+}
+
+static void add_compaction(struct stele_document *document, cJSON *row, const struct stele_log_description *log)
+{
+    const struct stele_compaction_description *from = log->compaction;
+    const int64_t bytes = from->clean_bytes + from->dirty_bytes;
+    cJSON *to = stele_document_object(document, row, "compaction");
+    stele_document_text(document, to, "state", from->state);
+    stele_document_text(document, to, "reason", from->reason);
+    stele_document_text(document, to, "explanation", from->explanation);
+    stele_document_known(document, to, "next_clean_at", from->next_clean_ms);
+    stele_document_number(document, to, "cleaned_offset", from->cleaned_offset);
+    stele_document_number(document, to, "first_uncleanable_offset", from->first_uncleanable_offset);
+    stele_document_number(document, to, "clean_bytes", from->clean_bytes);
+    stele_document_number(document, to, "dirty_bytes", from->dirty_bytes);
+    stele_document_number(document, to, "dirty_percent", bytes > 0 ? from->dirty_bytes * 100 / bytes : 0);
+    stele_document_number(document, to, "gaps_below", from->gaps_below);
+    stele_document_number(document, to, "tombstone_horizon", from->tombstone_horizon);
+    stele_document_number(document, to, "all_cleaned_offset", from->all_cleaned_offset);
+    stele_document_known(document, to, "held_tombstone_offset", from->held_tombstone_offset);
+    stele_document_numbers(document, to, "holding_replicas", from->holding_replicas, from->holding_replica_count);
+    stele_document_number(document, to, "failures", from->failures);
+    add_last_pass(document, to, from);
+    cJSON *replicas = stele_document_list(document, to, "replicas");
+    for (size_t i = 0; i < log->replica_count; i++) {
+        cJSON *replica = stele_document_row(document, replicas);
+        stele_document_number(document, replica, "node", log->replicas[i]->node_id);
+        stele_document_number(document, replica, "cleaned_offset", log->replicas[i]->cleaned_offset);
+        stele_document_flag(document, replica, "in_isr", log->replicas[i]->is_in_sync);
+    }
+}
+
 static void add_log(struct stele_document *document, cJSON *list, const struct stele_log_description *log)
 {
     cJSON *row = stele_document_row(document, list);
@@ -64,6 +105,8 @@ static void add_log(struct stele_document *document, cJSON *list, const struct s
     stele_document_number(document, row, "bytes", log->bytes);
     stele_document_number(document, row, "segment_count", log->segment_total);
     stele_document_number(document, row, "producer_count", log->producer_total);
+    if (log->compaction != NULL)
+        add_compaction(document, row, log);
     cJSON *segments = stele_document_list(document, row, "segments");
     for (size_t i = 0; i < log->segment_count; i++)
         add_segment(document, segments, log->segments[i]);
@@ -126,6 +169,40 @@ static const struct stele_view_column event_columns[] = {
     {"time", "TIME", STELE_VIEW_TIME},  {"kind", "WHAT", STELE_VIEW_TEXT},  {"offset", "OFFSET", STELE_VIEW_COUNT},
     {"bytes", "SIZE", STELE_VIEW_SIZE}, {"reason", "WHY", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
 
+static const struct stele_view_column compaction_fields[] = {
+    {"state", "cleaner", STELE_VIEW_TEXT},
+    {"explanation", "because", STELE_VIEW_TEXT},
+    {"next_clean_at", "next pass", STELE_VIEW_TIME},
+    {"cleaned_offset", "cleaned before", STELE_VIEW_TEXT},
+    {"first_uncleanable_offset", "cleanable before", STELE_VIEW_TEXT},
+    {"clean_bytes", "clean", STELE_VIEW_SIZE},
+    {"dirty_bytes", "dirty", STELE_VIEW_SIZE},
+    {"dirty_percent", "dirty percent", STELE_VIEW_TEXT},
+    {"all_cleaned_offset", "all replicas cleaned before", STELE_VIEW_TEXT},
+    {"held_tombstone_offset", "tombstones held from", STELE_VIEW_TEXT},
+    {"holding_replicas", "tombstones held by nodes", STELE_VIEW_TEXT},
+    {"last_clean_at", "last pass", STELE_VIEW_TIME},
+    {"last_duration_ms", "  duration", STELE_VIEW_SPAN_MS},
+    {"last_bytes_before", "  size before", STELE_VIEW_SIZE},
+    {"last_bytes_after", "  size after", STELE_VIEW_SIZE},
+    {"last_records_removed", "  records removed", STELE_VIEW_COUNT},
+    {"last_tombstones_removed", "  tombstones removed", STELE_VIEW_COUNT},
+    {NULL, NULL, STELE_VIEW_TEXT}};
+
+static const struct stele_view_column replica_columns[] = {{"node", "NODE", STELE_VIEW_COUNT},
+                                                           {"cleaned_offset", "CLEANED BEFORE", STELE_VIEW_COUNT},
+                                                           {"in_isr", "IN ISR", STELE_VIEW_TEXT},
+                                                           {NULL, NULL, STELE_VIEW_TEXT}};
+
+static void view_compaction(const struct stele_cli *cli, const cJSON *compaction)
+{
+    if (compaction == NULL)
+        return;
+    printf("\nCompaction\n");
+    stele_view_fields(stdout, compaction, compaction_fields, cli->is_exact);
+    view_part(cli, cJSON_GetObjectItemCaseSensitive(compaction, "replicas"), "Compaction by replica", replica_columns);
+}
+
 static void view_logs(const struct stele_cli *cli, const cJSON *list)
 {
     const cJSON *log;
@@ -135,6 +212,7 @@ static void view_logs(const struct stele_cli *cli, const cJSON *list)
         if (log != list->child)
             puts("\n");
         stele_view_fields(stdout, log, fields, cli->is_exact);
+        view_compaction(cli, cJSON_GetObjectItemCaseSensitive(log, "compaction"));
         view_part(cli, segments, "Segments", size_columns);
         view_part(cli, segments, "Why they are there", why_columns);
         view_part(cli, cJSON_GetObjectItemCaseSensitive(log, "damages"), "Damaged ranges", damage_columns);
@@ -214,7 +292,9 @@ const struct stele_cli_command stele_cmd_log_explain = {
     .words_max = 1,
     .summary = "explain every segment of a partition: range, times, size, indexes, why it is there and when it goes",
     .details = "Shows where the log stands, then each segment, then what was cut, damaged or rebuilt and the latest "
-               "rolls and deletions with their reasons. When a segment goes is told by the rules and rates of now.",
+               "rolls and deletions with their reasons. When a segment goes is told by the rules and rates of now. "
+               "For a compacted log it also shows the last pass of the cleaner, when the next one runs or why not, and "
+               "which replicas keep tombstones from being removed.",
     .options = options,
     .line_bytes = sizeof(struct explain),
     .initial = &initial,

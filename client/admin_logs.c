@@ -126,7 +126,8 @@ static void make_replica(struct stele_answer_memory *memory, const struct stele_
                                              .log_end_offset = from->log_end_offset,
                                              .lag = -1,
                                              .synced_offset = from->synced_offset,
-                                             .caught_up_ms = from->last_caught_up_ms};
+                                             .caught_up_ms = from->last_caught_up_ms,
+                                             .cleaned_offset = from->cleaned_offset};
 }
 
 static void make_replicas(struct stele_answer_memory *memory, const struct stele_described_log *from,
@@ -139,6 +140,40 @@ static void make_replicas(struct stele_answer_memory *memory, const struct stele
         if (replica->log_end_offset >= 0)
             replica->lag = stele_max_i64(from->log_end_offset - replica->log_end_offset, 0);
     }
+}
+
+/* NULL without memory. */
+static const struct stele_compaction_description *make_compaction(struct stele_answer_memory *memory,
+                                                                  const struct stele_described_compaction *from)
+{
+    struct stele_compaction_description *to = stele_answer_alloc(memory, sizeof(*to));
+    int32_t *holders = stele_answer_alloc(memory, from->holding_replica_count * sizeof(*holders));
+    if (to == NULL || holders == NULL)
+        return NULL;
+    for (size_t i = 0; i < from->holding_replica_count; i++)
+        holders[i] = from->holding_replicas[i];
+    *to = (struct stele_compaction_description){.state = stele_answer_text(memory, from->state),
+                                                .reason = stele_answer_text(memory, from->reason),
+                                                .explanation = stele_answer_text(memory, from->explanation),
+                                                .next_clean_ms = from->next_clean_ms,
+                                                .cleaned_offset = from->cleaned_offset,
+                                                .first_uncleanable_offset = from->first_uncleanable_offset,
+                                                .clean_bytes = from->clean_bytes,
+                                                .dirty_bytes = from->dirty_bytes,
+                                                .gaps_below = from->gaps_below,
+                                                .tombstone_horizon = from->tombstone_horizon,
+                                                .all_cleaned_offset = from->all_cleaned_offset,
+                                                .held_tombstone_offset = from->held_tombstone_offset,
+                                                .holding_replica_count = from->holding_replica_count,
+                                                .holding_replicas = holders,
+                                                .last_clean_ms = from->last_clean_ms,
+                                                .last_duration_ms = from->last_duration_ms,
+                                                .last_bytes_before = from->last_bytes_before,
+                                                .last_bytes_after = from->last_bytes_after,
+                                                .last_records_removed = from->last_records_removed,
+                                                .last_tombstones_removed = from->last_tombstones_removed,
+                                                .failures = from->failures};
+    return to;
 }
 
 static void make_log(struct stele_answer_memory *memory, const struct stele_described_log *from,
@@ -167,6 +202,7 @@ static void make_log(struct stele_answer_memory *memory, const struct stele_desc
         .leader_id = from->leader_id,
         .epoch_start_offset = from->epoch_start_offset,
         .replica_count = from->replica_count,
+        .compaction = from->compaction_count > 0 ? make_compaction(memory, from->compactions) : NULL,
     };
     make_replicas(memory, from, to);
     STELE_ANSWER_LIST(memory, to->segments, from->segment_count, from->segments, struct stele_segment_description,

@@ -278,9 +278,29 @@ struct stele_replica_description {
     int32_t node_id;
     bool is_in_sync;
     int64_t log_end_offset;
-    int64_t lag;           /* records that it lacks of those that the leader has */
-    int64_t synced_offset; /* below it all is on its disk */
-    int64_t caught_up_ms;  /* since it last lacked none */
+    int64_t lag;            /* records that it lacks of those that the leader has */
+    int64_t synced_offset;  /* below it all is on its disk */
+    int64_t caught_up_ms;   /* since it last lacked none */
+    int64_t cleaned_offset; /* it has compacted everything below; 0: nothing, or it has not told this leader */
+};
+
+/* The compaction of one replica. Offsets are exclusive bounds, times are Unix milliseconds. */
+struct stele_compaction_description {
+    const char *state;       /* "running", "queued" or "idle" */
+    const char *reason;      /* a stable name for why the log is cleaned or not, such as "below_dirty_ratio" */
+    const char *explanation; /* the same as a sentence */
+    int64_t next_clean_ms;   /* when time alone makes a pass due; -1: not known */
+    int64_t cleaned_offset, first_uncleanable_offset; /* the dirty range that may be cleaned */
+    int64_t clean_bytes, dirty_bytes;
+    int64_t gaps_below;            /* records below it may have been removed */
+    int64_t tombstone_horizon;     /* tombstones below it may have been removed */
+    int64_t all_cleaned_offset;    /* the lowest cleaned_offset of all assigned replicas */
+    int64_t held_tombstone_offset; /* the first tombstone that waits for another replica; -1: none */
+    size_t holding_replica_count;
+    const int32_t *holding_replicas; /* the nodes that have not cleaned past it */
+    int64_t last_clean_ms; /* the end of the last pass since the node started, which the next five describe; -1: none */
+    int64_t last_duration_ms, last_bytes_before, last_bytes_after, last_records_removed, last_tombstones_removed;
+    int32_t failures; /* passes that have failed in a row */
 };
 
 struct stele_log_description {
@@ -305,6 +325,7 @@ struct stele_log_description {
     int64_t epoch_start_offset; /* where the leader began to lead */
     size_t replica_count;
     const struct stele_replica_description *const *replicas; /* the preferred leader first */
+    const struct stele_compaction_description *compaction;   /* NULL: the log is not compacted, and never was */
 };
 
 struct stele_log_descriptions {
