@@ -27,7 +27,7 @@ for folder in "${!below[@]}"; do
 done
 
 # What a pure archive may leave undefined: its own floors, the codecs' libraries, plain memory and text functions.
-allowed='^(stele_.*|_GLOBAL_OFFSET_TABLE_|__stack_chk_fail|(__)?mem(cpy|set|cmp|move|chr|rchr)(_chk)?|str(len|nlen|cmp|ncmp|chr|rchr|cspn|spn|str|pbrk)|__?v?snprintf(_chk)?|v?snprintf|crc32_iscsi|(in|de)flate.*|compressBound|LZ4.*|ZSTD.*|snappy_.*|protobuf_c_.*|bcmp)$'
+allowed='^(stele_.*|_GLOBAL_OFFSET_TABLE_|__stack_chk_fail|(__)?mem(cpy|set|cmp|move|chr|rchr)(_chk)?|str(len|nlen|cmp|ncmp|chr|rchr|cspn|spn|str|pbrk)|__?v?snprintf(_chk)?|v?snprintf|crc32_iscsi|__popcountdi2|(in|de)flate.*|compressBound|LZ4.*|ZSTD.*|snappy_.*|protobuf_c_.*|bcmp)$'
 # The assertion handler prints and aborts: base/check.c alone.
 handler='^(abort|fprintf|__fprintf_chk|stderr|fwrite)$'
 core=()

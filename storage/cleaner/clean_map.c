@@ -47,6 +47,7 @@ static enum stele_err map_batch(struct stele_clean_pass *pass, struct stele_clea
 {
     const struct stele_batch_header *header = &batch->header;
     int64_t ordinal = pass->next_ordinal;
+    stele_clean_producers_see(&pass->producers, header);
     source->last_epoch = header->partition_leader_epoch;
     if (header->record_count == 0 || (header->attributes & (STELE_BATCH_TRANSACTIONAL | STELE_BATCH_CONTROL)) != 0)
         source->is_simple = false;

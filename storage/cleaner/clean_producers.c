@@ -8,7 +8,7 @@ static void copy_producer(void *arg, const struct stele_producer_entry *entry)
 {
     struct stele_clean_producers *producers = arg;
     producers->known[producers->known_count++] =
-        (struct stele_clean_producer){entry->producer_id, entry->last_offset, entry->producer_epoch};
+        (struct stele_clean_producer){entry->producer_id, entry->last_offset, entry->producer_epoch, false};
 }
 
 /* Room for one more item; NULL without memory, and then the old block lives on. */
@@ -52,6 +52,13 @@ enum stele_err stele_clean_producers_init(struct stele_clean_producers *producer
         return stele_error_set(error, STELE_NO_MEMORY, "cannot clean %s: no memory for its producers",
                                stele_log_name(log));
     stele_producers_each(state, copy_producer, producers);
+    int64_t settled_end = stele_min_i64(stele_log_high_watermark(log), stele_log_recovery_point(log));
+    for (size_t i = 0; i < producers->known_count; i++) {
+        struct stele_clean_producer *producer = &producers->known[i];
+        producer->is_unsettled = producer->last_offset >= settled_end;
+        if (producer->is_unsettled)
+            producer->last_offset = -1;
+    }
 
     /* A transaction is listed in the segment of its marker, which may be beyond end_offset. */
     bool is_complete = false;
@@ -122,19 +129,33 @@ const struct stele_aborted_txn *stele_clean_producers_aborted(const struct stele
     return txn->producer_id == header->producer_id && txn->first_offset <= stele_batch_last_offset(header) ? txn : NULL;
 }
 
+static struct stele_clean_producer *find_known(const struct stele_clean_producers *producers, int64_t producer_id)
+{
+    if (producer_id < 0)
+        return NULL;
+    size_t at =
+        lower_bound(producers->known, producers->known_count, sizeof(*producers->known), &producer_id, compare_ids);
+    return at < producers->known_count && producers->known[at].producer_id == producer_id ? &producers->known[at]
+                                                                                          : NULL;
+}
+
+void stele_clean_producers_see(struct stele_clean_producers *producers, const struct stele_batch_header *header)
+{
+    struct stele_clean_producer *producer = find_known(producers, header->producer_id);
+    if (producer != NULL && producer->is_unsettled && (header->attributes & STELE_BATCH_CONTROL) == 0)
+        producer->last_offset = stele_batch_last_offset(header);
+}
+
 bool stele_clean_producers_is_last(const struct stele_clean_producers *producers,
                                    const struct stele_batch_header *header)
 {
-    if (header->producer_id < 0)
+    const struct stele_clean_producer *producer = find_known(producers, header->producer_id);
+    bool is_control = (header->attributes & STELE_BATCH_CONTROL) != 0;
+    if (producer == NULL)
         return false;
-    size_t at = lower_bound(producers->known, producers->known_count, sizeof(*producers->known), &header->producer_id,
-                            compare_ids);
-    if (at == producers->known_count || producers->known[at].producer_id != header->producer_id)
-        return false;
-    const struct stele_clean_producer *producer = &producers->known[at];
     if (producer->last_offset >= 0)
         return producer->last_offset == stele_batch_last_offset(header);
-    return (header->attributes & STELE_BATCH_CONTROL) != 0 && producer->producer_epoch == header->producer_epoch;
+    return producer->is_unsettled ? !is_control : is_control && producer->producer_epoch == header->producer_epoch;
 }
 
 static size_t find_open(const struct stele_clean_producers *producers, int64_t producer_id)

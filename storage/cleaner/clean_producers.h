@@ -8,6 +8,9 @@
 struct stele_clean_producer {
     int64_t producer_id, last_offset; /* of its last data batch; -1: none in its present epoch */
     int16_t producer_epoch;
+    /* A truncation or a power loss may still take its last batch. Then last_offset is that of its last batch in the
+     * dirty range instead, and while none is known there, all its batches stay. */
+    bool is_unsettled;
 };
 
 struct stele_clean_producers {
@@ -28,6 +31,9 @@ STELE_MUST_CHECK enum stele_err stele_clean_producers_init(struct stele_clean_pr
 void stele_clean_producers_deinit(struct stele_clean_producers *producers);
 /** Due before stele_clean_producers_aborted; in a job, because there may be many. */
 void stele_clean_producers_sort(struct stele_clean_producers *producers);
+
+/** To be called for each batch that is read for the map. */
+void stele_clean_producers_see(struct stele_clean_producers *producers, const struct stele_batch_header *header);
 
 /** The aborted transaction to which this data batch or marker belongs, or NULL. */
 const struct stele_aborted_txn *stele_clean_producers_aborted(const struct stele_clean_producers *producers,
