@@ -27,11 +27,12 @@ add_library(stele::sim_world ALIAS stele_sim_world)
 target_link_libraries(stele_sim_world PRIVATE stele_flags PUBLIC stele::sim stele::node stele::client)
 
 add_executable(sim_log_crash
+    sim/log/log_clean.c
     sim/log/log_model.c
     sim/log/log_rot.c
     sim/log/log_workload.c
     sim/log/sim_log_crash.c)
-target_link_libraries(sim_log_crash PRIVATE stele_flags stele_test_support stele::sim stele::storage)
+target_link_libraries(sim_log_crash PRIVATE stele_flags stele_keyed_model stele::sim stele::storage)
 add_test(NAME sim_log_crash COMMAND sim_log_crash)
 set_tests_properties(sim_log_crash PROPERTIES LABELS sim TIMEOUT 600)
 
@@ -184,6 +185,9 @@ add_executable(write_logs
     kafka/made_log.c
     kafka/write_logs.c)
 target_link_libraries(write_logs PRIVATE stele_flags stele_test_support stele::host stele::storage)
+add_executable(write_cleaned kafka/write_cleaned.c)
+target_link_libraries(write_cleaned PRIVATE stele_flags stele_keyed_model stele::host)
+add_dependencies(write_logs write_cleaned)
 
 # Files that real Kafka wrote. The samples are unpacked once a build directory.
 set(samples ${CMAKE_BINARY_DIR}/samples)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Real Kafka reads what we wrote. Its kafka-dump-log finds nothing wrong with our logs, indexes, snapshots and transaction
-# indexes of every kind, after a clean stop and after recovery, and prints the lines that `stele dump` prints.
+# indexes of every kind, after a clean stop, recovery and cleaning, and prints the lines that `stele dump` prints.
 # A real broker, given directories that we wrote, with and without the clean-shutdown marker, starts on them and serves the
 # same records, offsets, times, producers and transactions, and goes on from there.
 # Needs the jars of kafka.sh (Maven Central, or what Maven has of it); without them it is skipped.
@@ -54,6 +54,27 @@ for end in clean recovered; do
     "$write_logs" "$end" "$end" "$end" >"$end.expected"
     "$bin/stele" dump --verify "$end" >findings || { cat findings; die "$end is not sound"; }
 done
+
+# --- cleaned logs ---
+
+mkdir cleaned
+"$(dirname "$write_logs")/write_cleaned" cleaned
+"$bin/stele" dump --verify cleaned >findings || { cat findings; die "the cleaned logs are not valid"; }
+mapfile -t files < <(find "$work/cleaned" -type f -name '0*' | sort)
+"$kafka" dump-log --deep-iteration --print-data-log --files "$(IFS=,; echo "${files[*]}")" >want 2>complaints ||
+    { cat complaints; die "kafka-dump-log failed on cleaned logs"; }
+"$bin/stele" dump --print-records "${files[@]}" >got || die "stele dump failed on cleaned logs"
+cmp want got || die "stele dump differs from kafka-dump-log on cleaned logs"
+for wanted in 'count: 0 ' 'deleteHorizonMs: OptionalLong\[' 'endTxnMarker: ABORT' 'compresscodec: '{gzip,snappy,lz4,zstd}; do
+    grep -q "$wanted" want || die "the cleaned logs have no '$wanted'"
+done
+# As for the logs that Kafka cleans, it lists the gaps, and the time index entries of empty batches.
+awk 'NR == FNR {if (/ count: 0 /) for (i = 1; i < NF; i++) if ($i ~ /Time:$/) empty[$(i + 1) ","] = 1; next}
+     /^Non-consecutive offsets in |^Found timestamp mismatch in / || (/ is followed by / && $1 < $5) {next}
+     /^  Index timestamp: / && ($3 in empty) && $6 == -1 {next}
+     {print; bad = 1}
+     END {exit bad}' want complaints || die "kafka-dump-log complains of cleaned logs"
+step "${#files[@]} files of cleaned logs, $(wc -l <want) lines agree with kafka-dump-log"
 
 # --- a node that dies in a load ---
 

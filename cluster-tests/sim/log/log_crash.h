@@ -69,7 +69,16 @@
     P(EXPIRED_FILES_UNLINKED)                                                                                          \
     P(RESTARTED_AT)                                                                                                    \
     P(PENDING_APPEND_SURVIVED)                                                                                         \
-    P(TAIL_LOST)
+    P(TAIL_LOST)                                                                                                       \
+    P(CLEANED)                                                                                                         \
+    P(CLEAN_MERGED)                                                                                                    \
+    P(CLEAN_SKIPPED)                                                                                                   \
+    P(CLEAN_MAP_FULL)                                                                                                  \
+    P(CLEAN_TOMBSTONE_REMOVED)                                                                                         \
+    P(CLEAN_CANCELLED)                                                                                                 \
+    P(CLEAN_FULL_DISK)                                                                                                 \
+    P(CRASH_IN_CLEANING)                                                                                               \
+    P(CRASH_BETWEEN_SWAPS)
 
 enum crash_point {
 #define P(name) POINT_##name,
@@ -152,6 +161,8 @@ void crash_meet_producers(struct crash_world *world);
 void crash_rot(struct crash_world *world);
 /** Rot that the point of the checkpoints has left behind since is cut away. */
 void crash_lower_for_rot(struct crash_world *world);
+/** A whole run of a compacted log with its cleaner, in a fresh world (log_clean.c). */
+void crash_run_compacted(struct crash_world *world, uint64_t seed);
 /** Forgets the append that has not returned. */
 void crash_drop_pending(struct crash_world *world);
 

@@ -4,7 +4,7 @@
  *   sim_log_crash [--seed N] [--runs N] [--crashes N] [--verbose]
  *
  * Without arguments it runs seeds 1, 2, 3 ... until 100,000 crashes happened, prints what was reached and fails when a
- * named point was not. With --seed it replays one.
+ * named point was not. With --seed it replays one. Every fourth seed also runs a compacted log (log_clean.c).
  *
  * Promises (the table of the design for one node): what a completed flush covered survives a power loss, what an append
  * returned survives the death of the process; what is left is a beginning of what was appended. */
@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { CRASHES_PER_RUN = 40, OPS_PER_LIFE = 60, RECOVERY_DEPTH = 3, CRASHES_WANTED = 100000 };
+enum { CRASHES_PER_RUN = 40, OPS_PER_LIFE = 60, RECOVERY_DEPTH = 3, CRASHES_WANTED = 100000, COMPACTED_EVERY = 4 };
 
 static const char *const point_names[POINT_COUNT] = {
 #define P(name) #name,
@@ -591,6 +591,11 @@ static void run(struct crash_world *world, uint64_t seed)
     start(world);
     for (int i = 0; i < CRASHES_PER_RUN; i++)
         run_life(world);
+    run_end(world);
+    if (seed % COMPACTED_EVERY != 0)
+        return;
+    run_begin(world, seed);
+    crash_run_compacted(world, seed);
     run_end(world);
 }
 
