@@ -17,4 +17,5 @@ for topic in append flush read fetch recovery; do
     "$bin/bench_$topic" "$@"
 done
 "$bin/bench_codecs" "$@" "${input[@]}"
+"$bin/bench_clean" "$@"
 "$bin/bench_timers"
