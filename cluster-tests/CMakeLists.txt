@@ -39,9 +39,11 @@ set_tests_properties(sim_log_crash PROPERTIES LABELS sim TIMEOUT 600)
 add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_book.c
     sim/cluster/cluster_client.c
+    sim/cluster/cluster_compaction.c
     sim/cluster/cluster_config.c
     sim/cluster/cluster_faults.c
     sim/cluster/cluster_file_loss.c
+    sim/cluster/cluster_keys.c
     sim/cluster/cluster_operator.c
     sim/cluster/cluster_plan.c
     sim/cluster/cluster_quorum.c
@@ -133,6 +135,8 @@ foreach(scenario
     "s44-wrong-clock 30 D31"
     "s45-lost-files 31 D33"
     "s46-remount 36 D5"
+    "s47-away-past-tombstones 0 -"
+    "s48-fill-over-gaps 0 -"
     "b07-read-in-the-rack 13 D11"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})

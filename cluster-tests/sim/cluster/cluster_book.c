@@ -4,6 +4,7 @@
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,6 +34,54 @@ static int64_t tag_of(const struct cluster_book *book, const uint8_t *value, siz
         return -1;
     cluster_value(tag, expected, bytes);
     return memcmp(value, expected, bytes) == 0 ? tag : -1;
+}
+
+size_t cluster_key_text(int32_t key, char out_text[CLUSTER_KEY_BYTES])
+{
+    return (size_t)snprintf(out_text, CLUSTER_KEY_BYTES, "k%d", (int)key);
+}
+
+static int64_t tag_of_tombstone(const struct cluster_book *book, const void *header, size_t bytes)
+{
+    int64_t tag = -1;
+    if (bytes == sizeof(tag))
+        memcpy(&tag, header, sizeof(tag));
+    return tag >= 0 && tag < book->record_count && book->records[tag].bytes == 0 ? tag : -1;
+}
+
+static int64_t with_key(const struct cluster_book *book, int64_t tag, const void *key, size_t bytes)
+{
+    char text[CLUSTER_KEY_BYTES];
+    if (tag < 0 || book->records[tag].key == 0)
+        return key == NULL ? tag : -1;
+    return bytes == cluster_key_text(book->records[tag].key, text) && memcmp(key, text, bytes) == 0 ? tag : -1;
+}
+
+int64_t cluster_book_tag(const struct cluster_book *book, const struct stele_record *record)
+{
+    struct stele_record_header header;
+    size_t pos = 0;
+    int64_t tag = tag_of(book, record->value, (size_t)record->value_bytes);
+    if (record->value == NULL && stele_record_header_next(record, &pos, &header))
+        tag = tag_of_tombstone(book, header.value, (size_t)header.value_bytes);
+    return with_key(book, tag, record->key, (size_t)record->key_bytes);
+}
+
+static int64_t tag_of_view(const struct cluster_book *book, const struct stele_record_view *record)
+{
+    const char *name = NULL;
+    const void *value = NULL;
+    size_t name_bytes = 0, bytes = 0;
+    int64_t tag = tag_of(book, record->value, record->value_bytes);
+    if (record->value == NULL && stele_record_view_header(record, 0, &name, &name_bytes, &value, &bytes))
+        tag = tag_of_tombstone(book, value, bytes);
+    return with_key(book, tag, record->key, record->key_bytes);
+}
+
+struct cluster_keyed *cluster_book_keyed(const struct cluster_partition *partition, int64_t offset)
+{
+    bool is_known = offset >= 0 && offset < partition->keyed_capacity && partition->keyed[offset].key > 0;
+    return is_known ? &partition->keyed[offset] : NULL;
 }
 
 int cluster_book_producer(struct cluster *run)
@@ -97,7 +146,7 @@ void cluster_book_read(struct cluster *run, const struct cluster_topic *it, cons
 {
     struct cluster_book *book = &run->book;
     const struct cluster_partition *partition = &it->partitions[record->partition];
-    int64_t tag = tag_of(book, record->value, record->value_bytes);
+    int64_t tag = tag_of_view(book, record);
     cluster_reach(run, CLUSTER_POINT_READ);
     if (tag < 0)
         sim_world_fail(&run->world, "offset %lld of %s-%d reads as what nobody sent", (long long)record->offset,
@@ -145,6 +194,7 @@ static struct cluster_topic *begin_life(struct cluster *run, int name, const str
         topic->flushes_before_ack = first->flushes_before_ack;
         topic->retention_ms = first->retention_ms;
         topic->retention_bytes = first->retention_bytes;
+        topic->keys = first->keys;
         cluster_reach(run, CLUSTER_POINT_TOPIC_ANEW);
     }
     if (book->asking.is_on && book->asking.name == name)
@@ -235,6 +285,23 @@ static void place(struct cluster *run, struct cluster_topic *topic, int partitio
     cluster_reach(run, CLUSTER_POINT_COMMITTED);
 }
 
+static void place_keyed(struct cluster *run, struct cluster_partition *it, const struct stele_record *record)
+{
+    const int32_t key = run->book.records[it->tags[record->offset]].key;
+    if (key == 0)
+        return;
+    it->keyed = sim_grow(it->keyed, &it->keyed_capacity, record->offset + 1, sizeof(*it->keyed));
+    it->latest = sim_grow(it->latest, &it->latest_capacity, key + 1, sizeof(*it->latest));
+    it->keyed[record->offset] = (struct cluster_keyed){.key = key,
+                                                       .is_tombstone = record->value == NULL,
+                                                       .previous = it->latest[key] - 1,
+                                                       .timestamp = record->timestamp,
+                                                       .committed_us = it->was_forced ? 0 : run->world.now_us};
+    if (it->latest[key] > 0)
+        it->keyed[it->latest[key] - 1].is_superseded = true;
+    it->latest[key] = record->offset + 1;
+}
+
 /* Goes through the records of a batch: they are committed, or lost. */
 static void take_records(struct cluster *run, const struct cluster_commit *commit, bool are_lost)
 {
@@ -249,17 +316,21 @@ static void take_records(struct cluster *run, const struct cluster_commit *commi
         sim_world_fail(&run->world, "%s-%d holds a batch that is damaged at %lld", topic->name, partition,
                        (long long)offset);
     for (; stele_record_next(&walker, &record) == STELE_OK; offset++) {
-        int64_t tag = tag_of(&run->book, record.value, (size_t)record.value_bytes);
+        int64_t tag = cluster_book_tag(&run->book, &record);
+        if (commit->is_cleaned)
+            offset = stele_max_i64(offset, record.offset);
         if (tag < 0 || record.offset != offset)
             sim_world_fail(&run->world, "%s-%d holds at %lld what nobody sent", topic->name, partition,
                            (long long)offset);
-        if (are_lost)
+        if (are_lost) {
             run->book.records[tag].is_lost = true;
-        else
-            place(run, topic, partition, offset, tag);
+            continue;
+        }
+        place(run, topic, partition, offset, tag);
+        place_keyed(run, &topic->partitions[partition], &record);
     }
     stele_record_walker_deinit(&walker);
-    if (offset != end_offset)
+    if (offset != end_offset && !commit->is_cleaned)
         sim_world_fail(&run->world, "%s-%d holds a batch that ends at %lld, not %lld", topic->name, partition,
                        (long long)offset, (long long)end_offset);
 }
@@ -269,12 +340,14 @@ void cluster_book_commit(struct cluster *run, const struct cluster_commit *commi
     const struct stele_batch_header *header = &commit->header;
     struct cluster_partition *it = &commit->topic->partitions[commit->partition];
     int64_t end_offset = stele_batch_last_offset(header) + 1;
-    if (header->base_offset != it->end_offset)
+    if (header->base_offset < it->end_offset || (header->base_offset > it->end_offset && !commit->is_cleaned))
         sim_world_fail(&run->world, "D26: %s-%d is committed up to %lld, and the next batch begins at %lld",
                        commit->topic->name, commit->partition, (long long)it->end_offset,
                        (long long)header->base_offset);
     it->tags = sim_grow(it->tags, &it->tag_capacity, end_offset, sizeof(*it->tags));
     it->batches = sim_grow(it->batches, &it->capacity, it->count + 1, sizeof(*it->batches));
+    for (int64_t offset = it->end_offset; offset < end_offset; offset++)
+        it->tags[offset] = -1;
     take_records(run, commit, false);
     it->batches[it->count++] = (struct cluster_batch){.base_offset = header->base_offset,
                                                       .end_offset = end_offset,
@@ -320,6 +393,22 @@ void cluster_book_asked(struct cluster *run)
     run->book.asking.is_on = false;
 }
 
+/* Retention sees only the records that compaction has left. */
+static bool is_expired(const struct cluster_topic *topic, const struct cluster_partition *partition,
+                       const struct cluster_start *start)
+{
+    const int64_t limit_ms = start->wall_ms - topic->retention_ms;
+    const struct cluster_batch *last = cluster_book_batch(partition, start->offset - 1);
+    if (topic->keys.count == 0)
+        return last != NULL && last->max_timestamp < limit_ms;
+    for (int64_t offset = start->offset - 1; offset >= partition->start_offset; offset--) {
+        const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
+        if (keyed != NULL && !keyed->is_superseded && !keyed->is_tombstone)
+            return keyed->timestamp < limit_ms;
+    }
+    return true;
+}
+
 void cluster_book_start(struct cluster *run, struct cluster_topic *topic, int partition,
                         const struct cluster_start *start)
 {
@@ -327,11 +416,10 @@ void cluster_book_start(struct cluster *run, struct cluster_topic *topic, int pa
     bool is_of_lost = it->was_forced && start->offset > it->end_offset; /* it does not know yet that it lost them */
     if (start->offset <= it->start_offset || is_of_lost)
         return;
-    const struct cluster_batch *last = cluster_book_batch(it, start->offset - 1);
+    const bool retains = !run->book.topics[topic->first].keys.never_deletes;
     bool is_asked = start->offset <= it->start_asked;
-    bool is_too_much = topic->retention_bytes >= 0 && start->held_bytes >= topic->retention_bytes;
-    bool is_too_old =
-        topic->retention_ms >= 0 && last != NULL && last->max_timestamp < start->wall_ms - topic->retention_ms;
+    bool is_too_much = retains && topic->retention_bytes >= 0 && start->held_bytes >= topic->retention_bytes;
+    bool is_too_old = retains && topic->retention_ms >= 0 && is_expired(topic, it, start);
     if (!is_asked && !is_too_much && !is_too_old)
         sim_world_fail(&run->world, "D31: %s-%d begins at %lld, and nobody deleted more than up to %lld", topic->name,
                        partition, (long long)start->offset,
@@ -349,7 +437,14 @@ void cluster_book_lose(struct cluster *run, struct cluster_topic *topic, int par
     it->was_forced = true;
     while (it->count > 0 && it->batches[it->count - 1].end_offset > from_offset) {
         const struct cluster_batch *batch = &it->batches[--it->count];
-        for (int64_t offset = batch->base_offset; offset < batch->end_offset; offset++) {
+        for (int64_t offset = batch->end_offset - 1; offset >= batch->base_offset; offset--) {
+            struct cluster_keyed *keyed = cluster_book_keyed(it, offset);
+            if (keyed != NULL) {
+                it->latest[keyed->key] = keyed->previous + 1;
+                keyed->key = 0;
+            }
+            if (it->tags[offset] < 0)
+                continue;
             struct cluster_record *record = &book->records[it->tags[offset]];
             bool is_held = record->fate == CLUSTER_ACKNOWLEDGED && record->acks == -1 && topic->flushes_before_ack;
             if (is_held && !is_excused && offset >= it->start_offset) /* else it was deleted before */
@@ -387,6 +482,8 @@ void cluster_book_free(struct cluster_book *book)
         for (int k = 0; k < CLUSTER_PARTITIONS_MAX; k++) {
             free(book->topics[i].partitions[k].batches);
             free(book->topics[i].partitions[k].tags);
+            free(book->topics[i].partitions[k].keyed);
+            free(book->topics[i].partitions[k].latest);
             free(book->topics[i].partitions[k].epochs);
         }
     }

@@ -13,6 +13,7 @@
 
 #include "base/uuid.h"
 #include "client/stele.h"
+#include "cluster-tests/sim/cluster/cluster_script.h"
 #include "cluster-tests/sim/runtime/cluster_log.h"
 #include "replication/types.h"
 
@@ -23,7 +24,9 @@ enum {
     CLUSTER_CLIENTS_MAX = 4,
     CLUSTER_DIRS_MAX = 3,
     CLUSTER_PARTITIONS_MAX = 3,
-    CLUSTER_VALUE_BYTES_MIN = 16
+    CLUSTER_VALUE_BYTES_MIN = 16,
+    CLUSTER_KEYS_MAX = 1024,
+    CLUSTER_KEY_BYTES = 16
 };
 
 struct cluster;
@@ -33,8 +36,9 @@ enum cluster_fate { CLUSTER_SENT, CLUSTER_ACKNOWLEDGED, CLUSTER_UNKNOWN };
 struct cluster_record {
     int producer, topic, acks; /* topic: the first of its name */
     int32_t partition;         /* -1: not known */
-    int32_t bytes;
-    int32_t life, places; /* the topic that it was written to last, and where else in that one */
+    int32_t bytes;             /* of the value; 0: a tombstone, which has its tag in a header */
+    int32_t key;               /* 0: none */
+    int32_t life, places;      /* the topic that it was written to last, and where else in that one */
     enum cluster_fate fate;
     bool is_once, is_lost; /* of an idempotent producer; in a range that a forced election lost */
     int64_t offset;        /* where it is committed; -1 */
@@ -44,6 +48,26 @@ struct cluster_batch {
     int64_t base_offset, end_offset, max_timestamp;
     uint32_t crc;
     int32_t epoch, committed_in; /* the leader's that wrote it; and of the one whose high watermark went over it */
+};
+
+/** A committed record of a compacted topic. */
+struct cluster_keyed {
+    int32_t key; /* 0: no record is known at this offset */
+    bool is_tombstone;
+    bool is_superseded; /* a later record of the key was committed, though an unclean election may have lost it */
+    int64_t previous;   /* offset of the key's record before it; -1: none */
+    int64_t timestamp, committed_us;
+    int64_t removed_us; /* when a replica was first seen without this tombstone; 0: never */
+};
+
+/** The workload of a compacted topic. */
+struct cluster_keys {
+    int count;           /* in use at a time; 0: the topic is never compacted, and its records have no keys */
+    int64_t turnover_us; /* after which a new key replaces the oldest */
+    int64_t delete_retention_ms;
+    bool never_deletes; /* cleanup.policy has never included delete; kept in the first life of the name */
+    struct cluster_setting settings[CLUSTER_SETTINGS_MAX];
+    int setting_count;
 };
 
 /** Who led in a leader epoch: node + 1, 0: nobody was seen to. */
@@ -58,6 +82,10 @@ struct cluster_partition {
     int64_t count, capacity;
     int64_t *tags; /* by offset */
     int64_t tag_capacity;
+    struct cluster_keyed *keyed; /* by offset, of a compacted topic */
+    int64_t keyed_capacity;
+    int64_t *latest; /* by key: the offset of its last record + 1 */
+    int64_t latest_capacity;
     int64_t end_offset; /* of what is committed */
     struct cluster_epoch *epochs;
     int64_t epoch_capacity;
@@ -88,6 +116,8 @@ struct cluster_topic {
     int32_t min_isr;                       /* min.insync.replicas of the topic or the cluster, once seen; 0: not set */
     int64_t retention_ms, retention_bytes; /* -1: no limit */
     char segment_bytes[16];
+    struct cluster_keys keys;
+    bool must_get_clean; /* after the faults, the operator has set it up to be compacted completely */
     int partition_count;
     struct cluster_partition partitions[CLUSTER_PARTITIONS_MAX];
 };
@@ -116,6 +146,12 @@ struct cluster_book {
 
 /** The bytes of a record. */
 void cluster_value(int64_t tag, uint8_t *out_bytes, size_t bytes);
+/** Returns the length of the key's text. */
+size_t cluster_key_text(int32_t key, char out_text[CLUSTER_KEY_BYTES]);
+/** The tag of the record that was sent with this key and value; -1: nobody sent it. */
+int64_t cluster_book_tag(const struct cluster_book *book, const struct stele_record *record);
+/** NULL: no committed record of a compacted topic is known there. */
+struct cluster_keyed *cluster_book_keyed(const struct cluster_partition *partition, int64_t offset);
 int cluster_book_producer(struct cluster *run);
 /** Its tag. */
 int64_t cluster_book_send(struct cluster *run, const struct cluster_record *record);
@@ -139,6 +175,7 @@ struct cluster_commit {
     struct stele_batch_header header;
     const uint8_t *bytes;
     size_t count;
+    bool is_cleaned; /* records of it and before it may be gone: an unclean election has brought it back */
 };
 void cluster_book_commit(struct cluster *run, const struct cluster_commit *commit);
 /* The records of this batch were committed by a leader that a forced election had deposed: they are lost. */

@@ -128,14 +128,14 @@ static bool change_setting(struct cluster_client *self)
 
 /* Topics. */
 
-/* What the script says in place of what there is, or behind it. */
-static void set_topic(const struct cluster_frame *frame, struct stele_setting *settings)
+/* Each wanted setting replaces the one of its name, or is added. */
+static void set_topic(const struct cluster_setting *wanted, int count, struct stele_setting *settings)
 {
-    for (int i = 0; i < frame->topic_setting_count; i++) {
+    for (int i = 0; i < count; i++) {
         struct stele_setting *at = settings;
-        while (at->name != NULL && strcmp(at->name, frame->topics[i].name) != 0)
+        while (at->name != NULL && strcmp(at->name, wanted[i].name) != 0)
             at++;
-        *at = (struct stele_setting){frame->topics[i].name, frame->topics[i].value};
+        *at = (struct stele_setting){wanted[i].name, wanted[i].value};
     }
 }
 
@@ -155,14 +155,15 @@ bool cluster_topic_make(struct cluster *run, struct sim_client *sim, int number)
     char retention_ms[24], retention_bytes[24];
     (void)snprintf(retention_ms, sizeof(retention_ms), "%lld", (long long)topic->retention_ms);
     (void)snprintf(retention_bytes, sizeof(retention_bytes), "%lld", (long long)topic->retention_bytes);
-    struct stele_setting settings[CLUSTER_SETTINGS_MAX + 6] = {
+    struct stele_setting settings[2 * CLUSTER_SETTINGS_MAX + 6] = {
         {"flush.before.ack", topic->flushes_before_ack ? "true" : "false"},
         {"segment.bytes", topic->segment_bytes},
         {"retention.ms", retention_ms},
         {"retention.bytes", retention_bytes},
         /* one of fewer replicas may be of a node that is gone, and nobody knows it yet */
         {has_default_min_isr ? NULL : "min.insync.replicas", run->node_count >= 3 && replicas_of(run) < 0 ? "2" : "1"}};
-    set_topic(&run->plan.frame, settings);
+    set_topic(topic->keys.settings, topic->keys.setting_count, settings);
+    set_topic(run->plan.frame.topics, run->plan.frame.topic_setting_count, settings);
     if (topic->is_made)
         return true;
     struct stele_result result =
@@ -228,6 +229,7 @@ static struct cluster_producer *get_producer(struct cluster_client *self, int nu
 {
     static const char *const acks[] = {"all", "all", "all", "all", "all", "1", "0"};
     static const char *const codecs[] = {"none", "none", "none", "lz4", "zstd"};
+    static const char *const all_codecs[] = {"none", "gzip", "snappy", "lz4", "zstd"};
     static const char *const lingers[] = {"0", "1", "5", "50"};
     static const char *const batches[] = {"300", "2000", "16384"};
     static const char *const timeouts[] = {"3000", "30000", "120000", "120000"};
@@ -235,7 +237,9 @@ static struct cluster_producer *get_producer(struct cluster_client *self, int nu
     if (producer->producer != NULL)
         return producer;
     const char *ack = pick(self, acks, STELE_ARRAY_LEN(acks));
-    const char *codec = pick(self, codecs, STELE_ARRAY_LEN(codecs));
+    const char *codec = self->run->book.topics[topic].keys.count > 0
+                            ? pick(self, all_codecs, STELE_ARRAY_LEN(all_codecs))
+                            : pick(self, codecs, STELE_ARRAY_LEN(codecs));
     const char *linger = pick(self, lingers, STELE_ARRAY_LEN(lingers));
     const char *batch = pick(self, batches, STELE_ARRAY_LEN(batches));
     const char *timeout = pick(self, timeouts, STELE_ARRAY_LEN(timeouts));
@@ -275,9 +279,21 @@ static bool send_one(struct cluster_client *self, struct cluster_producer *produ
         .is_once = producer->is_once,
         .bytes = (int32_t)draw(self, CLUSTER_VALUE_BYTES_MIN, chance(self, 1, 10) ? VALUE_BYTES_MAX : 200)};
     int64_t tag = run->book.record_count;
+    char key[CLUSTER_KEY_BYTES];
+    const struct stele_header header = {.key = "tag", .value = &tag, .value_bytes = sizeof(tag)};
+    cluster_keys_draw_record(run, &self->prng, &record);
     cluster_value(tag, value, (size_t)record.bytes);
     struct stele_message message = {
         .partition = record.partition, .timestamp = -1, .value = value, .value_bytes = (size_t)record.bytes};
+    if (record.key > 0) {
+        message.key = key;
+        message.key_bytes = cluster_key_text(record.key, key);
+    }
+    if (record.bytes == 0) {
+        message.value = NULL;
+        message.headers = &header;
+        message.header_count = 1;
+    }
     struct stele_result result = stele_producer_send(producer->producer, &message, (uint64_t)tag);
     if (result.code == (int)STELE_NO_MEMORY)
         return false;
@@ -327,6 +343,7 @@ static void on_reset(void *arg, const struct stele_reset *reset)
     struct cluster *run = self->run;
     const struct cluster_topic *topic = self->life;
     sim_world_log(&run->world, "%s: %s", name_of(self), reset->text);
+    cluster_compaction_check_skipped(self, reset->partition, reset->old_offset);
     if (reset->old_offset != self->expected[reset->partition])
         sim_world_fail(&run->world, "a reset tells of offset %lld, and the reader was at %lld",
                        (long long)reset->old_offset, (long long)self->expected[reset->partition]);
@@ -359,6 +376,8 @@ static void assign(struct cluster_client *self, int32_t partition, int64_t offse
         sim_world_fail(&self->run->world, "assign: %s", result.text);
     self->expected[partition] = offset;
     self->has_read[partition] = false;
+    self->assigned_us[partition] = sim_world_now_us(&self->run->world);
+    memset(self->last_read[partition], 0, sizeof(self->last_read[partition]));
     self->floor[partition] = cluster_replicas_floor(self->run, self->life, partition);
     self->floor_starts = self->run->world.reached[SIM_POINT_START];
 }
@@ -413,6 +432,7 @@ static bool read_one(struct cluster_client *self, int wait_ms)
     }
     if (result.code == (int)STELE_REQUEST_TIMED_OUT || !is_done_with(self, self->reads, &result, "read"))
         return false;
+    cluster_compaction_check_skipped(self, record.partition, record.offset);
     if (record.offset != self->expected[record.partition])
         sim_world_fail(&self->run->world, "D22: %s read offset %lld of %s-%d, and was at %lld", name_of(self),
                        (long long)record.offset, self->life->name, record.partition,
@@ -425,6 +445,9 @@ static bool read_one(struct cluster_client *self, int wait_ms)
     self->expected[record.partition]++;
     self->has_read[record.partition] = true;
     cluster_book_read(self->run, self->life, &record);
+    const struct cluster_keyed *keyed = cluster_book_keyed(&self->life->partitions[record.partition], record.offset);
+    if (keyed != NULL)
+        self->last_read[record.partition][keyed->key] = record.offset + 1;
     return true;
 }
 
@@ -520,6 +543,8 @@ static void use_topic(struct cluster_client *self, int topic)
             if (!read_one(self, STEP_MS)) /* what is damaged is told at once, every time */
                 sim_client_pause(&self->sim, STEP_MS * 1000);
         }
+        if (self->life->partitions[i].start_offset < ends[i])
+            cluster_compaction_check_skipped(self, i, ends[i]);
         if (self->expected[i] < ends[i] && self->life->partitions[i].start_offset < ends[i])
             sim_world_fail(&self->run->world, "D22: %s read %s-%d up to %lld, and there is more", name_of(self),
                            self->life->name, i, (long long)self->expected[i]);

@@ -3,9 +3,11 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
+#include "cluster-tests/sim/runtime/sim_image.h"
 #include "node/partition/partition_struct.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 void cluster_note_data_loss(struct cluster_node *node)
 {
@@ -51,6 +53,39 @@ static int64_t first_missing(struct sim_disk *disk, const char *dir, int64_t off
     return cluster_log_find(disk, dir, &fresh, last, &header) && header.base_offset <= last ? offset : last;
 }
 
+/* The batches of a log that end in (from, to]. */
+struct batches {
+    int64_t from, to, end_offset;
+    bool *ends; /* by offset */
+};
+
+static void note_batch(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
+{
+    struct batches *batches = arg;
+    const int64_t end_offset = header == NULL ? 0 : stele_batch_last_offset(header) + 1;
+    (void)bytes;
+    (void)count;
+    batches->end_offset = stele_max_i64(batches->end_offset, end_offset);
+    if (end_offset > batches->from && end_offset <= batches->to)
+        batches->ends[end_offset] = true;
+}
+
+/* For a log with legal gaps. A whole older copy is a valid log, unless it ends too early. */
+static bool loses_batches(struct sim_disk *disk, struct sim_disk *trial, const char *dir, enum sim_file_loss loss,
+                          int64_t from, int64_t to)
+{
+    struct batches before = {.from = from, .to = to, .ends = sim_alloc((size_t)to + 1)};
+    struct batches after = {.from = from, .to = to, .ends = sim_alloc((size_t)to + 1)};
+    bool is_so = false;
+    cluster_log_each(disk, dir, note_batch, &before);
+    cluster_log_each(trial, dir, note_batch, &after);
+    for (int64_t offset = from; offset <= to; offset++)
+        is_so = is_so || (before.ends[offset] && !after.ends[offset]);
+    free(before.ends);
+    free(after.ends);
+    return is_so && (loss != SIM_LOSS_OLDER_COPY || after.end_offset < to);
+}
+
 /* After a crash, a node cannot tell that it lost only records appended since its last checkpoint (docs/durability.md).
  * Other faults may remove the replicas that would tell, so drawn plans leave such losses to scripts. */
 static bool leaves_evidence(struct cluster_node *node, const struct cluster_topic *topic, int number, const char *dir,
@@ -68,7 +103,9 @@ static bool leaves_evidence(struct cluster_node *node, const struct cluster_topi
     const int64_t start = stele_max_i64(extent.start_offset, topic->partitions[number].start_offset);
     struct sim_disk *trial = sim_disk_copy(node->server.disk);
     bool is_evident =
-        sim_lose_files(trial, dir, loss, node->backup) && first_missing(trial, dir, start) < extent.high_watermark;
+        sim_lose_files(trial, dir, loss, node->backup) &&
+        (topic->keys.count > 0 ? loses_batches(node->server.disk, trial, dir, loss, start, extent.high_watermark)
+                               : first_missing(trial, dir, start) < extent.high_watermark);
     sim_disk_free(trial);
     return is_evident;
 }

@@ -68,6 +68,8 @@ static void delete_below(struct cluster_operator *self, struct cluster_topic *to
                   partition, (long long)wanted, result.code == 0 ? "done" : result.text, (long long)start);
     if (result.code == (int)STELE_OFFSET_OUT_OF_RANGE) /* a leader that knows less, or the topic is another */
         return;
+    if (result.code == (int)STELE_POLICY_VIOLATION && topic->keys.count > 0) /* cleanup.policy lacks delete */
+        return;
     if (!is_done(self, &result, "records delete"))
         return;
     cluster_reach(run, CLUSTER_POINT_DELETE_ACKED);
@@ -147,6 +149,7 @@ static void delete_what_rotted(struct cluster_operator *self)
             if (!topic->partitions[partition].was_overruled)
                 cluster_check_loss(run, topic, partition, range->first_offset);
             lower_min_isr_if_stuck(self, topic, partition, end);
+            cluster_keys_set_policy(self, &(struct cluster_fault){.a = i, .arg = CLUSTER_POLICY_BOTH});
             delete_below(self, topic, partition, end);
         }
     }
@@ -154,18 +157,18 @@ static void delete_what_rotted(struct cluster_operator *self)
 
 /* Replicas and leaders. */
 
-bool cluster_operator_reassign(struct cluster_operator *self, const struct cluster_topic *topic, int32_t partition,
+bool cluster_operator_reassign(struct cluster_operator *self, const char *topic, int32_t partition,
                                const int32_t *replicas, size_t count)
 {
     struct cluster *run = self->run;
     struct stele_partition_wish wish = {
-        .topic = topic->name, .partition = partition, .replicas = replicas, .replica_count = count};
+        .topic = topic, .partition = partition, .replicas = replicas, .replica_count = count};
     struct stele_partition_results *results = NULL;
     struct stele_result result = stele_partitions_reassign(self->sim.client, &wish, 1, &results);
     if (result.code == (int)STELE_UNKNOWN_TOPIC_OR_PARTITION || !is_done(self, &result, "reassign"))
         return false;
     bool is_begun = results->outcome_count == 1 && results->outcomes[0]->code == 0;
-    sim_world_log(&run->world, "%s: reassign %s-%d: %s", name_of(self), topic->name, partition,
+    sim_world_log(&run->world, "%s: reassign %s-%d: %s", name_of(self), topic, partition,
                   results->outcome_count == 1 && !is_begun ? results->outcomes[0]->text : "done");
     if (is_begun)
         cluster_reach(run, replicas == NULL ? CLUSTER_POINT_MOVE_ENDED : CLUSTER_POINT_MOVED);
@@ -192,7 +195,7 @@ static void move_partition(struct cluster_operator *self, const struct cluster_f
     (void)snprintf(digits, sizeof(digits), "%lld", (long long)fault->arg);
     for (const char *digit = digits; *digit != 0 && count < CLUSTER_NODES_MAX; digit++)
         replicas[count++] = *digit - '0';
-    (void)cluster_operator_reassign(self, topic, partition, replicas, count);
+    (void)cluster_operator_reassign(self, topic->name, partition, replicas, count);
     if (fault->for_us > 0)
         end_later(self, fault);
 }
@@ -324,7 +327,7 @@ static void run_later(struct cluster_operator *self, const struct cluster_fault 
         return;
     }
     struct cluster_topic *topic = cluster_book_last(run, fault->a % run->book.topic_count);
-    (void)cluster_operator_reassign(self, topic, (fault->b < 0 ? 0 : fault->b) % topic->partition_count, NULL, 0);
+    (void)cluster_operator_reassign(self, topic->name, (fault->b < 0 ? 0 : fault->b) % topic->partition_count, NULL, 0);
 }
 
 /* A removal that nobody answered may have come late; and of a readmission that nobody answered half may be done. */
@@ -353,7 +356,7 @@ static void end_moves(struct cluster_operator *self)
         const struct cluster_partition *it = &topic->partitions[i % CLUSTER_PARTITIONS_MAX];
         if (!run->is_replacing && topic->is_seen && !topic->is_gone && it->has_state &&
             (it->state.adding.count > 0 || it->state.removing.count > 0))
-            (void)cluster_operator_reassign(self, topic, i % CLUSTER_PARTITIONS_MAX, NULL, 0);
+            (void)cluster_operator_reassign(self, topic->name, i % CLUSTER_PARTITIONS_MAX, NULL, 0);
     }
     if (run->has_changed_voters)
         add_missing_voters(self);
@@ -371,6 +374,9 @@ static void run_order(struct cluster_operator *self, const struct cluster_fault 
         break;
     case CLUSTER_DELETE_RECORDS:
         delete_records(self, fault);
+        break;
+    case CLUSTER_POLICY:
+        cluster_keys_set_policy(self, fault);
         break;
     case CLUSTER_REASSIGN:
         move_partition(self, fault);
@@ -438,6 +444,8 @@ static void script(struct sim_client *sim)
     /* A short run is over before MOVES_US has passed. Each round gives up one range of a partition. */
     for (int round = 0; self->number == 1 && round < 8; round++)
         delete_what_rotted(self);
+    if (self->number == 1)
+        cluster_keys_compact_all(self);
     stele_client_free(self->sim.client);
     self->sim.client = NULL;
     self->step = NULL;

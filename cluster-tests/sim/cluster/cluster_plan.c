@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SECOND_US = 1000000, STREAM_SPARES = 990, STREAM_REPLACEMENT, STREAM_PLAN = 1000 };
+enum { SECOND_US = 1000000, STREAM_SPARES = 990, STREAM_REPLACEMENT, STREAM_COMPACTS, STREAM_PLAN = 1000 };
 
 static const struct {
     const char *text;
@@ -58,19 +58,21 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "replaced voters",
                                                            "clock errors",
                                                            "lost files",
-                                                           "remounts"};
+                                                           "remounts",
+                                                           "policies"};
     return names[class];
 }
 
 bool cluster_class_is_call(enum cluster_class class)
 {
-    return (class >= CLUSTER_CLASS_TOPICS && class <= CLUSTER_CLASS_DISK_MOVES) || class == CLUSTER_CLASS_REPLACEMENT;
+    return (class >= CLUSTER_CLASS_TOPICS && class <= CLUSTER_CLASS_DISK_MOVES) || class == CLUSTER_CLASS_REPLACEMENT ||
+           class == CLUSTER_CLASS_POLICY;
 }
 
 bool cluster_fault_is_of_topic(enum cluster_fault_kind kind)
 {
     return kinds[kind].class == CLUSTER_CLASS_TOPICS || kinds[kind].class == CLUSTER_CLASS_RECORDS ||
-           kind == CLUSTER_REASSIGN || kind == CLUSTER_RELOCATE;
+           kind == CLUSTER_REASSIGN || kind == CLUSTER_RELOCATE || kind == CLUSTER_POLICY;
 }
 
 void cluster_plan_add(struct cluster_plan *plan, const struct cluster_fault *fault)
@@ -199,6 +201,9 @@ static void draw_call(struct maker *maker, struct cluster_fault *fault, enum clu
     } else if (class == CLUSTER_CLASS_TOPICS) {
         fault->kind = CLUSTER_DELETE_TOPIC;
         fault->for_us = draw(maker, 0, 1) * draw_log(maker, 1, 3 * SECOND_US);
+    } else if (class == CLUSTER_CLASS_POLICY) {
+        fault->kind = CLUSTER_POLICY;
+        fault->arg = draw(maker, 0, CLUSTER_POLICY_COUNT - 1);
     } else if (class == CLUSTER_CLASS_DISK_MOVES) {
         fault->kind = CLUSTER_RELOCATE;
         fault->b = (int)draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1);
@@ -330,6 +335,26 @@ void cluster_plan_sort(struct cluster_plan *plan)
     }
 }
 
+const char *cluster_frame_topic_setting(const struct cluster_frame *frame, const char *name)
+{
+    const char *value = NULL;
+    for (int i = 0; i < frame->topic_setting_count; i++) {
+        if (strcmp(frame->topics[i].name, name) == 0)
+            value = frame->topics[i].value;
+    }
+    return value;
+}
+
+bool cluster_plan_compacts(const struct cluster_plan *plan)
+{
+    const char *policy = cluster_frame_topic_setting(&plan->frame, "cleanup.policy");
+    struct stele_prng prng;
+    if (policy != NULL)
+        return strstr(policy, "compact") != NULL;
+    stele_prng_init(&prng, plan->seed, STREAM_COMPACTS);
+    return plan->frame.topic_count == 0 && sim_chance(&prng, 1, 3);
+}
+
 void cluster_plan_draw_spares(struct cluster_plan *plan)
 {
     struct stele_prng prng;
@@ -368,6 +393,7 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
         bool is_on = sim_chance(&setup, class == CLUSTER_CLASS_WIPE || class == CLUSTER_CLASS_MEMORY ? 1 : 4, 8);
         int64_t mean_us = draw_mean_us(&setup, (enum cluster_class) class);
         is_on = is_on && ((plan->no_classes >> class) & 1) == 0 && class != CLUSTER_CLASS_REPLACEMENT;
+        is_on = is_on && (class != CLUSTER_CLASS_POLICY || cluster_plan_compacts(plan));
         /* Made anew while a node is away, a topic has too few replicas to lose another for good. */
         has_gone = has_gone && !(class == CLUSTER_CLASS_TOPICS && is_on);
         for (int node = 0; node < plan->node_count && is_on && !is_calm; node++) {

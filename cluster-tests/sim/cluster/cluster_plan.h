@@ -54,6 +54,7 @@
     F(READMIT, "readmit", VOTERS)                /* a may vote with the disk that it has now */                        \
     F(DELETE_RECORDS, "delete-records", RECORDS) /* arg / 1000 of what is committed; 1001: all there is */             \
     F(RELOCATE, "relocate", DISK_MOVES)          /* on node arg / 10 to its log directory arg % 10, from 0 on */       \
+    F(POLICY, "policy", POLICY) /* sets cleanup.policy of a compacted topic to enum cluster_policy arg */              \
     /* The spares replace all other nodes, then restart. arg % 3: stop, kill, power loss; */                           \
     /* arg / 3: --peers is then the original list, empty, or the current nodes. */                                     \
     F(REPLACE_VOTERS, "replace-voters", REPLACEMENT)                                                                   \
@@ -102,8 +103,11 @@ enum cluster_class {
     CLUSTER_CLASS_CLOCK_ERROR,
     CLUSTER_CLASS_FILE_LOSS,
     CLUSTER_CLASS_CACHE_LOSS,
+    CLUSTER_CLASS_POLICY,
     CLUSTER_CLASS_COUNT
 };
+
+enum cluster_policy { CLUSTER_POLICY_DELETE, CLUSTER_POLICY_COMPACT, CLUSTER_POLICY_BOTH, CLUSTER_POLICY_COUNT };
 
 enum { CLUSTER_FOR_EVER = -1, CLUSTER_NOBODY = -1 };
 
@@ -123,6 +127,7 @@ struct cluster_line {
     bool is_on;
     int it, connection;          /* whom the event was about that it waited for, and where it was sent; -1 */
     int64_t from_tag, from_lost; /* records from there on are new to it, and losses */
+    int64_t from_purged;         /* and removed tombstones */
     void *arg;
 };
 
@@ -141,6 +146,11 @@ struct cluster_plan_frame {
 
 /** In some seeds of three nodes, adds three spare nodes for replace-voters. Call it before cluster_plan_make. */
 void cluster_plan_draw_spares(struct cluster_plan *plan);
+/** The value that a script or configuration gives every topic; NULL: none. */
+const char *cluster_frame_topic_setting(const struct cluster_frame *frame, const char *name);
+/** Whether the run has compacted topics: as cleanup.policy says, or in a third of the seeds that choose their topics.
+ */
+bool cluster_plan_compacts(const struct cluster_plan *plan);
 /** What happens in the run of its seed. */
 void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_frame *frame);
 void cluster_plan_add(struct cluster_plan *plan, const struct cluster_fault *fault);

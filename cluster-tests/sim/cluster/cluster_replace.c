@@ -58,28 +58,39 @@ static bool add_spares(struct cluster_operator *self, const struct stele_image *
     return true;
 }
 
+static bool move_partition(struct cluster_operator *self, const char *topic, int32_t number,
+                           const struct stele_partition_state *state)
+{
+    int founders = cluster_plan_founders(&self->run->plan), spares = self->run->plan.frame.spare_count;
+    int32_t replicas[CLUSTER_NODES_MAX];
+    bool is_moved = true;
+    for (int32_t id = 1; id <= founders; id++)
+        is_moved = is_moved && !stele_node_set_has(&state->replicas, id);
+    if (is_moved || state->removing.count > 0)
+        return is_moved;
+    for (int k = 0; k < spares; k++)
+        replicas[k] = founders + 1 + (number + k) % spares;
+    (void)cluster_operator_reassign(self, topic, number, replicas, (size_t)spares);
+    return false;
+}
+
 static bool move_replicas(struct cluster_operator *self)
 {
     struct cluster *run = self->run;
-    int founders = cluster_plan_founders(&run->plan), spares = run->plan.frame.spare_count;
     bool is_done = true;
     for (int i = 0; i < run->book.topic_count; i++) {
         const struct cluster_topic *topic = cluster_book_last(run, i);
         for (int32_t number = 0; number < topic->partition_count; number++) {
             const struct cluster_partition *partition = &topic->partitions[number];
-            bool is_moved = partition->has_state;
-            for (int32_t id = 1; id <= founders; id++)
-                is_moved = is_moved && !stele_node_set_has(&partition->state.replicas, id);
-            is_done = is_done && is_moved;
-            if (is_moved || !partition->has_state || partition->state.removing.count > 0)
-                continue;
-            int32_t replicas[CLUSTER_NODES_MAX];
-            for (int k = 0; k < spares; k++)
-                replicas[k] = founders + 1 + (number + k) % spares;
-            (void)cluster_operator_reassign(self, topic, number, replicas, (size_t)spares);
+            is_done = partition->has_state && move_partition(self, topic->name, number, &partition->state) && is_done;
         }
     }
-    return is_done;
+    for (int32_t number = 0;; number++) {
+        const struct stele_image_topic *offsets = cluster_offsets_topic(run);
+        if (offsets == NULL || number >= offsets->partition_count)
+            return is_done;
+        is_done = move_partition(self, STELE_OFFSETS_TOPIC_NAME, number, &offsets->partitions[number].state) && is_done;
+    }
 }
 
 static bool retire_founders(struct cluster_operator *self, const struct stele_image *image)

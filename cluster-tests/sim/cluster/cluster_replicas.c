@@ -67,6 +67,13 @@ static void verify(struct look *look, int64_t to, const char *rule)
     struct cluster_replica *replica = look->replica;
     struct sim_world *world = &look->run->world;
     replica->checked_to = stele_max_i64(replica->checked_to, stele_log_start_offset(look->of->log));
+    const int64_t cleaned_to = stele_min_i64(cluster_gaps_below(look->topic, look->of->log), to);
+    if (replica->checked_to < cleaned_to) { /* cluster_compaction.c compares these */
+        if (replica->role == STELE_REPLICA_FOLLOWER && replica->copied_from < 0 && !replica->needs_audit)
+            replica->copied_from = replica->checked_to;
+        replica->needs_audit = true;
+        replica->checked_to = cleaned_to;
+    }
     while (replica->checked_to < to) {
         struct stele_batch_header header = {.base_offset = -1};
         const struct cluster_batch *known = cluster_book_batch(look->partition, replica->checked_to);
@@ -76,6 +83,10 @@ static void verify(struct look *look, int64_t to, const char *rule)
         }
         bool is_there = cluster_log_find(look->node->server.disk, stele_log_dir(look->of->log), &replica->place,
                                          replica->checked_to, &header);
+        if (known->base_offset < cleaned_to) { /* gaps_below is inside this batch */
+            replica->checked_to = known->end_offset;
+            continue;
+        }
         bool is_same = is_there && header.base_offset == known->base_offset &&
                        stele_batch_last_offset(&header) + 1 == known->end_offset && header.crc == known->crc &&
                        header.partition_leader_epoch == known->epoch;
@@ -131,8 +142,14 @@ static void lose_what_is_not_there(struct look *look)
             continue;
         }
         bool is_there = cluster_log_find(look->node->server.disk, stele_log_dir(look->of->log), &place, at, &header);
-        bool is_same = is_there && header.base_offset == known->base_offset && header.crc == known->crc &&
-                       header.partition_leader_epoch == known->epoch;
+        const bool is_cleaned = is_there && at < cluster_gaps_below(look->topic, look->of->log);
+        if (is_cleaned && header.base_offset > at) {
+            known = cluster_book_batch(look->partition, header.base_offset);
+            if (known == NULL) /* nothing tells whether the gap held what is committed */
+                break;
+        }
+        bool is_same = is_there && header.base_offset == known->base_offset &&
+                       (header.crc == known->crc || is_cleaned) && header.partition_leader_epoch == known->epoch;
         if (!is_same && !is_rotten(look, is_there ? &place : NULL, &header, known))
             break;
         at = known->end_offset;
@@ -168,7 +185,9 @@ static uint8_t *read_from(struct sim_disk *disk, const struct look *look, struct
                           int64_t offset, struct cluster_commit *out)
 {
     const char *dir = stele_log_dir(look->of->log);
-    bool is_there = cluster_log_find(disk, dir, place, offset, &out->header) && out->header.base_offset <= offset;
+    out->is_cleaned = look->partition->was_forced && offset < cluster_gaps_below(look->topic, look->of->log);
+    bool is_there = cluster_log_find(disk, dir, place, offset, &out->header) &&
+                    (out->header.base_offset <= offset || out->is_cleaned);
     return is_there ? cluster_log_batch(disk, dir, place, &out->header, &out->count) : NULL;
 }
 
@@ -198,6 +217,11 @@ static void commit(struct look *look, int64_t to)
         struct cluster_commit next = {
             .topic = look->topic, .partition = look->of->key.number, .epoch = look->of->replica.leader_epoch};
         uint8_t *bytes = read_batch(look, &replica->place, look->partition->end_offset, &next);
+        if (next.is_cleaned && (bytes == NULL || next.header.base_offset >= to)) { /* a gap up to the high watermark */
+            free(bytes);
+            replica->checked_to = look->partition->end_offset = to;
+            break;
+        }
         int64_t damage_end = stele_log_damage_end(look->of->log, look->partition->end_offset);
         if (bytes == NULL && damage_end > 0 && look->run->is_calm && look->topic->min_isr == 1) {
             /* The operator lowered min.insync.replicas to trim a lost range that was never committed. */
@@ -457,6 +481,15 @@ static void check_refilled(struct look *look)
     }
 }
 
+/* A compacted replica that may have missed a tombstone starts over. It must not be one that the partition relies on. */
+static bool is_discarded(const struct look *look)
+{
+    const struct stele_partition_state *state = &look->partition->state;
+    const int32_t id = look->node->number + 1;
+    return look->topic->keys.count > 0 && look->node->refills > 0 && !stele_node_set_has(&state->isr, id) &&
+           !stele_node_set_has(&state->elr, id);
+}
+
 static void check_replica(struct look *look)
 {
     struct stele_log *log = look->of->log;
@@ -477,7 +510,8 @@ static void check_replica(struct look *look)
         lose_what_is_not_there(look);
     if (end_offset < replica->checked_to) {
         bool was_deleted = replica->checked_to <= partition->start_offset; /* all that it had */
-        if (!was_deleted && !partition->was_forced && !begins_anew(look) && replica->files == CLUSTER_FILES_INTACT)
+        if (!was_deleted && !is_discarded(look) && !partition->was_forced && !begins_anew(look) &&
+            replica->files == CLUSTER_FILES_INTACT)
             sim_world_fail(&look->run->world, "D23: %s is cut to %lld, and had what is committed up to %lld",
                            look->name, (long long)end_offset, (long long)replica->checked_to);
         replica->checked_to = end_offset;
@@ -602,6 +636,7 @@ static void look_anew(struct cluster_known *known)
     struct cluster_replica *replica = known->replica;
     if (replica->log != NULL && replica->log != known->of->log) {
         replica->place.is_known = false;
+        replica->needs_audit = true;
         replica->checked_to = stele_log_start_offset(known->of->log);
         start_at_batch(known, known->of->key.number);
     }
@@ -660,13 +695,19 @@ void cluster_replicas_check(struct cluster_node *node)
         }
         if (is_open)
             note_synced(known->replica, of->log);
-        if (!is_open || !has_moved(known->replica, of) || is_being_cut(known->replica, of))
+        if (!is_open || is_being_cut(known->replica, of))
             continue;
+        if (!has_moved(known->replica, of)) {
+            cluster_compaction_check(node, known);
+            continue;
+        }
         bool is_first = known->replica->of != of;
         if (is_first) {
             int64_t checked_to = stele_max_i64(known->replica->checked_to - AGAIN_OFFSETS, 0);
             *known->replica = (struct cluster_replica){.of = of,
                                                        .leader_epoch = -1,
+                                                       .needs_audit = true,
+                                                       .copied_from = -1,
                                                        .checked_to = checked_to,
                                                        .files = known->replica->files,
                                                        .stale_from = known->replica->stale_from,
@@ -679,6 +720,7 @@ void cluster_replicas_check(struct cluster_node *node)
         if (is_first)
             take_loss(&look);
         check_replica(&look);
+        cluster_compaction_check(node, known);
     }
     forget_others(node);
 }
@@ -692,6 +734,7 @@ void cluster_replicas_check_all(struct cluster *run)
             look.replica->files = CLUSTER_FILES_INTACT;
             look.replica->checked_to = 0;
             verify(&look, stele_log_high_watermark(look.of->log), "D2 (logs match, at the end)");
+            cluster_compaction_check(node, &node->known[k]);
         }
     }
 }

@@ -45,6 +45,25 @@ static int64_t checkpointed(const struct cluster_node *node, const struct stele_
     return at == NULL ? 0 : strtoll(at + strlen(line), NULL, 10);
 }
 
+/* The offset below which batches may rot. */
+static int64_t end_of(const struct cluster_node *node, const struct cluster_known *known)
+{
+    const struct stele_partition *of = known->of;
+    int64_t end = stele_min_i64(stele_log_recovery_point(of->log), stele_log_high_watermark(of->log));
+    return stele_min_i64(stele_min_i64(end, known->topic->partitions[known->number].end_offset),
+                         checkpointed(node, of));
+}
+
+/* The batch at `offset` if it may rot, or NULL. */
+static const struct cluster_batch *usable(struct cluster_node *node, const struct cluster_known *known, int64_t offset)
+{
+    const struct cluster_batch *batch = cluster_book_batch(&known->topic->partitions[known->number], offset);
+    if (batch == NULL || batch->base_offset < stele_log_start_offset(known->of->log) ||
+        batch->end_offset > end_of(node, known) || !is_elsewhere(node->run, node, known, batch))
+        return NULL;
+    return batch;
+}
+
 /* One of a drawn partition; NULL: that has none. */
 static const struct cluster_batch *pick(struct cluster_node *node, const struct cluster_known *known,
                                         struct stele_prng *prng)
@@ -53,16 +72,8 @@ static const struct cluster_batch *pick(struct cluster_node *node, const struct 
     const struct cluster_partition *partition = &known->topic->partitions[known->number];
     if (of->state != STELE_PARTITION_OPEN || of->log == NULL || !partition->has_state || known->topic->is_gone)
         return NULL;
-    int64_t start = stele_log_start_offset(of->log);
-    int64_t end = stele_min_i64(stele_log_recovery_point(of->log), stele_log_high_watermark(of->log));
-    end = stele_min_i64(stele_min_i64(end, partition->end_offset), checkpointed(node, of));
-    if (start >= end)
-        return NULL;
-    const struct cluster_batch *batch = cluster_book_batch(partition, stele_prng_range(prng, start, end - 1));
-    if (batch == NULL || batch->base_offset < start || batch->end_offset > end ||
-        !is_elsewhere(node->run, node, known, batch))
-        return NULL;
-    return batch;
+    int64_t start = stele_log_start_offset(of->log), end = end_of(node, known);
+    return start < end ? usable(node, known, stele_prng_range(prng, start, end - 1)) : NULL;
 }
 
 /* Base offset and epoch of a batch are under no checksum. */
@@ -92,8 +103,12 @@ void cluster_rot(struct cluster_node *node, uint64_t seed)
     const struct cluster_known *known = &node->known[stele_prng_below(&prng, (uint64_t)node->known_count)];
     const struct cluster_batch *batch = pick(node, known, &prng);
     const char *dir = batch == NULL ? "" : stele_log_dir(known->of->log);
-    if (batch == NULL || !cluster_log_find(node->server.disk, dir, &place, batch->base_offset, &header) ||
-        header.base_offset != batch->base_offset || header.crc != batch->crc)
+    if (batch == NULL || !cluster_log_find(node->server.disk, dir, &place, batch->base_offset, &header))
+        return;
+    const bool is_cleaned = header.base_offset < cluster_gaps_below(known->topic, known->of->log);
+    if (is_cleaned) /* the next batch that compaction has left */
+        batch = usable(node, known, header.base_offset);
+    if (batch == NULL || header.base_offset != batch->base_offset || (header.crc != batch->crc && !is_cleaned))
         return;
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
     damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);

@@ -84,7 +84,15 @@ enum {
     P(RECOVERED, "automatic unclean elections")                                                                        \
     P(ROTTEN, "batches that rotted")                                                                                   \
     P(ROT_TOLD, "rot found by who read it")                                                                            \
-    P(REPAIRED, "damaged ranges fetched again")
+    P(REPAIRED, "damaged ranges fetched again")                                                                        \
+    P(CLEANED, "compaction passes")                                                                                    \
+    P(CLEAN_FAILED, "compaction passes that failed")                                                                   \
+    P(PURGED, "expired tombstones removed")                                                                            \
+    P(GAP_COPIED, "gaps copied by followers")                                                                          \
+    P(GAP_READ, "gaps passed by consumers")                                                                            \
+    P(REBUILT, "compacted prefixes replaced")                                                                          \
+    P(REFILLED, "compacted replicas discarded")                                                                        \
+    P(POLICY, "cleanup policies changed")
 
 enum cluster_point {
 #define P(name, text) CLUSTER_POINT_##name,
@@ -114,6 +122,9 @@ struct cluster_replica {
     struct cluster_log_place place;
     const struct stele_log *log; /* that it is of */
     enum cluster_files files;
+    bool needs_audit;    /* its compacted range has to be compared, */
+    int64_t audited;     /* as after every change of this version of the log */
+    int64_t copied_from; /* it has fetched a compacted range from there on since the last comparison; -1: none */
 };
 
 struct cluster_known {
@@ -146,7 +157,8 @@ struct cluster_node {
     bool is_disk_full, is_disk_unreadable;
     int dir_count;
     int dirs_broken[CLUSTER_DIRS_MAX], dirs_full[CLUSTER_DIRS_MAX]; /* by so many lines */
-    int64_t rots;                                                   /* of batches, on this disk or one before */
+    int64_t refills;                       /* compacted replicas that it has discarded in this life */
+    int64_t rots;                          /* of batches, on this disk or one before */
     struct sim_disk *backup, *before_loss; /* copies of its disk: by back-up, and before the last lose-files; or NULL */
     int64_t pending_loss;                  /* + 1: the arg of a lose-files that waits for it to stop; 0: none */
     int64_t sent_at_loss;                  /* the number of records sent before it last lost data */
@@ -195,7 +207,9 @@ struct cluster_client {
     bool has_read[CLUSTER_PARTITIONS_MAX];    /* since it was assigned */
     int64_t floor[CLUSTER_PARTITIONS_MAX];    /* where all replicas began then; -1: not known, */
     int64_t floor_starts;                     /* while so many programs had been started */
-    const char *step;                         /* of its end, for who waits for it; NULL: done */
+    int64_t assigned_us[CLUSTER_PARTITIONS_MAX];
+    int64_t last_read[CLUSTER_PARTITIONS_MAX][CLUSTER_KEYS_MAX]; /* offset + 1 by key, since it was assigned */
+    const char *step;                                            /* of its end, for who waits for it; NULL: done */
 };
 
 /* Somebody who runs the cluster: does the lines of a plan that take a call, one after the other. */
@@ -310,6 +324,29 @@ void cluster_check_loss(struct cluster *run, const struct cluster_topic *topic, 
 /** Damages a batch of the node, by a seed, or none. */
 void cluster_rot(struct cluster_node *node, uint64_t seed);
 
+/* cluster_keys.c */
+
+/** Decides which topics are compacted, and draws their settings. */
+void cluster_keys_draw_topics(struct cluster *run);
+/** Draws up to CLUSTER_SETTINGS_MAX settings of a node's cleaner, and returns their number. */
+int cluster_keys_draw_node(const struct cluster *run, int number, struct cluster_setting *out_settings);
+/** Gives a record of a compacted topic its key, and may make it a tombstone. */
+void cluster_keys_draw_record(const struct cluster *run, struct stele_prng *prng, struct cluster_record *record);
+void cluster_keys_set_policy(struct cluster_operator *self, const struct cluster_fault *fault);
+/** After the faults: sets every compacted topic up so that all of it gets cleaned. */
+void cluster_keys_compact_all(struct cluster_operator *self);
+
+/* cluster_compaction.c */
+
+/** The offset below which the log may lack records; 0 for a topic that is never compacted. */
+int64_t cluster_gaps_below(const struct cluster_topic *topic, const struct stele_log *log);
+/** After an event of the node: C1 to C4 for an open replica, if its compacted range may have changed. */
+void cluster_compaction_check(struct cluster_node *node, const struct cluster_known *known);
+/** C3 and C5 for a consumer of a compacted topic that has passed the offsets up to `to`. Advances `expected`. */
+void cluster_compaction_check_skipped(struct cluster_client *client, int32_t number, int64_t to);
+/** C6. If it does not hold yet, says why. */
+bool cluster_compaction_is_done(struct cluster *run, char *out_why, size_t bytes);
+
 /* cluster_quorum.c */
 
 /** The log of a node that takes part in the quorum, or NULL. */
@@ -339,6 +376,8 @@ void cluster_states_check(struct cluster_node *node);
 /** The min.insync.replicas that must hold in `state`, computed without the product's code. */
 int32_t cluster_min_isr(const struct cluster_topic *topic, const struct stele_partition_state *state);
 void cluster_states_forget(struct cluster_node *node);
+/** __consumer_offsets in the newest metadata of any running node, valid until the next event; NULL: there is none. */
+const struct stele_image_topic *cluster_offsets_topic(const struct cluster *run);
 /** Every partition that is known has a leader. */
 bool cluster_states_are_led(const struct cluster *run);
 /** For who looks for what went wrong. */
@@ -365,7 +404,7 @@ void cluster_operators_start(struct cluster *run);
 bool cluster_operators_hold(const struct cluster *run); /* a voter is removed, or may be */
 void cluster_operators_order(struct cluster *run, const struct cluster_fault *fault);
 /** Starts a reassignment, or cancels it if `replicas` is NULL. True if the controller accepted the request. */
-bool cluster_operator_reassign(struct cluster_operator *self, const struct cluster_topic *topic, int32_t partition,
+bool cluster_operator_reassign(struct cluster_operator *self, const char *topic, int32_t partition,
                                const int32_t *replicas, size_t count);
 
 /* cluster_replace.c */

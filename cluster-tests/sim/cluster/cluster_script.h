@@ -48,7 +48,8 @@
  *     A controls, A serves, A down         leads the metadata; takes requests; does not run
  *     acknowledged                         a record with acks=all that was sent since, to that partition
  *     reset                                a reader is told that what it had read is lost
- *     lost                                 a forced election lost something that was committed */
+ *     lost                                 a forced election lost something that was committed
+ *     purged                               a replica has removed an expired tombstone, as the first to do so */
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_SCRIPT_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_SCRIPT_H
 
@@ -83,7 +84,8 @@ enum cluster_role {
     C(LEADERLESS, "leaderless", false)                                                                                 \
     C(ACKNOWLEDGED, "acknowledged", false)                                                                             \
     C(RESET, "reset", false)                                                                                           \
-    C(LOST, "lost", false)
+    C(LOST, "lost", false)                                                                                             \
+    C(PURGED, "purged", false)
 
 enum cluster_condition_kind {
     CLUSTER_IF_NOTHING,

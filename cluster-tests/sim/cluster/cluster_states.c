@@ -152,8 +152,24 @@ void cluster_states_forget(struct cluster_node *node)
     memset(node->partition_epochs, 0, sizeof(node->partition_epochs));
 }
 
+const struct stele_image_topic *cluster_offsets_topic(const struct cluster *run)
+{
+    const struct stele_metadata_log *newest = NULL;
+    for (int i = 0; i < run->node_count; i++) {
+        const struct stele_metadata_log *mlog = cluster_metadata_of(&run->nodes[i]);
+        if (mlog != NULL && (newest == NULL || mlog->applied_offset > newest->applied_offset))
+            newest = mlog;
+    }
+    return newest == NULL ? NULL : stele_image_topic_named(&newest->image, STELE_OFFSETS_TOPIC_NAME);
+}
+
 bool cluster_states_are_led(const struct cluster *run)
 {
+    const struct stele_image_topic *offsets = cluster_offsets_topic(run);
+    for (int32_t i = 0; offsets != NULL && i < offsets->partition_count; i++) {
+        if (offsets->partitions[i].state.leader_id < 1)
+            return false;
+    }
     for (int i = 0; i < run->book.life_count; i++) {
         const struct cluster_topic *topic = &run->book.topics[i];
         for (int k = 0; k < topic->partition_count && !topic->is_gone; k++) {
@@ -256,8 +272,25 @@ static bool is_left(const struct cluster *run, const struct cluster_topic *topic
     return false;
 }
 
+static bool is_offsets_topic_whole(const struct cluster *run)
+{
+    const struct stele_image_topic *offsets = cluster_offsets_topic(run);
+    for (int32_t i = 0; offsets != NULL && i < offsets->partition_count; i++) {
+        const struct stele_partition_state *state = &offsets->partitions[i].state;
+        for (int32_t k = 0; k < state->replicas.count; k++) {
+            const int32_t id = state->replicas.ids[k];
+            if (state->leader_id < 1 || stele_node_set_has(&state->isr, id) == run->nodes[id - 1].is_gone)
+                return false;
+        }
+    }
+    return true;
+}
+
 bool cluster_states_are_whole(struct cluster *run, const char **out_why)
 {
+    *out_why = "a partition of " STELE_OFFSETS_TOPIC_NAME " has no leader, or not the living replicas in its ISR";
+    if (!is_offsets_topic_whole(run))
+        return false;
     for (int i = 0; i < run->book.life_count; i++) {
         struct cluster_topic *topic = &run->book.topics[i];
         *out_why = "a replica is left of a topic that was deleted";

@@ -146,6 +146,8 @@ static bool is_of_nobody(struct cluster *run, const struct cluster_line *line,
         return partition != NULL && partition->state.isr.count == condition->number;
     case CLUSTER_IF_LEADERLESS:
         return partition != NULL && partition->state.leader_id < 1;
+    case CLUSTER_IF_PURGED:
+        return run->reached[CLUSTER_POINT_PURGED] > line->from_purged;
     default:
         return run->reached[CLUSTER_POINT_FORCED] > line->from_lost;
     }
@@ -158,7 +160,8 @@ static bool holds(struct cluster *run, struct cluster_line *line, const struct c
     int node = resolve(run, line, condition->host);
     if (kind <= CLUSTER_IF_TELLS || kind == CLUSTER_IF_ACKNOWLEDGED || kind == CLUSTER_IF_RESET)
         return false;
-    if (kind == CLUSTER_IF_SO_MANY || kind == CLUSTER_IF_LEADERLESS || kind == CLUSTER_IF_LOST)
+    if (kind == CLUSTER_IF_SO_MANY || kind == CLUSTER_IF_LEADERLESS || kind == CLUSTER_IF_LOST ||
+        kind == CLUSTER_IF_PURGED)
         return is_of_nobody(run, line, condition) != condition->is_not;
     for (int i = 0; i < run->node_count; i++) {
         if ((i == node || condition->host == CLUSTER_ANY) && holds_of(run, condition, i) != condition->is_not) {
@@ -250,6 +253,7 @@ static void watch(struct cluster *run, struct cluster_line *line, enum cluster_l
     line->state = state;
     line->from_tag = run->book.record_count;
     line->from_lost = run->reached[CLUSTER_POINT_FORCED];
+    line->from_purged = run->reached[CLUSTER_POINT_PURGED];
     run->watch.watching++;
     (void)partition_of(run); /* what is acknowledged is of it */
     if (holds(run, line, condition_of(line)))

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { EVENTS_MAX = 6000000, LOOK_US = 20000 };
+enum { EVENTS_MAX = 6000000, LOOK_US = 20000, AUDIT_US = 1000000 };
 enum { STREAM_SHAPE = 900, STREAM_RETENTION, STREAM_HAS_RETENTION, STREAM_RACKS, STREAM_DIRS };
 
 const char *cluster_point_text(enum cluster_point point)
@@ -94,6 +94,7 @@ void cluster_node_start(struct cluster_node *node)
     node->is_short_of_memory = node->no_memory > 0;
     node->down_us = 1000000;
     node->has_served = false;
+    node->refills = 0;
     sim_server_start(&node->server);
     node->server.process.no_memory = node->no_memory;
 }
@@ -187,6 +188,16 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
         cluster_reach(node->run, CLUSTER_POINT_ROT_TOLD);
     if (event->kind == STELE_TRACE_REPLICA_REPAIRED)
         cluster_reach(node->run, CLUSTER_POINT_REPAIRED);
+    if (event->kind == STELE_TRACE_CLEANER_DONE)
+        cluster_reach(node->run, CLUSTER_POINT_CLEANED);
+    if (event->kind == STELE_TRACE_CLEANER_FAILED)
+        cluster_reach(node->run, CLUSTER_POINT_CLEAN_FAILED);
+    if (event->kind == STELE_TRACE_REPLICA_REBUILT)
+        cluster_reach(node->run, CLUSTER_POINT_REBUILT);
+    if (event->kind == STELE_TRACE_REPLICA_REFILLS) {
+        cluster_reach(node->run, CLUSTER_POINT_REFILLED);
+        node->refills++;
+    }
     if (event->kind == STELE_TRACE_MOVE_ENDED)
         cluster_reach(node->run, CLUSTER_POINT_RELOCATED);
     if (event->kind == STELE_TRACE_MOVE_DROPPED || event->kind == STELE_TRACE_MOVE_FAILED)
@@ -262,6 +273,9 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
             set_int(node, "log.retention.check.interval.ms", 1000 + 1000 * i);
             set_int(node, "log.segment.delete.delay.ms", 1000);
         }
+        struct cluster_setting cleaner[CLUSTER_SETTINGS_MAX];
+        for (int k = cluster_keys_draw_node(run, i, cleaner) - 1; k >= 0; k--)
+            set_text(node, cleaner[k].name, cleaner[k].value);
         for (int k = 0; k < run->plan.frame.node_setting_count; k++)
             set_text(node, run->plan.frame.nodes[k].name, run->plan.frame.nodes[k].value);
     }
@@ -331,6 +345,7 @@ static void init_topics(struct cluster *run, struct stele_prng *setup)
         draw_retention(run, &retention, topic);
         shape_topic(&run->plan.frame, topic);
     }
+    cluster_keys_draw_topics(run);
 }
 
 /* Time. */
@@ -360,6 +375,16 @@ static void await_agreement(struct cluster *run)
     while (!cluster_quorum_agrees(run, &why) || !cluster_states_are_whole(run, &why)) {
         step_until(run, run->world.now_us + LOOK_US);
         check_late(run, until_us, "KL, L2: the cluster does not become whole", why);
+    }
+}
+
+static void await_compaction(struct cluster *run)
+{
+    char why[200] = "";
+    int64_t until_us = run->world.now_us + CLUSTER_MEND_US;
+    while (!cluster_compaction_is_done(run, why, sizeof(why))) {
+        step_until(run, run->world.now_us + AUDIT_US);
+        check_late(run, until_us, "C6: compaction does not finish", why);
     }
 }
 
@@ -467,10 +492,10 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     step_until(run, lasts_us > 0 ? run->world.now_us + CLUSTER_SHORT_LOAD_US : CLUSTER_LOAD_US);
     await_clients(run);
     await_agreement(run);
-    if (lasts_us == 0) {
+    if (lasts_us == 0)
         step_until(run, CLUSTER_RUN_US);
-        await_agreement(run);
-    }
+    await_compaction(run);
+    await_agreement(run);
     cluster_quorum_check_settings(run);
     cluster_replicas_check_all(run);
     cluster_book_end(run);

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NAME_DIGITS = 20, BATCHES_MAX = 10000000 };
+enum { NAME_DIGITS = 20, BATCHES_MAX = 10000000, READ_BYTES = 16384 };
 
 /* The segment with the greatest base that is not above an offset, and the next one behind it. */
 struct pick {
@@ -153,4 +153,45 @@ uint8_t *cluster_log_batch(struct sim_disk *disk, const char *dir, const struct 
         return bytes;
     free(bytes);
     return NULL;
+}
+
+static uint8_t *read_whole(struct sim_disk *disk, const char *path, size_t *out_count)
+{
+    uint8_t *bytes = NULL;
+    int64_t capacity = 0;
+    size_t count = 0;
+    do {
+        bytes = sim_grow(bytes, &capacity, (int64_t)count + READ_BYTES, 1);
+        count += sim_disk_peek(disk, path, bytes + count, (size_t)capacity - count, (int64_t)count);
+    } while (count == (size_t)capacity);
+    *out_count = count;
+    return bytes;
+}
+
+void cluster_log_each(struct sim_disk *disk, const char *dir,
+                      void (*each)(void *arg, const struct stele_batch_header *header, const uint8_t *bytes,
+                                   size_t count),
+                      void *arg)
+{
+    for (int64_t base = -1;;) {
+        struct pick pick = {.offset = base, .base = -1, .next = INT64_MAX};
+        char path[STELE_PATH_BYTES];
+        size_t count = 0;
+        sim_disk_peek_names(disk, dir, look_at_name, &pick);
+        if (pick.next == INT64_MAX)
+            return;
+        base = pick.next;
+        path_of(dir, base, path);
+        uint8_t *bytes = read_whole(disk, path, &count);
+        for (size_t pos = 0; pos < count;) {
+            struct stele_batch_header header;
+            bool is_valid = stele_batch_header_read(bytes + pos, count - pos, &header) == STELE_OK &&
+                            header.length > 0 && size_of(&header) <= (int64_t)(count - pos) &&
+                            stele_batch_check(bytes + pos, (size_t)size_of(&header), &header) == STELE_OK;
+            size_t size = is_valid ? (size_t)size_of(&header) : 1;
+            each(arg, is_valid ? &header : NULL, bytes + pos, size);
+            pos += size;
+        }
+        free(bytes);
+    }
 }

@@ -20,5 +20,11 @@ bool cluster_log_find(struct sim_disk *disk, const char *dir, struct cluster_log
 /** All bytes of the batch that was found last; sim_alloc'ed. NULL when they are not all there. */
 uint8_t *cluster_log_batch(struct sim_disk *disk, const char *dir, const struct cluster_log_place *place,
                            const struct stele_batch_header *header, size_t *out_bytes);
+/** Calls `each` for every valid batch of every segment, in file order, and with a NULL header where bytes are invalid.
+ */
+void cluster_log_each(struct sim_disk *disk, const char *dir,
+                      void (*each)(void *arg, const struct stele_batch_header *header, const uint8_t *bytes,
+                                   size_t count),
+                      void *arg);
 
 #endif
