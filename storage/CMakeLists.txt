@@ -46,6 +46,7 @@ stele_module(storage
         log/recover_missing.c
         log/recover_scan.c
         log/repair.c
+        log/repair_prefix.c
         log/retention.c
         log/swap.c
         log/swap_writer.c
@@ -101,6 +102,7 @@ stele_test(test/test_recover_failures.c DEPS stele_log_world)
 stele_test(test/test_recover_files.c DEPS stele_log_world)
 stele_test(test/test_recover_state.c DEPS stele_log_world)
 stele_test(test/test_repair.c DEPS stele_log_world)
+stele_test(test/test_repair_prefix.c DEPS stele_log_world)
 stele_test(test/test_resync.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_retention.c DEPS stele::storage)
 stele_test(test/test_rot.c DEPS stele_log_world)

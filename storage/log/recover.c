@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "storage/files/resync.h"
+#include "storage/log/repair_prefix.h"
 
 #include <string.h>
 
@@ -788,12 +789,14 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
     struct stele_log *log = rec->log;
     const struct stele_log_open *open = rec->open;
     int first = log->segment_count;
-    bool is_clean = open->was_clean;
+    bool is_clean = open->was_clean && !rec->files.needs_rescan;
     if (log->segment_count > 0) {
         rec->start = stele_max_i64(rec->start, log->segments[0]->base_offset);
         first = open->was_clean ? log->segment_count - 1 : stele_log__floor(rec->log, open->recovery_point);
         if (open->is_suspect)
             first = (int)stele_min_i64(first, stele_log__floor(rec->log, open->suspect_offset));
+        if (rec->files.needs_rescan)
+            first = 0;
         /* No flush ever reached it: its name may be the page cache's alone, and a later one must not outlive it. */
         if (!open->was_clean && open->recovery_point <= log->segments[0]->base_offset) {
             log->is_first_unnamed = open->is_unnamed && log->segment_count == 1;
@@ -821,6 +824,13 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
         err = drop_stray_snapshots(rec);
     if (err == STELE_OK)
         err = stele_found_files_finish_deletions(&rec->files);
+    if (err == STELE_OK && open->is_suspect && log->damaged_count > 0) {
+        /* A read that found the damage did not sync its line. Without it, a start after a power loss would not look. */
+        enum stele_err ignored = stele_history_sync(rec->env, open->dir);
+        (void)ignored;
+    }
+    if (err == STELE_OK && rec->files.needs_rescan)
+        err = stele_prefix_rescanned(log);
     if (err == STELE_OK && rec->is_changed) {
         err = rec->env->vfs->ops->sync_dir(rec->env->vfs, open->dir);
         log->is_first_unnamed = false;

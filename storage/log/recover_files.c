@@ -12,6 +12,7 @@
 #include "storage/files/checkpoint.h"
 #include "storage/files/history.h"
 #include "storage/files/resync.h"
+#include "storage/log/repair_prefix.h"
 #include "storage/segment/scan.h"
 #include "storage/segment/segment.h"
 
@@ -155,6 +156,8 @@ static enum stele_err note_name(void *arg, const char *text)
         files->has_compaction = true;
     if (strcmp(text, STELE_SYNC_FAILED_FILE) == 0)
         files->has_failed_sync = true;
+    if (strcmp(text, STELE_RESCAN_FILE) == 0)
+        files->needs_rescan = true;
     if (!name_parse(text, &name))
         return is_temporary(text) ? note_leftover(files, text) : STELE_OK;
     if (name.state != STATE_LIVE) {
@@ -174,6 +177,7 @@ static enum stele_err list(struct stele_found_files *files)
     files->has_epochs = false;
     files->has_compaction = false;
     files->has_failed_sync = false;
+    files->needs_rescan = false;
     return files->env->vfs->ops->list(files->env->vfs, files->dir, note_name, files);
 }
 

@@ -23,6 +23,7 @@ struct stele_found_files {
     int snapshot_count, snapshot_capacity;
     bool has_history, has_epochs, has_compaction;
     struct stele_compaction_file compaction; /* generation 0: the file is missing or corrupt */
+    bool needs_rescan;                       /* the mark of repair_prefix.h */
     bool has_failed_sync;                    /* the mark of resync.h */
     char (*leftovers)[64];                   /* names to be unlinked or renamed */
     int leftover_count, leftover_capacity;

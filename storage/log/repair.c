@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "storage/files/resync.h"
 #include "storage/log/log_struct.h"
+#include "storage/segment/batch_order.h"
 
 void stele_repair_begin(struct stele_repair *repair, struct stele_env *env, const char *dir,
                         const struct stele_log *log, const struct stele_damaged_range *range)
@@ -60,11 +61,12 @@ static bool follows(const struct stele_repair *repair, const struct stele_batch_
                     int32_t epoch)
 {
     bool is_first = repair->hole_offset >= 0 && expected == repair->next_offset;
-    bool is_next = is_first ? header->base_offset >= repair->hole_offset && header->base_offset <= expected &&
-                                  stele_batch_last_offset(header) >= expected
-                            : header->base_offset == expected;
-    return is_next && stele_batch_last_offset(header) <= repair->last_offset &&
-           header->partition_leader_epoch >= epoch &&
+    if (is_first && (header->base_offset < repair->hole_offset || stele_batch_last_offset(header) < expected))
+        return false;
+    const struct stele_batch_order order = {
+        .next_offset = is_first ? stele_min_i64(header->base_offset, expected) : expected, .epoch = epoch};
+    return stele_batch_place(&order, header) == STELE_BATCH_FOLLOWS &&
+           stele_batch_last_offset(header) <= repair->last_offset &&
            (repair->epoch_max < 0 || header->partition_leader_epoch <= repair->epoch_max);
 }
 

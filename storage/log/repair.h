@@ -2,6 +2,8 @@
  * The pieces go where the range is: what is sound of the log is neither moved nor copied. Opened after it, suspect from
  * the range on, the log checks all of it and makes anew what is derived from its batches.
  *
+ * This is only for ranges that neither replica has cleaned; repair_prefix.h has the others.
+ *
  * A crash loses nothing: where a piece was written only damage was, and before the first one the history says durably
  * what is being repaired, so that a start takes what is bad there for damage as before.
  *
