@@ -108,6 +108,7 @@ stele_module(node
         partition/partition_open.c
         partition/partition_read.c
         partition/partition_repair.c
+        partition/partition_repair_prefix.c
         partition/partition_replica.c
         partition/partition_suspend.c
         partition/partition_truncate.c

@@ -114,6 +114,10 @@ static bool fill(struct fetch *all, struct stele_fetch_result *result, const str
         result->damaged_end_offset = read->damaged_end_offset;
     if (read->op.err != STELE_OK)
         return true;
+    if (read->is_of_repair) {
+        result->gaps_below = read->gaps_below;
+        result->tombstone_horizon = read->tombstone_horizon;
+    }
     result->diverging_epoch = read->diverging.epoch;
     result->diverging_end_offset = read->diverging.end_offset;
     result->preferred_read_replica = read->read_replica;

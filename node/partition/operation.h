@@ -111,7 +111,8 @@ struct stele_read_op {
     struct stele_file *file;  /* of the slice */
     int64_t generation;       /* of the partition, when it was read */
     int64_t high_watermark, last_stable_offset, log_start_offset;
-    struct stele_aborted_txn *aborted; /* tag LOG, the asker frees */
+    int64_t gaps_below, tombstone_horizon; /* of the log when the slice was taken */
+    struct stele_aborted_txn *aborted;     /* tag LOG, the asker frees */
     size_t aborted_count;
     int64_t seen_bytes; /* what readers could see of the log, ever, when it was read */
     bool was_following;

@@ -3,8 +3,10 @@
 
 #include "base/check.h"
 #include "node/core/context.h"
+#include "node/partition/partition_clean.h"
 #include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
+#include "replication/guard.h"
 
 #include <string.h>
 
@@ -31,6 +33,7 @@ static void run(struct stele_mover *mover, void (*work)(struct stele_job *), voi
     struct stele_shard *shard = shard_of(mover);
     mover->job_err = STELE_OK;
     mover->config = *stele_log_config(mover->partition->log);
+    mover->compaction = *stele_log_compaction(mover->partition->log);
     mover->job = (struct stele_job){.work = work, .done = done, .lane = mover};
     shard->env->ops->job(shard->env, &mover->job);
 }
@@ -112,7 +115,7 @@ static enum stele_err why_over(const struct stele_mover *mover)
     const struct stele_partition *partition = mover->partition;
     if (mover->is_cancelled || partition->shard->is_stopping || partition->shard->is_closed)
         return STELE_CANCELLED;
-    if (partition->state != STELE_PARTITION_OPEN ||
+    if (partition->state != STELE_PARTITION_OPEN || stele_repair_is_rebuilding(partition) ||
         stele_log_dirs_is_offline(partition->shard->node->log_dirs, mover->dir))
         return STELE_KAFKA_STORAGE_ERROR;
     return STELE_OK;
@@ -168,11 +171,28 @@ static void sync_work(struct stele_job *job)
     mover->job_err = stele_log_flush(mover->copy);
 }
 
+/* The log may end in a gap, and its cleaned offset can be set only once the copy reaches it. */
+static enum stele_err copy_compaction(struct stele_mover *mover)
+{
+    const struct stele_compaction *state = &mover->compaction;
+    enum stele_err err = STELE_OK;
+    if (stele_log_end_offset(mover->copy) < mover->from) {
+        err = stele_log_compaction_set(mover->copy, state);
+        if (err == STELE_OK)
+            err = stele_log_skip_to(mover->copy, mover->from);
+    }
+    if (err == STELE_OK && memcmp(state, stele_log_compaction(mover->copy), sizeof(*state)) != 0)
+        err = stele_log_compaction_set(mover->copy, state);
+    return err;
+}
+
 static void close_work(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
-    mover->job_err =
-        stele_log_close_copy(mover->copy, mover->points.log_start_offset, mover->producers, mover->producers_bytes);
+    mover->job_err = copy_compaction(mover);
+    if (mover->job_err == STELE_OK)
+        mover->job_err =
+            stele_log_close_copy(mover->copy, mover->points.log_start_offset, mover->producers, mover->producers_bytes);
 }
 
 static void open_work(struct stele_job *job)
@@ -271,7 +291,9 @@ static void copy_work(struct stele_job *job)
     if (err == STELE_OK) {
         mover->is_of_copy = true;
         if (mover->copy == NULL)
-            err = open_empty(mover, first_offset);
+            err = open_empty(mover, stele_min_i64(first_offset, mover->from));
+        if (err == STELE_OK && mover->compaction.gaps_below > stele_log_compaction(mover->copy)->gaps_below)
+            err = stele_log_compaction_set(mover->copy, &mover->compaction);
         if (err == STELE_OK)
             err = append_all(mover, mover->bytes + first, count - first);
         if (err == STELE_OK)
@@ -335,7 +357,11 @@ static void resumed(struct stele_job *job)
     int64_t common = stele_log_common_end(log, mover->copy);
     mover->copy_end = stele_log_end_offset(mover->copy);
     mover->copied_bytes = stele_log_bytes(mover->copy);
-    if (common < stele_log_start_offset(log) || stele_log_start_offset(mover->copy) > stele_log_start_offset(log)) {
+    /* The log may have been cleaned or rebuilt since: the copy could hold a value whose tombstone is gone. */
+    bool is_stale = STELE_GUARD(50) &&
+                    (stele_log_compaction(log)->gaps_below > 0 || stele_log_compaction(mover->copy)->gaps_below > 0);
+    if (is_stale || common < stele_log_start_offset(log) ||
+        stele_log_start_offset(mover->copy) > stele_log_start_offset(log)) {
         begin_anew(mover);
         return;
     }
@@ -504,6 +530,7 @@ static void close_copy(struct stele_mover *mover)
                                               .partition = partition->key.number,
                                               .log_start_offset = stele_log_start_offset(partition->log)};
     memcpy(mover->points.topic, partition->topic, strlen(partition->topic) + 1);
+    mover->from = stele_log_end_offset(partition->log);
     run(mover, close_work, closed);
 }
 
@@ -536,11 +563,15 @@ static void step(struct stele_mover *mover)
     struct stele_partition *partition = mover->partition;
     int64_t now_ms = stele_env_mono_ms(shard_of(mover)->env);
     enum stele_err err = why_over(mover);
+    if (stele_repair_is_rebuilding(partition))
+        stele_trace(partition->shard->env, STELE_TRACE_MOVE_FAILED, partition->name,
+                    "its log is being repaired; request the move again afterwards", err, mover->copy_end, 0);
     if (err != STELE_OK) {
         end(mover, err);
         return;
     }
-    if (partition->truncating != NULL || partition->replica.cut != STELE_CUT_NONE) {
+    if (partition->truncating != NULL || partition->replica.cut != STELE_CUT_NONE ||
+        stele_partition__is_cleaning(partition)) {
         release(mover);
         look_later(mover, RETRY_MS);
     } else if (!mover->is_begun) {
@@ -586,6 +617,7 @@ static void begin_arrived(struct stele_task *task)
     if (mover->begin_err == STELE_OK) {
         partition->mover = mover;
         partition->job_count++;
+        stele_partition__cancel_cleaning(partition);
         look_later(mover, 0);
         stele_mover_hurry(mover);
     }

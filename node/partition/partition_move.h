@@ -17,6 +17,9 @@
  * Invariants
  *  1. What the copy has are the log's bytes, from one of its batches on, up to the least offset that was cut.
  *  2. A mover counts as a job of its partition, from its arrival to its end.
+ *  3. The log is neither cleaned nor rebuilt while it is copied: a mover waits for the end of the cleaner's pass and
+ *     keeps further passes from starting, and ends when a repair replaces the log's prefix. The copy gets the log's
+ *     compaction state. A copy of a compacted log is not resumed after a restart.
  * States: COPYING -> SWAPPING (closed; the control shard has it) -> OPENING -> ended, COPYING -> ended. */
 #ifndef STELE_NODE_PARTITION_MOVE_H
 #define STELE_NODE_PARTITION_MOVE_H
@@ -24,6 +27,7 @@
 #include "base/timing_wheel.h"
 #include "node/core/shard.h"
 #include "storage/dirs/log_dirs.h"
+#include "storage/log/log_compaction.h"
 
 enum stele_mover_state { STELE_MOVER_COPYING, STELE_MOVER_SWAPPING, STELE_MOVER_OPENING };
 
@@ -66,7 +70,8 @@ struct stele_mover {
     struct stele_slice slice;
     struct stele_file *file;
     struct stele_log_config config;
-    int64_t from, generation; /* of the log when the range was found; of a cut: its offset */
+    struct stele_compaction compaction;
+    int64_t from, generation; /* of the log when the range was found; of a cut or the close: its offset */
     int64_t bad_offset;       /* in the range, the batch that does not check, when one does not */
     uint8_t *bytes;
     size_t capacity;

@@ -3,6 +3,7 @@
 #include "node/core/context.h"
 #include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
+#include "storage/log/log_compaction.h"
 
 #include <string.h>
 
@@ -97,6 +98,8 @@ static void note_log(struct stele_partition *partition, struct stele_read_op *re
     read->last_stable_offset = stele_min_i64(stele_log_last_stable_offset(log), cut);
     read->generation = partition->generation;
     read->log_start_offset = stele_log_start_offset(log);
+    read->gaps_below = stele_log_compaction(log)->gaps_below;
+    read->tombstone_horizon = stele_log_compaction(log)->tombstone_horizon;
     read->seen_bytes = partition->visible_bytes;
     read->was_following = partition->replica.role == STELE_REPLICA_FOLLOWER;
 }
@@ -166,6 +169,9 @@ static enum stele_err read_log(struct stele_partition *partition, struct stele_r
 {
     struct stele_log *log = partition->log;
     note_log(partition, read);
+    /* After an unclean election a follower may have to discard its compacted log, and learns that from its leader. */
+    if (read->is_of_repair && read->was_following && read->gaps_below > 0 && !partition->replica.is_agreed)
+        return STELE_OFFSET_NOT_AVAILABLE;
     struct stele_read in = {
         .offset = read->offset, .bound = read_bound(partition, read), .max_bytes = read->max_bytes, .min_one = true};
     enum stele_err err = stele_log_read(log, &in, &read->slice);

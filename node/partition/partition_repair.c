@@ -2,45 +2,20 @@
 
 #include "base/check.h"
 #include "node/core/context.h"
+#include "node/partition/partition_clean.h"
+#include "node/partition/partition_repair_struct.h"
 #include "node/partition/replica_fetcher.h"
-#include "storage/log/repair.h"
+#include "replication/guard.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum { LOOK_MS = 100, BACKOFF_MS = 500, BACKOFF_MS_MAX = 30000, PIECE_BYTES = 1 << 20, PIECE_BYTES_MAX = 32 << 20 };
-
-enum state { IDLE, ASKING, CLOSING, WRITING };
+enum { LOOK_MS = 100, BACKOFF_MS = 500, BACKOFF_MS_MAX = 30000, PIECE_BYTES_MAX = 32 << 20 };
+/* Copies of a prefix that keep failing use no more bandwidth than this on average. */
+enum { WASTED_BYTES_PER_MS = 10000 };
 
 /* What a replica says of the range. */
-enum has { HAS, HAS_NOT, UNKNOWN };
-
-struct stele_repairs {
-    struct stele_shard *shard;
-    struct stele_list waiting; /* partitions that are damaged, or were and must be told of (repair_link) */
-    struct stele_timer timer;
-
-    struct stele_partition *partition;
-    enum state state;
-    int32_t leader_epoch;
-    const struct stele_log *log; /* whose ranges they are, and its partition's generation then */
-    int64_t generation;
-    int64_t first_offset; /* of what is damaged */
-    struct stele_repair *ranges;
-    int range_count, at;
-    int32_t nodes[STELE_REPLICAS_MAX]; /* in the order in which they are asked */
-    int node_count, node_at;
-    bool is_any_unknown; /* of those asked for this range */
-
-    struct stele_link link;
-    int32_t node_id; /* whose it is */
-    struct stele_call call;
-    bool is_calling;
-    uint8_t *bytes; /* that are to be written */
-    size_t count;
-    struct stele_job job;
-    enum stele_err job_err;
-};
+enum has { HAS, HAS_NOT, UNKNOWN, HAS_COMPACTED /* but it cannot be patched in */ };
 
 static struct stele_mem *mem_of(const struct stele_repairs *repairs)
 {
@@ -57,7 +32,7 @@ static void arm(struct stele_repairs *repairs)
 {
     struct stele_shard *shard = repairs->shard;
     int64_t due_ms = stele_link_deadline(&repairs->link);
-    if (repairs->state == IDLE && !stele_list_is_empty(&repairs->waiting))
+    if (repairs->state == STELE_REPAIR_IDLE && !stele_list_is_empty(&repairs->waiting))
         due_ms = stele_min_i64(due_ms, now_ms(repairs) + LOOK_MS);
     if (due_ms == INT64_MAX || shard->is_stopping || shard->is_closed)
         stele_timer_cancel(shard->wheel, &repairs->timer);
@@ -103,25 +78,27 @@ static void tell_controller(struct stele_partition *partition)
 /* The end of one. */
 
 /* What is left of the run is given back; the partition may be gone. */
-static void leave(struct stele_repairs *repairs)
+void stele_repairs__leave(struct stele_repairs *repairs)
 {
+    (void)stele_rebuild__end(repairs);
     stele_mem_free(mem_of(repairs), repairs->ranges);
     stele_mem_free(mem_of(repairs), repairs->bytes);
     repairs->ranges = NULL;
     repairs->bytes = NULL;
     repairs->range_count = repairs->at = 0;
     repairs->partition = NULL;
-    repairs->state = IDLE;
+    repairs->state = STELE_REPAIR_IDLE;
     arm(repairs);
 }
 
-static void finish(struct stele_repairs *repairs)
+void stele_repairs__finish(struct stele_repairs *repairs)
 {
     struct stele_partition *partition = repairs->partition;
     int shift = (int)stele_min_i64(partition->repair_tries++, 6);
-    partition->repair_ms = now_ms(repairs) + stele_min_i64((int64_t)BACKOFF_MS << shift, BACKOFF_MS_MAX);
+    partition->repair_ms = now_ms(repairs) + stele_min_i64((int64_t)BACKOFF_MS << shift, BACKOFF_MS_MAX) +
+                           repairs->wasted_bytes / WASTED_BYTES_PER_MS;
     int64_t first_offset = repairs->first_offset;
-    leave(repairs);
+    stele_repairs__leave(repairs);
     if (!partition->is_suspended) {
         stele_repair_look(partition);
         return;
@@ -140,9 +117,13 @@ static void write(struct stele_repairs *repairs);
 static void closed(struct stele_repairs *repairs)
 {
     struct stele_partition *partition = repairs->partition;
+    if (repairs->prefix.swap != NULL) {
+        stele_rebuild__commit(repairs);
+        return;
+    }
     stele_partition__drop_log(partition);
     if (repairs->range_count == 0)
-        finish(repairs);
+        stele_repairs__finish(repairs);
     else
         write(repairs);
 }
@@ -150,18 +131,18 @@ static void closed(struct stele_repairs *repairs)
 void stele_repair_job_ended(struct stele_partition *partition)
 {
     struct stele_repairs *repairs = partition->shard->repairs;
-    if (repairs != NULL && repairs->partition == partition && repairs->state == CLOSING &&
+    if (repairs != NULL && repairs->partition == partition && repairs->state == STELE_REPAIR_CLOSING &&
         partition->state == STELE_PARTITION_OPENING && stele_partition_is_idle(partition))
         closed(repairs);
 }
 
-static void close_log(struct stele_repairs *repairs)
+void stele_repairs__close_log(struct stele_repairs *repairs)
 {
     struct stele_partition *partition = repairs->partition;
-    repairs->state = CLOSING;
+    repairs->state = STELE_REPAIR_CLOSING;
     partition->is_suspended = true;
     stele_partition__suspend(partition, stele_log_end_offset(partition->log));
-    if (repairs->partition == partition && repairs->state == CLOSING && stele_partition_is_idle(partition))
+    if (repairs->partition == partition && repairs->state == STELE_REPAIR_CLOSING && stele_partition_is_idle(partition))
         closed(repairs);
 }
 
@@ -185,6 +166,11 @@ static bool is_same_log(const struct stele_repairs *repairs)
            (partition->log == repairs->log && !partition->is_held && partition->generation == repairs->generation);
 }
 
+bool stele_repairs__is_current(const struct stele_repairs *repairs)
+{
+    return !repairs->shard->is_stopping && is_same_leader(repairs) && is_same_log(repairs);
+}
+
 /* Nobody has it, or nobody can say. */
 static void give_up_range(struct stele_repairs *repairs)
 {
@@ -199,60 +185,89 @@ static void give_up_range(struct stele_repairs *repairs)
                 range->last_offset, 0);
 }
 
+bool stele_repairs__keep(struct stele_repairs *repairs, const uint8_t *records, size_t count)
+{
+    stele_mem_free(mem_of(repairs), repairs->bytes);
+    repairs->bytes = stele_mem_alloc(mem_of(repairs), STELE_MEM_NODE, count);
+    if (repairs->bytes == NULL)
+        return false;
+    memcpy(repairs->bytes, records, count);
+    repairs->count = count;
+    return true;
+}
+
 static enum has take_result(struct stele_repairs *repairs, const struct stele_fetch_result *result,
                             const uint8_t *records)
 {
+    const struct stele_repair *range = &repairs->ranges[repairs->at];
     size_t count = 0;
     /* What is damaged there comes as CORRUPT_MESSAGE: other errors have no number on the wire. */
     if (result->err == STELE_CORRUPT_MESSAGE || result->err == STELE_OFFSET_OUT_OF_RANGE)
         return HAS_NOT;
     if (result->err != STELE_OK || result->records_bytes == 0)
         return UNKNOWN;
-    if (stele_repair_check(&repairs->ranges[repairs->at], records, result->records_bytes, &count) != STELE_OK)
-        return HAS_NOT;
-    stele_mem_free(mem_of(repairs), repairs->bytes);
-    repairs->bytes = stele_mem_alloc(mem_of(repairs), STELE_MEM_NODE, count);
-    if (repairs->bytes == NULL)
-        return UNKNOWN;
-    memcpy(repairs->bytes, records, count);
-    repairs->count = count;
-    return HAS;
+    if (STELE_GUARD(48) && range->next_offset < stele_max_i64(repairs->gaps_below, result->gaps_below))
+        return HAS_COMPACTED;
+    enum stele_err err = stele_repair_check(range, records, result->records_bytes, &count);
+    /* A log that has lost its compaction state no longer knows its gaps, but valid batches then do not fit. */
+    if (err != STELE_OK)
+        return err == STELE_OFFSET_OUT_OF_RANGE && repairs->is_compacted ? HAS_COMPACTED : HAS_NOT;
+    return stele_repairs__keep(repairs, records, count) ? HAS : UNKNOWN;
+}
+
+void stele_repairs__next_node(struct stele_repairs *repairs, bool is_unknown)
+{
+    repairs->is_any_unknown = repairs->is_any_unknown || is_unknown;
+    repairs->node_at++;
+    ask(repairs);
+}
+
+/* NULL if the response has no result for the partition. */
+static const struct stele_fetch_result *result_of(const struct stele_repairs *repairs, enum stele_err err,
+                                                  const struct stele_answer *answer)
+{
+    const struct stele_fetch_response *response = err == STELE_OK ? &answer->response->body.fetch : NULL;
+    bool is_valid = response != NULL && response->err == STELE_OK && response->result_count == 1 &&
+                    response->results[0].partition == repairs->partition->key.number &&
+                    response->results[0].records_bytes == answer->records_bytes;
+    return is_valid ? &response->results[0] : NULL;
 }
 
 static void answered(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
     struct stele_repairs *repairs = STELE_CONTAINER_OF(call, struct stele_repairs, call);
     struct stele_partition *partition = repairs->partition;
-    enum has has = UNKNOWN;
+    const struct stele_fetch_result *result = result_of(repairs, err, answer);
     repairs->is_calling = false;
-    if (repairs->shard->is_stopping || !is_same_leader(repairs) || !is_same_log(repairs)) {
-        finish(repairs);
+    if (repairs->prefix.swap != NULL) {
+        stele_rebuild__answered(repairs, result, result != NULL ? answer->records : NULL);
         return;
     }
-    const struct stele_fetch_response *response = err == STELE_OK ? &answer->response->body.fetch : NULL;
-    if (response != NULL && response->err == STELE_OK && response->result_count == 1 &&
-        response->results[0].partition == partition->key.number &&
-        response->results[0].records_bytes == answer->records_bytes)
-        has = take_result(repairs, &response->results[0], answer->records);
-    if (has == HAS && partition->is_suspended) {
-        write(repairs);
-    } else if (has == HAS) {
-        close_log(repairs);
-    } else {
-        repairs->is_any_unknown = repairs->is_any_unknown || has == UNKNOWN;
-        repairs->node_at++;
-        ask(repairs);
+    if (!stele_repairs__is_current(repairs)) {
+        stele_repairs__finish(repairs);
+        return;
     }
+    enum has has = result != NULL ? take_result(repairs, result, answer->records) : UNKNOWN;
+    if (has == HAS && partition->is_suspended)
+        write(repairs);
+    else if (has == HAS)
+        stele_repairs__close_log(repairs);
+    else if (has == HAS_COMPACTED && partition->is_suspended)
+        stele_repairs__finish(repairs); /* the next run copies the prefix beside the reopened log */
+    else if (has == HAS_COMPACTED && !repairs->has_rebuilt[repairs->node_at])
+        stele_rebuild__begin(repairs, result);
+    else
+        stele_repairs__next_node(repairs, has != HAS_NOT);
 }
 
-static bool call_node(struct stele_repairs *repairs, int32_t node_id)
+bool stele_repairs__fetch(struct stele_repairs *repairs, int64_t offset, int64_t max_bytes)
 {
     struct stele_partition *partition = repairs->partition;
+    const int32_t node_id = repairs->nodes[repairs->node_at];
     const struct stele_known_node *known = stele_nodes_find(repairs->shard->nodes, node_id);
-    const struct stele_repair *range = &repairs->ranges[repairs->at];
     struct stele_fetch_partition line = {STELE_FETCH_PARTITION_OF_CONSUMER, .topic_id = partition->key.topic_id,
-                                         .partition = partition->key.number, .fetch_offset = range->next_offset};
-    line.max_bytes = (int32_t)stele_min_i64(stele_repair_wants(range, PIECE_BYTES), PIECE_BYTES_MAX);
+                                         .partition = partition->key.number, .fetch_offset = offset};
+    line.max_bytes = (int32_t)stele_min_i64(max_bytes, PIECE_BYTES_MAX);
     struct stele_request request = {.header.api = STELE_API_FETCH,
                                     .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_bytes = line.max_bytes,
                                                    .cluster_id = "", .partitions = &line, .partition_count = 1,
@@ -264,27 +279,29 @@ static bool call_node(struct stele_repairs *repairs, int32_t node_id)
     if (repairs->node_id != node_id)
         stele_link_drop(&repairs->link);
     repairs->node_id = node_id;
+    repairs->state = STELE_REPAIR_ASKING;
     repairs->call = (struct stele_call){.done = answered};
     repairs->is_calling = stele_link_call(&repairs->link, &repairs->call, &request, NULL) == STELE_OK;
+    arm(repairs);
     return repairs->is_calling;
 }
 
 static void ask(struct stele_repairs *repairs)
 {
-    repairs->state = ASKING;
     while (repairs->at < repairs->range_count) {
+        const struct stele_repair *range = &repairs->ranges[repairs->at];
         if (repairs->node_at == repairs->node_count) {
             give_up_range(repairs);
             repairs->is_any_unknown = false;
-        } else if (call_node(repairs, repairs->nodes[repairs->node_at])) {
-            arm(repairs);
+        } else if (stele_repairs__fetch(repairs, range->next_offset,
+                                        stele_repair_wants(range, STELE_REPAIR_PIECE_BYTES))) {
             return;
         } else {
             repairs->is_any_unknown = true;
             repairs->node_at++;
         }
     }
-    finish(repairs);
+    stele_repairs__finish(repairs);
 }
 
 /* Writing. */
@@ -312,9 +329,9 @@ static void write_done(struct stele_job *job)
     struct stele_partition *partition = repairs->partition;
     if (partition->state != STELE_PARTITION_OPENING) { /* it goes, or its directory failed */
         partition->is_suspended = false;
-        leave(repairs);
+        stele_repairs__leave(repairs);
     } else if (repairs->job_err != STELE_OK || repairs->shard->is_stopping || !is_same_leader(repairs)) {
-        finish(repairs);
+        stele_repairs__finish(repairs);
     } else {
         STELE_METRIC_ADD(repairs->shard->env->metrics, repaired_bytes, repairs->count);
         if (stele_repair_is_done(&repairs->ranges[repairs->at]))
@@ -324,13 +341,19 @@ static void write_done(struct stele_job *job)
     stele_partition__job_done(partition);
 }
 
-static void write(struct stele_repairs *repairs)
+void stele_repairs__run(struct stele_repairs *repairs, void (*work)(struct stele_job *job),
+                        void (*done)(struct stele_job *job))
 {
     struct stele_env *env = repairs->shard->env;
-    repairs->state = WRITING;
+    repairs->state = STELE_REPAIR_WRITING;
     repairs->partition->job_count++;
-    repairs->job = (struct stele_job){.work = write_work, .done = write_done};
+    repairs->job = (struct stele_job){.work = work, .done = done};
     env->ops->job(env, &repairs->job);
+}
+
+static void write(struct stele_repairs *repairs)
+{
+    stele_repairs__run(repairs, write_work, write_done);
 }
 
 /* Choosing. */
@@ -351,7 +374,8 @@ static bool is_ready(const struct stele_repairs *repairs, const struct stele_par
     const struct stele_replica *replica = &partition->replica;
     return now_ms(repairs) >= partition->repair_ms && partition->state == STELE_PARTITION_OPEN &&
            replica->role == STELE_REPLICA_FOLLOWER && replica->cut == STELE_CUT_NONE && !replica->has_state &&
-           partition->truncating == NULL && partition->is_named && !partition->is_held && replica->is_agreed;
+           partition->truncating == NULL && partition->is_named && !partition->is_held && replica->is_agreed &&
+           !stele_partition__is_cleaning(partition);
 }
 
 static void begin(struct stele_repairs *repairs, struct stele_partition *partition)
@@ -368,6 +392,11 @@ static void begin(struct stele_repairs *repairs, struct stele_partition *partiti
     repairs->log = log;
     repairs->generation = partition->generation;
     repairs->first_offset = stele_log_damage_offset(log);
+    repairs->gaps_below = stele_log_compaction(log)->gaps_below;
+    repairs->is_compacted =
+        stele_log_config(log)->cleanup_compact && repairs->shard->node->feature_level >= STELE_FEATURE_COMPACTION;
+    repairs->wasted_bytes = 0;
+    memset(repairs->has_rebuilt, 0, sizeof(repairs->has_rebuilt));
     repairs->range_count = count;
     repairs->at = repairs->node_at = repairs->node_count = 0;
     repairs->is_any_unknown = false;
@@ -381,7 +410,7 @@ static void begin(struct stele_repairs *repairs, struct stele_partition *partiti
     add_nodes(repairs, &state->isr);
     add_nodes(repairs, &state->replicas);
     if (count == 0)
-        close_log(repairs);
+        stele_repairs__close_log(repairs);
     else
         ask(repairs);
 }
@@ -404,7 +433,7 @@ static void timer_fired(struct stele_timer *timer)
 {
     struct stele_repairs *repairs = STELE_CONTAINER_OF(timer, struct stele_repairs, timer);
     stele_link_tick(&repairs->link, now_ms(repairs));
-    if (repairs->state == IDLE && !repairs->shard->is_stopping)
+    if (repairs->state == STELE_REPAIR_IDLE && !repairs->shard->is_stopping)
         choose(repairs);
     arm(repairs);
 }
@@ -446,6 +475,8 @@ void stele_repair_look(struct stele_partition *partition)
     partition->is_damaged = stele_log_damage_offset(partition->log) >= 0;
     if (!partition->is_damaged && !was_damaged)
         return;
+    if (partition->is_damaged)
+        stele_partition__cancel_cleaning(partition);
     stele_replica__damage_changed(partition);
     if (!partition->is_damaged) {
         partition->repair_tries = 0;
@@ -459,20 +490,26 @@ void stele_repair_look(struct stele_partition *partition)
     if (repairs == NULL || repairs->partition == partition || !stele_list_is_empty(&partition->repair_link))
         return;
     stele_list_push(&repairs->waiting, &partition->repair_link);
-    if (repairs->state == IDLE)
+    if (repairs->state == STELE_REPAIR_IDLE)
         arm(repairs);
+}
+
+bool stele_repair_is_rebuilding(const struct stele_partition *partition)
+{
+    const struct stele_repairs *repairs = partition->shard->repairs;
+    return repairs != NULL && repairs->partition == partition && repairs->prefix.swap != NULL;
 }
 
 void stele_repair_leave(struct stele_partition *partition)
 {
     struct stele_repairs *repairs = partition->shard->repairs;
-    if (repairs == NULL || repairs->partition != partition || repairs->state == WRITING)
+    if (repairs == NULL || repairs->partition != partition || repairs->state == STELE_REPAIR_WRITING)
         return; /* its job comes back */
     if (repairs->is_calling)
         stele_link_cancel(&repairs->link, &repairs->call);
     repairs->is_calling = false;
     partition->is_suspended = false;
-    leave(repairs);
+    stele_repairs__leave(repairs);
 }
 
 void stele_repair_forget(struct stele_partition *partition)
@@ -488,8 +525,7 @@ void stele_repairs_stop(struct stele_shard *shard)
         return;
     if (repairs->is_calling) {
         stele_link_cancel(&repairs->link, &repairs->call);
-        repairs->is_calling = false;
-        finish(repairs);
+        answered(&repairs->call, STELE_CANCELLED, NULL);
     }
     stele_link_drop(&repairs->link);
     stele_timer_cancel(shard->wheel, &repairs->timer);
@@ -502,6 +538,7 @@ void stele_repairs_free(struct stele_shard *shard)
         return;
     stele_timer_cancel(shard->wheel, &repairs->timer);
     stele_link_abandon(&repairs->link);
+    (void)stele_rebuild__end(repairs);
     while (!stele_list_is_empty(&repairs->waiting))
         stele_list_remove(repairs->waiting.next);
     stele_mem_free(mem_of(repairs), repairs->ranges);

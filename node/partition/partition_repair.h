@@ -10,6 +10,9 @@
  * opened again, which checks it and makes anew what is derived from it. It follows on, and is in sync again as any
  * other that has caught up.
  *
+ * Damage below the gaps_below of this log or of the peer is never patched in: the log's prefix is replaced instead
+ * (partition_repair_prefix.c).
+ *
  * Who is asked has the range, or has it not (it is damaged there, or not there), or cannot say. Only when nobody has it
  * is it said that it stays damaged; nothing is cut in any case, and it is tried again: a replica may come back.
  *
@@ -19,7 +22,8 @@
  *     directory, and not what was found before it did. A copy that is being made of a damaged log is given up.
  *  3. A suspended partition is OPENING (node/partition/partition_suspend.c).
  * States: IDLE -> ASKING (chosen) -> IDLE (nobody has it), ASKING -> CLOSING (batches came) -> WRITING -> ASKING ...
- * -> IDLE (the log is opened again); IDLE -> CLOSING -> IDLE to find out how far damage goes that a read met. */
+ * -> IDLE (the log is opened again); IDLE -> CLOSING -> IDLE to find out how far damage goes that a read met.
+ * A prefix: ASKING -> WRITING -> ASKING ... -> CLOSING (it is complete) -> WRITING (the commit) -> IDLE. */
 #ifndef STELE_NODE_PARTITION_REPAIR_H
 #define STELE_NODE_PARTITION_REPAIR_H
 
@@ -31,6 +35,8 @@
 void stele_repair_look(struct stele_partition *partition);
 /** A job of the partition has ended. */
 void stele_repair_job_ended(struct stele_partition *partition);
+/** True while a copy of its prefix is being built: it must not be moved. */
+bool stele_repair_is_rebuilding(const struct stele_partition *partition);
 /** The repair of it that is under way ends: its log is another when it is looked at again. */
 void stele_repair_leave(struct stele_partition *partition);
 /** It goes, or is offline. */

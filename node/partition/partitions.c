@@ -49,6 +49,7 @@ void stele_partitions_init(struct stele_shard *shard)
 void stele_partitions_free(struct stele_node_context *node)
 {
     for (int i = 0; i < node->shard_count; i++) {
+        stele_repairs_free(&node->shards[i]);
         stele_replica_sessions_free(&node->shards[i]);
         stele_partition_forget_all(&node->shards[i]);
         stele_fetch_holds_free(&node->shards[i]);
@@ -59,7 +60,6 @@ void stele_partitions_free(struct stele_node_context *node)
 
 void stele_partitions_deinit(struct stele_shard *shard)
 {
-    stele_repairs_free(shard);
     stele_replica_fetchers_free(shard);
     stele_isr_wishes_free(shard);
 }
