@@ -16,3 +16,23 @@ stele_module(coordinator
         subscriptions.c
         topics.c
     DEPS stele::proto PkgConfig::PCRE2)
+
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
+add_library(stele_group_machine STATIC test/consumer.c test/machine.c)
+target_link_libraries(stele_group_machine PRIVATE stele_flags PUBLIC stele_test_support stele::coordinator)
+
+stele_test(test/test_assignor.c DEPS stele::coordinator)
+stele_test(test/test_membership.c DEPS stele_group_machine)
+stele_test(test/test_records.c DEPS stele_group_machine ARGS ${CMAKE_BINARY_DIR}/samples)
+set_tests_properties(coordinator_records PROPERTIES FIXTURES_REQUIRED samples)
+stele_fuzz(test/fuzz_replay.c DEPS stele_group_machine CORPUS test/corpus/replay)
+
+# These tests have their own copies of the files with guards, which their argument can switch off.
+add_library(stele_group_guards OBJECT members.c offsets.c ownership.c)
+target_compile_definitions(stele_group_guards PUBLIC STELE_MUTATIONS)
+target_link_libraries(stele_group_guards PRIVATE stele_flags stele::proto)
+stele_test(test/test_model.c DEPS stele_group_guards stele_group_machine)
+stele_test(test/test_offsets.c DEPS stele_group_guards stele_group_machine)

@@ -6,6 +6,7 @@ enum {
     OFFSET_VERSION = 4,
     TAG_TOPIC_ID = 0,
     TAG_TOPICS_HASH = 0,
+    TAG_CLASSIC_MEMBER = 0,
     TAG_TOPICS_VERSION = 10000,
     TAG_TIME,
     TAG_CAUSE,
@@ -15,12 +16,13 @@ enum {
     TAG_TIME_UNTRUSTED,
 };
 
-/** A tagged field that a struct may have. Exactly one pointer is set. Zero and NULL values are not written. */
+/** A tagged field that a struct may have. It is of exactly one kind. Zero and NULL values are not written. */
 struct tag {
     uint32_t number;
     int64_t *integer;
     const char **text;
     struct stele_uuid *uuid;
+    bool is_null_struct; /* only for writing */
 };
 
 static bool has_member_key(enum stele_group_record_type type)
@@ -51,6 +53,8 @@ static void write_string(struct stele_writer *writer, const char *text)
 
 static bool is_tag_set(const struct tag *tag)
 {
+    if (tag->is_null_struct)
+        return true;
     if (tag->integer != NULL)
         return *tag->integer != 0;
     return tag->text != NULL ? *tag->text != NULL : !stele_uuid_is_zero(tag->uuid);
@@ -67,7 +71,10 @@ static void write_tags(struct stele_writer *writer, const struct tag *tags, size
         if (!is_tag_set(tag))
             continue;
         write_uvarint(writer, tag->number);
-        if (tag->integer != NULL) {
+        if (tag->is_null_struct) {
+            write_uvarint(writer, 1);
+            write_uvarint(writer, 0);
+        } else if (tag->integer != NULL) {
             write_uvarint(writer, sizeof *tag->integer);
             stele_write_i64(writer, *tag->integer);
         } else if (tag->text != NULL) {
@@ -127,6 +134,9 @@ static void write_epoch(struct stele_writer *writer, struct stele_epoch_value va
 static void write_member(struct stele_writer *writer, const struct stele_member_value *value)
 {
     int64_t session_timeout_ms = value->session_timeout_ms;
+    /* Kafka takes a member without the first tag for one of the classic protocol. */
+    const struct tag tags[] = {{TAG_CLASSIC_MEMBER, .is_null_struct = true},
+                               {TAG_SESSION_TIMEOUT, .integer = &session_timeout_ms}};
     write_string(writer, value->instance_id);
     write_string(writer, value->rack);
     write_string(writer, value->client_id);
@@ -137,7 +147,7 @@ static void write_member(struct stele_writer *writer, const struct stele_member_
     write_string(writer, value->pattern);
     stele_write_i32(writer, value->rebalance_timeout_ms);
     write_string(writer, value->assignor);
-    write_tags(writer, &(struct tag){TAG_SESSION_TIMEOUT, .integer = &session_timeout_ms}, 1);
+    write_tags(writer, tags, STELE_ARRAY_LEN(tags));
 }
 
 size_t stele_group_record_write(const struct stele_group_record *record, struct stele_writer *writer)

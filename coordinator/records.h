@@ -9,7 +9,7 @@
  *                                tag 0: topic id. Written as type 1, version 4.
  *   3   group                    group epoch i32; tag 0: hash of the subscribed topics i64
  *   5   group, member            instance id?, rack?, client id, client host, [topic], pattern?,
- *                                rebalance timeout i32, assignor?
+ *                                rebalance timeout i32, assignor?; tag 0: classic protocol metadata, always null
  *   6   group                    assignment epoch i32
  *   7   group, member            target: [topic id, [partition i32]]
  *   8   group, member            epoch i32, previous epoch i32, state i8, assigned and revoking as in type 7

@@ -1,0 +1,38 @@
+/* Any bytes as a log: each record is a key length u8, a value length u8 (0: a tombstone), the key and the value. A log
+ * is refused as corrupt, or loads into a machine that works and whose own log loads again with the same counts. */
+#include "base/check.h"
+#include "base/cursor.h"
+#include "coordinator/test/consumer.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count);
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
+{
+    struct machine *machine = machine_new();
+    machine_set_topic(machine, "t", 4);
+    struct stele_reader reader = stele_reader_of(bytes, count);
+    while (stele_reader_left(&reader) > 0) {
+        size_t key_bytes = stele_read_u8(&reader), value_bytes = stele_read_u8(&reader);
+        const uint8_t *key = stele_read_bytes(&reader, key_bytes), *value = stele_read_bytes(&reader, value_bytes);
+        if (reader.failed)
+            break;
+        machine_append(machine, key, key_bytes, value_bytes == 0 ? NULL : value, value_bytes);
+    }
+    enum stele_err err = machine_load(machine);
+    STELE_ASSERT(err == STELE_OK || err == STELE_CORRUPT);
+    if (err == STELE_OK) {
+        struct stele_group_heartbeat_response response;
+        struct consumer consumer = consumer_of("a", "t");
+        STELE_ASSERT(consumer_send(machine, &consumer, NULL, &response) == STELE_OK);
+        machine_advance(machine, 0);
+        (void)machine_describe(machine, "g");
+        machine_advance(machine, SESSION_MS);
+        struct stele_groups_counts before = stele_groups_count(machine->groups);
+        STELE_ASSERT(machine_load(machine) == STELE_OK);
+        struct stele_groups_counts after = stele_groups_count(machine->groups);
+        STELE_ASSERT(before.groups == after.groups && before.members == after.members &&
+                     before.offsets == after.offsets);
+    }
+    machine_free(machine);
+    return 0;
+}

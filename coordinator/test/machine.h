@@ -1,0 +1,76 @@
+/* A group machine with its log, topics and clocks, for tests. */
+#ifndef STELE_COORDINATOR_TEST_MACHINE_H
+#define STELE_COORDINATOR_TEST_MACHINE_H
+
+#include "base/test/support.h"
+#include "coordinator/groups.h"
+
+enum { MACHINE_TOPICS_MAX = 256, SESSION_MS = 9000, GRACE_MS = 1000, REVOKE_MS = 5000 };
+enum { RETENTION_MS = 600000, CHECK_MS = 60000 };
+
+struct stored_record {
+    uint8_t *key, *value; /* one block; `value` is NULL for a tombstone */
+    size_t key_bytes, value_bytes;
+    int64_t timestamp_ms;
+};
+
+struct test_waiter {
+    struct stele_group_waiter waiter;
+    int wakes;
+};
+
+struct machine {
+    struct stele_test_mem memory;
+    struct stele_groups_config config; /* takes effect at the next load */
+    struct stele_groups *groups;
+    struct stele_arena arena; /* of the latest step */
+    struct stele_group_step step;
+    int64_t now_ms, wall_ms;
+    bool is_wall_trusted;
+
+    struct stele_metadata_topic topics[MACHINE_TOPICS_MAX];
+    char names[MACHINE_TOPICS_MAX][64];
+    size_t topic_count;
+    int64_t version;
+
+    struct stored_record *log;
+    size_t log_count, log_capacity;
+    int64_t end_offset;
+    enum stele_err emit_error;
+    void (*rebalanced)(struct machine *machine, const struct stele_group_rebalance *rebalance);
+};
+
+/** Starts with a loaded, empty machine. */
+struct machine *machine_new(void);
+/** Fails the test if memory has leaked. */
+void machine_free(struct machine *machine);
+int machine_setup(void **state);
+int machine_teardown(void **state);
+
+/** Creates the topic with a new id, or changes its partition count. */
+struct stele_metadata_topic *machine_set_topic(struct machine *machine, const char *name, size_t partitions);
+void machine_delete_topic(struct machine *machine, const char *name);
+
+/** Prepares the next step. The previous response becomes invalid. */
+struct stele_group_step *machine_step(struct machine *machine);
+/** Moves both clocks, and ticks at every deadline on the way and at the end. */
+void machine_advance(struct machine *machine, int64_t ms);
+
+void machine_append(struct machine *machine, const uint8_t *key, size_t key_bytes, const uint8_t *value,
+                    size_t value_bytes);
+/** Removes overwritten records, and tombstones with no earlier record of their key. With `prng`, only some. */
+void machine_compact(struct machine *machine, struct stele_prng *prng);
+/** Replaces the machine by one loaded from the log. */
+enum stele_err machine_load(struct machine *machine);
+/** Everything that is stored about all groups, as text. The caller frees it. */
+char *machine_dump(struct machine *machine);
+/** Compacts and loads, and requires the same state as before. */
+void machine_reload(struct machine *machine, struct stele_prng *prng);
+
+struct stele_describe_group_response machine_describe(struct machine *machine, const char *group_id);
+struct stele_offset_commit_response machine_commit(struct machine *machine, const char *group_id, const char *member_id,
+                                                   int32_t epoch, struct stele_commit_partition partition);
+/** -1: none. */
+int64_t machine_offset(struct machine *machine, const char *group_id, const char *topic, int32_t partition);
+
+#endif

@@ -1,0 +1,400 @@
+/* Seeded runs of one group: consumers start, stop, crash, stall and commit, messages are lost and delayed, topics
+ * change, and the coordinator reloads from a compacted log. With an argument, that guard is off. */
+#include "base/guard.h"
+#include "coordinator/test/consumer.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+int stele_mutation;
+
+enum { SEEDS = 200, STEPS = 600, CLIENTS = 5, DELAYED = 4, TOPICS = 3, PARTITIONS = 8 };
+
+static const char *const topic_names[TOPICS] = {"t0", "t1", "t2"};
+static const char *const instance_ids[CLIENTS] = {"s0", "s1"};
+
+struct client {
+    struct consumer consumer;
+    bool is_running;
+    bool is_removed; /* by the coordinator, and the client may not know */
+};
+
+/** A request that is in the network. Its response will not arrive. */
+struct request {
+    struct consumer sender;
+    bool is_used, is_commit;
+    struct stele_set_item item;
+    int64_t sent_at;
+};
+
+struct world {
+    struct machine *machine;
+    struct stele_prng prng;
+    struct client clients[CLIENTS];
+    struct request delayed[DELAYED];
+    int64_t sequence;
+    int32_t group_epoch;
+    struct {
+        char id[32];
+        int64_t taken_at, offset;
+    } partitions[TOPICS][PARTITIONS]; /* of the current topics: the latest owner, and the committed offset */
+};
+
+static struct world world;
+static uint64_t seed;
+
+static size_t pick(size_t count)
+{
+    return stele_prng_below(&world.prng, count);
+}
+
+/** TOPICS: it was deleted. */
+static size_t topic_of(const struct stele_set_item *item)
+{
+    for (size_t i = 0; i < world.machine->topic_count; i++)
+        if (stele_uuid_equal(&world.machine->topics[i].topic_id, &item->topic_id))
+            return (size_t)(world.machine->names[i][1] - '0');
+    return TOPICS;
+}
+
+static void on_rebalanced(struct machine *machine, const struct stele_group_rebalance *rebalance)
+{
+    (void)machine;
+    assert_int_equal(rebalance->group_epoch, ++world.group_epoch);
+    if (strstr(rebalance->cause, "expired") == NULL && strstr(rebalance->cause, "closed") == NULL)
+        return;
+    for (size_t i = 0; i < CLIENTS; i++)
+        world.clients[i].is_removed |= strcmp(world.clients[i].consumer.id, rebalance->detail) == 0;
+}
+
+static void choose_subscription(struct consumer *consumer)
+{
+    consumer->topic_count = 0;
+    for (size_t t = 0; t < TOPICS; t++)
+        if (pick(3) > 0)
+            consumer->topics[consumer->topic_count++] = topic_names[t];
+    consumer->pattern = pick(4) == 0 ? "t[12]" : NULL;
+    consumer->assignor = pick(3) == 0 ? "range" : "uniform";
+    consumer->is_full = true;
+}
+
+static void reconnect(struct consumer *consumer)
+{
+    if (pick(2) == 0)
+        stele_groups_disconnected(world.machine->groups, consumer->connection_id, world.machine->now_ms);
+    consumer->connection_id = ++world.sequence;
+    consumer->is_full = true;
+}
+
+static void start(struct client *client)
+{
+    char id[32];
+    snprintf(id, sizeof id, "m%" PRId64, ++world.sequence);
+    *client = (struct client){.consumer = consumer_of(id, NULL), .is_running = true};
+    client->consumer.instance_id = instance_ids[client - world.clients];
+    client->consumer.connection_id = world.sequence;
+    choose_subscription(&client->consumer);
+}
+
+static void apply(struct client *client)
+{
+    struct consumer *consumer = &client->consumer;
+    consumer_apply(consumer);
+    for (size_t i = 0; i < consumer->owned_count && !client->is_removed; i++) {
+        const struct stele_set_item *item = &consumer->owned[i];
+        for (struct client *other = world.clients; other < world.clients + CLIENTS; other++) {
+            struct stele_partition_set owned = {other->consumer.owned, other->consumer.owned_count};
+            if (other != client && other->is_running && !other->is_removed && stele_partition_set_has(&owned, item))
+                fail_msg("G3: %s and %s own the same partition", consumer->id, other->consumer.id);
+        }
+        size_t t = topic_of(item);
+        if (t < TOPICS && strcmp(world.partitions[t][item->partition].id, consumer->id) != 0) {
+            memcpy(world.partitions[t][item->partition].id, consumer->id, sizeof consumer->id);
+            world.partitions[t][item->partition].taken_at = ++world.sequence;
+        }
+    }
+}
+
+static void heartbeat(struct client *client, bool is_response_lost)
+{
+    struct consumer *consumer = &client->consumer;
+    struct stele_group_heartbeat_response response;
+    assert_ok(consumer_send(world.machine, consumer, NULL, &response));
+    if (is_response_lost) {
+        reconnect(consumer);
+    } else if (response.err == STELE_OK) {
+        assert_in_range(response.member_epoch, stele_max_i64(consumer->epoch, 1), world.group_epoch);
+        client->is_removed &= consumer->epoch != STELE_EPOCH_JOIN;
+        assert_false(client->is_removed);
+        consumer_receive(consumer, &response);
+    } else if (response.err == STELE_UNKNOWN_MEMBER_ID || response.err == STELE_FENCED_MEMBER_EPOCH) {
+        consumer->epoch = STELE_EPOCH_JOIN;
+        consumer->owned_count = consumer->assigned_count = 0;
+    } else {
+        assert_true(response.err == STELE_UNRELEASED_INSTANCE_ID || response.err == STELE_FENCED_INSTANCE_ID);
+        client->is_running = false;
+    }
+}
+
+static void deliver(struct request *request)
+{
+    request->is_used = false;
+    if (!request->is_commit) {
+        struct stele_group_heartbeat_response response;
+        assert_ok(consumer_send(world.machine, &request->sender, NULL, &response));
+        /* A delayed join of a static member can replace its successor. */
+        for (struct client *client = world.clients; client < world.clients + CLIENTS; client++)
+            client->is_removed |= response.err == STELE_OK && request->sender.instance_id != NULL &&
+                                  client->consumer.instance_id == request->sender.instance_id &&
+                                  strcmp(client->consumer.id, request->sender.id) != 0;
+        return;
+    }
+    size_t t = topic_of(&request->item);
+    if (t == TOPICS)
+        return;
+    int32_t p = request->item.partition;
+    struct stele_offset_commit_response response = machine_commit(
+        world.machine, "g", request->sender.id, request->sender.epoch,
+        (struct stele_commit_partition){topic_names[t], request->item.topic_id, p, request->sent_at, -1, "m"});
+    if (response.err != STELE_OK)
+        return;
+    assert_ok(response.results[0].err);
+    assert_int_equal(world.machine->step.wait_offset, world.machine->end_offset);
+    if (strcmp(world.partitions[t][p].id, request->sender.id) != 0)
+        fail_msg("G2: %s commits to %s-%d, which %s has taken", request->sender.id, topic_names[t], p,
+                 world.partitions[t][p].id);
+    world.partitions[t][p].offset = request->sent_at;
+}
+
+static void send_request(struct client *client, bool is_commit, bool is_delayed)
+{
+    struct request request = {client->consumer, true, is_commit, .sent_at = ++world.sequence};
+    if (is_commit && client->consumer.owned_count == 0)
+        return;
+    if (is_commit)
+        request.item = client->consumer.owned[pick(client->consumer.owned_count)];
+    if (!is_delayed) {
+        deliver(&request);
+        return;
+    }
+    world.delayed[pick(DELAYED)] = request;
+    reconnect(&client->consumer);
+}
+
+static void stop(struct client *client)
+{
+    client->is_running = false;
+    if (pick(2) == 0) {
+        reconnect(&client->consumer);
+        return;
+    }
+    client->consumer.epoch = client->consumer.instance_id != NULL ? STELE_EPOCH_STATIC_LEAVE : STELE_EPOCH_LEAVE;
+    consumer_heartbeat(world.machine, &client->consumer);
+}
+
+static void change_topic(size_t t)
+{
+    struct machine *machine = world.machine;
+    const struct stele_metadata_topic *topic = machine_step(machine)->topics.find(machine, topic_names[t]);
+    size_t count = topic != NULL ? topic->partition_count : 0;
+    if (count > 0 && pick(3) == 0) {
+        machine_delete_topic(machine, topic_names[t]);
+        memset(world.partitions[t], 0, sizeof world.partitions[t]);
+    } else {
+        machine_set_topic(machine, topic_names[t], stele_min_size(count + 1 + pick(4), PARTITIONS));
+    }
+}
+
+static void reload(void)
+{
+    machine_reload(world.machine, &world.prng);
+    for (size_t i = 0; i < CLIENTS; i++)
+        reconnect(&world.clients[i].consumer);
+    for (size_t t = 0; t < TOPICS; t++)
+        for (int32_t p = 0; p < PARTITIONS; p++)
+            assert_int_equal(machine_offset(world.machine, "g", topic_names[t], p),
+                             world.partitions[t][p].offset > 0 ? world.partitions[t][p].offset : -1);
+}
+
+static void act(void)
+{
+    struct client *client = &world.clients[pick(CLIENTS)];
+    struct request *delayed = &world.delayed[pick(DELAYED)];
+    size_t action = pick(100);
+    if (action < 10)
+        machine_advance(world.machine, (int64_t)pick(pick(8) == 0 ? SESSION_MS : 200));
+    else if (action < 12)
+        change_topic(pick(TOPICS));
+    else if (action < 13)
+        reload();
+    else if (action < 19 && delayed->is_used)
+        deliver(delayed);
+    else if (!client->is_running)
+        start(client);
+    else if (action < 55)
+        heartbeat(client, pick(8) == 0);
+    else if (action < 80)
+        apply(client);
+    else if (action < 92)
+        send_request(client, true, pick(3) == 0);
+    else if (action < 96)
+        send_request(client, false, true);
+    else if (action < 98)
+        choose_subscription(&client->consumer);
+    else
+        stop(client);
+}
+
+static bool is_subscribed(const struct consumer *consumer, const char *topic)
+{
+    for (size_t i = 0; i < consumer->topic_count; i++)
+        if (strcmp(consumer->topics[i], topic) == 0)
+            return true;
+    return consumer->pattern != NULL && topic[1] != '0';
+}
+
+static void heal(void)
+{
+    struct machine *machine = world.machine;
+    for (int round = 0; round < 2 * SESSION_MS / 500 + 8; round++) {
+        for (struct client *client = world.clients; client < world.clients + CLIENTS; client++) {
+            if (!client->is_running)
+                start(client);
+            client->consumer.is_full |= round == 0;
+            heartbeat(client, false);
+            apply(client);
+        }
+        machine_advance(machine, 500);
+    }
+    assert_int_equal(machine_describe(machine, "g").state, STELE_GROUP_STABLE);
+    assert_int_equal(stele_groups_count(machine->groups).members, CLIENTS);
+    for (size_t t = 0; t < machine->topic_count; t++) {
+        size_t owned = 0;
+        bool is_wanted = false;
+        for (const struct client *client = world.clients; client < world.clients + CLIENTS; client++) {
+            bool wants = is_subscribed(&client->consumer, machine->names[t]);
+            is_wanted |= wants;
+            for (size_t i = 0; i < client->consumer.owned_count; i++) {
+                bool is_of_topic = stele_uuid_equal(&client->consumer.owned[i].topic_id, &machine->topics[t].topic_id);
+                assert_true(wants || !is_of_topic);
+                owned += is_of_topic;
+            }
+        }
+        assert_int_equal(owned, is_wanted ? machine->topics[t].partition_count : 0);
+    }
+    reload();
+}
+
+static void test_seeds(void **state)
+{
+    (void)state;
+    for (seed = 1; seed <= SEEDS; seed++) {
+        world = (struct world){.machine = machine_new()};
+        stele_prng_init(&world.prng, seed, 0);
+        world.machine->rebalanced = on_rebalanced;
+        world.machine->config.assignment_interval_ms = (int32_t)pick(2) * 150;
+        world.machine->config.retention_check_ms = RETENTION_MS; /* the group is never deleted */
+        assert_ok(machine_load(world.machine));
+        change_topic(0);
+        change_topic(1);
+        for (int step = 0; step < STEPS; step++)
+            act();
+        heal();
+        machine_free(world.machine);
+    }
+}
+
+/** Runs one step of a fixed script. */
+static enum stele_err run_script_step(struct machine *machine, struct consumer *consumers, int number)
+{
+    struct consumer *consumer = &consumers[number % 3];
+    if (number == 12)
+        machine_set_topic(machine, "t2", 40);
+    if (number == 15) {
+        stele_groups_disconnected(machine->groups, consumer->connection_id, machine->now_ms);
+        snprintf(consumer->id, sizeof consumer->id, "restarted");
+        consumer->epoch = 0;
+        consumer->owned_count = 0;
+    }
+    if (number < 21) {
+        struct stele_group_heartbeat_response response;
+        enum stele_err err = consumer_send(machine, consumer, NULL, &response);
+        if (err == STELE_OK) {
+            assert_ok(response.err);
+            consumer_receive(consumer, &response);
+            consumer_apply(consumer);
+        }
+        return err;
+    }
+    struct stele_group_step *step = machine_step(machine);
+    char metadata[2000] = {0};
+    struct stele_commit_partition commit = {.topic = "t0", .metadata = memset(metadata, 'm', sizeof metadata - 1)};
+    struct stele_offset_commit_response committed;
+    struct stele_describe_group_response described;
+    struct stele_offset_fetch_response fetched;
+    struct stele_offset_delete_response deleted;
+    struct stele_list_groups_response listed;
+    switch (number) {
+    case 21:
+        return stele_groups_commit(machine->groups, step,
+                                   &(struct stele_offset_commit_request){"h", "", -1, NULL, &commit, 1}, &committed);
+    case 22:
+        return stele_groups_describe(machine->groups, step, &(struct stele_describe_group_request){.group_id = "g"},
+                                     &described);
+    case 23:
+        return stele_groups_fetch_offsets(
+            machine->groups, step, &(struct stele_offset_fetch_request){"h", "", -1, .all_partitions = true}, &fetched);
+    case 24:
+        return stele_groups_list(machine->groups, step, &listed);
+    case 25:
+        return machine_load(machine);
+    case 26:
+        return stele_groups_delete_offsets(
+            machine->groups, step,
+            &(struct stele_offset_delete_request){"g", &(struct stele_group_partition){"t0", 0}, 1}, &deleted);
+    default:
+        step->now_ms = machine->now_ms += SESSION_MS;
+        return stele_groups_tick(machine->groups, step);
+    }
+}
+
+static void test_every_allocation_can_fail(void **state)
+{
+    (void)state;
+    bool has_failed = true;
+    for (int64_t at = 1; has_failed; at += stele_test_stride(1)) {
+        struct machine *machine = machine_new();
+        struct consumer consumers[] = {consumer_of("a", "t0"), consumer_of("b", "t1"), consumer_of("c", NULL)};
+        consumers[0].instance_id = "static";
+        consumers[2].pattern = "t[0-9]";
+        machine_set_topic(machine, "t0", 4);
+        machine_set_topic(machine, "t1", 3);
+        stele_test_mem_fail(&machine->memory, at, false);
+        enum stele_err err = STELE_OK;
+        for (int number = 0; number < 28 && err == STELE_OK; number++) {
+            size_t log_count = machine->log_count;
+            err = run_script_step(machine, consumers, number);
+            while (err != STELE_OK && machine->log_count > log_count) /* a failed step's records are not appended */
+                free(machine->log[--machine->log_count].key);
+        }
+        has_failed = machine->memory.has_failed;
+        assert_int_equal(err, has_failed ? STELE_NO_MEMORY : STELE_OK);
+        stele_test_mem_fail(&machine->memory, 0, false);
+        int64_t end_offset = machine->end_offset;
+        assert_ok(machine_load(machine));
+        assert_int_equal(machine->end_offset, end_offset);
+        machine_free(machine);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_seeds), cmocka_unit_test(test_every_allocation_can_fail)};
+    int failures = cmocka_run_group_tests_name("model", tests, NULL, NULL);
+    if (seed <= SEEDS)
+        printf("seed %" PRIu64 " failed\n", seed);
+    return failures;
+}

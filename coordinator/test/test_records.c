@@ -1,0 +1,158 @@
+/* The record layouts, against a partition of __consumer_offsets that Kafka 4.4 wrote. The argument is the directory
+ * with the unpacked samples. */
+#include "coordinator/records.h"
+#include "coordinator/test/machine.h"
+#include "proto/record_batch.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static const char *samples;
+
+static void append_sample(struct machine *machine, int64_t end_offset)
+{
+    uint8_t bytes[8192];
+    char path[4096];
+    snprintf(path, sizeof path, "%s/clean/__consumer_offsets-0/00000000000000000000.log", samples);
+    FILE *file = fopen(path, "rb");
+    assert_non_null(file);
+    size_t count = fread(bytes, 1, sizeof bytes, file);
+    fclose(file);
+    for (size_t at = 0, size; at < count; at += size) {
+        struct stele_record_walker walker;
+        struct stele_record record;
+        size = (size_t)stele_batch_size(bytes + at);
+        assert_ok(stele_record_walker_init(&walker, &machine->memory.mem, bytes + at, size, sizeof bytes));
+        while (stele_record_next(&walker, &record) == STELE_OK) {
+            machine->wall_ms = record.timestamp;
+            if ((walker.header.attributes & STELE_BATCH_CONTROL) == 0 && record.offset < end_offset)
+                machine_append(machine, record.key, (size_t)record.key_bytes, record.value, (size_t)record.value_bytes);
+        }
+        stele_record_walker_deinit(&walker);
+    }
+    static const char *const topics[][2] = {{"txn", "PL1A4DUNQpSgtJEM3Q6W0Q"},
+                                            {"codec.lz4", "_cdYlv4ySwifzAnKFDL5kw"},
+                                            {"codec.none", "dpWAZQAYTlSx5oSAUYocdQ"},
+                                            {"codec.zstd", "cOc8qyvmTXqT7T1boNrcAA"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(topics); i++)
+        assert_ok(stele_uuid_parse(topics[i][1], 22, &machine_set_topic(machine, topics[i][0], 1)->topic_id));
+}
+
+static void test_kafkas_log_loads(void **state)
+{
+    struct machine *machine = *state;
+    append_sample(machine, INT64_MAX);
+    assert_ok(machine_load(machine));
+    machine_advance(machine, 0);
+    assert_int_equal(stele_groups_count(machine->groups).offsets, 5);
+    assert_int_equal(machine_offset(machine, "group-txn", "txn", 0), 7);
+    assert_int_equal(machine_offset(machine, "group-classic", "codec.none", 0), 150);
+    assert_int_equal(machine_offset(machine, "group-consumer", "codec.lz4", 0), 200);
+    assert_int_equal(machine_offset(machine, "group-manual", "codec.zstd", 0), -1);
+    struct stele_describe_group_response group = machine_describe(machine, "group-consumer");
+    assert_int_equal(group.state, STELE_GROUP_EMPTY);
+    assert_int_equal(group.group_epoch, 3);
+    assert_int_equal(group.rebalances[1].time_ms, 1796007327965);
+    machine_reload(machine, NULL);
+}
+
+static void test_kafkas_member_loads(void **state)
+{
+    struct machine *machine = *state;
+    append_sample(machine, 15);
+    assert_ok(machine_load(machine));
+    struct stele_describe_group_response group = machine_describe(machine, "group-consumer");
+    assert_int_equal(group.state, STELE_GROUP_STABLE);
+    assert_int_equal(group.member_count, 1);
+    assert_string_equal(group.members[0].client_id, "consumer-group-consumer-2");
+    assert_int_equal(group.members[0].member_epoch, 2);
+    assert_int_equal(group.members[0].assignment_count, 2);
+    assert_string_equal(group.members[0].assignment[0].topic, "codec.none");
+    assert_string_equal(group.offsets[1].metadata, "half way");
+    assert_int_equal(group.offsets[1].leader_epoch, 0);
+    assert_int_equal(group.offsets[1].commit_time_ms, 1796007327960);
+}
+
+static void test_we_write_kafkas_bytes(void **state)
+{
+    struct machine *machine = *state;
+    size_t same_values = 0;
+    append_sample(machine, INT64_MAX);
+    for (size_t i = 0; i < machine->log_count; i++) {
+        const struct stored_record *stored = &machine->log[i];
+        struct stele_group_record record;
+        uint8_t bytes[1024];
+        struct stele_writer writer = stele_writer_of(bytes, sizeof bytes);
+        assert_ok(stele_group_record_read(&machine->arena, stored->key, stored->key_bytes, stored->value,
+                                          stored->value_bytes, &record));
+        if (record.type == STELE_GROUP_RECORD_UNKNOWN)
+            continue;
+        assert_int_equal(stele_group_record_write(&record, &writer), stored->key_bytes);
+        assert_memory_equal(bytes, stored->key, stored->key_bytes);
+        same_values += stele_writer_pos(&writer) == stored->key_bytes + stored->value_bytes &&
+                       memcmp(bytes, stored->key, stele_writer_pos(&writer)) == 0;
+        for (size_t cut = 0; cut < stored->value_bytes; cut++)
+            assert_int_equal(
+                stele_group_record_read(&machine->arena, stored->key, stored->key_bytes, stored->value, cut, &record),
+                STELE_CORRUPT);
+    }
+    /* Of 23. Offsets 11 and 12 have optional tags that we do not write, and 10 has its topics in another order. */
+    assert_int_equal(same_values, 20);
+}
+
+static enum stele_err read_hex(struct machine *machine, const char *key_hex, const char *value_hex,
+                               struct stele_group_record *out_record)
+{
+    uint8_t key[64], value[64];
+    size_t key_bytes = stele_test_hex(key_hex, key, sizeof key);
+    size_t value_bytes = stele_test_hex(value_hex, value, sizeof value);
+    return stele_group_record_read(&machine->arena, key, key_bytes, value, value_bytes, out_record);
+}
+
+#define OFFSET_KEY "00016700017400000002"
+#define OFFSET "0000000000000007"
+#define TIME "0000000000000009"
+
+static void test_every_version_of_an_offset_is_read(void **state)
+{
+    static const char *const values[] = {
+        "0000" OFFSET "00016d" TIME,
+        "0001" OFFSET "00016d" TIME TIME,
+        "0002" OFFSET "00016d" TIME,
+        "0003" OFFSET "0000000500016d" TIME,
+        "0004" OFFSET "00000005026d" TIME "010702abcd", /* with an unknown tag */
+    };
+    struct stele_group_record record;
+    for (size_t version = 0; version < STELE_ARRAY_LEN(values); version++) {
+        assert_ok(read_hex(*state, version == 0 ? "0000" OFFSET_KEY : "0001" OFFSET_KEY, values[version], &record));
+        assert_int_equal(record.type, STELE_GROUP_RECORD_OFFSET);
+        assert_string_equal(record.topic, "t");
+        assert_int_equal(record.partition, 2);
+        assert_int_equal(record.offset.offset, 7);
+        assert_int_equal(record.offset.leader_epoch, version >= 3 ? 5 : -1);
+        assert_string_equal(record.offset.metadata, "m");
+        assert_int_equal(record.offset.commit_time_ms, 9);
+    }
+    assert_int_equal(read_hex(*state, "0001" OFFSET_KEY, "0005" OFFSET "00000005026d" TIME "00", &record),
+                     STELE_CORRUPT);
+    assert_int_equal(read_hex(*state, "0001" OFFSET_KEY "00", values[0], &record), STELE_CORRUPT);
+    assert_ok(read_hex(*state, "0063ff", "ff", &record));
+    assert_int_equal(record.type, STELE_GROUP_RECORD_UNKNOWN);
+}
+
+int main(int argc, char **argv)
+{
+    if (argc != 2) {
+        fprintf(stderr, "usage: %s SAMPLES_DIRECTORY\n", argv[0]);
+        return 2;
+    }
+    samples = argv[1];
+#define TEST(name) cmocka_unit_test_setup_teardown(name, machine_setup, machine_teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(test_kafkas_log_loads),
+        TEST(test_kafkas_member_loads),
+        TEST(test_we_write_kafkas_bytes),
+        TEST(test_every_version_of_an_offset_is_read),
+    };
+    return cmocka_run_group_tests_name("records", tests, NULL, NULL);
+}
