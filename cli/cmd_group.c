@@ -26,12 +26,22 @@ static void view_list(const struct stele_cli *cli, const cJSON *root)
     stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "groups"), columns, cli->is_exact);
 }
 
+/* In any case, because the output has "Stable" and Kafka's tool takes "stable". */
+static bool is_state(const char *text)
+{
+    return strcasecmp(text, "empty") == 0 || strcasecmp(text, "assigning") == 0 ||
+           strcasecmp(text, "reconciling") == 0 || strcasecmp(text, "stable") == 0;
+}
+
 static int run_list(const struct stele_cli *cli, void *line)
 {
     const struct group_line *options = line;
     struct stele_group_listings *groups = NULL;
     struct stele_document document;
     int status = STELE_CLI_DONE;
+    if (options->state != NULL && !is_state(options->state))
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "--state %s: want empty, assigning, reconciling or stable",
+                              options->state);
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
@@ -51,13 +61,13 @@ static int run_list(const struct stele_cli *cli, void *line)
     }
     stele_group_listings_free(groups);
     stele_client_free(client);
-    return stele_document_show(&document, cli, stele_cli_report_group(cli, &result), view_list);
+    return stele_document_show(&document, cli, stele_cli_report_coded(cli, &result), view_list);
 }
 
 static const struct stele_cli_option list_options[] = {
     {.name = "--state",
      .value = "empty|assigning|reconciling|stable",
-     .kind = STELE_CLI_CHOICE,
+     .kind = STELE_CLI_TEXT,
      .at = offsetof(struct group_line, state),
      .help = "only the groups in this state"},
     {.name = NULL},
@@ -81,7 +91,7 @@ static void view_history(const struct stele_cli *cli, const cJSON *root)
     static const struct stele_view_column columns[] = {{"time", "TIME", STELE_VIEW_TIME},
                                                        {"group_epoch", "EPOCH", STELE_VIEW_COUNT},
                                                        {"members", "MEMBERS", STELE_VIEW_COUNT},
-                                                       {"duration_ms", "DURATION", STELE_VIEW_SPAN_MS},
+                                                       {"duration_ms", "DURATION MS", STELE_VIEW_COUNT},
                                                        {"cause", "CAUSE", STELE_VIEW_TEXT},
                                                        {"detail", "DETAIL", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
@@ -113,7 +123,7 @@ static int run_history(const struct stele_cli *cli, void *line)
     }
     stele_group_description_free(group);
     stele_client_free(client);
-    return stele_document_show(&document, cli, stele_cli_report_group(cli, &result), view_history);
+    return stele_document_show(&document, cli, stele_cli_report_coded(cli, &result), view_history);
 }
 
 const struct stele_cli_command stele_cmd_group_history = {
@@ -123,7 +133,7 @@ const struct stele_cli_command stele_cmd_group_history = {
     .words_max = 1,
     .summary = "show the recent rebalances of a consumer group, with their causes",
     .details = "The oldest comes first. EPOCH and MEMBERS are the group epoch and the number of members afterwards. "
-               "DURATION is the time until the group was stable or empty again.",
+               "DURATION MS is the time until the group was stable or empty again.",
     .line_bytes = sizeof(struct group_line),
     .run = run_history,
 };
@@ -134,10 +144,11 @@ static struct stele_result delete_offsets(struct stele_client *client, const cha
                                           const struct stele_cli_partition *which)
 {
     struct stele_partition_results *outcomes = NULL;
-    int32_t count = 1;
+    struct stele_places_topic topic = {.partitions = 1};
     struct stele_result result = {.code = 0};
     if (which->partition < 0)
-        result = stele_places_partitions(client, which->topic, &count);
+        result = stele_places_topic(client, which->topic, &topic);
+    int32_t count = topic.partitions;
     if (result.code != 0)
         return result;
     struct stele_partition_choice *choices = calloc((size_t)count + 1, sizeof(*choices));
@@ -176,7 +187,7 @@ static int run_delete(const struct stele_cli *cli, void *line)
         stele_document_text(&document, row, "name", group);
         stele_document_flag(&document, row, options->topic == NULL ? "deleted" : "offsets_deleted", result.code == 0);
         if (result.code != 0 && !(options->if_there && result.code == STELE_GROUP_ID_NOT_FOUND))
-            status = stele_cli_report_group(cli, &result);
+            status = stele_cli_report_coded(cli, &result);
     }
     stele_client_free(client);
     (void)stele_document_print(&document, cli, &status);

@@ -214,7 +214,7 @@ static int run(const struct stele_cli *cli, void *line)
         return status;
     if (words->count == 0)
         result = stele_group_list(client, &all);
-    status = stele_cli_report_group(cli, &result);
+    status = stele_cli_report_coded(cli, &result);
     stele_document_init(&document);
     cJSON *list = stele_document_list(&document, document.root, "groups");
     size_t count = all != NULL ? all->group_count : (size_t)words->count;
@@ -225,7 +225,7 @@ static int run(const struct stele_cli *cli, void *line)
         if (result.code == 0)
             add_group(&document, list, group);
         else if (all == NULL || result.code != STELE_GROUP_ID_NOT_FOUND) /* deleted since it was listed */
-            status = stele_cli_report_group(cli, &result);
+            status = stele_cli_report_coded(cli, &result);
         stele_group_description_free(group);
     }
     stele_group_listings_free(all);

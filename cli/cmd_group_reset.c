@@ -7,8 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define NO_SHIFT INT64_MIN
-
 struct change {
     const char *topic;
     int32_t partition;
@@ -19,11 +17,12 @@ struct change {
 struct reset {
     struct stele_cli_words words;
     struct stele_cli_place to;
-    int64_t shift;
+    const char *shift_text;
     bool is_all_topics, is_dry_run, may_create;
 
     const struct stele_cli *cli;
     const char *group_id;
+    int64_t shift;
     struct stele_client *client;
     struct stele_group_description *group; /* NULL: it does not exist */
     struct stele_cli_partition targets[STELE_CLI_LIST_MAX];
@@ -36,14 +35,19 @@ static const struct stele_result no_memory = {.code = STELE_NO_MEMORY, .text = "
 static int check_options(struct reset *reset)
 {
     const struct stele_cli *cli = reset->cli;
-    if (reset->to.is_there == (reset->shift != NO_SHIFT))
+    const char *shift = reset->shift_text;
+    if (reset->to.is_there == (shift != NULL))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "give either --to or --shift-by");
+    if (shift != NULL &&
+        !stele_cli_number(shift + (shift[0] == '+'), shift[0] == '+' ? 0 : INT64_MIN, INT64_MAX, &reset->shift))
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "--shift-by %s: want a whole number", shift);
     if (reset->is_all_topics == (reset->words.count > 1))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "name the topics or partitions, or give --all-topics");
     if (reset->may_create && (reset->is_all_topics || !reset->to.is_there))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "--create needs named topics and --to");
     for (int i = 1; i < reset->words.count; i++) {
-        if (!stele_cli_partition(reset->words.items[i], &reset->targets[i - 1]))
+        if (!stele_cli_partition(reset->words.items[i], &reset->targets[i - 1]) ||
+            strchr(reset->words.items[i], ':') != NULL)
             return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want TOPIC or TOPIC/PARTITION", reset->words.items[i]);
     }
     return STELE_CLI_DONE;
@@ -72,8 +76,9 @@ static struct stele_result add_partitions(struct reset *reset, const char *topic
 /* `partition` -1: all of them. */
 static struct stele_result add_target(struct reset *reset, const char *topic, int32_t partition)
 {
-    int32_t count = 0;
-    struct stele_result result = stele_places_partitions(reset->client, topic, &count);
+    struct stele_places_topic found = {.partitions = 0};
+    struct stele_result result = stele_places_topic(reset->client, topic, &found);
+    int32_t count = found.partitions;
     if (result.code != 0)
         return result;
     if (partition < count)
@@ -210,7 +215,7 @@ static int commit(struct reset *reset)
                        "group '%.300s' has active members; stop them first, and let the sessions of static members "
                        "expire",
                        reset->group_id);
-    int status = stele_cli_report_group(reset->cli, &result);
+    int status = stele_cli_report_coded(reset->cli, &result);
     for (size_t i = 0; result.code == 0 && i < outcomes->outcome_count; i++) {
         const struct stele_partition_result *outcome = outcomes->outcomes[i];
         if (outcome->code != 0)
@@ -262,7 +267,7 @@ static int reset_offsets(struct reset *reset)
 {
     struct stele_result result = plan(reset);
     if (result.code != 0)
-        return stele_cli_report_group(reset->cli, &result);
+        return stele_cli_report_coded(reset->cli, &result);
     if (reset->count == 0)
         return stele_cli_fail(reset->cli, STELE_CLI_MISSING, "group '%s' has no committed offsets; name a topic",
                               reset->group_id);
@@ -292,8 +297,6 @@ static int run(const struct stele_cli *cli, void *line)
     return status;
 }
 
-static const struct reset initial = {.shift = NO_SHIFT};
-
 static const struct stele_cli_option options[] = {
     {.name = "--to",
      .value = "PLACE",
@@ -302,10 +305,8 @@ static const struct stele_cli_option options[] = {
      .help = "earliest, latest, an offset, or the first record at or after a time"},
     {.name = "--shift-by",
      .value = "N",
-     .kind = STELE_CLI_NUMBER,
-     .at = offsetof(struct reset, shift),
-     .min = -INT64_MAX,
-     .max = INT64_MAX,
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct reset, shift_text),
      .help = "add N to each committed offset; a negative N rewinds"},
     {.name = "--all-topics",
      .kind = STELE_CLI_FLAG,
@@ -334,6 +335,5 @@ const struct stele_cli_command stele_cmd_group_reset_offsets = {
                "PLACE is an offset or a TIME. " STELE_CLI_TIME_HELP,
     .options = options,
     .line_bytes = sizeof(struct reset),
-    .initial = &initial,
     .run = run,
 };

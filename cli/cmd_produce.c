@@ -57,8 +57,12 @@ static void delivered(void *arg, const struct stele_delivery *delivery)
     struct produce *produce = arg;
     if (delivery->result.code != 0) {
         stele_progress_wipe(&produce->progress);
-        if (produce->failed++ == 0)
-            fprintf(stderr, "stele produce: line %llu: %s\n", (unsigned long long)delivery->tag, delivery->result.text);
+        if (produce->failed++ == 0) {
+            struct stele_result result = {.code = delivery->result.code};
+            (void)snprintf(result.text, sizeof(result.text), "line %llu: %.480s", (unsigned long long)delivery->tag,
+                           delivery->result.text);
+            (void)stele_cli_report_coded(produce->cli, &result);
+        }
         if (produce->status == STELE_CLI_DONE)
             produce->status = stele_cli_exit_of(delivery->result.code);
         return;

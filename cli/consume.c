@@ -79,6 +79,6 @@ int stele_consume_end(struct stele_consume *consume, const struct stele_result *
         stele_consume_say(consume, "stopped before --to was reached");
     if (consume->printer.error != 0 || is_early)
         return STELE_CLI_FAILED;
-    return consume->group != NULL ? stele_cli_report_group(consume->cli, result)
+    return consume->group != NULL ? stele_cli_report_coded(consume->cli, result)
                                   : stele_cli_report(consume->cli, result);
 }

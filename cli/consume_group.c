@@ -44,6 +44,8 @@ struct member {
     struct stele_output output;
     struct stele_result failure; /* the first one; it ends the command */
 
+    struct stele_places_topic topic; /* as it was at the start */
+    bool has_places;                 /* `start` and `stop` hold offsets of that topic */
     struct partition *partitions;
     struct stele_topic_offset *commit; /* room for every partition */
     int32_t count;
@@ -59,6 +61,7 @@ struct member {
     /* Waiting at the end: the last observed progress and its time; -1: not waiting. */
     int64_t reader_at, reader_since_ms;
     int64_t group_left, group_since_ms, group_check_at_ms;
+    int32_t group_epoch;
     bool has_said_waiting;
 };
 
@@ -246,6 +249,23 @@ static struct stele_result commit_now(struct member *member)
 
 /* Rebalances */
 
+/* The offsets of --from and --to mean nothing in a new topic of the same name. It is read from its beginning. */
+static void check_topic(struct member *member)
+{
+    struct stele_consume *consume = member->consume;
+    struct stele_places_topic topic;
+    if (!member->has_places || !check(member, stele_places_topic(consume->client, consume->topic, &topic)) ||
+        strcmp(topic.id, member->topic.id) == 0)
+        return;
+    member->has_places = false;
+    for (int32_t p = 0; p < member->count; p++)
+        member->partitions[p].start = -1;
+    if (consume->to.is_there)
+        (void)check(member,
+                    (struct stele_result){.code = STELE_UNKNOWN_TOPIC_ID,
+                                          .text = "the topic was deleted and created again before --to was reached"});
+}
+
 static void take_partition(struct member *member, int32_t p, int64_t committed)
 {
     struct stele_consume *consume = member->consume;
@@ -308,6 +328,8 @@ static void on_rebalance(void *arg, const struct stele_rebalance *event)
         return;
     }
     member->has_joined = member->was_member = true;
+    if (event->partition_count > 0)
+        check_topic(member);
     for (size_t i = 0; i < event->partition_count && member->failure.code == 0; i++) {
         if (grow(member, event->partitions[i].partition + 1))
             take_partition(member, event->partitions[i].partition, event->partitions[i].offset);
@@ -342,13 +364,14 @@ static int64_t count_left(const struct member *member, const struct stele_group_
     return left;
 }
 
-/* After a session timeout without progress, the owner of the rest is alive, and the rest is its business. */
-static void wait_for_others(struct member *member, int64_t left, int32_t p, bool is_stable)
+/* After a session timeout without progress, the rest belongs to a member that is stuck, or has a longer timeout. */
+static void wait_for_others(struct member *member, int64_t left, int32_t p, int32_t group_epoch)
 {
     struct stele_consume *consume = member->consume;
     int64_t session_ms =
         consume->session_timeout_ms > SESSION_TIMEOUT_MS ? consume->session_timeout_ms : SESSION_TIMEOUT_MS;
-    if (member->group_since_ms < 0 || left != member->group_left || !is_stable) {
+    if (member->group_since_ms < 0 || left != member->group_left || group_epoch != member->group_epoch) {
+        member->group_epoch = group_epoch;
         member->group_left = left;
         member->group_since_ms = now_ms();
     }
@@ -380,11 +403,12 @@ static void check_group(struct member *member)
         return;
     /* A description grows with the members, and each of them may be asking. */
     member->group_check_at_ms = now_ms() + GROUP_CHECK_MS + 10 * (int64_t)group->member_count;
-    bool is_stable = strcmp(group->state, "Stable") == 0;
-    int64_t left = count_left(member, group, is_stable, &first);
+    int64_t left = count_left(member, group, strcmp(group->state, "Stable") == 0, &first);
     member->is_done = left == 0;
-    if (left > 0)
-        wait_for_others(member, left, first, is_stable);
+    if (left > 0) {
+        check_topic(member);
+        wait_for_others(member, left, first, group->group_epoch);
+    }
     stele_group_description_free(group);
 }
 
@@ -497,11 +521,13 @@ static void leave(struct member *member)
 static bool find_places(struct member *member)
 {
     struct stele_consume *consume = member->consume;
-    int32_t count = 0;
-    if (!check(member, stele_places_partitions(consume->client, consume->topic, &count)) || !grow(member, count))
+    if (!check(member, stele_places_topic(consume->client, consume->topic, &member->topic)) ||
+        !grow(member, member->topic.partitions))
         return false;
+    int32_t count = member->count;
     if (!consume->to.is_there && !consume->from.is_offset && consume->from.value == STELE_OFFSET_EARLIEST)
         return true;
+    member->has_places = true;
     int64_t *offsets = calloc((size_t)count + 1, sizeof(*offsets));
     bool is_found = check_memory(member, offsets) &&
                     check(member, stele_places_all(consume->client, consume->topic, count, &consume->from, offsets));

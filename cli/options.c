@@ -80,7 +80,7 @@ int stele_cli_report(const struct stele_cli *cli, const struct stele_result *res
     return status;
 }
 
-int stele_cli_report_group(const struct stele_cli *cli, const struct stele_result *result)
+int stele_cli_report_coded(const struct stele_cli *cli, const struct stele_result *result)
 {
     int status = stele_cli_exit_of(result->code);
     if (result->code <= 0 || result->code >= STELE_IO || result->code == STELE_UNKNOWN_TOPIC_OR_PARTITION)

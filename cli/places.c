@@ -4,7 +4,8 @@
 
 #include <stdio.h>
 
-struct stele_result stele_places_partitions(struct stele_client *client, const char *topic, int32_t *out_count)
+struct stele_result stele_places_topic(struct stele_client *client, const char *topic,
+                                       struct stele_places_topic *out_topic)
 {
     const char *const names[] = {topic, NULL};
     struct stele_topic_descriptions *topics = NULL;
@@ -17,8 +18,10 @@ struct stele_result stele_places_partitions(struct stele_client *client, const c
         (void)snprintf(result.text, sizeof(result.text), "there is no topic '%.250s'", topic);
     else if (found->code != 0)
         (void)snprintf(result.text, sizeof(result.text), "%.250s: %.250s", topic, found->text);
-    else
-        *out_count = (int32_t)found->partition_count;
+    else {
+        (void)snprintf(out_topic->id, sizeof(out_topic->id), "%s", found->topic_id);
+        out_topic->partitions = (int32_t)found->partition_count;
+    }
     stele_topic_descriptions_free(topics);
     return result;
 }

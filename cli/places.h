@@ -5,8 +5,14 @@
 #include "cli/cmd.h"
 #include "client/stele.h"
 
+struct stele_places_topic {
+    char id[32]; /* changes when the topic is deleted and created again */
+    int32_t partitions;
+};
+
 /** Code 3: there is no such topic. Needs no partition leader. */
-struct stele_result stele_places_partitions(struct stele_client *client, const char *topic, int32_t *out_count);
+struct stele_result stele_places_topic(struct stele_client *client, const char *topic,
+                                       struct stele_places_topic *out_topic);
 /** A time after the last record gives the end. An offset is returned as it is. */
 struct stele_result stele_places_one(struct stele_client *client, const char *topic, int32_t partition,
                                      const struct stele_cli_place *place, int64_t *out_offset);

@@ -114,9 +114,9 @@ equal "$(value '[t["name"] for t in d["topics"]]' stele topic list)" "['four', '
 equal "$(value '[t["name"] for t in d["topics"]]' stele topic describe)" "['four', 'one']"
 equal "$(value '[t["name"] for t in d["topics"] if t["internal"]]' stele topic list --internal)" "['__consumer_offsets']"
 equal "$(value 'len(d["topics"])' stele topic describe --internal)" 3
-gives 1 "internal" bash -c 'echo k:v | stele produce __consumer_offsets -K :'
+gives 1 "INVALID_TOPIC_EXCEPTION, error 17" bash -c 'echo k:v | stele produce __consumer_offsets -K :'
 stele topic create table -c cleanup.policy=compact
-gives 1 "key" bash -c 'echo keyless | stele produce table'
+gives 1 "INVALID_RECORD, error 87" bash -c 'echo keyless | stele produce table'
 gives 0 "" stele consume table --group empty --to end
 equal "$(lines said) $(offsets empty)" "0 0"
 
@@ -129,7 +129,7 @@ equal "$(offsets g)" 100
 equal "$(reset g one --to earliest) $(offsets g)" "[(100, 5, None)] 5"
 equal "$(reset g one --to latest) $(offsets g)" "[(5, 101, None)] 101"
 equal "$(reset g one --shift-by -11) $(offsets g)" "[(101, 90, None)] 90"
-equal "$(reset g one --shift-by 9223372036854775807)" "[(90, 101, 'latest')]"
+equal "$(reset g one --shift-by +9223372036854775807)" "[(90, 101, 'latest')]"
 equal "$(reset g one/0 --to 2)" "[(101, 5, 'earliest')]"
 equal "$(reset g one --to "@$(stele consume one --from 100 --to end -f %T)")" "[(5, 100, None)]"
 equal "$(reset g one --to 2999-01-01)" "[(100, 101, None)]"
@@ -176,7 +176,7 @@ b=$!
 becomes "Stable a:2 b:2" shares team
 becomes "10 10 10 10" offsets team
 equal "$(of team 'g["assignor"], sorted(p["client_id"] for p in g["partitions"])')" "('range', ['a', 'a', 'b', 'b'])"
-equal "$(value '[g["name"] for g in d["groups"]]' stele group list --state stable)" "['team']"
+equal "$(value '[g["name"] for g in d["groups"]]' stele group list --state Stable)" "['team']"
 gives 1 "UNKNOWN_MEMBER_ID, error 25" stele group reset-offsets team four --to earliest
 gives 0 "has active members" stele group reset-offsets team four --to earliest --dry-run
 gives 1 "NON_EMPTY_GROUP, error 68" stele group delete team
@@ -195,7 +195,7 @@ equal "$(sort -u a b | wc -l) $(lines a b)" "80 80"
 stop TERM "$b"
 equal "$(shares team)" Empty
 gives 0 "" stele group history team
-prints '^TIME +EPOCH +MEMBERS +DURATION +CAUSE'
+prints '^TIME +EPOCH +MEMBERS +DURATION MS +CAUSE'
 equal "$(value '[r["members"] for r in d["rebalances"]], len({r["cause"] for r in d["rebalances"]})' stele group history team)" "([1, 2, 1, 0], 3)"
 
 # Without periodic commits, a revocation and a signal commit.
@@ -210,6 +210,32 @@ becomes 100 lines c d
 stop TERM "$c"
 stop INT "$d"
 equal "$(offsets rare) $(sort -u c d | wc -l) $(lines c d)" "25 25 25 25 100 100"
+
+# A stalled member loses its partitions. When it continues, it does not commit its old position, and joins again.
+member stall z --session-timeout 1000 --commit-interval 3600000
+z=$!
+becomes 100 lines z
+kill -STOP "$z"
+becomes Empty shares stall
+gives 0 "" stele group reset-offsets stall four --to 24
+kill -CONT "$z"
+becomes 104 lines z
+stop TERM "$z"
+grep -q "lost its partitions" members.log || die "the member did not report the loss"
+
+# A topic that is created again is read from its beginning, wherever --from was in the old one.
+stele topic create again
+seq 3 | stele produce again
+stele consume again --group again --from end >renewed 2>>members.log &
+renewed=$!
+becomes 3 offsets again
+kill -STOP "$renewed"
+stele topic delete again
+stele topic create again
+seq 5 | stele produce again
+kill -CONT "$renewed"
+becomes 5 lines renewed
+stop TERM "$renewed"
 
 # --- --to end with more members than partitions
 pids=()
