@@ -107,7 +107,8 @@ enum stele_err stele_cleaner_begin(struct stele_log *log, const struct stele_cle
     };
     pass->published = pass->stats;
     stele_filter_init(&pass->filter, env->mem, &pass->rules);
-    stele_clean_reader_init(&pass->reader, env->mem, stele_log_compaction(log)->gaps_below);
+    stele_clean_reader_init(&pass->reader, env->mem, stele_log_compaction(log)->gaps_below,
+                            stele_log_start_offset(log));
     enum stele_err err = stele_clean_producers_init(&pass->producers, log, pass->rules.end_offset, error);
     if (err == STELE_OK && !(list_sources(pass) && list_epochs(pass) && create_map(pass)))
         err = stele_error_set(error, STELE_NO_MEMORY, "cannot clean %s: out of memory", stele_log_name(log));

@@ -1,8 +1,12 @@
 #include "storage/cleaner/clean_reader.h"
 
-void stele_clean_reader_init(struct stele_clean_reader *reader, struct stele_mem *mem, int64_t gaps_below)
+#include "base/check.h"
+
+void stele_clean_reader_init(struct stele_clean_reader *reader, struct stele_mem *mem, int64_t gaps_below,
+                             int64_t start_offset)
 {
-    *reader = (struct stele_clean_reader){.order.gaps_below = gaps_below};
+    *reader = (struct stele_clean_reader){.order.gaps_below = stele_max_i64(gaps_below, start_offset),
+                                          .start_offset = start_offset};
     stele_scan_init(&reader->scan, mem);
 }
 
@@ -42,6 +46,20 @@ static enum stele_err read_large(struct stele_clean_reader *reader, struct stele
     return err;
 }
 
+/* After CORRUPT: goes on with the next valid batch, if all offsets before that one are deleted. */
+static enum stele_err pass_deleted(struct stele_clean_reader *reader, struct stele_scanned *out)
+{
+    enum stele_err err = stele_scan_resync(&reader->scan, reader->order.next_offset);
+    if (err == STELE_OK)
+        err = stele_scan_next(&reader->scan, out);
+    if (err != STELE_OK && err != STELE_END)
+        return err;
+    if ((err == STELE_OK ? out->header.base_offset : reader->end_offset) <= reader->start_offset)
+        return err;
+    reader->offset = reader->start_offset;
+    return STELE_CORRUPT;
+}
+
 enum stele_err stele_clean_reader_next(struct stele_clean_reader *reader, struct stele_scanned *out)
 {
     struct stele_batch_order *order = &reader->order;
@@ -49,6 +67,8 @@ enum stele_err stele_clean_reader_next(struct stele_clean_reader *reader, struct
     reader->pos = reader->scan.pos;
     reader->offset = order->next_offset;
     enum stele_err err = stele_scan_next(&reader->scan, out);
+    if (err == STELE_CORRUPT && order->next_offset < reader->start_offset)
+        err = pass_deleted(reader, out);
     if (err == STELE_END && order->next_offset < reader->end_offset && reader->end_offset > order->gaps_below)
         return STELE_CORRUPT;
     if (err == STELE_OK && out->batch == NULL)

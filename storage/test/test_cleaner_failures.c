@@ -184,6 +184,22 @@ static void reports_a_corrupt_batch_and_changes_nothing(void **state)
     assert_false(clean_choose(c).should_clean);
 }
 
+/* Recovery keeps what a power loss tore below the log start offset, and no repair ever replaces it. */
+static void passes_over_corrupt_batches_below_the_log_start(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "a | b a b | a b |");
+    world_flip(&c->w, world_file(0, ".log"), STELE_BATCH_HEADER_BYTES + 2);
+    world_flip(&c->w, world_file(1, ".log"), STELE_BATCH_HEADER_BYTES + 2);
+    assert_ok(stele_log_set_start_offset(c->w.log, 1));
+    assert_int_equal(clean_run(c), STELE_CORRUPT);
+    assert_int_equal(c->stats.corrupt_offset, 1);
+    assert_ok(stele_log_set_start_offset(c->w.log, 2));
+    assert_ok(clean_run(c));
+    assert_int_equal(c->stats.records_removed, 2);
+    assert_int_equal(stele_log_compaction(c->w.log)->cleaned_offset, 6);
+}
+
 static void fits_its_map_under_the_memory_limit(void **state)
 {
     struct clean_world *c = *state;
@@ -211,6 +227,7 @@ int main(void)
         TEST(a_full_disk_fails_the_pass_but_not_the_log),
         TEST(waits_for_another_write_of_the_state),
         TEST(reports_a_corrupt_batch_and_changes_nothing),
+        TEST(passes_over_corrupt_batches_below_the_log_start),
         TEST(fits_its_map_under_the_memory_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
