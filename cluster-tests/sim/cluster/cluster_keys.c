@@ -31,7 +31,7 @@ static void draw_topic(const struct cluster_frame *frame, struct stele_prng *prn
     const char *drawn = policies[sim_chance(prng, 2, 3) ? CLUSTER_POLICY_COMPACT : CLUSTER_POLICY_BOTH];
     policy = policy != NULL ? policy : drawn;
     keys->count = 2 + (int)sim_draw_log(prng, 100);
-    keys->turnover_us = stele_prng_range(prng, 500000, 10000000);
+    keys->turnover_us = stele_prng_range(prng, 400000, 3000000);
     keys->delete_retention_ms = sim_draw_log(prng, 15000);
     if (retention != NULL)
         keys->delete_retention_ms = strtoll(retention, NULL, 10);
