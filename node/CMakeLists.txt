@@ -72,6 +72,13 @@ stele_module(node
         core/slowlog.c
         core/stages.c
         core/throttle.c
+        kafka/kafka_dispatch.c
+        kafka/kafka_errors.c
+        kafka/kafka_fetch.c
+        kafka/kafka_fetch_session.c
+        kafka/kafka_metadata.c
+        kafka/kafka_offsets.c
+        kafka/kafka_produce.c
         metadata/metadata_image.c
         metadata/metadata_image_cluster.c
         metadata/metadata_image_settings.c
@@ -82,6 +89,7 @@ stele_module(node
         net/authorize.c
         net/departure.c
         net/session.c
+        net/subcall.c
         node.c
         node_status.c
         observe/metrics_text.c

@@ -13,8 +13,14 @@ add_custom_command(
     COMMAND Python3::Interpreter ${generator} ${proto_out}/stele.desc ${proto_out}/stele_messages.h
         ${proto_out}/private/stele_messages_codec.h
     DEPENDS stele.proto ${generator} VERBATIM)
+set(kafka_generator ${PROJECT_SOURCE_DIR}/tools/generate_kafka.py)
+set(kafka_generated ${proto_out}/kafka_messages.h ${proto_out}/private/kafka_tables.h)
+add_custom_command(
+    OUTPUT ${kafka_generated}
+    COMMAND Python3::Interpreter ${kafka_generator} ${CMAKE_CURRENT_SOURCE_DIR}/kafka/messages.schema ${kafka_generated}
+    DEPENDS kafka/messages.schema ${kafka_generator} VERBATIM)
 # A target gets the generated headers, and waits for them, by linking stele::proto.
-add_library(proto_messages STATIC ${generated})
+add_library(proto_messages STATIC ${generated} ${kafka_generated})
 target_include_directories(proto_messages SYSTEM PUBLIC ${proto_out})
 target_compile_definitions(proto_messages PRIVATE NDEBUG)
 target_link_libraries(proto_messages PUBLIC PkgConfig::PROTOBUF_C)
@@ -25,6 +31,7 @@ stele_module(proto
         codec.c
         compress.c
         frame.c
+        kafka/kafka_codec.c
         link.c
         metadata_record.c
         record_batch.c

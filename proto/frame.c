@@ -1,6 +1,7 @@
 #include "proto/frame.h"
 
 #include "base/cursor.h"
+#include "proto/kafka/kafka_codec.h"
 
 #include <string.h>
 
@@ -50,17 +51,21 @@ static bool is_tls(const uint8_t *bytes, size_t count)
     return count >= 3 && bytes[0] == 0x16 && bytes[1] == 3 && bytes[2] <= 4;
 }
 
-/* i32 size | i16 api key | i16 api version | i32 correlation id: in ours the second field is a message length, which
- * in Kafka's would be `key << 16 | version`: far more than the size of any first request. */
-static bool is_kafka(const uint8_t *bytes, size_t count)
+/* Kafka sends i32 size | i16 API key | i16 version. A native connection starts with a hello without records, so its
+ * first length is its second plus 4. Below 64 KiB that would be a Kafka Produce of (version + 4) bytes, and the
+ * smallest one has 20: no version below 16 collides. A larger hello is native unless its size looks like a key and a
+ * version. */
+bool stele_frame_is_kafka(const uint8_t bytes[STELE_FRAME_HEADER_BYTES])
 {
-    enum { KEY_MAX = 100, VERSION_MAX = 20, FIRST_REQUEST_BYTES_MAX = 64 << 10 };
-    if (count < STELE_FRAME_HEADER_BYTES)
-        return false;
-    int32_t size = stele_get_i32(bytes);
+    enum { KEY_MAX = 127, VERSION_MAX = 127, HELLO_BYTES_MAX = 65535 };
+    uint32_t size = stele_get_u32(bytes);
     int16_t key = stele_get_i16(bytes + 4), version = stele_get_i16(bytes + 6);
-    return size >= 8 && size <= FIRST_REQUEST_BYTES_MAX && key >= 0 && key <= KEY_MAX && version >= 0 &&
-           version <= VERSION_MAX && stele_get_u32(bytes + 4) > (uint32_t)size - MESSAGE_LENGTH_BYTES;
+    if (size == stele_get_u32(bytes + 4) + MESSAGE_LENGTH_BYTES) {
+        const struct kafka_api *api = size > HELLO_BYTES_MAX ? stele_kafka_api(key) : NULL;
+        return api != NULL && version >= api->version_min && version <= api->version_max;
+    }
+    return size >= STELE_KAFKA_FRAME_BYTES_MIN && key >= 0 && key <= KEY_MAX && version >= 0 &&
+           version <= VERSION_MAX && !is_tls(bytes, STELE_FRAME_HEADER_BYTES);
 }
 
 const char *stele_frame_guess(const uint8_t *bytes, size_t count)
@@ -69,8 +74,6 @@ const char *stele_frame_guess(const uint8_t *bytes, size_t count)
         return "an HTTP request";
     if (is_tls(bytes, count))
         return "a TLS hello";
-    if (is_kafka(bytes, count))
-        return "a Kafka request";
     if (starts_with(bytes, count, "SSH-"))
         return "an SSH hello";
     return NULL;

@@ -5,6 +5,8 @@
 
 #include "base/err.h"
 
+#include <stdbool.h>
+
 enum { STELE_FRAME_HEADER_BYTES = 8, STELE_FRAME_MESSAGE_BYTES_MAX = 16 << 20 };
 
 struct stele_frame_header {
@@ -19,8 +21,13 @@ STELE_MUST_CHECK enum stele_err stele_frame_header_read(const uint8_t bytes[STEL
                                                         struct stele_frame_header *out_header);
 void stele_frame_header_write(const struct stele_frame_header *header, uint8_t out_bytes[STELE_FRAME_HEADER_BYTES]);
 
+/** After its length, a Kafka request has at least an API key, a version, a correlation id and a client id's length. */
+enum { STELE_KAFKA_FRAME_BYTES_MIN = 10 };
+/** Whether the first bytes of a connection start a request of Kafka's protocol. */
+bool stele_frame_is_kafka(const uint8_t bytes[STELE_FRAME_HEADER_BYTES]);
+
 /** What the first bytes of a connection look like when they are no frame of ours: "an HTTP request", "a TLS hello",
- * "a Kafka request"; NULL when nothing is recognised. For the message of a refusal. */
+ * "an SSH hello"; NULL when nothing is recognised. For the message of a refusal. */
 const char *stele_frame_guess(const uint8_t *bytes, size_t count);
 
 #endif

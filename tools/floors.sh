@@ -83,7 +83,7 @@ check_order() {
     [ -z "$findings" ] || while read -r line; do complain "$line"; done <<<"$findings"
 }
 check_order storage files segment log cleaner dirs inspect
-check_order node core metadata quorum partition controller broker coordinator net observe api .
+check_order node core metadata quorum partition controller broker coordinator net observe api kafka .
 
 while read -r file; do
     complain "$file includes the inside of a partition: use partition.h, partitions.h or operation.h"

@@ -15,6 +15,26 @@ static void handle(struct stele_server_call *call)
     stele_server_call_fail(call, "a request of an api that is not served");
 }
 
+static void route_call(struct stele_server_call *call, const struct stele_route *route)
+{
+    if (!stele_authorize(NULL, route->operation, NULL)) {
+        stele_server_call_fail(call, "it is not allowed");
+        return;
+    }
+    const struct stele_node_context *node = call->shard->node;
+    bool is_ready = node->is_ready;
+    if ((route->flags & STELE_ROUTE_PEER_ONLY) != 0 && !call->session->listener->is_peer)
+        stele_server_call_fail(call, "a request between nodes, on a listener that is not theirs");
+    else if (!is_ready && route->is_for_controller && call->session->is_of_node)
+        stele_forward_refuse(call);
+    else if (!is_ready && (route->flags & STELE_ROUTE_EARLY) == 0)
+        stele_server_call_fail(call, "the node is not ready to serve yet");
+    else if (is_ready && route->is_for_controller && node->is_clustered)
+        stele_forward_call(call, handle);
+    else
+        handle(call);
+}
+
 static void dispatch(struct stele_server_call *call)
 {
     size_t message_bytes = (size_t)(call->records - call->frame->bytes);
@@ -30,7 +50,7 @@ static void dispatch(struct stele_server_call *call)
                                                               : "a message that does not decode");
         return;
     }
-    if (stele_session_depart(call))
+    if (stele_session_depart(call, &call->request))
         return;
     enum stele_api api = call->request.header.api;
     struct stele_route route = stele_route_of(&call->request);
@@ -43,28 +63,21 @@ static void dispatch(struct stele_server_call *call)
         stele_server_call_fail(call, "records behind a request that has none");
         return;
     }
-    if (!stele_authorize(NULL, route.operation, NULL)) {
-        stele_server_call_fail(call, "it is not allowed");
-        return;
-    }
-    const struct stele_node_context *node = call->shard->node;
-    bool is_ready = node->is_ready;
-    if ((route.flags & STELE_ROUTE_PEER_ONLY) != 0 && !call->session->listener->is_peer)
-        stele_server_call_fail(call, "a request between nodes, on a listener that is not theirs");
-    else if (!is_ready && route.is_for_controller && call->session->is_of_node)
-        stele_forward_refuse(call);
-    else if (!is_ready && (route.flags & STELE_ROUTE_EARLY) == 0)
-        stele_server_call_fail(call, "the node is not ready to serve yet");
-    else if (is_ready && route.is_for_controller && node->is_clustered)
-        stele_forward_call(call, handle);
-    else
-        handle(call);
+    route_call(call, &route);
+}
+
+static void serve(struct stele_server_call *call)
+{
+    struct stele_route route = stele_route_of(&call->request);
+    stele_observe_request(call);
+    route_call(call, &route);
 }
 
 void stele_services_init(struct stele_services *services, struct stele_broker *broker,
                          struct stele_formation *formation, struct stele_forward *forward)
 {
     *services = (struct stele_services){.service = {.dispatch = dispatch,
+                                                    .serve = serve,
                                                     .responded = stele_observe_answer,
                                                     .heartbeats_closed = stele_session_life_closed,
                                                     .members_closed = stele_session_members_closed,

@@ -91,7 +91,7 @@ void stele_handle_produce(struct stele_server_call *call)
 {
     const struct stele_produce_request *request = &call->request.body.produce;
     struct produce *all = stele_arena_alloc(&call->arena, sizeof(*all));
-    if (!adds_up(call)) {
+    if (call->batches == NULL && !adds_up(call)) {
         stele_server_call_fail(call, "the records of a produce do not add up to its frame");
         return;
     }
@@ -122,9 +122,10 @@ void stele_handle_produce(struct stele_server_call *call)
                                         .done = part_done};
         produce->acks = request->acks;
         produce->timeout_ms = request->timeout_ms;
-        produce->bytes = bytes;
+        produce->bytes = call->batches != NULL ? call->batches[i] : bytes;
         produce->count = request->partitions[i].records_bytes;
-        bytes += produce->count;
+        if (call->batches == NULL)
+            bytes += produce->count;
         stele_op_submit(&produce->op);
     }
     if (--all->pending == 0)

@@ -55,17 +55,30 @@ static struct stele_view_topic *copy_topic(struct stele_mem *mem, const struct s
     return copy;
 }
 
+/* Topic ids are random. */
+static uint64_t id_hash(const struct stele_uuid *topic_id)
+{
+    uint64_t halves[2];
+    memcpy(halves, topic_id->bytes, sizeof(halves));
+    return halves[0] ^ halves[1];
+}
+
+static void index_last_topic(const struct stele_metadata_view *view, uint32_t *index, uint64_t hash)
+{
+    size_t slot = hash & view->index_mask;
+    while (index[slot] != 0)
+        slot = (slot + 1) & view->index_mask;
+    index[slot] = (uint32_t)view->topic_count;
+}
+
 static void add_topic(struct stele_metadata_view *view, struct stele_view_topic *copy)
 {
-    size_t slot = copy->name_hash & view->index_mask;
-    while (view->index[slot] != 0)
-        slot = (slot + 1) & view->index_mask;
-    uint64_t id_bits = 0;
-    memcpy(&id_bits, copy->topic.topic_id.bytes + sizeof(id_bits), sizeof(id_bits));
-    view->topics_hash += (id_bits | 1) * (copy->topic.partition_count + 1);
+    uint64_t hash = id_hash(&copy->topic.topic_id);
+    view->topics_hash += (hash | 1) * (copy->topic.partition_count + 1);
     copy->refs++;
     view->topics[view->topic_count++] = copy;
-    view->index[slot] = (uint32_t)view->topic_count;
+    index_last_topic(view, view->index, copy->name_hash);
+    index_last_topic(view, view->id_index, hash);
 }
 
 struct stele_metadata_view *stele_metadata_view_new(struct stele_image *image, struct stele_nodes *nodes,
@@ -75,7 +88,7 @@ struct stele_metadata_view *stele_metadata_view_new(struct stele_image *image, s
     while (slots <= 2 * count) /* more than half stay free, so every search ends */
         slots *= 2;
     struct stele_metadata_view *view = stele_mem_alloc(
-        image->mem, STELE_MEM_METADATA, sizeof(*view) + count * sizeof(void *) + slots * sizeof(uint32_t));
+        image->mem, STELE_MEM_METADATA, sizeof(*view) + count * sizeof(void *) + 2 * slots * sizeof(uint32_t));
     if (view == NULL)
         return NULL;
     view->mem = image->mem;
@@ -84,6 +97,7 @@ struct stele_metadata_view *stele_metadata_view_new(struct stele_image *image, s
     view->controller_id = controller_id;
     view->nodes = stele_nodes_ref(nodes);
     view->index = (void *)&view->topics[count];
+    view->id_index = view->index + slots;
     view->index_mask = slots - 1;
     for (struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
         if (topic->copy == NULL)
@@ -121,6 +135,18 @@ const struct stele_metadata_topic *stele_metadata_view_topic(const struct stele_
         const struct stele_view_topic *copy = view->topics[view->index[slot] - 1];
         if (copy->name_hash == hash && strcmp(copy->topic.name, name) == 0)
             return &copy->topic;
+    }
+    return NULL;
+}
+
+const struct stele_metadata_topic *stele_metadata_view_topic_of(const struct stele_metadata_view *view,
+                                                                const struct stele_uuid *topic_id)
+{
+    for (size_t slot = id_hash(topic_id) & view->index_mask; view->id_index[slot] != 0;
+         slot = (slot + 1) & view->index_mask) {
+        const struct stele_metadata_topic *topic = &view->topics[view->id_index[slot] - 1]->topic;
+        if (stele_uuid_equal(&topic->topic_id, topic_id))
+            return topic;
     }
     return NULL;
 }

@@ -24,7 +24,8 @@ struct stele_metadata_view {
     int64_t offset;        /* of the metadata log, up to which it holds the records */
     int32_t controller_id; /* STELE_NO_NODE: not known */
     struct stele_nodes *nodes;
-    uint32_t *index; /* open addressing by name: a position in `topics` plus one, or 0 */
+    uint32_t *index;    /* open addressing by name: a position in `topics` plus one, or 0 */
+    uint32_t *id_index; /* the same by topic id */
     size_t index_mask;
     uint64_t topics_hash; /* of the topics' ids and partition counts */
     size_t topic_count;
@@ -41,6 +42,8 @@ struct stele_metadata_view *stele_metadata_view_ref(struct stele_metadata_view *
 void stele_metadata_view_unref(struct stele_metadata_view *view);
 /** Borrowed from the view. NULL: there is no such topic. */
 const struct stele_metadata_topic *stele_metadata_view_topic(const struct stele_metadata_view *view, const char *name);
+const struct stele_metadata_topic *stele_metadata_view_topic_of(const struct stele_metadata_view *view,
+                                                                const struct stele_uuid *topic_id);
 
 /** On the control shard: makes `view` the one that every shard reads from now on. Takes references of its own. */
 void stele_metadata_view_publish(struct stele_node_context *node, struct stele_metadata_view *view);

@@ -11,7 +11,7 @@ struct departure {
     struct stele_shard *from, *to;
     struct stele_service *service;
     const struct stele_listener *listener;
-    bool is_of_node;
+    bool is_of_node, is_kafka;
     struct stele_frame_header header;
     struct stele_buf *frame;       /* of the request that it goes with */
     struct stele_session *session; /* the new one, with a reference; NULL: none */
@@ -59,6 +59,7 @@ static enum stele_err taken(void *arg, struct stele_conn *conn, const struct ste
         struct stele_session *session = *out_arg;
         session->is_greeted = session->is_settled = true;
         session->is_of_node = departure->is_of_node;
+        session->is_kafka = departure->is_kafka;
         session->paused |= STELE_PAUSE_ARRIVAL;
         session->refs++;
         departure->session = session;
@@ -70,19 +71,17 @@ static enum stele_err taken(void *arg, struct stele_conn *conn, const struct ste
 
 /* Where a connection is used for partitions. Fetches of consumers do not count: many read the same partition, and the
  * sending is better shared. */
-static bool is_of_partitions(const struct stele_server_call *call)
+static bool is_of_partitions(const struct stele_server_call *call, const struct stele_request *request)
 {
-    const struct stele_request *request = &call->request;
     if (request->header.api == STELE_API_PRODUCE)
         return request->body.produce.partition_count > 0;
     return request->header.api == STELE_API_FETCH && call->session->is_of_node && request->body.fetch.replica_id >= 0 &&
            request->body.fetch.partition_count > 0 && !stele_is_metadata_fetch(&request->body.fetch);
 }
 
-static struct stele_shard *shard_at(const struct stele_server_call *call, size_t i)
+static struct stele_shard *shard_at(const struct stele_server_call *call, const struct stele_request *request, size_t i)
 {
     struct stele_node_context *node = call->shard->node;
-    const struct stele_request *request = &call->request;
     if (request->header.api == STELE_API_PRODUCE)
         return stele_shard_of(node, &request->body.produce.partitions[i].topic_id,
                               request->body.produce.partitions[i].partition);
@@ -91,16 +90,15 @@ static struct stele_shard *shard_at(const struct stele_server_call *call, size_t
 }
 
 /* The shard that all its partitions are of; NULL: there is none. */
-static struct stele_shard *shard_of(const struct stele_server_call *call)
+static struct stele_shard *shard_of(const struct stele_server_call *call, const struct stele_request *request)
 {
-    const struct stele_request *request = &call->request;
     size_t count = request->header.api == STELE_API_PRODUCE ? request->body.produce.partition_count
                                                             : request->body.fetch.partition_count;
     for (size_t i = 1; i < count; i++) {
-        if (shard_at(call, i) != shard_at(call, 0))
+        if (shard_at(call, request, i) != shard_at(call, request, 0))
             return NULL;
     }
-    return shard_at(call, 0);
+    return shard_at(call, request, 0);
 }
 
 static bool may_leave(const struct stele_session *session)
@@ -108,18 +106,18 @@ static bool may_leave(const struct stele_session *session)
     const struct stele_shard *shard = session->shard;
     return !session->is_settled && session->is_greeted && session->call_count == 1 && session->queued_bytes == 0 &&
            !session->is_cut && session->replica == NULL && !session->has_group_members &&
-           session->life_node_id == STELE_NO_NODE && session->conn != NULL && shard->net->ops->move != NULL &&
-           !shard->is_stopping && shard->node->is_ready;
+           session->protocol_state == NULL && session->life_node_id == STELE_NO_NODE && session->conn != NULL &&
+           shard->net->ops->move != NULL && !shard->is_stopping && shard->node->is_ready;
 }
 
-bool stele_session_depart(struct stele_server_call *call)
+bool stele_session_depart(struct stele_server_call *call, const struct stele_request *request)
 {
     struct stele_session *session = call->session;
     struct stele_shard *from = call->shard;
-    if (!may_leave(session) || !is_of_partitions(call))
+    if (!may_leave(session) || !is_of_partitions(call, request))
         return false;
     session->is_settled = true;
-    struct stele_shard *to = shard_of(call);
+    struct stele_shard *to = shard_of(call, request);
     if (to == NULL || to == from)
         return false;
     struct departure *departure = stele_mem_alloc(from->env->mem, STELE_MEM_CONNECTION, sizeof(*departure));
@@ -130,6 +128,7 @@ bool stele_session_depart(struct stele_server_call *call)
     departure->service = session->service;
     departure->listener = session->listener;
     departure->is_of_node = session->is_of_node;
+    departure->is_kafka = session->is_kafka;
     departure->header = session->frame_header;
     departure->frame = stele_buf_ref(call->frame);
     stele_list_push(&from->departures, &departure->link);

@@ -9,6 +9,18 @@
 
 struct stele_session;
 
+struct stele_server_call;
+
+/** node/net/subcall.c owns these fields. */
+struct stele_subcalls {
+    struct stele_list list;
+    struct stele_server_call *last_run;
+    int count, running;
+    bool is_pumping;
+    const char *failure;
+    void (*then)(struct stele_server_call *parent);
+};
+
 struct stele_server_call {
     struct stele_list link; /* in the session's list, in order of arrival */
     struct stele_session *session;
@@ -16,6 +28,7 @@ struct stele_server_call {
     struct stele_buf *frame;   /* the message and the records after it */
     uint8_t *records;
     size_t records_bytes;
+    uint8_t **batches; /* of a produce whose batches are not in `records`: one per partition */
     struct stele_arena arena;
     struct stele_request request;
     struct stele_response response;
@@ -23,6 +36,10 @@ struct stele_server_call {
     struct stele_piece *pieces; /* sent after the message; the call's references */
     int piece_count;
     size_t piece_bytes;
+    struct stele_buf *encoded; /* a reference; if set, `pieces` are the whole response and `response` is not used */
+
+    struct stele_server_call *parent; /* of a subcall, whose `link` is in the parent's list */
+    struct stele_subcalls subcalls;
 
     int64_t came_us, done_us; /* monotonic */
     struct stele_stages stages;
@@ -31,6 +48,7 @@ struct stele_server_call {
     bool is_done, has_no_answer;
     bool tells_offset;     /* the answer tells another node how far this one, the controller, has applied metadata */
     bool is_hurried;       /* somebody waits behind it: answer as soon as it can be answered */
+    bool is_patient;       /* it is hurried only when the connection ends, not by a later request */
     const char *close_why; /* the connection is closed after it; NULL: goes on */
 
     /* The handler's: answers a call that waits for something that may never come. NULL: it never waits. */

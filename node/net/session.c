@@ -6,7 +6,9 @@
 #include "node/net/session.h"
 
 #include "base/check.h"
+#include "base/cursor.h"
 #include "node/core/context.h"
+#include "node/net/subcall.h"
 #include "node/partition/replica_session.h"
 
 #include <string.h>
@@ -32,6 +34,8 @@ void stele_session_unref(struct stele_session *session)
     stele_timer_cancel(shard->wheel, &session->memory_timer);
     stele_buf_unref(session->frame);
     stele_replica_session_end(session->replica);
+    if (session->protocol_state != NULL)
+        session->free_protocol_state(session);
     stele_list_remove(&session->link);
     shard->session_count--;
     stele_mem_free(shard->env->mem, session);
@@ -47,6 +51,8 @@ static void call_free(struct stele_server_call *call)
     session->call_bytes -= call->frame->capacity;
     if (call->release != NULL)
         call->release(call);
+    stele_subcalls_free(call);
+    stele_buf_unref(call->encoded);
     stele_buf_unref(call->frame);
     stele_arena_deinit(&call->arena);
     stele_mem_free(mem, call);
@@ -166,8 +172,8 @@ static void idle_fired(struct stele_timer *timer)
 
 /* Answers. */
 
-/* False when the connection cannot go on. */
-static bool send_answer(struct stele_session *session, struct stele_server_call *call)
+static enum stele_err send_native_message(struct stele_session *session, struct stele_server_call *call,
+                                          size_t *out_bytes)
 {
     struct stele_buf *frame = NULL;
     struct stele_request_header *header = &call->request.header;
@@ -177,16 +183,24 @@ static bool send_answer(struct stele_session *session, struct stele_server_call 
     call->response.header.metadata_offset = call->tells_offset ? *session->service->metadata_offset : 0;
     enum stele_err err = stele_response_encode(&call->arena, &call->response, call->piece_bytes, &frame);
     if (err != STELE_OK)
-        return false;
-    const struct stele_net_ops *ops = session->shard->net->ops;
+        return err;
     struct stele_piece piece = {.buf = frame, .at = frame->bytes, .bytes = frame->count};
-    err = ops->send(session->conn, &piece, 1);
+    *out_bytes = piece.bytes;
+    err = session->shard->net->ops->send(session->conn, &piece, 1);
     stele_buf_unref(frame);
+    return err;
+}
+
+/* False when the connection cannot go on. */
+static bool send_answer(struct stele_session *session, struct stele_server_call *call)
+{
+    size_t bytes = 0;
+    enum stele_err err = call->encoded == NULL ? send_native_message(session, call, &bytes) : STELE_OK;
     if (err == STELE_OK && call->piece_count > 0)
-        err = ops->send(session->conn, call->pieces, call->piece_count);
+        err = session->shard->net->ops->send(session->conn, call->pieces, call->piece_count);
     /* Counted here too: of a peer that takes nothing at all `sent` never hears. */
-    session->queued_bytes += piece.bytes + call->piece_bytes;
-    STELE_METRIC_ADD(session->shard->env->metrics, sent_bytes, piece.bytes + call->piece_bytes);
+    session->queued_bytes += bytes + call->piece_bytes;
+    STELE_METRIC_ADD(session->shard->env->metrics, sent_bytes, bytes + call->piece_bytes);
     if (session->queued_bytes >= QUEUED_BYTES_MAX)
         session->paused |= STELE_PAUSE_SENDS;
     return err == STELE_OK;
@@ -225,7 +239,9 @@ void stele_server_call_done(struct stele_server_call *call)
     call->is_done = true;
     call->done_us = stele_env_mono_us(call->shard->env);
     call->hurry = NULL;
-    if (session->conn == NULL)
+    if (call->parent != NULL)
+        stele_subcall_ended(call);
+    else if (session->conn == NULL)
         call_free(call);
     else if (first_call(session) == call)
         send_answers(session);
@@ -248,9 +264,34 @@ static void refuse(struct stele_session *session, const char *what)
     cut(session, what);
 }
 
+/* The header's second half is the start of the request. */
+static void begin_kafka_frame(struct stele_session *session)
+{
+    enum { LENGTH_BYTES = 4, READ_BYTES = STELE_FRAME_HEADER_BYTES - LENGTH_BYTES };
+    uint32_t bytes = stele_get_u32(session->header);
+    if (bytes > session->shard->node->limits.frame_bytes_max || bytes < STELE_KAFKA_FRAME_BYTES_MIN) {
+        refuse(session, bytes < STELE_KAFKA_FRAME_BYTES_MIN ? "a Kafka request that is shorter than its header"
+                                                            : "a frame larger than socket.request.max.bytes");
+        return;
+    }
+    session->frame = stele_buf_new(session->shard->env->mem, STELE_MEM_REQUEST, bytes);
+    if (session->frame == NULL) {
+        refuse(session, "memory ran out");
+        return;
+    }
+    memcpy(session->frame->bytes, session->header + LENGTH_BYTES, READ_BYTES);
+    session->got = READ_BYTES;
+}
+
 static void begin_frame(struct stele_session *session)
 {
     struct stele_shard *shard = session->shard;
+    if (!session->is_greeted && session->call_count == 0)
+        session->is_kafka = stele_frame_is_kafka(session->header);
+    if (session->is_kafka) {
+        begin_kafka_frame(session);
+        return;
+    }
     uint32_t bytes_max = session->is_greeted || session->call_count > 0
                              ? shard->node->limits.frame_bytes_max
                              : (uint32_t)stele_min_i64(HELLO_FRAME_BYTES_MAX, shard->node->limits.frame_bytes_max);
@@ -291,6 +332,7 @@ static struct stele_server_call *call_new(struct stele_session *session)
     call->records = frame->bytes + session->frame_header.message_bytes;
     call->records_bytes = frame->count - session->frame_header.message_bytes;
     stele_arena_init(&call->arena, mem, STELE_MEM_REQUEST, ARENA_BYTES_MAX);
+    stele_list_init(&call->subcalls.list);
     stele_list_push(&session->calls, &call->link);
     session->call_count++;
     session->call_bytes += frame->capacity;
@@ -313,12 +355,12 @@ static void whole_frame(struct stele_session *session)
     if (session->call_count >= CALLS_MAX || session->call_bytes >= CALL_BYTES_MAX)
         session->paused |= STELE_PAUSE_CALLS;
     /* Only the last one before can still wait: it was hurried when another came behind it otherwise. */
-    if (before != NULL && !before->is_done && !before->is_hurried) {
+    if (before != NULL && !before->is_done && !before->is_hurried && !before->is_patient) {
         before->is_hurried = true;
         if (before->hurry != NULL)
             before->hurry(before);
     }
-    session->service->dispatch(call);
+    (session->is_kafka ? session->service->dispatch_kafka : session->service->dispatch)(call);
 }
 
 static void session_space(void *arg, uint8_t **out_at, size_t *out_bytes)

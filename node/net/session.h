@@ -21,6 +21,10 @@ struct stele_replica_session;
 struct stele_service {
     /** Takes a request that has arrived whole. It ends in stele_server_call_done or _fail, now or later. */
     void (*dispatch)(struct stele_server_call *call);
+    /** The same on a connection that speaks Kafka's protocol; `frame` is the request without its length. */
+    void (*dispatch_kafka)(struct stele_server_call *call);
+    /** The same for a subcall, whose request is decoded. */
+    void (*serve)(struct stele_server_call *call);
     /** The call's turn has come: its response was sent, or it has none. */
     void (*responded)(struct stele_server_call *call);
     /** A connection that carried a broker's heartbeats has closed. */
@@ -53,6 +57,7 @@ struct stele_session {
     unsigned paused;  /* enum stele_session_pause */
     bool is_waiting;  /* the connection was told that there is no room */
     bool is_greeted;  /* hello was answered */
+    bool is_kafka;    /* it speaks Kafka's protocol, as its first eight bytes showed */
     bool is_of_node;  /* another node's */
     bool is_flushing; /* answers are being sent: no second round inside */
     bool is_cut;      /* nothing is read any more; closed when the answers are out */
@@ -62,9 +67,11 @@ struct stele_session {
     /* The life of another node whose heartbeats come here (handle_nodes.c); STELE_NO_NODE: none do. */
     int32_t life_node_id;
     int64_t life_node_epoch;
-    int64_t life_heard_ms;          /* the control shard's: when the last one came */
-    struct stele_task life_task;    /* says that the connection is gone */
-    bool is_life_told;              /* it is on its way, and holds a reference */
+    int64_t life_heard_ms;       /* the control shard's: when the last one came */
+    struct stele_task life_task; /* says that the connection is gone */
+    bool is_life_told;           /* it is on its way, and holds a reference */
+    void *protocol_state;        /* of the protocol's handlers; NULL: none */
+    void (*free_protocol_state)(struct stele_session *session);
     bool has_group_members;         /* it has carried a group heartbeat (node/api/handle_groups.c) */
     struct stele_task members_task; /* tells the coordinators that the connection is gone, and holds a reference */
     int members_told;               /* the last shard that the task was sent to; 0: it is not under way */
@@ -84,8 +91,8 @@ void stele_session_arrive(struct stele_session *session, const struct stele_fram
                           struct stele_buf *frame);
 /** A connection whose first produce, or first fetch of another node, concerns partitions of another shard alone goes
  * there with that request: all that follow save two messages between threads each. Later ones do not move it: requests
- * of its own would be under way. True: the call is gone. */
-bool stele_session_depart(struct stele_server_call *call);
+ * of its own would be under way. `request` is the call's, in native form. True: the call is gone. */
+bool stele_session_depart(struct stele_server_call *call, const struct stele_request *request);
 /** At the end of the node: what was on its way. */
 void stele_departures_free(struct stele_shard *shard);
 /** Reads nothing any more, answers what is under way, then closes. */

@@ -48,7 +48,7 @@ static void test_garbage(void **state)
         {"474554202f20485454502f312e310d0a0d0a", false}, /* HTTP */
         {"474554202f20485454502f312e310d0a0d0a", true},
         {"16030100a5010000a1", false},                 /* TLS */
-        {"0000002300120003000000010003636c69", false}, /* Kafka's first request */
+        {"0000000d00630000000000010003636c69", false}, /* an API that Kafka does not have */
         {"5353482d322e302d4f70656e5353480d0a", false}, /* SSH */
         {"0000000800000004ffffffff", false},           /* a message that does not decode */
         {"0000000800000004ffffffff", true},

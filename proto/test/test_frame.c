@@ -53,12 +53,6 @@ static const struct guess_case guesses[] = {
     {"504f5354202f", "an HTTP request"},
     {"505249202a20485454502f322e30", "an HTTP request"}, /* HTTP/2's preface */
     {"16030102000100", "a TLS hello"},
-    {"0000002300120003"
-     "00000001",
-     "a Kafka request"}, /* ApiVersions v3 */
-    {"0000002c00030009"
-     "00000001",
-     "a Kafka request"}, /* Metadata v9 */
     {"5353482d322e302d", "an SSH hello"},
     {"0000006400000060", NULL}, /* a frame of ours */
     {"0000000400000000", NULL},
@@ -82,11 +76,37 @@ static void test_guesses(void **state)
     }
 }
 
+static void test_protocol_detection(void **state)
+{
+    static const struct {
+        const char *hex;
+        bool is_kafka;
+    } rows[] = {
+        {"0000002300120003", true},  /* ApiVersions v3 */
+        {"0000002c00030009", true},  /* Metadata v9 */
+        {"000000140000000b", true},  /* the smallest Produce v11 */
+        {"0010000000000007", true},  /* a Produce of 1 MiB before any ApiVersions */
+        {"0003000400030000", true},  /* a Metadata v0 whose size is its key and version plus 4 */
+        {"0000006400000060", false}, /* a hello */
+        {"0000000f0000000b", false}, /* a hello as long as a Produce version */
+        {"000186a4000186a0", false}, /* a hello of 100,000 bytes */
+        {"1603010200010001", false}, /* TLS */
+        {"474554202f204854", false}, /* HTTP */
+    };
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        uint8_t bytes[STELE_FRAME_HEADER_BYTES];
+        assert_int_equal(stele_test_hex(rows[i].hex, bytes, sizeof(bytes)), sizeof(bytes));
+        assert_int_equal(stele_frame_is_kafka(bytes), rows[i].is_kafka);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_headers),
         cmocka_unit_test(test_guesses),
+        cmocka_unit_test(test_protocol_detection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,58 @@
+/* Kafka's protocol on a node. A handler turns its request into native subcalls (node/net/subcall.h), and their
+ * responses into its own. It runs on the connection's shard and ends in stele_kafka_respond or stele_server_call_fail.
+ */
+#ifndef STELE_NODE_KAFKA_KAFKA_CALL_H
+#define STELE_NODE_KAFKA_KAFKA_CALL_H
+
+#include "node/net/session.h"
+#include "node/net/subcall.h"
+#include "proto/kafka/kafka_codec.h"
+
+/** Lives in the call's arena, as `call->state`. */
+struct kafka_call {
+    struct stele_server_call *call;
+    struct stele_arena *arena; /* the call's */
+    struct kafka_header header;
+    union kafka_request request;
+    union kafka_response response; /* starts with its defaults */
+    void *state;                   /* the handler's */
+};
+
+/** Bits of Kafka's ACL operations that apply to each kind of resource. Everything is allowed. */
+enum {
+    KAFKA_TOPIC_OPERATIONS = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11,
+    KAFKA_GROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11,
+    KAFKA_CLUSTER_OPERATIONS = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12,
+};
+
+/** stele_service.dispatch_kafka. */
+void stele_kafka_dispatch(struct stele_server_call *call);
+/** Encodes and sends the response; the call may be gone afterwards. With `has_memory` false, which a handler passes if
+ * it could not allocate the response, the connection is closed instead. */
+void stele_kafka_respond(struct kafka_call *kafka, bool has_memory);
+
+/** An error as a code that every client knows. Shortages become REQUEST_TIMED_OUT, which clients retry. */
+int16_t stele_kafka_error(enum stele_err err);
+/** NULL for an empty message. */
+const char *stele_kafka_message(const char *message);
+
+/** The id of a topic in the shard's view; zero, which no partition has, if there is no such topic. */
+struct stele_uuid stele_kafka_topic_id(struct stele_shard *shard, const char *name);
+
+/** What a client that produced to or read from a partition is told. */
+struct kafka_partition_error {
+    int16_t code;
+    int32_t leader_id, leader_epoch; /* a hint; -1: none */
+};
+/** `err` and the hint are those of a native result for the partition `number` of `topic_id`. */
+struct kafka_partition_error stele_kafka_partition_error(struct stele_shard *shard, const struct stele_uuid *topic_id,
+                                                         int32_t number, enum stele_err err, int32_t leader_id,
+                                                         int32_t leader_epoch);
+/** Adds the address of a hinted leader to `hints`, if there is a hint. */
+void stele_kafka_add_hint(struct kafka_call *kafka, int32_t leader_id, struct stele_hints *hints);
+
+#define KAFKA_HANDLER(name, stem) void stele_kafka_##stem(struct kafka_call *kafka);
+#include "node/kafka/kafka_handlers.def"
+#undef KAFKA_HANDLER
+
+#endif

@@ -1,0 +1,123 @@
+/* Decodes a Kafka request and calls its handler. ApiVersions is here too, because it lists the handlers. */
+#include "node/core/context.h"
+#include "node/kafka/kafka_call.h"
+
+#include <stdio.h>
+
+static const int16_t served_keys[] = {
+#define KAFKA_HANDLER(name, stem) KAFKA_##name,
+#include "node/kafka/kafka_handlers.def"
+#undef KAFKA_HANDLER
+};
+
+void stele_kafka_respond(struct kafka_call *kafka, bool has_memory)
+{
+    struct stele_server_call *call = kafka->call;
+    struct kafka_frame frame;
+    enum stele_err err = has_memory
+                             ? stele_kafka_response_encode(kafka->arena, &kafka->header, &kafka->response, &frame)
+                             : STELE_NO_MEMORY;
+    if (err != STELE_OK) {
+        stele_server_call_fail(call, err == STELE_NO_MEMORY ? "memory ran out" : "a response is too large to encode");
+        return;
+    }
+    call->encoded = frame.buf;
+    call->pieces = frame.pieces;
+    call->piece_count = frame.piece_count;
+    call->piece_bytes = frame.bytes;
+    stele_server_call_done(call);
+}
+
+void stele_kafka_api_versions(struct kafka_call *kafka)
+{
+    struct kafka_api_versions_response *response = &kafka->response.api_versions;
+    bool has_memory = KAFKA_ARRAY(kafka->arena, response->api_keys, STELE_ARRAY_LEN(served_keys));
+    for (size_t i = 0; has_memory && i < STELE_ARRAY_LEN(served_keys); i++) {
+        const struct kafka_api *api = stele_kafka_api(served_keys[i]);
+        /* Like Kafka, claim Produce v0: without it, librdkafka before 2.11.1 does not compress (KAFKA-18659). */
+        response->api_keys[i] = (struct kafka_api_versions_response_api_keys){
+            .api_key = api->key,
+            .min_version = (int16_t)(api->key == KAFKA_PRODUCE ? 0 : api->version_min),
+            .max_version = api->version_max};
+    }
+    stele_kafka_respond(kafka, has_memory);
+}
+
+/* In the layout of version 0, which every client can read. The client retries with a version from this range. */
+static void refuse_api_versions(struct kafka_call *kafka)
+{
+    const struct kafka_api *api = stele_kafka_api(KAFKA_API_VERSIONS);
+    struct kafka_api_versions_response_api_keys range = {api->key, api->version_min, api->version_max};
+    kafka->header.version = 0;
+    kafka->response.api_versions = (struct kafka_api_versions_response){
+        .error_code = STELE_UNSUPPORTED_VERSION, .api_keys = &range, .api_keys_count = 1};
+    stele_kafka_respond(kafka, true);
+}
+
+static void refuse(struct kafka_call *kafka, const char *why)
+{
+    struct stele_server_call *call = kafka->call;
+    struct stele_shard *shard = call->shard;
+    char text[160];
+    (void)snprintf(text, sizeof(text), "%s (API key %d, version %d)", why, kafka->header.api_key,
+                   kafka->header.version);
+    STELE_METRIC_ADD(shard->env->metrics, connections_refused, 1);
+    if (call->session->conn != NULL)
+        stele_trace(shard->env, STELE_TRACE_CONN_REFUSED, shard->net->ops->peer(call->session->conn), text,
+                    call->session->id, 0, 0);
+    stele_server_call_fail(call, why);
+}
+
+/* NULL: it is served. There is no hello, so the first request stands in for one. */
+static const char *greet(struct stele_session *session)
+{
+    const struct stele_net_ops *ops = session->shard->net->ops;
+    if (session->is_greeted)
+        return NULL;
+    if (!session->shard->node->is_ready)
+        return "the node is not ready to serve yet";
+    if (ops->admit != NULL && session->conn != NULL && !ops->admit(session->conn, false))
+        return "no file descriptors are left for connections";
+    session->is_greeted = true;
+    return NULL;
+}
+
+static void handle(struct kafka_call *kafka)
+{
+    switch (kafka->header.api_key) {
+#define KAFKA_HANDLER(name, stem)                                                                                      \
+    case KAFKA_##name:                                                                                                 \
+        stele_kafka_defaults(KAFKA_TYPE_##name##_RESPONSE, &kafka->response);                                          \
+        stele_kafka_##stem(kafka);                                                                                     \
+        return;
+#include "node/kafka/kafka_handlers.def"
+#undef KAFKA_HANDLER
+    default:
+        refuse(kafka, "a Kafka request of an API or version that is not served");
+    }
+}
+
+void stele_kafka_dispatch(struct stele_server_call *call)
+{
+    struct kafka_call *kafka = stele_arena_alloc(&call->arena, sizeof(*kafka));
+    const char *why_not = kafka == NULL ? "memory ran out" : greet(call->session);
+    if (why_not != NULL) {
+        stele_server_call_fail(call, why_not);
+        return;
+    }
+    kafka->call = call;
+    kafka->arena = &call->arena;
+    call->state = kafka;
+    enum stele_err err = stele_kafka_request_decode(kafka->arena, call->frame->bytes, call->frame->count,
+                                                    &kafka->header, &kafka->request);
+    call->request.header.client_id = kafka->header.client_id;
+    if (err == STELE_OK)
+        handle(kafka);
+    else if (err == STELE_UNSUPPORTED_VERSION && kafka->header.api_key == KAFKA_API_VERSIONS)
+        refuse_api_versions(kafka);
+    else if (err == STELE_UNSUPPORTED_VERSION)
+        refuse(kafka, "a Kafka request of an API or version that is not served");
+    else
+        refuse(kafka, err == STELE_NO_MEMORY ? "a Kafka request needs more memory than there is for one"
+                                             : "a Kafka request that does not decode");
+}

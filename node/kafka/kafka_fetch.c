@@ -1,0 +1,160 @@
+/* Fetch. Whatever replica id it names, it is a consumer's: nodes replicate in the native protocol. */
+#include "node/kafka/kafka_fetch_session.h"
+#include "node/metadata/metadata_view.h"
+
+#include <string.h>
+
+enum { STORAGE_ERROR_VERSION = 6 };
+
+static bool is_by_id(const struct kafka_call *kafka)
+{
+    return kafka->header.version >= KAFKA_FETCH_BY_ID_VERSION;
+}
+
+static bool is_same_topic(const struct kafka_fetch_target *a, const struct kafka_fetch_target *b)
+{
+    return stele_uuid_equal(&a->topic_id, &b->topic_id) && (a->topic == b->topic || strcmp(a->topic, b->topic) == 0);
+}
+
+static struct kafka_partition_error error_of(const struct kafka_call *kafka, const struct stele_fetch_result *result)
+{
+    struct kafka_partition_error error =
+        stele_kafka_partition_error(kafka->call->shard, &result->topic_id, result->partition, result->err,
+                                    result->current_leader_id, result->current_leader_epoch);
+    if (is_by_id(kafka) && stele_uuid_is_zero(&result->topic_id))
+        error.code = STELE_UNKNOWN_TOPIC_ID;
+    /* Java's consumer takes these for fatal. */
+    if (error.code == STELE_REQUEST_TIMED_OUT ||
+        (error.code == STELE_KAFKA_STORAGE_ERROR && kafka->header.version < STORAGE_ERROR_VERSION))
+        error.code = STELE_NOT_LEADER_OR_FOLLOWER;
+    return error;
+}
+
+static bool fill_partition(struct kafka_call *kafka, const struct stele_fetch_result *result,
+                           struct kafka_fetch_response_partitions *out)
+{
+    struct kafka_partition_error error = error_of(kafka, result);
+    bool is_good = error.code == 0;
+    stele_kafka_defaults(KAFKA_TYPE_OF(out), out);
+    out->partition_index = result->partition;
+    out->error_code = error.code;
+    out->high_watermark = is_good ? result->high_watermark : -1;
+    out->last_stable_offset = is_good ? result->last_stable_offset : -1;
+    out->log_start_offset = is_good ? result->log_start_offset : -1;
+    out->diverging_epoch =
+        (struct kafka_fetch_response_diverging_epoch){result->diverging_epoch, result->diverging_end_offset};
+    out->current_leader = (struct kafka_fetch_response_current_leader){error.leader_id, error.leader_epoch};
+    out->preferred_read_replica = result->preferred_read_replica;
+    if (!is_good || kafka->request.fetch.isolation_level == 0)
+        return true;
+    if (!KAFKA_ARRAY(kafka->arena, out->aborted_transactions, result->aborted_count))
+        return false;
+    for (size_t i = 0; i < result->aborted_count; i++)
+        out->aborted_transactions[i] = (struct kafka_fetch_response_aborted_transactions){
+            result->aborted[i].producer_id, result->aborted[i].first_offset};
+    return true;
+}
+
+static bool fill_endpoints(struct kafka_call *kafka, const struct stele_hints *hints)
+{
+    struct kafka_fetch_response *response = &kafka->response.fetch;
+    if (hints->count > 0 && !KAFKA_ARRAY(kafka->arena, response->node_endpoints, hints->count))
+        return false;
+    for (size_t i = 0; i < hints->count; i++)
+        response->node_endpoints[i] = (struct kafka_fetch_response_node_endpoints){
+            hints->items[i].node_id, hints->items[i].host, hints->items[i].port,
+            stele_kafka_message(hints->items[i].rack)};
+    return true;
+}
+
+/* The native response has one piece for each result with records. Neighbours of one topic share an entry. */
+static bool fill_response(struct kafka_call *kafka, const struct stele_server_call *native)
+{
+    const struct kafka_fetch_plan *plan = kafka->state;
+    const struct stele_fetch_result *results = native->response.body.fetch.results;
+    const struct stele_piece *piece = native->pieces;
+    const struct kafka_fetch_target *previous = NULL;
+    struct kafka_fetch_response *response = &kafka->response.fetch;
+    struct kafka_fetch_response_partitions *out = stele_arena_array(kafka->arena, plan->count, sizeof(*out));
+    struct stele_hints hints = {.count = 0};
+    response->session_id = plan->session_id;
+    response->responses = stele_arena_array(kafka->arena, plan->count, sizeof(*response->responses));
+    if (out == NULL || response->responses == NULL)
+        return false;
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct kafka_fetch_target *target = &plan->targets[i];
+        if (!fill_partition(kafka, &results[i], out))
+            return false;
+        out->records.piece = results[i].records_bytes > 0 ? piece++ : NULL;
+        if (!stele_kafka_fetch_note(kafka, plan, target, out))
+            continue;
+        if (previous == NULL || !is_same_topic(previous, target))
+            response->responses[response->responses_count++] = (struct kafka_fetch_response_responses){
+                .topic = target->topic, .topic_id = target->topic_id, .partitions = out};
+        response->responses[response->responses_count - 1].partitions_count++;
+        stele_kafka_add_hint(kafka, out->current_leader.leader_id, &hints);
+        previous = target;
+        out++;
+    }
+    return fill_endpoints(kafka, &hints);
+}
+
+static void fetched(struct stele_server_call *call)
+{
+    stele_kafka_respond(call->state, fill_response(call->state, stele_subcall_next(call, NULL)));
+}
+
+/* Only ids of the view pass, so the metadata log cannot be named. */
+static struct stele_uuid resolve(const struct kafka_call *kafka, const struct kafka_fetch_target *target)
+{
+    struct stele_shard *shard = kafka->call->shard;
+    if (!is_by_id(kafka))
+        return stele_kafka_topic_id(shard, target->topic);
+    bool is_known = stele_metadata_view_topic_of(stele_shard_view(shard), &target->topic_id) != NULL;
+    return is_known ? target->topic_id : (struct stele_uuid){.bytes = {0}};
+}
+
+static bool add_native(struct kafka_call *kafka, const struct kafka_fetch_plan *plan)
+{
+    const struct kafka_fetch_request *request = &kafka->request.fetch;
+    struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_FETCH);
+    struct stele_fetch_partition *partitions = stele_arena_array(kafka->arena, plan->count, sizeof(*partitions));
+    if (native == NULL || partitions == NULL)
+        return false;
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct kafka_fetch_target *target = &plan->targets[i];
+        struct stele_fetch_partition *out = &partitions[i];
+        *out = (struct stele_fetch_partition){STELE_FETCH_PARTITION_OF_CONSUMER};
+        out->topic_id = i > 0 && is_same_topic(target - 1, target) ? out[-1].topic_id : resolve(kafka, target);
+        out->partition = target->partition.partition;
+        out->fetch_offset = target->partition.fetch_offset;
+        out->max_bytes = target->partition.partition_max_bytes;
+        out->current_leader_epoch = target->partition.current_leader_epoch;
+        out->last_fetched_epoch = target->partition.last_fetched_epoch;
+    }
+    native->request.body.fetch = (struct stele_fetch_request){
+        STELE_FETCH_OF_CONSUMER,
+        .max_wait_ms = request->max_wait_ms,
+        .min_bytes = request->min_bytes,
+        .max_bytes = request->max_bytes,
+        .isolation = request->isolation_level != 0 ? STELE_READ_COMMITTED : STELE_READ_UNCOMMITTED,
+        .partitions = partitions,
+        .partition_count = plan->count,
+        .cluster_id = "",
+        .rack = request->rack_id};
+    return true;
+}
+
+void stele_kafka_fetch(struct kafka_call *kafka)
+{
+    struct kafka_fetch_plan *plan = stele_arena_alloc(kafka->arena, sizeof(*plan));
+    kafka->state = plan;
+    if (plan == NULL || !stele_kafka_fetch_plan(kafka, plan) || (plan->error_code == 0 && !add_native(kafka, plan))) {
+        stele_kafka_respond(kafka, false);
+    } else if (plan->error_code != 0) {
+        kafka->response.fetch.error_code = plan->error_code;
+        stele_kafka_respond(kafka, true);
+    } else {
+        stele_subcalls_run(kafka->call, fetched);
+    }
+}

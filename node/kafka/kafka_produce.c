@@ -1,0 +1,138 @@
+/* Produce and InitProducerId. */
+#include "node/kafka/kafka_call.h"
+#include "proto/record_batch.h"
+
+enum { ZSTD_VERSION = 7, STORAGE_ERROR_VERSION = 4 };
+
+/* What the version of the request forbids. The partition checks everything else. */
+static bool is_refused(const struct kafka_call *kafka, const struct kafka_records *records)
+{
+    return kafka->header.version < ZSTD_VERSION && records->count >= STELE_BATCH_HEADER_BYTES &&
+           records->at[STELE_BATCH_POS_MAGIC] == STELE_BATCH_MAGIC &&
+           (records->at[STELE_BATCH_POS_ATTRIBUTES + 1] & STELE_BATCH_CODEC_MASK) == STELE_CODEC_ZSTD;
+}
+
+static void fill_partition(struct kafka_call *kafka, const struct stele_produce_result *result,
+                           struct kafka_produce_response_partition_responses *out)
+{
+    struct kafka_partition_error error =
+        stele_kafka_partition_error(kafka->call->shard, &result->topic_id, result->partition, result->err,
+                                    result->current_leader_id, result->current_leader_epoch);
+    if (error.code == STELE_UNSUPPORTED_FOR_MESSAGE_FORMAT)
+        error.code = STELE_INVALID_RECORD;
+    if (error.code == STELE_KAFKA_STORAGE_ERROR && kafka->header.version < STORAGE_ERROR_VERSION)
+        error.code = STELE_NOT_LEADER_OR_FOLLOWER;
+    out->index = result->partition;
+    out->error_code = error.code;
+    out->error_message = stele_kafka_message(result->message);
+    out->base_offset = result->base_offset;
+    out->log_append_time_ms = result->log_append_time_ms;
+    out->log_start_offset = result->log_start_offset;
+    out->current_leader = (struct kafka_produce_response_current_leader){error.leader_id, error.leader_epoch};
+}
+
+static bool fill_response(struct kafka_call *kafka, const struct stele_produce_result *result)
+{
+    const struct kafka_produce_request *request = &kafka->request.produce;
+    struct kafka_produce_response *response = &kafka->response.produce;
+    struct stele_hints hints = {.count = 0};
+    if (!KAFKA_ARRAY(kafka->arena, response->responses, request->topic_data_count))
+        return false;
+    for (size_t i = 0; i < request->topic_data_count; i++) {
+        const struct kafka_produce_request_topic_data *topic = &request->topic_data[i];
+        struct kafka_produce_response_responses *out = &response->responses[i];
+        out->name = topic->name;
+        if (!KAFKA_ARRAY(kafka->arena, out->partition_responses, topic->partition_data_count))
+            return false;
+        for (size_t k = 0; k < topic->partition_data_count; k++) {
+            fill_partition(kafka, result++, &out->partition_responses[k]);
+            if (is_refused(kafka, &topic->partition_data[k].records)) {
+                out->partition_responses[k].error_code = STELE_UNSUPPORTED_COMPRESSION_TYPE;
+                out->partition_responses[k].error_message = NULL;
+            }
+            stele_kafka_add_hint(kafka, out->partition_responses[k].current_leader.leader_id, &hints);
+        }
+    }
+    if (hints.count > 0 && !KAFKA_ARRAY(kafka->arena, response->node_endpoints, hints.count))
+        return false;
+    for (size_t i = 0; i < hints.count; i++)
+        response->node_endpoints[i] = (struct kafka_produce_response_node_endpoints){
+            hints.items[i].node_id, hints.items[i].host, hints.items[i].port, stele_kafka_message(hints.items[i].rack)};
+    return true;
+}
+
+static void produced(struct stele_server_call *call)
+{
+    struct kafka_call *kafka = call->state;
+    if (kafka->request.produce.acks == 0) { /* after an error the subcall has failed, which closes the connection */
+        call->has_no_answer = true;
+        stele_server_call_done(call);
+        return;
+    }
+    stele_kafka_respond(kafka, fill_response(kafka, stele_subcall_next(call, NULL)->response.body.produce.results));
+}
+
+static bool fill_request(struct kafka_call *kafka, struct stele_server_call *native)
+{
+    const struct kafka_produce_request *request = &kafka->request.produce;
+    uint8_t *frame = kafka->call->frame->bytes;
+    size_t count = 0, at = 0;
+    for (size_t i = 0; i < request->topic_data_count; i++)
+        count += request->topic_data[i].partition_data_count;
+    struct stele_produce_partition *partitions = stele_arena_array(kafka->arena, count, sizeof(*partitions));
+    native->batches = stele_arena_array(kafka->arena, count, sizeof(*native->batches));
+    if (partitions == NULL || native->batches == NULL)
+        return false;
+    for (size_t i = 0; i < request->topic_data_count; i++) {
+        const struct kafka_produce_request_topic_data *topic = &request->topic_data[i];
+        struct stele_uuid topic_id = stele_kafka_topic_id(native->shard, topic->name);
+        for (size_t k = 0; k < topic->partition_data_count; k++, at++) {
+            const struct kafka_records *records = &topic->partition_data[k].records;
+            bool is_sent = records->at != NULL && !is_refused(kafka, records); /* an empty batch fails */
+            native->batches[at] = is_sent ? frame + (records->at - frame) : frame;
+            partitions[at] = (struct stele_produce_partition){.topic_id = topic_id,
+                                                              .partition = topic->partition_data[k].index,
+                                                              .records_bytes = is_sent ? (uint32_t)records->count : 0};
+        }
+    }
+    native->request.body.produce = (struct stele_produce_request){
+        .acks = request->acks, .timeout_ms = request->timeout_ms, .partitions = partitions, .partition_count = count};
+    return true;
+}
+
+void stele_kafka_produce(struct kafka_call *kafka)
+{
+    struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_PRODUCE);
+    if (native == NULL || !fill_request(kafka, native))
+        stele_kafka_respond(kafka, false);
+    else if (!stele_session_depart(kafka->call, &native->request))
+        stele_subcalls_run(kafka->call, produced);
+}
+
+static void got_producer_id(struct stele_server_call *call)
+{
+    struct kafka_call *kafka = call->state;
+    const struct stele_init_producer_id_response *native =
+        &stele_subcall_next(call, NULL)->response.body.init_producer_id;
+    struct kafka_init_producer_id_response *response = &kafka->response.init_producer_id;
+    /* The controller is away or busy. Most other codes would be fatal to a producer. */
+    response->error_code = native->err == STELE_OK ? 0 : STELE_COORDINATOR_LOAD_IN_PROGRESS;
+    response->producer_id = native->err == STELE_OK ? native->producer_id : -1;
+    response->producer_epoch = (int16_t)(native->err == STELE_OK ? native->producer_epoch : -1);
+    stele_kafka_respond(kafka, true);
+}
+
+void stele_kafka_init_producer_id(struct kafka_call *kafka)
+{
+    if (kafka->request.init_producer_id.transactional_id != NULL) {
+        kafka->response.init_producer_id = (struct kafka_init_producer_id_response){
+            .error_code = STELE_UNSUPPORTED_VERSION, .producer_id = -1, .producer_epoch = -1};
+        stele_kafka_respond(kafka, true);
+        return;
+    }
+    struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_INIT_PRODUCER_ID);
+    if (native != NULL)
+        native->request.body.init_producer_id =
+            (struct stele_init_producer_id_request){.producer_id = -1, .producer_epoch = -1};
+    stele_subcalls_run(kafka->call, got_producer_id);
+}
