@@ -2,6 +2,7 @@
 
 #include "node/partition/partition_struct.h"
 #include "storage/dirs/log_dirs.h"
+#include "storage/log/log_compaction.h"
 
 struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard, const struct stele_partition_key *key)
 {
@@ -13,8 +14,8 @@ struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard,
     return (struct stele_internal_log){.leader_epoch = leader->leader_epoch,
                                        .start_offset = stele_log_start_offset(partition->log),
                                        .end_offset = stele_log_end_offset(partition->log),
-                                       .gaps_below = INT64_MAX,
-                                       .rewrites = partition->generation,
+                                       .gaps_below = stele_log_compaction(partition->log)->gaps_below,
+                                       .rewrites = partition->generation + stele_log_cut_count(partition->log),
                                        .is_under_min_isr = stele_leader_admits(leader, -1) != STELE_OK,
                                        .is_disk_full = stele_log_dirs_is_full(shard->node->log_dirs, partition->dir)};
 }
