@@ -233,7 +233,8 @@ static void drop_events(const cJSON *list, int64_t count_max)
             const cJSON *kind = cJSON_GetObjectItemCaseSensitive(event, "kind");
             next = event->next;
             if (cJSON_IsString(kind) &&
-                (strcmp(kind->valuestring, "roll") == 0 || strcmp(kind->valuestring, "delete") == 0))
+                (strcmp(kind->valuestring, "roll") == 0 || strcmp(kind->valuestring, "delete") == 0 ||
+                 strcmp(kind->valuestring, "clean") == 0))
                 cJSON_Delete(cJSON_DetachItemViaPointer(events, event));
         }
     }

@@ -50,7 +50,7 @@ struct stele_clean_obstacle stele_partition__clean_obstacle(const struct stele_p
         return obstacle("disabled", "log.cleaner.enable is false on this node");
     if (node->limits.cleaner.threads == 0)
         return obstacle("paused", "log.cleaner.threads is 0 on this node");
-    if (partition->is_damaged)
+    if (partition->is_damaged || stele_repair_is_rebuilding(partition))
         return obstacle_of(STELE_CLEAN_DAMAGED);
     if (partition->mover != NULL)
         return obstacle("moving", "the replica is being moved to another log directory");

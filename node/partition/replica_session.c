@@ -4,6 +4,7 @@
 #include "node/core/context.h"
 #include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
+#include "storage/log/log_compaction.h"
 
 #include <string.h>
 
@@ -320,7 +321,7 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
         count_throttled(partition, hold);
         return;
     }
-    if (err == STELE_OK && !hold->slice.is_first_too_large && hold->slice.base_offset == 0) /* it found no batch */
+    if (err == STELE_OK && line->fetch_offset >= stele_log_trailing_gap_start(partition->log))
         offer_gap(look);
     stele_fetch_hold_free(hold);
     look->is_put_off = err == STELE_NO_MEMORY;

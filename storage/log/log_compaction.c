@@ -184,6 +184,11 @@ int64_t stele_log__gap_start(const struct stele_log *log, int64_t offset)
     return offset;
 }
 
+int64_t stele_log_trailing_gap_start(const struct stele_log *log)
+{
+    return stele_log__gap_start(log, log->log_end_offset);
+}
+
 /* Where the batches of `seg` end if a truncation to `offset` ends in a legal gap; otherwise `offset`. */
 static enum stele_err end_after_cut(struct stele_log *log, struct stele_segment *seg, int64_t offset, int64_t *out_end)
 {

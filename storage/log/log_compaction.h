@@ -29,6 +29,8 @@ STELE_MUST_CHECK enum stele_err stele_log_compaction_end(struct stele_log *log, 
 /** The three steps in one call, for a log that a job owns. */
 STELE_MUST_CHECK enum stele_err stele_log_compaction_set(struct stele_log *log, const struct stele_compaction *state);
 
+/** Where the recorded gap begins in which the log ends; the log end offset if it ends with a batch. */
+int64_t stele_log_trailing_gap_start(const struct stele_log *log);
 /** Moves the log end offset up to `offset` over a gap that no batch follows yet, as after a source log was truncated
  * into a gap. Rolls a segment and syncs the state, so it blocks. Errors: OFFSET_OUT_OF_RANGE (above gaps_below), those
  * of begin and end. */
