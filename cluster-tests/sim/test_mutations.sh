@@ -62,6 +62,17 @@ table='
 37  file_loss         1    quick
 38  file_loss         1    quick
 39  file_loss         1    quick
+42  compaction_rules  1    quick
+43  compaction_rules  1    quick
+43  compaction        1    quick
+44  compaction_rules  1    quick
+44  compaction        1    quick
+45  compaction_rules  1    quick
+45  compaction        1    quick
+46  compaction_rules  1    quick
+46  compaction        1    quick
+47  compaction_rules  1    quick
+47  compaction        1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -88,11 +99,13 @@ off() {
     membership_model) "$bin/replication_membership_model" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
+    compaction_rules) "$bin/replication_compaction" "$guard" ;;
+    compaction) "$bin/compaction_guarded" "$guard" ;;
     esac >"$work/off" 2>&1 || true
     case $program in
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
-    node_node | file_loss) ! grep -q FAILED "$work/off" || echo 1 ;;
+    node_node | file_loss | compaction_rules | compaction) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | head -n 1 ;;
     esac
 }
@@ -107,6 +120,8 @@ on() {
     membership_model) "$bin/replication_membership_model" ;;
     node_node) "$bin/node_node_guarded" ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
+    compaction_rules) "$bin/replication_compaction" ;;
+    compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
     esac >"$work/on" 2>&1
 }
 

@@ -1,0 +1,425 @@
+/* Replicas compact independently, and still agree on the latest value of every key.
+ * In the build with guards that can be switched off, an argument names the guard. */
+#include "base/test/support.h"
+#include "cluster-tests/sim/runtime/sim_file_loss.h"
+#include "cluster-tests/test/one_partition.h"
+#include "node/test/keyed_log.h"
+#include "replication/guard.h"
+#include "storage/log/log_compaction.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { DOOMED = 1, HOT = 2, FIRST_COLD = 10, COLD_KEYS = 40, SETTLE_US = 5 * SECOND_US };
+
+static int32_t model[KEYED_KEYS], last_value;
+static int32_t watched;
+static int refills, refused_truncations;
+
+static struct sim_server *server(int32_t node_id)
+{
+    return &cluster.nodes[node_id - 1];
+}
+
+static void count_traces(struct sim_server *from, const struct stele_trace_event *event)
+{
+    (void)from;
+    refills += event->kind == STELE_TRACE_REPLICA_REFILLS;
+    refused_truncations += event->kind == STELE_TRACE_REPLICA_KEPT;
+}
+
+/* others[0] leads. A fill takes many fetches. */
+static void set_up(size_t replica_count)
+{
+    static const char *const settings[][2] = {
+        {"cleanup.policy", "compact"},  {"segment.bytes", "1024"},          {"segment.ms", "500"},
+        {"delete.retention.ms", "200"}, {"min.cleanable.dirty.ratio", "0"}, {"flush.messages", NULL}};
+    const int replicas[] = {1, 2, 0};
+    begin_nodes(1, "log.dirs", "a");
+    cluster_nodes_set(&cluster, "log.cleaner.backoff.ms", "100");
+    cluster_nodes_set(&cluster, "replica.fetch.max.bytes", "1024");
+    begin_topic(replicas, replica_count, "1");
+    for (size_t i = 0; i < STELE_ARRAY_LEN(settings); i++)
+        assert_ok(alter(STELE_SUBJECT_TOPIC, "t", settings[i][0], settings[i][1]));
+    cluster_nodes_run(&cluster, SECOND_US / 10);
+    memset(model, 0, sizeof(model));
+    last_value = refills = refused_truncations = 0;
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        server(id)->traced = count_traces;
+}
+
+static enum stele_err send_record(int32_t node_id, int acks, int key, int32_t value)
+{
+    struct stele_buf *batch = keyed_batch(&cluster.process.mem, stele_env_wall_ms(&cluster.env.env), key, value);
+    const struct stele_produce_partition part = {.topic_id = topic_id, .records_bytes = (uint32_t)batch->count};
+    const struct stele_request request = {
+        .header.api = STELE_API_PRODUCE,
+        .body.produce = {.acks = acks, .timeout_ms = 20000, .partitions = &part, .partition_count = 1}};
+    struct cluster_ask *asked = cluster_nodes_send(&cluster, node_id, &request);
+    asked->records = batch;
+    cluster_nodes_until(&cluster, all_answered, "the record is acknowledged");
+    assert_ok(asked->err);
+    const enum stele_err err = asked->response.body.produce.results[0].err;
+    cluster_ask_end(asked);
+    return err;
+}
+
+static void write_key(int key)
+{
+    model[key] = ++last_value;
+    assert_ok(send_record(partition()->leader_id, -1, key, model[key]));
+}
+
+static void delete_key(int key)
+{
+    model[key] = KEYED_DELETED;
+    assert_ok(send_record(partition()->leader_id, -1, key, KEYED_DELETED));
+}
+
+/* Every second record will be removed. */
+static void write_many(int first_key, int count)
+{
+    for (int i = 0; i < count; i++) {
+        write_key(first_key + i);
+        write_key(HOT);
+    }
+}
+
+static struct keyed_view view_of(int32_t node_id)
+{
+    return keyed_view_of(&cluster.process.mem, server(node_id)->disk, replica(node_id)->log);
+}
+
+static const struct stele_compaction *state_of(int32_t node_id)
+{
+    return stele_log_compaction(replica(node_id)->log);
+}
+
+static int64_t end_of(int32_t node_id)
+{
+    return replica(node_id) != NULL ? stele_log_end_offset(replica(node_id)->log) : -1;
+}
+
+/* Every replica comes to hold the model's values and nothing else. */
+static void expect_compacted(void)
+{
+    int live = 0;
+    for (int key = 0; key < KEYED_KEYS; key++)
+        live += model[key] != KEYED_DELETED;
+    cluster_nodes_until(&cluster, is_whole, "every replica is in the ISR");
+    cluster_nodes_run(&cluster, SETTLE_US);
+    for (int32_t i = 0; i < partition()->replicas.count; i++) {
+        const struct keyed_view view = view_of(partition()->replicas.ids[i]);
+        assert_memory_equal(view.values, model, sizeof(model));
+        assert_int_equal(view.records, live);
+    }
+    assert_int_equal(refused_truncations, 0);
+}
+
+static void take_out(int32_t node_id)
+{
+    kill_node(node_id, SIM_DEATH_KILL);
+    for (int i = 0; i < 3000 && !(is_led(&cluster) && !stele_node_set_has(&partition()->isr, node_id)); i++)
+        cluster_nodes_run(&cluster, 10000);
+    assert_false(stele_node_set_has(&partition()->isr, node_id));
+}
+
+static void reassign(const int32_t *replicas, size_t count)
+{
+    const struct stele_reassigned_partition moved = {.topic = "t", .replicas = replicas, .replica_count = count};
+    const struct stele_request request = {.header.api = STELE_API_REASSIGN,
+                                          .body.reassign = {.partitions = &moved, .partition_count = 1}};
+    assert_ok(ask(&request)->body.reassign.results[0].err);
+}
+
+static void elect(enum stele_election_kind mode, int32_t expected)
+{
+    const struct stele_partition_name name = {"t", 0};
+    const struct stele_request request = {
+        .header.api = STELE_API_ELECT_LEADERS,
+        .body.elect_leaders = {.mode = mode, .partitions = &name, .partition_count = 1}};
+    assert_ok(ask(&request)->body.elect_leaders.results[0].err);
+    cluster_nodes_until(&cluster, is_led, "the elected replica leads");
+    assert_int_equal(partition()->leader_id, expected);
+}
+
+static const struct stele_described_compaction *describe(int32_t node_id)
+{
+    const struct stele_describe_log_partition part = {.topic_id = topic_id};
+    const struct stele_request request = {.header.api = STELE_API_DESCRIBE_LOG,
+                                          .body.describe_log = {.partitions = &part, .partition_count = 1}};
+    const struct stele_described_log *log = cluster_nodes_ask(&cluster, node_id, &request)->body.describe_log.logs;
+    assert_ok(log->err);
+    assert_int_equal(log->compaction_count, 1);
+    return log->compactions;
+}
+
+/* The log has gaps throughout, and has lost a tombstone near its end. */
+static void write_history(void)
+{
+    write_key(DOOMED);
+    write_many(FIRST_COLD, COLD_KEYS);
+    delete_key(DOOMED);
+    write_key(HOT);
+    expect_compacted();
+}
+
+static bool is_half_filled(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return end_of(watched) > 0 && end_of(watched) < state_of(watched)->tombstone_horizon;
+}
+
+static void run_until_half_filled(int32_t node_id)
+{
+    watched = node_id;
+    for (int i = 0; i < 600000 && !is_half_filled(&cluster); i++)
+        cluster_nodes_run(&cluster, 50);
+    assert_true(is_half_filled(&cluster));
+}
+
+static void test_idle_replicas_remove_values_and_tombstones(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    write_history();
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        assert_int_equal(metric(id, "stele_cleaner_removed_records_total"), COLD_KEYS + 2);
+        assert_int_equal(metric(id, "stele_cleaner_removed_tombstones_total"), 1);
+    }
+    const int64_t passes = metric(others[0], "stele_cleaner_passes_total");
+    cluster_nodes_run(&cluster, SETTLE_US);
+    assert_int_equal(metric(others[0], "stele_cleaner_passes_total"), passes);
+    end();
+}
+
+static void test_absent_replica_holds_tombstones(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    write_key(DOOMED);
+    write_many(FIRST_COLD, 5);
+    expect_compacted();
+    take_out(others[1]);
+    const int64_t tombstone_offset = end_of(others[0]);
+    delete_key(DOOMED);
+    write_many(FIRST_COLD, 20);
+    cluster_nodes_run(&cluster, SETTLE_US);
+    assert_int_equal(view_of(others[0]).tombstones, 1);
+    assert_int_equal(view_of(controller).tombstones, 1);
+    const struct stele_described_compaction *told = describe(others[0]);
+    assert_string_equal(told->reason, "tombstones_held");
+    assert_int_equal(told->held_tombstone_offset, tombstone_offset);
+    assert_int_equal(told->holding_replica_count, 1);
+    assert_int_equal(told->holding_replicas[0], others[1]);
+    cluster_nodes_start(&cluster);
+    expect_compacted();
+    assert_int_equal(refills, 0);
+    assert_int_equal(describe(others[0])->holding_replica_count, 0);
+    end();
+}
+
+static void test_new_replica_fills_through_a_power_loss_and_a_leader_change(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    write_history();
+    reassign((const int32_t[]){others[0], others[1], controller}, 3);
+    run_until_half_filled(controller);
+    kill_node(controller, SIM_DEATH_POWER_ADVERSARIAL);
+    sim_server_start(server(controller));
+    run_until_half_filled(controller);
+    take_out(others[0]);
+    cluster_nodes_start(&cluster);
+    write_many(FIRST_COLD, 5);
+    expect_compacted();
+    assert_int_equal(refills, 0);
+    end();
+}
+
+static void test_wiped_replica_fills_while_the_leader_cleans(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    write_history();
+    take_out(others[1]);
+    sim_server_wipe(server(others[1]));
+    sim_server_start(server(others[1]));
+    run_until_half_filled(others[1]);
+    cut(others[0], others[1], true);
+    delete_key(FIRST_COLD); /* it has just copied the value */
+    write_many(FIRST_COLD + 1, 20);
+    cluster_nodes_run(&cluster, SETTLE_US);
+    assert_int_equal(view_of(others[0]).tombstones, 1);
+    cut(others[0], others[1], false);
+    expect_compacted();
+    assert_int_equal(refills, 0);
+    end();
+}
+
+static void test_restored_replica_does_not_bring_a_key_back(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    write_key(DOOMED);
+    write_many(FIRST_COLD, 5);
+    expect_compacted();
+    take_out(others[1]);
+    struct sim_disk *backup = sim_disk_copy(server(others[1])->disk);
+    cluster_nodes_start(&cluster);
+    delete_key(DOOMED);
+    write_many(FIRST_COLD, 20);
+    expect_compacted();
+    take_out(others[1]);
+    assert_true(sim_lose_files(server(others[1])->disk, replica(others[0])->path, SIM_LOSS_OLDER_COPY, backup));
+    sim_disk_free(backup);
+    cluster_nodes_start(&cluster);
+    expect_compacted();
+    end();
+}
+
+/* The node misses both its removal and its return, so it still has its directory. */
+static void test_replica_assigned_again_does_not_bring_a_key_back(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    write_key(DOOMED);
+    write_many(FIRST_COLD, 5);
+    expect_compacted();
+    take_out(others[1]);
+    reassign((const int32_t[]){others[0], controller}, 2);
+    cluster_nodes_until(&cluster, is_whole, "the replica is removed");
+    delete_key(DOOMED);
+    write_many(FIRST_COLD, 20);
+    expect_compacted();
+    reassign((const int32_t[]){others[0], controller, others[1]}, 3);
+    cluster_nodes_start(&cluster);
+    expect_compacted();
+    assert_int_equal(refills, 1);
+    assert_int_equal(metric(others[1], "stele_compacted_replica_refills_total"), 1);
+    end();
+}
+
+static void elect_uncleanly(int32_t node_id)
+{
+    cluster_nodes_until(&cluster, is_leaderless, "nobody leads");
+    cluster_nodes_run(&cluster, 12 * SECOND_US);
+    elect(STELE_ELECTION_UNCLEAN, node_id);
+}
+
+static void test_unclean_election_restores_the_older_values(void **unused)
+{
+    int32_t surviving[KEYED_KEYS];
+    (void)unused;
+    set_up(2);
+    write_many(FIRST_COLD, 10);
+    expect_compacted();
+    memcpy(surviving, model, sizeof(model));
+    take_out(others[1]);
+    write_many(FIRST_COLD, 10);
+    cluster_nodes_run(&cluster, SETTLE_US);
+    assert_int_equal(view_of(others[0]).records, 11); /* the values that the other replica has are gone here */
+    kill_node(others[0], SIM_DEATH_KILL);
+    sim_server_start(server(others[1]));
+    elect_uncleanly(others[1]);
+    memcpy(model, surviving, sizeof(model));
+    cluster_nodes_start(&cluster);
+    expect_compacted();
+    assert_int_equal(refills, 1);
+    end();
+}
+
+static void test_half_filled_replica_is_elected(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    write_history();
+    take_out(others[1]);
+    assert_true(sim_lose_files(server(others[1])->disk, replica(others[0])->path, SIM_LOSS_DIRECTORY, NULL));
+    sim_server_start(server(others[1]));
+    run_until_half_filled(others[1]);
+    cut(others[0], others[1], true);
+    kill_node(others[0], SIM_DEATH_KILL);
+    elect_uncleanly(others[1]);
+    assert_true(end_of(others[1]) < state_of(others[1])->gaps_below);
+    assert_int_equal(state_of(others[1])->tombstone_horizon, end_of(others[1]));
+    memcpy(model, view_of(others[1]).values, sizeof(model));
+    cut(others[0], others[1], false);
+    cluster_nodes_start(&cluster);
+    delete_key(FIRST_COLD);
+    write_many(FIRST_COLD + 1, 5);
+    expect_compacted();
+    end();
+}
+
+/* The new leader has filled from a compacted log, so it knows the epochs only from the batches that were left. */
+static void test_filled_leader_truncates_an_uncommitted_tail(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    write_many(FIRST_COLD, 3);
+    cut(others[0], others[1], true);
+    cut(others[0], controller, true);
+    for (int i = 0; i < 3; i++)
+        assert_ok(send_record(others[0], 1, DOOMED, 1000));
+    take_out(others[0]);
+    cut(others[0], others[1], false);
+    cut(others[0], controller, false);
+    for (int i = 0; i < 20; i++)
+        write_key(HOT);
+    cluster_nodes_run(&cluster, SETTLE_US);
+    const int32_t leader = partition()->leader_id, filled = leader == controller ? others[1] : controller;
+    assert_true(sim_lose_files(server(filled)->disk, replica(filled)->path, SIM_LOSS_DIRECTORY, NULL));
+    cluster_nodes_run(&cluster, SETTLE_US);
+    assert_true(stele_node_set_has(&partition()->isr, filled));
+    reassign((const int32_t[]){filled, leader, others[0]}, 3);
+    elect(STELE_ELECTION_PREFERRED, filled);
+    cluster_nodes_start(&cluster);
+    expect_compacted();
+    assert_int_equal(refills, 0);
+    end();
+}
+
+static void test_follower_reaches_the_end_of_a_log_that_ends_in_a_gap(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    write_many(FIRST_COLD, 5);
+    expect_compacted();
+    take_out(others[1]);
+    struct stele_log *log = replica(others[0])->log;
+    struct stele_compaction state = *stele_log_compaction(log);
+    state.gaps_below = stele_log_end_offset(log) + 5;
+    assert_ok(stele_log_compaction_set(log, &state));
+    assert_ok(stele_log_skip_to(log, state.gaps_below));
+    stele_partition__advance(replica(others[0]));
+    cluster_nodes_start(&cluster);
+    expect_compacted();
+    assert_int_equal(end_of(others[1]), state.gaps_below);
+    write_key(HOT);
+    expect_compacted();
+    end();
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_idle_replicas_remove_values_and_tombstones),
+        cmocka_unit_test(test_absent_replica_holds_tombstones),
+        cmocka_unit_test(test_new_replica_fills_through_a_power_loss_and_a_leader_change),
+        cmocka_unit_test(test_wiped_replica_fills_while_the_leader_cleans),
+        cmocka_unit_test(test_restored_replica_does_not_bring_a_key_back),
+        cmocka_unit_test(test_replica_assigned_again_does_not_bring_a_key_back),
+        cmocka_unit_test(test_unclean_election_restores_the_older_values),
+        cmocka_unit_test(test_half_filled_replica_is_elected),
+        cmocka_unit_test(test_filled_leader_truncates_an_uncommitted_tail),
+        cmocka_unit_test(test_follower_reaches_the_end_of_a_log_that_ends_in_a_gap),
+    };
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
