@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 
+#include <string.h>
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -10,6 +11,7 @@ enum {
     BYTES_PER_TABLE = 64 << 10, /* of the expected size */
     SLOTS_MIN = 8,
     SLOTS_DOUBLED_MAX = 256, /* larger tables grow by a quarter */
+    TAIL_SLOTS_MAX = 32,
     SLOTS_PER_CACHE_LINE = 4,
     LOAD_PERCENT_MIN = 25,
     LOAD_PERCENT_MAX = 87, /* beyond it linear probing gets slow */
@@ -22,7 +24,8 @@ struct slot {
     uint32_t number; /* ordinal + 1; 0: the slot is free */
 };
 
-/* Open addressing with linear probing. The home slot rises with the hash, so a growth copies almost sequentially. */
+/* Linear probing, with the slots in the order of `high`: a lookup stops early, and a growth is one sequential copy.
+ * Probes do not wrap around. They run into a tail of further slots, whose last one is always free. */
 struct table {
     struct slot *slots;
     uint32_t capacity;
@@ -50,9 +53,14 @@ static void *take(struct stele_offset_map *map, int64_t bytes)
     return block;
 }
 
+static int64_t slot_count(int64_t capacity)
+{
+    return capacity + stele_min_i64(capacity, TAIL_SLOTS_MAX);
+}
+
 static int64_t slots_bytes(int64_t capacity)
 {
-    return capacity * (int64_t)sizeof(struct slot);
+    return slot_count(capacity) * (int64_t)sizeof(struct slot);
 }
 
 static int64_t bitmap_bytes(int64_t ordinal_end)
@@ -68,7 +76,7 @@ static uint32_t keys_of(const struct stele_offset_map *map, int64_t capacity)
 struct stele_offset_map *stele_offset_map_new(struct stele_mem *mem, int64_t bytes_max, int64_t keys_max,
                                               int32_t load_percent, uint64_t seed)
 {
-    int64_t expected = stele_min_i64(bytes_max, slots_bytes(stele_min_i64(keys_max, UINT32_MAX)));
+    int64_t expected = stele_min_i64(bytes_max, stele_min_i64(keys_max, UINT32_MAX) * (int64_t)sizeof(struct slot));
     uint32_t count = 1;
     while (count < TABLES_MAX && (int64_t)count * 2 * BYTES_PER_TABLE <= expected)
         count *= 2;
@@ -111,13 +119,31 @@ static inline uint32_t home(const struct table *table, uint32_t high)
     return (uint32_t)(((uint64_t)high * table->capacity) >> 32);
 }
 
-/* The slot of this hash, or the free one where it belongs. */
-static inline struct slot *find(const struct table *table, uint64_t low, uint32_t high)
+static inline bool holds(const struct slot *slot, const struct stele_key_hash *hash)
 {
-    struct slot *slot = &table->slots[home(table, high)], *end = table->slots + table->capacity;
-    while (slot->number != 0 && (slot->low != low || slot->high != high))
-        slot = slot + 1 == end ? table->slots : slot + 1;
+    return slot->number != 0 && slot->high == hash->high && slot->low == hash->low;
+}
+
+/* The slot of this hash, or the one where it belongs. */
+static inline struct slot *find(const struct table *table, const struct stele_key_hash *hash)
+{
+    struct slot *slot = &table->slots[home(table, hash->high)];
+    while (slot->number != 0 && slot->high <= hash->high && !holds(slot, hash))
+        slot++;
     return slot;
+}
+
+/* Frees `slot` by moving its neighbours up. False: the table is full. */
+static inline bool make_room(struct table *table, struct slot *slot)
+{
+    struct slot *end = slot;
+    while (end->number != 0)
+        end++;
+    if (table->room == 0 || end == table->slots + slot_count(table->capacity) - 1)
+        return false;
+    memmove(slot + 1, slot, (size_t)(end - slot) * sizeof(*slot));
+    table->room--;
+    return true;
 }
 
 struct stele_key_hash stele_offset_map_hash(const struct stele_offset_map *map, const uint8_t *key, size_t bytes)
@@ -140,12 +166,16 @@ static enum stele_err grow(struct stele_offset_map *map, struct table *table, in
     if (capacity > UINT32_MAX - SLOTS_MIN || slots_bytes(capacity) > bytes_left)
         return STELE_TOO_LARGE;
     struct table grown = {take(map, slots_bytes(capacity)), (uint32_t)capacity,
-                          keys_of(map, capacity) - keys_of(map, table->capacity)};
+                          table->room + keys_of(map, capacity) - keys_of(map, table->capacity)};
     if (grown.slots == NULL)
         return STELE_NO_MEMORY;
-    for (const struct slot *slot = table->slots; slot < table->slots + table->capacity; slot++) {
-        if (slot->number != 0)
-            *find(&grown, slot->low, slot->high) = *slot;
+    /* No key is nearer to the end than before, so the tail suffices. A free slot is copied too, but not counted: a
+     * branch would be mispredicted. */
+    int64_t next = 0;
+    for (const struct slot *slot = table->slots, *end = slot + slot_count(table->capacity); slot < end; slot++) {
+        next = stele_max_i64(next, home(&grown, slot->high));
+        grown.slots[next] = *slot;
+        next += slot->number != 0;
     }
     stele_mem_free(map->mem, table->slots);
     map->bytes -= slots_bytes(table->capacity);
@@ -160,15 +190,14 @@ enum stele_err stele_offset_map_put(struct stele_offset_map *map, const struct s
     if (ordinal >= UINT32_MAX || (bytes_left < 0 && map->keys > 0 && ordinal >= WORD_BITS))
         return STELE_TOO_LARGE;
     struct table *table = &map->tables[hash->table];
-    struct slot *slot = find(table, hash->low, hash->high);
-    if (slot->number == 0) {
-        if (table->room == 0) {
-            enum stele_err err = grow(map, table, bytes_left);
+    struct slot *slot = find(table, hash);
+    if (!holds(slot, hash)) {
+        while (!make_room(table, slot)) {
+            enum stele_err err = grow(map, table, map->bytes_max - map->bytes - bitmap_bytes(ordinal + 1));
             if (err != STELE_OK)
                 return err;
-            slot = find(table, hash->low, hash->high);
+            slot = find(table, hash);
         }
-        table->room--;
         map->keys++;
     }
     *slot = (struct slot){.low = hash->low, .high = hash->high, .number = (uint32_t)ordinal + 1};
@@ -178,7 +207,7 @@ enum stele_err stele_offset_map_put(struct stele_offset_map *map, const struct s
 
 bool stele_offset_map_has(const struct stele_offset_map *map, const struct stele_key_hash *hash)
 {
-    return find(&map->tables[hash->table], hash->low, hash->high)->number != 0;
+    return holds(find(&map->tables[hash->table], hash), hash);
 }
 
 enum stele_err stele_offset_map_seal(struct stele_offset_map *map)
@@ -188,7 +217,7 @@ enum stele_err stele_offset_map_seal(struct stele_offset_map *map)
     if (latest == NULL)
         return STELE_NO_MEMORY;
     for (const struct table *table = map->tables; table < map->tables + map->table_count; table++) {
-        for (const struct slot *slot = table->slots; slot < table->slots + table->capacity; slot++) {
+        for (const struct slot *slot = table->slots, *end = slot + slot_count(table->capacity); slot < end; slot++) {
             uint32_t is_used = slot->number != 0, ordinal = slot->number - is_used; /* a branch would be mispredicted */
             latest[ordinal / WORD_BITS] |= (uint64_t)is_used << ordinal % WORD_BITS;
         }
