@@ -89,6 +89,11 @@ enum stele_err stele_history_append(struct stele_env *env, const char *dir, cons
     return append_line(env, dir, line, (size_t)bytes);
 }
 
+enum stele_err stele_history_create(struct stele_env *env, const char *dir)
+{
+    return append_line(env, dir, "", 0);
+}
+
 enum stele_err stele_history_sync(struct stele_env *env, const char *dir)
 {
     char path[STELE_PATH_BYTES];

@@ -67,6 +67,8 @@ struct stele_history_event {
 /** Appends a line; not synced. A failure is returned but never fails the operation that it records. */
 STELE_MUST_CHECK enum stele_err stele_history_append(struct stele_env *env, const char *dir,
                                                      const struct stele_history_event *event);
+/** Creates the file if it is missing; not synced. */
+STELE_MUST_CHECK enum stele_err stele_history_create(struct stele_env *env, const char *dir);
 /** Syncs the file and its name: for the lines that recovery acts on, deletions from the front of a log before they are
  * carried out and damaged ranges. A missing file is fine. */
 STELE_MUST_CHECK enum stele_err stele_history_sync(struct stele_env *env, const char *dir);

@@ -127,7 +127,7 @@ static enum stele_err see_file(struct stele_verifying *v, const char *name, cons
 {
     const char *suffix;
     int64_t offset, epoch;
-    v->has_swap_file = v->has_swap_file || ends_with(name, ".log.swap");
+    v->has_swap_file = v->has_swap_file || ends_with(name, ".swap");
     if (ends_with(name, ".deleted") || ends_with(name, ".cleaned") || ends_with(name, ".swap") ||
         ends_with(name, ".tmp") || ends_with(name, ".part")) {
         stele_verify__found(v, STELE_FINDING_CRASH, path, -1, "a leftover of a deletion, a clean or a crash");

@@ -114,8 +114,7 @@ void stele_verify__compaction_compare(struct stele_verifying *v, const char *pat
 
 bool stele_verify__is_gap(const struct stele_verifying *v, int at)
 {
-    /* Until recovery has settled a swap, the files may be those of either state. */
-    if (v->allows_any_gap || (v->has_swap_file && v->bases[at] <= v->gaps_below))
+    if (v->allows_any_gap)
         return true;
     return at > 0 && stele_compaction_file_gap(&v->compaction, v->bases[at - 1], v->expected, v->bases[at]) != NULL;
 }

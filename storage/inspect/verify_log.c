@@ -150,6 +150,12 @@ static enum stele_err walk_records(struct stele_verifying *v, const char *path, 
     return STELE_OK;
 }
 
+/* Until recovery has settled a swap, old and new files may be mixed, so a segment is checked only in itself. */
+static bool is_unsettled(const struct stele_verifying *v, int64_t base)
+{
+    return v->has_swap_file && base <= v->compaction.state.gaps_below;
+}
+
 static void check_order(struct stele_verifying *v, const struct reading *reading, const struct stele_scanned *scanned)
 {
     const struct stele_batch_header *header = &scanned->header;
@@ -166,7 +172,7 @@ static void check_order(struct stele_verifying *v, const struct reading *reading
     else if (place == STELE_BATCH_LEAVES_GAP)
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, scanned->pos, "offsets %lld to %lld are missing",
                             (long long)v->expected, (long long)header->base_offset - 1);
-    if (reading->next_base >= 0 && last >= reading->next_base)
+    if (reading->next_base >= 0 && last >= reading->next_base && !is_unsettled(v, reading->base))
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, scanned->pos,
                             "offset %lld is beyond the first one of the next file", (long long)last);
     if (header->base_offset >= v->gaps_below && header->record_count != (int64_t)header->last_offset_delta + 1)
@@ -387,6 +393,8 @@ static enum stele_err check_index(struct stele_verifying *v, int64_t base, bool 
 /* The file's name is the offset of its first batch, but where that was compacted away. */
 static void join(struct stele_verifying *v, const struct reading *reading, int at)
 {
+    if (is_unsettled(v, reading->base))
+        v->expected = v->last_epoch = -1;
     if (v->expected >= 0 && v->expected < reading->base && !stele_verify__is_gap(v, at) &&
         v->point[STELE_POINT_START] < reading->base)
         stele_verify__found(v, STELE_FINDING_DAMAGE, reading->path, 0, "offsets %lld to %lld are missing",
@@ -420,6 +428,8 @@ enum stele_err stele_verify__segment(struct stele_verifying *v, int at)
     if (err == STELE_OK)
         err = read_log(v, &reading);
     stele_mem_free(v->env->mem, bytes);
+    if (is_unsettled(v, base))
+        return err; /* its indexes may be those of the file that it replaces, and recovery rebuilds them */
     if (err == STELE_OK)
         err = check_index(v, base, false);
     if (err == STELE_OK)

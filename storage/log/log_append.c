@@ -246,7 +246,11 @@ static enum stele_err roll_to(struct stele_log *log, int64_t base_offset, enum s
         return STELE_OK; /* the active one is empty: it is new already */
     stele_log__touch(log);
     enum stele_err err = base_offset == log->opened_point ? sync_before_point(log, old) : STELE_OK;
-    if (err == STELE_OK && log->is_first_unnamed) /* the new name must not outlive it */
+    /* Recovery takes a compacted log with several segments and no history for one of Kafka's, which may have gaps. */
+    const bool needs_history = log->config.cleanup_compact && log->segment_count == 1;
+    if (err == STELE_OK && needs_history)
+        err = stele_history_create(log->env, log->dir);
+    if (err == STELE_OK && (log->is_first_unnamed || needs_history)) /* the new name must not outlive these */
         err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
     if (err != STELE_OK)
         return err;
@@ -339,7 +343,8 @@ static void assign_epochs(struct appending *a)
         const struct stele_batch_header *header = &a->log->headers[i];
         if (header->partition_leader_epoch < 0)
             continue;
-        const bool is_first = i == 0 && a->log->epochs.count == 0 && stele_log_bytes(a->log) == (int64_t)a->count;
+        const bool is_first = i == 0 && a->log->epochs.count == 0 && a->log->damaged_count == 0 &&
+                              stele_log_bytes(a->log) == (int64_t)a->count;
         enum stele_err err = stele_epoch_cache_assign(
             &a->log->epochs, header->partition_leader_epoch,
             is_first ? stele_min_i64(a->log->log_start_offset, header->base_offset) : header->base_offset);

@@ -101,8 +101,9 @@ static enum stele_err measure(struct stele_log *log, int at, const struct stele_
         return err == STELE_CORRUPT ? STELE_END : err;
     int64_t first_offset = doubt->first_offset >= 0 ? doubt->first_offset : header.base_offset;
     if (first_offset <= doubt->gaps_below) /* with the gap before it, from which reads lead here */
-        first_offset = stele_log__gap_start(log, stele_min_i64(first_offset, doubt->offset));
-    struct stele_damaged_range range = {.first_offset = stele_max_i64(first_offset, log->log_start_offset),
+        first_offset = stele_min_i64(first_offset, doubt->offset);
+    const int64_t gap_start = stele_log__gap_start(log, first_offset);
+    struct stele_damaged_range range = {.first_offset = stele_max_i64(gap_start, log->log_start_offset),
                                         .segment_base = seg->base_offset,
                                         .pos = doubt->bad_pos,
                                         .end_pos = doubt->bad_pos + bytes,

@@ -13,7 +13,9 @@ static int64_t imported_below(const struct stele_recovery *rec)
         return open->imported_gaps_below;
     if (rec->files.count < 2 || rec->files.segments[1].base_offset >= rec->first_roll)
         return 0;
-    return open->expected.is_known ? stele_min_i64(rec->first_roll, rec->point) : rec->first_roll;
+    /* A loss of power can take those lines together with the ends of segments, but not the file: see roll_to. */
+    const bool is_foreign = !rec->files.has_history && !open->expected.is_known;
+    return is_foreign ? INT64_MAX : stele_min_i64(rec->first_roll, rec->point);
 }
 
 /* The offset below which the state file cannot be trusted; 0 if it can. History has no checksum, so it is asked only

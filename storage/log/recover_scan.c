@@ -523,6 +523,17 @@ static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum jo
     return delete_segment(rec, at, STELE_REASON_AFTER_CUT);
 }
 
+/* The first offset that must exist after the batches of segment `at`, which end at `end`. It lies past a recorded gap,
+ * also when a truncation into that gap has cut the file and not yet removed the later segments. */
+static int64_t past_gap(const struct stele_recovery *rec, int at, int64_t end)
+{
+    const struct stele_log *log = rec->log;
+    const int64_t bound = at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : INT64_MAX;
+    const struct stele_compacted_segment *gap =
+        stele_compaction_file_gap(&log->compaction, log->segments[at]->base_offset, end, -1);
+    return gap != NULL && gap->next_offset <= bound ? gap->next_offset : end;
+}
+
 /* Segment `at` does not begin where the one before it ended. */
 static enum stele_err join_segment(struct stele_recovery *rec, int at, enum join *out_join)
 {
@@ -532,7 +543,7 @@ static enum stele_err join_segment(struct stele_recovery *rec, int at, enum join
     *out_join = JOIN_ON;
     if (seg->base_offset < rec->end)
         return settle_overlap(rec, at, out_join);
-    bool is_below = is_below_point(rec, rec->end);
+    bool is_below = is_below_point(rec, past_gap(rec, at - 1, rec->end));
     if (seg->base_offset <= rec->start || stele_recovery_is_gap(rec, at - 1, rec->end))
         return STELE_OK;
     if (is_below)
@@ -555,14 +566,15 @@ static enum stele_err settle_bad(struct segment_scan *scan, enum join *out_join)
             return err;
     }
     *out_join = JOIN_ON;
+    const int64_t wanted = past_gap(rec, scan->at, scan->expected);
     /* Preallocated zeros or an old tail that a roll cut off, not durably: no offset is missing. */
-    if (next < rec->log->segment_count && rec->log->segments[next]->base_offset == scan->expected)
+    if (next < rec->log->segment_count && rec->log->segments[next]->base_offset == wanted)
         return cut_tail(rec, scan->seg, scan->bad_pos);
     if (next < rec->log->segment_count && rec->log->segments[next]->base_offset <= rec->start) {
         rec->end = rec->log->segments[next]->base_offset; /* all that is missing is below the log's start */
         return STELE_OK;
     }
-    if (is_below_point(rec, scan->expected)) {
+    if (is_below_point(rec, wanted)) {
         if (next == rec->log->segment_count) {
             rec->ends_in_damage = true;
             rec->damage_pos = scan->bad_pos;

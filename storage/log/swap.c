@@ -214,15 +214,6 @@ static enum stele_err commit(struct stele_swap *swap)
     return err;
 }
 
-static bool is_output(const struct stele_swap_writer *writer, int64_t base_offset)
-{
-    for (int i = 0; i < writer->count; i++) {
-        if (writer->outputs[i].entry.base_offset == base_offset)
-            return true;
-    }
-    return false;
-}
-
 static enum stele_err rename_files(struct stele_swap *swap)
 {
     struct stele_log *log = swap->log;
@@ -232,7 +223,7 @@ static enum stele_err rename_files(struct stele_swap *swap)
         err = stele_segment_rename_as(log->env->vfs, log->dir, swap->sources[i], "", STELE_SEGMENT_DELETED);
         if (err == STELE_NOT_FOUND) /* it is being replaced anyway */
             err = STELE_OK;
-        if (err == STELE_OK && !is_output(writer, swap->sources[i]))
+        if (err == STELE_OK && stele_compaction_file_find(&swap->state, swap->sources[i]) == NULL)
             err = stele_log__condemn_snapshot(log, swap->sources[i]);
     }
     for (int i = 0; i < writer->count && err == STELE_OK; i++)

@@ -365,9 +365,15 @@ void world_delete(struct log_world *w, struct path path)
 
 static enum stele_err check_name(void *arg, const char *name)
 {
-    static const char *const known[] = {
-        ".log",      ".index",           ".timeindex",           ".txnindex",
-        ".snapshot", STELE_HISTORY_FILE, STELE_HISTORY_GAP_FILE, STELE_LEADER_EPOCH_FILE};
+    static const char *const known[] = {".log",
+                                        ".index",
+                                        ".timeindex",
+                                        ".txnindex",
+                                        ".snapshot",
+                                        STELE_HISTORY_FILE,
+                                        STELE_HISTORY_GAP_FILE,
+                                        STELE_LEADER_EPOCH_FILE,
+                                        STELE_COMPACTION_FILE};
     bool *is_known = arg;
     const char *suffix = name;
     int64_t base_offset;

@@ -654,6 +654,32 @@ static void test_checkpoint(void **state)
     stele_log_dirs_close(dirs);
 }
 
+/* Neither file changes its format or appears before a log is compacted. */
+static void test_checkpoint_of_a_compacted_log(void **state)
+{
+    struct stele_log_points point = {.topic = "z", .topic_id = {{7}}, .extent = {true, 0, 0, 0, 90, 90, 0, 0}};
+    struct fixture *f = *state;
+    struct stele_log_dirs *dirs = NULL;
+    uint8_t bytes[128];
+    format_dirs(f);
+    for (int round = 0; round < 3; round++) {
+        point.extent.gaps_below = round == 1 ? 70 : 0;
+        point.extent.cleaned_offset = round == 1 ? 60 : 0;
+        assert_ok(open_dirs(f, &dirs));
+        assert_int_equal(stele_replica_checkpoint_find(stele_log_dirs_replicas(dirs), &point.topic_id, 0).gaps_below,
+                         round == 2 ? 70 : 0);
+        assert_ok(stele_log_dirs_checkpoint(dirs, &point, 1));
+        assert_ok(stele_log_dirs_checkpoint_replicas(dirs, &point.topic_id, &point, 1));
+        assert_int_equal(sim_disk_peek(f->disk, "/a/" STELE_REPLICA_CHECKPOINT_FILE, bytes, sizeof(bytes), 0),
+                         round == 1 ? 88 : 80);
+        if (round == 0)
+            assert_false(disk_has(f->disk, "/a/" STELE_CLEANER_OFFSET_FILE));
+        else
+            disk_assert_text(f->disk, "/a/" STELE_CLEANER_OFFSET_FILE, round == 1 ? "0\n1\nz 0 60\n" : "0\n0\n");
+        stele_log_dirs_close(dirs);
+    }
+}
+
 /* Space below the reserve is told once, and its return too. */
 static void test_reserve(void **state)
 {
@@ -963,6 +989,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_full_directory_is_marked_later, setup, teardown),
         cmocka_unit_test_setup_teardown(test_checkpoint, setup, teardown),
         cmocka_unit_test_setup_teardown(test_clean_epoch, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_checkpoint_of_a_compacted_log, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reserve, setup, teardown),
         cmocka_unit_test_setup_teardown(test_room, setup, teardown),
         cmocka_unit_test_setup_teardown(test_other_node, setup, teardown),
