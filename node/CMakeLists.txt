@@ -144,6 +144,7 @@ endif()
 add_library(stele_node_world STATIC
     test/node_script.c
     test/node_world.c
+    test/node_world_kafka.c
     test/node_world_requests.c
     test/topic_life.c)
 target_link_libraries(stele_node_world PRIVATE stele_flags PUBLIC stele_test_support stele::node stele::sim)
@@ -179,6 +180,7 @@ stele_test(test/test_node_disk.c DEPS stele_node_world)
 stele_test(test/test_node_faults.c DEPS stele_node_world)
 stele_test(test/test_node_fetch.c DEPS stele_node_world)
 stele_test(test/test_node_groups.c DEPS stele_node_world)
+stele_test(test/test_node_kafka.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)
