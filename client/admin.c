@@ -7,7 +7,7 @@
 static void waited_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
     struct stele_waited *waited = STELE_CONTAINER_OF(call, struct stele_waited, call);
-    waited->is_done = true;
+    waited->is_done = waited->client->has_news = true;
     waited->err = err;
     if (err == STELE_OK)
         waited->take(waited, answer->response);
@@ -17,6 +17,7 @@ enum stele_err stele_client__wait_once(struct stele_client *client, struct stele
                                        struct stele_request *request, int64_t until)
 {
     struct stele_client_node *node = waited->node != NULL ? waited->node : &client->any;
+    waited->client = client;
     waited->call = (struct stele_call){.done = waited_done};
     stele_list_init(&waited->call.link);
     waited->is_done = false;

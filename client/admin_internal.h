@@ -8,6 +8,7 @@
 struct stele_waited {
     struct stele_client_node *node; /* that is asked; NULL: whichever */
     enum stele_purpose purpose;     /* CONTROL, unless it says something else */
+    struct stele_client *client;    /* set by wait_once */
     struct stele_call call;
     bool is_done;
     bool is_final;  /* the answer tells all: no retry whatever the error's class */

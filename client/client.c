@@ -126,10 +126,12 @@ int stele_client_poll(struct stele_client *client, int wait_ms)
     STELE_ASSERT(!client->is_polling);
     client->is_polling = true;
     client->callbacks = 0;
+    client->has_news = false;
     tick(client);
     client->group.has_queued = false; /* the driver hands over before it waits */
     int64_t deadline = stele_client__deadline(client);
-    client->driver->wait(client->driver, client->callbacks > 0 ? 0 : stele_min_i64(until, deadline));
+    client->driver->wait(client->driver,
+                         client->callbacks > 0 || client->has_news ? 0 : stele_min_i64(until, deadline));
     client->group.has_queued = false; /* and again at the end */
     tick(client);
     client->is_polling = false;

@@ -69,6 +69,7 @@ struct stele_client {
     struct group_members *members;          /* NULL until a consumer subscribes */
     int callbacks;
     bool is_polling;
+    bool has_news; /* for the caller of this poll, which therefore does not wait */
 };
 
 /** What a producer or consumer is to its client. */

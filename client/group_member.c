@@ -85,6 +85,8 @@ static void tell_consumer(struct group_member *member)
     member->has_news = true;
     if (member->all->thread != NULL)
         member->all->thread->wake_client(member->all->thread);
+    else
+        member->all->client->has_news = true;
 }
 
 /* Leaving and losing */

@@ -339,7 +339,8 @@ static void report_finished(struct stele_group_consumer *consumer)
         if (consumer->unsent == &request->link)
             consumer->unsent = request->link.next;
         stele_list_remove(&request->link);
-        consumer->client->callbacks++;
+        consumer->client->has_news = true;
+        consumer->client->callbacks += request->done != NULL;
         report(consumer, request);
         stele_mem_free(consumer->client->env->mem, request);
     }

@@ -37,6 +37,8 @@ endif()
 
 stele_test(test/test_cache_id.c DEPS stele::host)
 target_link_options(host_cache_id PRIVATE -Wl,--wrap=statx)
+stele_test(test/test_client_thread.c DEPS stele::host ARGS $<TARGET_FILE:steled>)
+add_dependencies(host_client_thread steled)
 stele_test(test/test_conn_limits.c DEPS stele::host)
 stele_test(test/test_dirty_files.c DEPS stele::host)
 target_link_options(host_dirty_files PRIVATE -Wl,--wrap=close,--wrap=fsync,--wrap=msync)

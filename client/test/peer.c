@@ -700,6 +700,14 @@ static void on_request(struct stele_conn *conn, const struct stele_request *requ
     case STELE_API_UNREGISTER_NODE:
     case STELE_API_UPDATE_LEVEL:
     case STELE_API_ALTER_VOTERS:
+    case STELE_API_FIND_COORDINATOR:
+    case STELE_API_GROUP_HEARTBEAT:
+    case STELE_API_OFFSET_COMMIT:
+    case STELE_API_OFFSET_FETCH:
+    case STELE_API_OFFSET_DELETE:
+    case STELE_API_LIST_GROUPS:
+    case STELE_API_DESCRIBE_GROUP:
+    case STELE_API_DELETE_GROUP:
         if (peer->admin == NULL)
             fail_msg("the peer has no script for api %d", (int)request->header.api);
         peer->last_admin_node = conn->node == NULL ? -1 : conn->node->id;
