@@ -37,7 +37,7 @@ examples=$work/examples
 cp -r "$prefix/share/doc/stele/examples" "$examples"
 export PKG_CONFIG_PATH=$lib/pkgconfig LD_LIBRARY_PATH=$lib
 warn="-std=c11 -D_DEFAULT_SOURCE -D_POSIX_C_SOURCE=200809L -Wall -Wextra -Wpedantic -Werror"
-for example in produce consume own_loop; do
+for example in produce consume consume_group own_loop; do
     # shellcheck disable=SC2046,SC2086
     gcc $warn "$examples/$example.c" $(pkg-config --cflags --libs stele) -o "$work/$example.pc"
 done
@@ -69,6 +69,11 @@ try shared "$work/produce.pc" "$work/consume.pc"
 try package "$work/cmake/produce" "$work/cmake/consume"
 try static "$work/cmake/produce_static" "$work/cmake/consume_static"
 try archive "$work/produce.static" "$work/cmake/consume"
+# The second member continues where the first has committed.
+for program in "$work/consume_group.pc" "$work/cmake/consume_group_static"; do
+    timeout 60 "$program" "$address" shared readers 2500 2>"$work/said" || die "$program fails: $(cat "$work/said")"
+done >"$work/read"
+awk '{print $3}' "$work/read" | sort -n | diff -q - "$work/lines" || die "consume_group reads other lines"
 "$prefix/bin/stele" topic create loop -p 1
 # The input comes slowly: the loop waits for it and for the node by turns.
 (for part in 1 2 3 4; do sed -n "$((part * 50 - 49)),$((part * 50))p" "$work/lines"; sleep 0.05; done) |
@@ -77,4 +82,4 @@ seq 0 199 | sed 's/^/partition 0 offset /' | diff -q - "$work/said" || die "own_
 "$work/consume.pc" "$address" loop | awk '{print $3}' | diff -q - <(head -n 200 "$work/lines") || die "own_loop's lines are others"
 if "$work/consume.pc" "$address" missing 2>"$work/said"; then die "consume of no topic succeeds"; fi
 grep -q "no topic 'missing'" "$work/said" || die "consume of no topic does not say so"
-echo "test_install: $(wc -l <"$work/listed") names, 7 programs"
+echo "test_install: $(wc -l <"$work/listed") names, 9 programs"
