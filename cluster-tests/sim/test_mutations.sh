@@ -73,6 +73,9 @@ table='
 46  compaction        1    quick
 47  compaction_rules  1    quick
 47  compaction        1    quick
+48  compacted_repair  1    quick
+49  compacted_repair  1    quick
+50  compacted_repair  1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -101,11 +104,12 @@ off() {
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
+    compacted_repair) "$bin/compacted_repair_guarded" "$guard" ;;
     esac >"$work/off" 2>&1 || true
     case $program in
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
-    node_node | file_loss | compaction_rules | compaction) ! grep -q FAILED "$work/off" || echo 1 ;;
+    node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | head -n 1 ;;
     esac
 }
@@ -122,6 +126,7 @@ on() {
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
+    compacted_repair) "$bin/compacted_repair_guarded" ;;
     esac >"$work/on" 2>&1
 }
 
