@@ -247,9 +247,9 @@ static void choose_group(struct stele_clean_pass *pass)
     pass->group_end = pass->at + 1;
     if (!add_size(pass, pass->at, &size))
         return;
-    while (pass->group_end < pass->source_count && add_size(pass, pass->group_end, &size) &&
-           size.log <= config->segment_bytes && size.offset_index <= config->segment_index_bytes &&
-           size.time_index <= config->segment_index_bytes &&
+    const int end_max = (int)stele_min_i64(pass->source_count, pass->at + STELE_SWAP_SOURCES_MAX);
+    while (pass->group_end < end_max && add_size(pass, pass->group_end, &size) && size.log <= config->segment_bytes &&
+           size.offset_index <= config->segment_index_bytes && size.time_index <= config->segment_index_bytes &&
            pass->sources[pass->group_end].segment.next_offset - 1 - base_of(pass, pass->at) <= INT32_MAX)
         pass->group_end++;
     /* An empty segment cannot end a group: the group's last batch has to stay. */

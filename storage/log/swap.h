@@ -22,6 +22,9 @@
 
 struct stele_swap;
 
+/** The loop renames five files for each source, so the cleaner merges no more than these at a time. */
+enum { STELE_SWAP_SOURCES_MAX = 256 };
+
 struct stele_swap_range {
     int64_t base_offset; /* of the first source segment */
     int64_t end_offset;  /* base of the segment after the last source; at most the recovery point */
