@@ -7,7 +7,7 @@
 help:
 	@echo "make build           build/bin/steled, build/bin/stele and libstele"
 	@echo "make install         programs, library, header, manual pages and completion under PREFIX (/usr/local)"
-	@echo "make demo            load a file into three nodes, kill nodes during the load, compare every replica"
+	@echo "make demo            kill nodes during a load, kill consumers of a group, compact a topic; check every record"
 	@echo "make sim             the simulator, build/bin/stele-sim"
 	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
 	@echo "make test            all unit tests, lint and the main process tests: under 10 minutes"

@@ -2,13 +2,15 @@
 # The main job on real input: the package list of this machine (`apt-cache dumpavail`, tens of megabytes) goes into a topic of a cluster of three nodes
 # as keyed records, with acks=all and an idempotent producer, while the leader is killed twice and then all three at once, with SIGKILL. It comes out
 # again byte for byte, and so it lies in every replica.
+# Then a group of three consumers reads the list while consumers and the coordinator's node are killed, and a compacted topic reduces it, after updates
+# and deletions, to the latest value of each key.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 bin=${1:-$PWD/build/bin}
 work=$(mktemp -d)
-nodes=(0 0 0 0) producer=0 outs=()
-trap 'for one in "${nodes[@]}" "$producer"; do [ "$one" = 0 ] || kill -KILL "$one" 2>/dev/null || true; done; rm -rf "$work"' EXIT
-die() { echo "demo: $*" >&2; tail -n 5 "$work"/log* "$work/produce.log" >&2 2>/dev/null || true; exit 1; }
+nodes=(0 0 0 0) producer=0 outs=() consumers=()
+trap 'for one in "${nodes[@]}" "$producer" "${consumers[@]}"; do [ "$one" = 0 ] || kill -KILL "$one" 2>/dev/null || true; done; rm -rf "$work"' EXIT
+die() { echo "demo: $*" >&2; tail -n 5 "$work"/log* "$work/produce.log" "$work/consume.log" >&2 2>/dev/null || true; exit 1; }
 seconds() { awk -v from="$1" -v to="$(date +%s.%N)" 'BEGIN {printf "%.3f", to - from}'; }
 rate() { awk -v bytes="$1" -v s="$2" 'BEGIN {printf "%.1f MB in %.2f s, %.0f MB/s", bytes / 1e6, s, bytes / 1e6 / s}'; }
 
@@ -24,7 +26,7 @@ start() { # nodes... : waits until all of them serve
         rm -f "$work/out$k"; mkfifo "$work/out$k"
         exec {fd}<>"$work/out$k"
         outs[k]=$fd
-        "$bin/steled" --data "$work/data$k" --listen "127.0.0.1:${ports[k - 1]}" --peers "$STELE_BOOTSTRAP" --node "$k" >"$work/out$k" 2>>"$work/log$k" 9>&- &
+        "$bin/steled" --data "$work/data$k" --listen "127.0.0.1:${ports[k - 1]}" --peers "$STELE_BOOTSTRAP" --node "$k" --set log.cleaner.backoff.ms=100 >"$work/out$k" 2>>"$work/log$k" 9>&- &
         nodes[k]=$!
     done
     for k in "$@"; do
@@ -87,6 +89,50 @@ PY
     echo "   $(cat "$work/gap")"
 }
 
+# await WHAT COMMAND...: repeats the command until it succeeds, for at most a minute.
+await() {
+    local deadline=$((SECONDS + 60))
+    until "${@:2}"; do
+        [ $SECONDS -lt $deadline ] || die "timed out waiting for $1"
+        sleep 0.05
+    done
+}
+# group EXPRESSION: prints a Python expression over the group's description `g`.
+group() { "$bin/stele" group describe indexers -o json 2>/dev/null | python3 -c 'import json, sys; g = json.load(sys.stdin)["groups"][0]; print(eval(sys.argv[1]))' "$1" 2>/dev/null; }
+group_is() { [ "$(group "$1")" = True ]; }
+await_members() { await "$1 members" group_is "g['state'] in ('Stable', 'Empty') and len(g['members']) == $1"; }
+await_no_lag() { await "the group to commit every record" group_is '[p["lag_records"] for p in g["partitions"]] == [0] * 6'; }
+committed() { group '"\n".join("%d %d" % (p["partition"], p["offset"]) for p in g["partitions"])'; }
+# start_consumer K [OPTION...]: it appends "partition offset key" to the file readK.
+start_consumer() {
+    "$bin/stele" consume jobs --group indexers --client-id "consumer$1" -f '%p %o %k\n' "${@:2}" >>"$work/read$1" 2>>"$work/consume.log" &
+    consumers[$1]=$!
+}
+kill_consumers() { # K...
+    local k
+    for k in "$@"; do kill -STOP "${consumers[k]}"; done
+    for k in "$@"; do
+        kill -KILL "${consumers[k]}"; wait "${consumers[k]}" 2>/dev/null || true; consumers[k]=0
+        [ -z "$(tail -c 1 "$work/read$k")" ] || sed -i '$d' "$work/read$k" # a torn last line does not count as processed
+    done
+}
+send_jobs() { sed -n "$((records * ($1 - 1) / 4 + 1)),$((records * $1 / 4))p" "$work/in" | "$bin/stele" produce jobs -K $'\t'; } # QUARTER
+has_grown() { [ "$(wc -l <"$1")" -gt "$2" ]; }
+# below OFFSETS: counts the lines that the consumers have printed below these offsets.
+below() { awk 'NR == FNR {at[$1] = $2; next} $2 < at[$1] {n++} END {print n + 0}' "$1" "$work"/read?; }
+# stored K TOPIC: the records in the segments of a node's replica, as "key TAB value".
+stored() {
+    local segment
+    for segment in "$work/data$1/$2"-0/*.log; do
+        "$bin/stele" dump --print-records "$segment"
+    done | LC_ALL=C awk '/^\| offset: / {
+        rest = substr($0, index($0, " key: ") + 6); at = index(rest, " payload: ")
+        print substr(rest, 1, at - 1) "\t" substr(rest, at + 10)}'
+}
+is_compacted() { # K
+    [ "$("$bin/stele" dump "$work/data$1"/latest-0/*.log 2>/dev/null | awk '/^baseOffset: / {n += $6} END {print n}')" = "$live" ]
+}
+
 echo "1. The input: apt-cache dumpavail, one record a package, the package's name as key"
 apt-cache dumpavail >"$work/avail" 2>/dev/null || true
 [ "$(stat -c %s "$work/avail")" -gt 10000000 ] || { apt-get update -qq >/dev/null 2>&1 || true; apt-cache dumpavail >"$work/avail"; }
@@ -127,17 +173,74 @@ awk 'BEGIN {FS = "\t"} {sub(/^[^\t]*\t/, ""); gsub(/\037/, "\n"); print $0 "\n"}
 cmp "$work/avail" "$work/avail.back"
 echo "   byte for byte the same: $(sha256sum <"$work/back" | cut -c1-16)"
 
-echo "5. Each replica, as it lies on its disk"
+echo "5. Three consumers in one group read the list from 6 partitions"
+"$bin/stele" topic create jobs -p 6
+for k in 1 2 3; do start_consumer $k; done
+await_members 3
+send_jobs 1
+await_no_lag
+committed >"$work/committed"
+read_before=$(below "$work/committed") lines=$(wc -l <"$work/read1") coordinator=$(group 'g["coordinator"]')
+send_jobs 2 & producer=$!
+await "consumer 1 to read" has_grown "$work/read1" "$lines"
+from=$(date +%s.%N)
+kill_consumers 1
+await_members 2
+echo "   SIGKILL for consumer 1: $("$bin/stele" group history indexers -o json | python3 -c 'import json, sys; r = json.load(sys.stdin)["rebalances"][-1]
+print("%s, the others had its partitions after %.1f s" % (r["cause"], (r["time"] + (r["duration_ms"] or 0)) / 1000 - float(sys.argv[1])))' "$from")"
+wait "$producer" || die "the producer failed"
+send_jobs 3 & producer=$!
+kill -KILL "${nodes[coordinator]}"; wait "${nodes[coordinator]}" 2>/dev/null || true; nodes[coordinator]=0
+wait "$producer" || die "the producer failed"
+producer=0
+await_no_lag
+echo "   SIGKILL for node $coordinator, the coordinator: node $(group 'g["coordinator"]') took over, and the group has committed every record so far"
+[ "$(below "$work/committed")" = "$read_before" ] || die "records below a committed offset were read again"
+start "$coordinator"
+start_consumer 1
+await_members 3
+lines=$(wc -l <"$work/read1")
+send_jobs 4 & producer=$!
+await "consumer 1 to read" has_grown "$work/read1" "$lines"
+kill_consumers 1 2 3
+wait "$producer" || die "the producer failed"
+producer=0
+await_members 0
+seq 60 | sed 's/.*/extra&\tjob/' | "$bin/stele" produce jobs -K $'\t' # so that every partition has a record to resume at
+committed >"$work/committed"
+for k in 4 5 6; do start_consumer $k --to end; done
+for k in 4 5 6; do wait "${consumers[k]}" || die "consumer $k failed"; consumers[k]=0; done
+sort -k1,1n -k2,2n "$work"/read[456] | awk '!seen[$1]++ {print $1, $2}' | cmp - "$work/committed" || die "the consumers did not resume at the committed offsets"
+echo "   SIGKILL for all three: their successors resumed exactly at the committed offsets, $(cut -d' ' -f2 "$work/committed" | paste -sd' ')"
+sort -u "$work"/read? | cut -d' ' -f3 | sort | cmp - <({ cut -f1 "$work/in"; seq -f 'extra%g' 60; } | sort) || die "not every record was processed"
+group_is 'g["lag_records"] == 0' || die "the group has not committed the end"
+echo "   all $((records + 60)) records were processed, $(($(cat "$work"/read? | wc -l) - records - 60)) of them again after a kill"
+
+echo "6. Compaction: the list, an update of every 3rd package, and a tombstone for every 7th"
+"$bin/stele" topic create latest -c cleanup.policy=compact -c delete.retention.ms=100
+{ cat "$work/in"; awk 'NR % 3 == 0 {print $0 "\037Status: updated"}' "$work/in"; awk -F '\t' 'NR % 7 == 0 {print $1 "\t"}' "$work/in"; } >"$work/changes"
+awk -F '\t' 'NR == FNR {last[$1] = FNR; next} last[$1] == FNR && $2 != ""' "$work/changes" "$work/changes" >"$work/live"
+live=$(wc -l <"$work/live")
+"$bin/stele" produce latest -K $'\t' -Z -l "$work/changes"
+from=$(date +%s.%N)
+"$bin/stele" config set --topic latest max.compaction.lag.ms=100 # also rolls the active segment
+for k in 1 2 3; do await "node $k to compact" is_compacted $k; done
+echo "   $(wc -l <"$work/changes") records became $live on all replicas in $(seconds "$from") s"
+"$bin/stele" consume latest --to end -Z -f '%k\t%s\n' | cmp - "$work/live" || die "the compacted topic is not the latest value of each key"
+
+echo "7. Each replica, as it lies on its disk"
 for k in 1 2 3; do kill -TERM "${nodes[k]}"; done
 for k in 1 2 3; do wait "${nodes[k]}" || die "node $k does not stop cleanly"; nodes[k]=0; done
+check_replica() { # K
+    local k=$1
+    "$bin/stele" dump --verify "$work/data$k" >"$work/verified$k" || { cat "$work/verified$k" >&2; die "node $k: damage"; }
+    stored $k packages | cmp "$work/in" - || die "the replica of node $k is not what was produced"
+    stored $k latest | cmp "$work/live" - || die "the compacted replica of node $k is not the latest value of each key"
+}
+checks=()
+for k in 1 2 3; do check_replica $k & checks[k]=$!; done
 for k in 1 2 3; do
-    "$bin/stele" dump --verify "$work/data$k" >"$work/verified" || { cat "$work/verified" >&2; die "node $k: damage"; }
-    for segment in "$work/data$k"/packages-0/*.log; do
-        "$bin/stele" dump --print-records "$segment"
-    done | LC_ALL=C awk '/^\| offset: / {
-        rest = substr($0, index($0, " key: ") + 6); at = index(rest, " payload: ")
-        print substr(rest, 1, at - 1) "\t" substr(rest, at + 10)}' >"$work/replica"
-    cmp "$work/in" "$work/replica" || die "the replica of node $k is not what was produced"
-    echo "   node $k: $records records, each once and in order"
+    wait "${checks[k]}"
+    echo "   node $k: $records records, each once and in order; compacted, exactly the latest value of $live keys"
 done
 echo "demo: done"
