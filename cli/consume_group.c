@@ -199,10 +199,10 @@ static void forget_commits(struct member *member)
         member->partitions[p].committed = -1;
 }
 
-static void warn_once(struct member *member, const char *what, const struct stele_result *result)
+static void warn_once(struct member *member, const struct stele_result *result)
 {
     if (!member->has_warned)
-        stele_consume_say(member->consume, "%s: %s; retrying", what, result->text);
+        stele_consume_say(member->consume, "%s; retrying", result->text);
     member->has_warned = true;
 }
 
@@ -215,7 +215,7 @@ static void on_commit(void *arg, const struct stele_commit_report *report)
         return;
     }
     forget_commits(member);
-    warn_once(member, "cannot commit", &report->result);
+    warn_once(member, &report->result);
 }
 
 static void commit_async(struct member *member)
@@ -241,8 +241,7 @@ static struct stele_result commit_now(struct member *member)
         result = stele_group_consumer_commit(member->consumer, member->commit, count);
     if (result.code != 0) {
         forget_commits(member);
-        stele_consume_say(member->consume, "the commit failed, so the group will read the last records again: %s",
-                          result.text);
+        stele_consume_say(member->consume, "a commit failed, so the group will read the last records again");
     }
     return result;
 }
@@ -306,7 +305,9 @@ static void give_up(struct member *member, const struct stele_rebalance *event)
     if (has_any && event->kind == STELE_REBALANCE_REVOKED) {
         member->consume->records -= (int64_t)stele_output_drop(&member->output, is_leaving, member, false);
         drain(member);
-        (void)commit_now(member);
+        struct stele_result result = commit_now(member);
+        if (result.code != 0)
+            stele_consume_say(member->consume, "%s", result.text);
     }
     member->consume->records -= (int64_t)stele_output_drop(&member->output, is_leaving, member, true);
     for (int32_t p = 0; p < member->count; p++) {
@@ -467,7 +468,7 @@ static bool read_one(struct member *member, int wait_ms)
     else if (result.code == 0 && record.partition < member->count) /* invariant 2 */
         member->partitions[record.partition].undelivered++;
     else if (result.code != STELE_REQUEST_TIMED_OUT && result.is_retriable && member->was_member)
-        warn_once(member, "cannot reach the group", &result);
+        warn_once(member, &result);
     else if (result.code != STELE_REQUEST_TIMED_OUT)
         (void)check(member, result);
     return result.code == 0;

@@ -212,7 +212,7 @@ stop INT "$d"
 equal "$(offsets rare) $(sort -u c d | wc -l) $(lines c d)" "25 25 25 25 100 100"
 
 # A stalled member loses its partitions. When it continues, it does not commit its old position, and joins again.
-member stall z --session-timeout 1000 --commit-interval 3600000
+member stall z --session-timeout 2000 --commit-interval 3600000
 z=$!
 becomes 100 lines z
 kill -STOP "$z"
@@ -320,5 +320,24 @@ gives 3 "GROUP_ID_NOT_FOUND" stele group describe g
 becomes "" metric stele_group_lag_records
 gives 0 "" stele consume one --group g -n 1
 equal "$(cat said)" 5
+stop TERM "$node"
+
+# --- Data of release 0.3: the feature level, and a user's topic with the internal name
+rm -r data
+tar --zstd -xf "$root/cluster-tests/golden/v0.3.tar.zst" clean
+mv clean data
+start_node 127.0.0.1:0
+stele topic create one
+stele topic create __consumer_offsets
+echo mine | stele produce __consumer_offsets
+gives 1 "stele cluster level 4" stele consume one --group g --to end
+gives 1 "stele cluster level 4" stele group list
+stele cluster level 4
+gives 1 "a user created a topic of that name" stele consume one --group g --to end
+gives 0 "" stele topic list
+prints '^__consumer_offsets +1 '
+equal "$(stele consume __consumer_offsets --to end)" mine
+stele topic delete __consumer_offsets
+gives 0 "" stele consume one --group g --to end
 stop TERM "$node"
 echo "groups: done"
