@@ -287,8 +287,11 @@ static void serve(struct heartbeat *heartbeat)
     bool is_new = member->subscription == NULL;
     stele_coord_member_wake(groups, member);
     const char *cause = update_member(heartbeat);
-    if (cause != NULL)
-        stele_coord_rebalance(groups, group, cause, member->id);
+    if (cause != NULL) {
+        char label[COORD_LABEL_BYTES];
+        stele_coord_member_label(member, label);
+        stele_coord_rebalance(groups, group, cause, label);
+    }
     /* Even if the assignor is delayed, its epoch must be above any that this member id had before. */
     if (is_new)
         member->previous_epoch = group->epoch;

@@ -125,13 +125,21 @@ void stele_coord_member_delete(struct stele_groups *groups, struct coord_member 
     stele_coord_member_free(groups, member);
 }
 
+void stele_coord_member_label(const struct coord_member *member, char out_label[COORD_LABEL_BYTES])
+{
+    const char *client_id = coord_text(member->client_id), *host = coord_text(member->client_host);
+    snprintf(out_label, COORD_LABEL_BYTES, "%s%s%s%s%s%s%s", member->id,
+             member->instance_id != NULL ? ", instance " : "", coord_text(member->instance_id),
+             client_id[0] != 0 ? ", client " : "", client_id, host[0] != 0 ? " on " : "", host);
+}
+
 void stele_coord_member_remove(struct stele_groups *groups, struct coord_member *member, const char *cause)
 {
     struct coord_group *group = member->group;
-    char id[STELE_GROUP_ID_BYTES_MAX + 1];
-    snprintf(id, sizeof id, "%s", member->id);
+    char label[COORD_LABEL_BYTES];
+    stele_coord_member_label(member, label);
     stele_coord_member_delete(groups, member);
-    stele_coord_rebalance(groups, group, cause, id);
+    stele_coord_rebalance(groups, group, cause, label);
 }
 
 static struct stele_member_value member_value(struct stele_groups *groups, const struct coord_member *member)

@@ -285,6 +285,9 @@ void stele_coord_member_subscribe(struct stele_groups *groups, struct coord_memb
 void stele_coord_member_free(struct stele_groups *groups, struct coord_member *member);
 /** Releases its partitions, emits its tombstones and frees it. The caller starts a rebalance. */
 void stele_coord_member_delete(struct stele_groups *groups, struct coord_member *member);
+enum { COORD_LABEL_BYTES = 4 * STELE_GROUP_ID_BYTES_MAX + 32 };
+/** Names it for the history, which is read when the member is gone. */
+void stele_coord_member_label(const struct coord_member *member, char out_label[COORD_LABEL_BYTES]);
 /** Deletes it and starts a rebalance. */
 void stele_coord_member_remove(struct stele_groups *groups, struct coord_member *member, const char *cause);
 /** `type` is MEMBER, TARGET or CURRENT. */

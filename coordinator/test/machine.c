@@ -105,7 +105,7 @@ struct stele_group_step *machine_step(struct machine *machine)
         .is_wall_trusted = machine->is_wall_trusted,
         .topics = {find_topic, topic_at, machine->topic_count, machine->version, machine},
         .arena = &machine->arena,
-        .client_id = "client",
+        .client_id = "app",
         .client_host = "host",
     };
     return &machine->step;

@@ -158,7 +158,7 @@ static void test_timeouts_remove_a_member(void **state)
     consumer_heartbeat(machine, &a);
     hold(machine, &b, &waiter);
     machine_advance(machine, 1);
-    expect_cause(machine, "rebalance timeout expired", "a");
+    expect_cause(machine, "rebalance timeout expired", "a, client app on host");
     assert_int_equal(waiter.wakes, 1);
     consumers_settle(machine, &b, 1);
     assert_int_equal(b.owned_count, 4);
@@ -168,7 +168,7 @@ static void test_timeouts_remove_a_member(void **state)
     machine_advance(machine, SESSION_MS - 1);
     assert_int_equal(member_count(machine), 1);
     machine_advance(machine, 1);
-    expect_cause(machine, "session expired", "b");
+    expect_cause(machine, "session expired", "b, client app on host");
     assert_int_equal(machine_describe(machine, "g").state, STELE_GROUP_EMPTY);
 
     a = consumer_of("a", "t");
@@ -198,7 +198,7 @@ static void test_a_closed_connection_starts_the_grace_period(void **state)
     consumer_heartbeat(machine, &all[0]);
     assert_int_equal(machine_describe(machine, "g").group_epoch, 3);
     machine_advance(machine, GRACE_MS);
-    expect_cause(machine, "connection closed", "b");
+    expect_cause(machine, "connection closed", "b, client app on host");
     assert_int_equal(member_count(machine), 2);
 }
 
@@ -315,7 +315,7 @@ static void test_topics_and_patterns_are_followed(void **state)
     a.topics[0] = "unrelated";
     a.is_full = true;
     consumer_heartbeat(machine, &a);
-    expect_cause(machine, "subscription changed", "a");
+    expect_cause(machine, "subscription changed", "a, client app on host");
     assert_string_equal(machine_describe(machine, "g").members[0].revoking[0].topic, "log-1");
 }
 
@@ -389,7 +389,7 @@ static void test_the_history_is_bounded_and_reloaded(void **state)
     assert_string_equal(group.rebalances[0].cause, "member joined");
     machine_reload(machine, NULL);
     assert_int_equal(machine_describe(machine, "g").rebalance_count, 1);
-    expect_cause(machine, "member left", "a");
+    expect_cause(machine, "member left", "a, client app on host");
 }
 
 static void test_a_log_that_lost_records_loads_with_one_owner_each(void **state)

@@ -65,8 +65,10 @@ static void on_rebalanced(struct machine *machine, const struct stele_group_reba
     assert_int_equal(rebalance->group_epoch, ++world.group_epoch);
     if (strstr(rebalance->cause, "expired") == NULL && strstr(rebalance->cause, "closed") == NULL)
         return;
+    char id[32];
+    snprintf(id, sizeof id, "%.*s", (int)strcspn(rebalance->detail, ","), rebalance->detail);
     for (size_t i = 0; i < CLIENTS; i++)
-        world.clients[i].is_removed |= strcmp(world.clients[i].consumer.id, rebalance->detail) == 0;
+        world.clients[i].is_removed |= strcmp(world.clients[i].consumer.id, id) == 0;
 }
 
 static void choose_subscription(struct consumer *consumer)
