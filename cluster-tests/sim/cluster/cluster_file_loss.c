@@ -11,6 +11,7 @@
 
 void cluster_note_data_loss(struct cluster_node *node)
 {
+    node->has_lost_data = true;
     node->sent_at_loss = node->run->book.record_count;
 }
 

@@ -85,6 +85,13 @@ enum {
     P(ROTTEN, "batches that rotted")                                                                                   \
     P(ROT_TOLD, "rot found by who read it")                                                                            \
     P(REPAIRED, "damaged ranges fetched again")                                                                        \
+    P(GROUP_LOADED, "group coordinators loaded")                                                                       \
+    P(GROUP_COMMIT, "offset commits acknowledged")                                                                     \
+    P(GROUP_REFUSED, "offset commits refused or of unknown fate")                                                      \
+    P(GROUP_REVOKED, "revocations by group members")                                                                   \
+    P(GROUP_LOST, "group members that lost their partitions")                                                          \
+    P(GROUP_REWOUND, "permitted losses of group records")                                                              \
+    P(GROUP_CLEANED, "compaction passes over group records")                                                           \
     P(CLEANED, "compaction passes")                                                                                    \
     P(CLEAN_FAILED, "compaction passes that failed")                                                                   \
     P(PURGED, "expired tombstones removed")                                                                            \
@@ -162,6 +169,7 @@ struct cluster_node {
     struct sim_disk *backup, *before_loss; /* copies of its disk: by back-up, and before the last lose-files; or NULL */
     int64_t pending_loss;                  /* + 1: the arg of a lose-files that waits for it to stop; 0: none */
     int64_t sent_at_loss;                  /* the number of records sent before it last lost data */
+    bool has_lost_data;
     bool wants_remount;
     bool wants_mount;        /* a directory works again, when it is mounted anew */
     bool is_short_of_memory; /* or was, in this life */
@@ -257,6 +265,7 @@ struct cluster {
     int forcing_count;   /* requests for an unclean election that may still take effect */
     struct cluster_quorum quorum;
     struct cluster_book book;
+    struct cluster_groups *groups;    /* NULL: the run has no consumer group */
     bool is_calm, is_over, is_ending; /* no faults any more; programs stop; nodes stop */
     bool has_changed_voters;          /* somebody tried to */
     bool is_replacing;                /* replace-voters is in progress */

@@ -1,6 +1,6 @@
 /* How a run goes: the shape of the cluster, its nodes' lives, the time of faults, the calm, the end. */
 #include "base/check.h"
-#include "cluster-tests/sim/cluster/cluster_run.h"
+#include "cluster-tests/sim/cluster/cluster_groups.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <stdio.h>
@@ -189,7 +189,9 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
     if (event->kind == STELE_TRACE_REPLICA_REPAIRED)
         cluster_reach(node->run, CLUSTER_POINT_REPAIRED);
     if (event->kind == STELE_TRACE_CLEANER_DONE)
-        cluster_reach(node->run, CLUSTER_POINT_CLEANED);
+        cluster_reach(node->run, event->subject != NULL && strstr(event->subject, STELE_OFFSETS_TOPIC_NAME) != NULL
+                                     ? CLUSTER_POINT_GROUP_CLEANED
+                                     : CLUSTER_POINT_CLEANED);
     if (event->kind == STELE_TRACE_CLEANER_FAILED)
         cluster_reach(node->run, CLUSTER_POINT_CLEAN_FAILED);
     if (event->kind == STELE_TRACE_REPLICA_REBUILT)
@@ -212,6 +214,7 @@ static void stepped(struct sim_server *server)
     cluster_quorum_check(server->arg);
     cluster_states_check(server->arg);
     cluster_replicas_check(server->arg);
+    cluster_groups_check(node);
     cluster_watch_look(node->run);
 }
 
@@ -276,6 +279,9 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
         struct cluster_setting cleaner[CLUSTER_SETTINGS_MAX];
         for (int k = cluster_keys_draw_node(run, i, cleaner) - 1; k >= 0; k--)
             set_text(node, cleaner[k].name, cleaner[k].value);
+        struct cluster_setting groups[CLUSTER_SETTINGS_MAX];
+        for (int k = cluster_groups_draw_node(run, groups) - 1; k >= 0; k--)
+            set_text(node, groups[k].name, groups[k].value);
         for (int k = 0; k < run->plan.frame.node_setting_count; k++)
             set_text(node, run->plan.frame.nodes[k].name, run->plan.frame.nodes[k].value);
     }
@@ -388,6 +394,22 @@ static void await_compaction(struct cluster *run)
     }
 }
 
+static void await_group(struct cluster *run)
+{
+    char why[200] = "";
+    int64_t until_us = run->world.now_us + CLUSTER_MEND_US;
+    while (!cluster_groups_are_settled(run, why, sizeof(why))) {
+        step_until(run, run->world.now_us + AUDIT_US);
+        check_late(run, until_us, "G4, G6: the group does not settle", why);
+    }
+    run->groups->is_done = true;
+    until_us = run->world.now_us + CLUSTER_MEND_US;
+    while (!cluster_groups_have_stopped(run)) {
+        step_until(run, run->world.now_us + AUDIT_US);
+        check_late(run, until_us, "L1: a group member does not stop", "it is closing");
+    }
+}
+
 static void await_clients(struct cluster *run)
 {
     int64_t until_us = run->world.now_us + CLUSTER_MEND_US;
@@ -437,6 +459,7 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
         sim_client_deinit(&run->clients[i].sim);
     for (int i = 0; i < CLUSTER_OPERATORS; i++)
         sim_client_deinit(&run->operators[i].sim);
+    cluster_groups_free(run);
     for (int i = 0; i < run->node_count; i++) {
         sim_event_cancel(&run->world, &run->nodes[i].up);
         if (run->nodes[i].backup != NULL)
@@ -477,6 +500,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     init_topics(run, setup);
     cluster_clients_start(run);
     cluster_operators_start(run);
+    cluster_groups_start(run);
     cluster_faults_begin(run);
     cluster_reach(run, CLUSTER_POINT_SEED);
     if (run->node_count == 1)
@@ -492,6 +516,8 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     step_until(run, lasts_us > 0 ? run->world.now_us + CLUSTER_SHORT_LOAD_US : CLUSTER_LOAD_US);
     await_clients(run);
     await_agreement(run);
+    if (run->groups != NULL)
+        await_group(run);
     if (lasts_us == 0)
         step_until(run, CLUSTER_RUN_US);
     await_compaction(run);

@@ -2,7 +2,7 @@
 #include "cluster-tests/sim/runtime/sim_client.h"
 
 #include "base/check.h"
-#include "client/consumer_internal.h"
+#include "client/group_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -114,6 +114,19 @@ void sim_client_start(struct sim_client *client, struct sim_world *world, const 
 struct stele_uuid sim_client_reads(const struct stele_consumer *consumer)
 {
     return consumer->topic_id;
+}
+
+struct stele_uuid sim_client_group_reads(const struct stele_group_consumer *consumer, const char *topic,
+                                         int32_t partition)
+{
+    struct group_topic *found = NULL;
+    return stele_group__slot(consumer, topic, partition, &found) != NULL ? found->reader->topic_id
+                                                                         : (struct stele_uuid){0};
+}
+
+int32_t sim_client_member_epoch(const struct stele_group_consumer *consumer)
+{
+    return stele_member__identity(consumer->member).epoch;
 }
 
 void sim_client_deinit(struct sim_client *client)

@@ -1,0 +1,347 @@
+/* What must hold of the simulated group. The checker reads the memory of the newest coordinator whenever that has
+ * emitted a record or has loaded, so a load that brings back another state than was acknowledged is seen at once. */
+#include "cluster-tests/sim/cluster/cluster_groups.h"
+
+#include "cluster-tests/sim/runtime/sim_image.h"
+#include "node/coordinator/group_service.h"
+
+/* Both the node and the group machine configure uthash. This file changes no table. */
+#undef uthash_malloc
+#undef uthash_free
+#undef uthash_nonfatal_oom
+#include "coordinator/state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { CONFUSION_US = 30000000 }; /* longer than any member's session */
+
+/** Makes room for item `index` in a zeroed array. */
+static void *grow(void *items, int64_t *inout_capacity, int64_t index, size_t item_bytes)
+{
+    if (index < *inout_capacity)
+        return items;
+    int64_t capacity = 2 * index + 256;
+    void *grown = sim_alloc((size_t)capacity * item_bytes);
+    if (items != NULL)
+        memcpy(grown, items, (size_t)*inout_capacity * item_bytes);
+    free(items);
+    *inout_capacity = capacity;
+    return grown;
+}
+
+static bool is_confused(const struct cluster *run)
+{
+    return run->world.now_us < run->groups->confused_until_us;
+}
+
+/** The node's coordinator of the group, if it is active. */
+static const struct stele_coordinator *coordinator_of(const struct cluster_node *node)
+{
+    const struct stele_metadata_log *mlog = cluster_metadata_of(node);
+    for (int i = STELE_SHARD_DATA; mlog != NULL && i < node->server.shard_count; i++) {
+        const struct stele_group_service *service = node->server.node->context.shards[i].groups;
+        const struct stele_coordinator *it = service != NULL ? service->coordinators.table : NULL;
+        const struct stele_image_topic *topic =
+            it != NULL ? stele_image_topic_named(&mlog->image, STELE_OFFSETS_TOPIC_NAME) : NULL;
+        for (; topic != NULL && it != NULL; it = it->hh.next) {
+            if (stele_coordinator_is_active(it) &&
+                it->key.number == stele_group_partition(CLUSTER_GROUP_ID, topic->partition_count))
+                return it;
+        }
+    }
+    return NULL;
+}
+
+static bool is_newest(const struct cluster_groups *groups, const struct stele_coordinator *coordinator)
+{
+    return coordinator != NULL && coordinator->leader_epoch == groups->leader_epoch &&
+           coordinator->load_began_ms == groups->load_began_ms;
+}
+
+/** NULL: the newest coordinator is gone, or does not have the group. */
+static const struct coord_group *newest_group(const struct cluster *run)
+{
+    const struct stele_coordinator *coordinator = coordinator_of(&run->nodes[run->groups->node]);
+    return is_newest(run->groups, coordinator) ? stele_coord_group_find(coordinator->machine, CLUSTER_GROUP_ID) : NULL;
+}
+
+static bool owns(const struct coord_member *member, const struct cluster_topic *topic, int32_t partition)
+{
+    const struct stele_set_item item = {topic->id, partition};
+    return member != NULL &&
+           (stele_partition_set_has(&member->assigned, &item) || stele_partition_set_has(&member->revoking, &item));
+}
+
+/* Owners. */
+
+/** A member whose epoch is current consumes only what the coordinator gives to nobody else. */
+static void check_holder(const struct coord_group *group, const struct cluster_member *holder)
+{
+    struct cluster *run = holder->run;
+    const struct coord_member *member =
+        holder->consumer != NULL ? stele_coord_member_find(group, stele_group_consumer_member_id(holder->consumer))
+                                 : NULL;
+    if (member == NULL || is_confused(run))
+        return;
+    int32_t epoch = sim_client_member_epoch(holder->consumer);
+    if (epoch <= 0 || (epoch != member->epoch && epoch != member->previous_epoch) || member->epoch < 0)
+        return;
+    for (int life = 0; life < run->book.life_count; life++) {
+        for (int32_t p = 0; p < CLUSTER_PARTITIONS_MAX; p++) {
+            if (holder->holds[life][p] && !owns(member, &run->book.topics[life], p))
+                sim_world_fail(&run->world, "G3: %s consumes %s-%d, which the coordinator has released",
+                               holder->sim.process.name, run->book.topics[life].name, p);
+        }
+    }
+}
+
+void cluster_groups_check_member(const struct cluster_member *member)
+{
+    check_holder(newest_group(member->run), member);
+}
+
+static void check_owners(struct cluster *run, const struct coord_group *group)
+{
+    for (const struct coord_member *a = group->members; a != NULL; a = a->hh.next) {
+        for (const struct coord_member *b = a->hh.next; b != NULL; b = b->hh.next) {
+            if (stele_partition_set_common(&a->assigned, &b->assigned) > 0 ||
+                stele_partition_set_common(&a->assigned, &b->revoking) > 0 ||
+                stele_partition_set_common(&a->revoking, &b->assigned) > 0 ||
+                stele_partition_set_common(&a->revoking, &b->revoking) > 0)
+                sim_world_fail(&run->world, "G3: the coordinator gives one partition to %s and %s", a->id, b->id);
+        }
+    }
+    for (int i = 0; i < CLUSTER_MEMBERS; i++)
+        check_holder(group, &run->groups->members[i]);
+}
+
+/* Commits. */
+
+int64_t cluster_groups_note_commit(struct cluster *run, const char *member_id, const struct stele_topic_offset *offset)
+{
+    struct cluster_groups *groups = run->groups;
+    int64_t serial = ++groups->commit_count;
+    groups->commits = grow(groups->commits, &groups->commit_capacity, serial, sizeof(*groups->commits));
+    struct cluster_group_commit *commit = &groups->commits[serial];
+    *commit = (struct cluster_group_commit){.partition = offset->partition,
+                                            .offset = offset->offset,
+                                            .sent_us = run->world.now_us,
+                                            .life = -1,
+                                            .log_end = INT64_MAX};
+    (void)snprintf(commit->member_id, sizeof(commit->member_id), "%s", member_id);
+    return serial;
+}
+
+static void check_kept(struct cluster *run, int life, int32_t partition)
+{
+    const struct cluster_groups *groups = run->groups;
+    const struct cluster_group_offset *offset = &groups->offsets[life][partition];
+    if (offset->serial >= offset->acknowledged || offset->acknowledged <= offset->expired ||
+        run->book.topics[life].is_gone || groups->commits[offset->serial].is_late)
+        return;
+    sim_world_fail(&run->world, "G1: commit %lld of %s-%d was acknowledged, but the coordinator has commit %lld",
+                   (long long)offset->acknowledged, run->book.topics[life].name, partition, (long long)offset->serial);
+}
+
+void cluster_groups_note_acknowledged(struct cluster *run, int64_t serial)
+{
+    struct cluster_groups *groups = run->groups;
+    const struct cluster_group_commit *commit = &groups->commits[serial];
+    if (commit->life < 0 || commit->sent_us < groups->confused_until_us)
+        return;
+    if (commit->log_end > groups->committed_offset)
+        sim_world_fail(&run->world, "G1: commit %lld is acknowledged before it is replicated", (long long)serial);
+    struct cluster_group_offset *offset = &groups->offsets[commit->life][commit->partition];
+    offset->acknowledged = stele_max_i64(offset->acknowledged, serial);
+    check_kept(run, commit->life, commit->partition);
+}
+
+/** The running coordinator has applied a commit in the last event. */
+static void check_applied(struct cluster *run, const struct coord_group *group, int life, int64_t serial)
+{
+    struct cluster_groups *groups = run->groups;
+    struct cluster_group_commit *commit = &groups->commits[serial];
+    const struct cluster_topic *topic = &run->book.topics[life];
+    commit->life = life;
+    commit->log_end = stele_min_i64(commit->log_end, groups->end_offset + 1);
+    commit->is_late |= serial < groups->offsets[life][commit->partition].serial;
+    if (commit->member_id[0] == 0 && groups->had_members && group->members != NULL)
+        sim_world_fail(&run->world, "G2: commit %lld has no membership, and the group has members", (long long)serial);
+    if (commit->member_id[0] != 0 && !is_confused(run) &&
+        !owns(stele_coord_member_find(group, commit->member_id), topic, commit->partition))
+        sim_world_fail(&run->world, "G2: %s does not own %s-%d, and its commit %lld is accepted", commit->member_id,
+                       topic->name, commit->partition, (long long)serial);
+}
+
+static void check_offset(struct cluster *run, const struct stele_groups *machine, const struct coord_group *group,
+                         int life, int32_t partition, bool is_load)
+{
+    struct cluster_groups *groups = run->groups;
+    const struct cluster_topic *topic = &run->book.topics[life];
+    struct cluster_group_offset *offset = &groups->offsets[life][partition];
+    const struct coord_offset *stored = stele_coord_offset_find(machine, group, topic->name, partition);
+    bool is_stored = stored != NULL && stele_uuid_equal(&stored->value.topic_id, &topic->id);
+    int64_t serial = is_stored ? strtoll(stored->value.metadata, NULL, 10) : 0;
+    if (serial > groups->commit_count || (serial > 0 && (groups->commits[serial].offset != stored->value.offset ||
+                                                         groups->commits[serial].partition != partition)))
+        sim_world_fail(&run->world, "G1: the coordinator has an offset of %s-%d that nobody committed", topic->name,
+                       partition);
+    if (!is_load && serial != offset->serial && serial > 0)
+        check_applied(run, group, life, serial);
+    if (!is_load && !is_stored && offset->serial > 0 && (group == NULL || group->members == NULL))
+        offset->expired = groups->commit_count;
+    offset->serial = serial;
+    check_kept(run, life, partition);
+}
+
+/* The log. */
+
+/** Committed records from `offset` on are lost. That needs the same faults as the loss of any acks=all record (D32). */
+static void note_loss(struct cluster *run, int64_t offset)
+{
+    struct cluster_groups *groups = run->groups;
+    int losses = 0;
+    for (int i = 0; i < run->node_count; i++) {
+        const struct cluster_node *node = &run->nodes[i];
+        losses += (node->has_lost_data && node->sent_at_loss >= groups->appended_at[offset]) || node->has_disk_trouble;
+    }
+    if (losses < (cluster_plan_founders(&run->plan) < 3 ? 1 : 2) && !groups->was_overruled)
+        sim_world_fail(&run->world, "G1: %s loses committed offset %lld, though only %d nodes lost data since",
+                       STELE_OFFSETS_TOPIC_NAME, (long long)offset, losses);
+    if (!is_confused(run))
+        cluster_reach(run, CLUSTER_POINT_GROUP_REWOUND);
+    groups->confused_until_us = run->world.now_us + CONFUSION_US;
+    for (int i = 0; i < CLUSTER_LIVES_MAX * CLUSTER_PARTITIONS_MAX; i++)
+        groups->offsets[i / CLUSTER_PARTITIONS_MAX][i % CLUSTER_PARTITIONS_MAX].acknowledged = 0;
+}
+
+static void note_load(struct cluster_node *node, const struct stele_coordinator *coordinator)
+{
+    struct cluster *run = node->run;
+    struct cluster_groups *groups = run->groups;
+    sim_world_log(&run->world, "%s coordinates the group from offset %lld in leader epoch %d",
+                  node->server.process.name, (long long)coordinator->loaded_offset, coordinator->leader_epoch);
+    cluster_reach(run, CLUSTER_POINT_GROUP_LOADED);
+    if (coordinator->loaded_offset < groups->committed_offset) {
+        note_loss(run, coordinator->loaded_offset);
+        groups->committed_offset = coordinator->loaded_offset;
+    }
+    for (int64_t serial = 1; serial <= groups->commit_count; serial++) { /* a retry may be appended earlier */
+        if (groups->commits[serial].life >= 0)
+            groups->commits[serial].log_end =
+                stele_min_i64(groups->commits[serial].log_end, coordinator->loaded_offset + 1);
+    }
+    if (coordinator->leader_epoch > groups->leader_epoch)
+        groups->first_offset = coordinator->loaded_offset;
+    groups->node = node->number;
+    groups->leader_epoch = coordinator->leader_epoch;
+    groups->load_began_ms = coordinator->load_began_ms;
+    groups->end_offset = stele_min_i64(groups->end_offset, coordinator->loaded_offset);
+    const struct stele_groups *machine = coordinator->machine;
+    if (machine->end_offset > coordinator->loaded_offset && !is_confused(run))
+        sim_world_fail(&run->world, "G5: %s loads a group whose records contradict each other",
+                       node->server.process.name);
+}
+
+static void note_forced_elections(struct cluster_node *node)
+{
+    const struct stele_metadata_log *mlog = node->run->forcing_count > 0 ? cluster_metadata_of(node) : NULL;
+    if (mlog == NULL || mlog->applied_offset <= node->run->groups->metadata_offset)
+        return;
+    node->run->groups->metadata_offset = mlog->applied_offset;
+    const struct stele_image_topic *topic = stele_image_topic_named(&mlog->image, STELE_OFFSETS_TOPIC_NAME);
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++)
+        node->run->groups->was_overruled |= topic->partitions[i].state.is_recovering;
+}
+
+void cluster_groups_check(struct cluster_node *node)
+{
+    struct cluster *run = node->run;
+    struct cluster_groups *groups = run->groups;
+    if (groups == NULL)
+        return;
+    note_forced_elections(node);
+    const struct stele_coordinator *coordinator = coordinator_of(node);
+    if (coordinator == NULL)
+        return;
+    if (coordinator->leader_epoch < groups->leader_epoch) {
+        if (coordinator->committed_offset > groups->first_offset)
+            note_loss(run, groups->first_offset);
+        else
+            groups->committed_offset = stele_max_i64(groups->committed_offset, coordinator->committed_offset);
+        return;
+    }
+    const struct stele_groups *machine = coordinator->machine;
+    bool is_load = !is_newest(groups, coordinator) || machine->end_offset < groups->end_offset;
+    if (is_load)
+        note_load(node, coordinator);
+    groups->committed_offset = stele_max_i64(groups->committed_offset, coordinator->committed_offset);
+    if (!is_load && machine->end_offset == groups->end_offset)
+        return;
+
+    groups->appended_at =
+        grow(groups->appended_at, &groups->appended_capacity, machine->end_offset, sizeof(*groups->appended_at));
+    for (int64_t offset = groups->end_offset; offset < machine->end_offset; offset++)
+        groups->appended_at[offset] = run->book.record_count;
+    const struct coord_group *group = stele_coord_group_find(machine, CLUSTER_GROUP_ID);
+    if (group != NULL)
+        check_owners(run, group);
+    for (int life = 0; life < run->book.life_count; life++) {
+        for (int32_t p = 0; p < run->book.topics[life].partition_count; p++)
+            check_offset(run, machine, group, life, p, is_load);
+    }
+    groups->end_offset = machine->end_offset;
+    groups->had_members = group != NULL && group->members != NULL;
+}
+
+/* At the end. */
+
+void cluster_groups_note_processed(struct cluster *run, int life, int32_t partition, int64_t offset)
+{
+    struct cluster_group_offset *it = &run->groups->offsets[life][partition];
+    it->processed = grow(it->processed, &it->capacity, offset, 1);
+    it->processed[offset] = true;
+}
+
+/** -1: none. Deleted and compacted records need not be read, and an unclean election reuses offsets. */
+static int64_t first_unprocessed(const struct cluster *run, int life, int32_t number)
+{
+    const struct cluster_partition *partition = &run->book.topics[life].partitions[number];
+    const struct cluster_group_offset *it = &run->groups->offsets[life][number];
+    for (int64_t offset = partition->start_offset; offset < partition->end_offset && !partition->was_forced; offset++) {
+        const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
+        if ((offset >= it->capacity || !it->processed[offset]) &&
+            (keyed == NULL || (!keyed->is_superseded && !keyed->is_tombstone)))
+            return offset;
+    }
+    return -1;
+}
+
+bool cluster_groups_are_settled(struct cluster *run, char *out_why, size_t bytes)
+{
+    const struct coord_group *group = newest_group(run);
+    if (group == NULL || stele_coord_state(group) != STELE_GROUP_STABLE ||
+        HASH_COUNT(group->members) != CLUSTER_MEMBERS) {
+        (void)snprintf(out_why, bytes, "it has %u members and state %d", group != NULL ? HASH_COUNT(group->members) : 0,
+                       group != NULL ? (int)stele_coord_state(group) : -1);
+        return false;
+    }
+    for (int life = 0; life < run->book.life_count; life++) {
+        const struct cluster_topic *topic = &run->book.topics[life];
+        for (int32_t p = 0; topic->is_seen && !topic->is_gone && p < topic->partition_count; p++) {
+            int holders = 0;
+            for (int i = 0; i < CLUSTER_MEMBERS; i++)
+                holders += run->groups->members[i].holds[life][p];
+            int64_t offset = first_unprocessed(run, life, p);
+            if (holders != 1)
+                (void)snprintf(out_why, bytes, "%d members consume %s-%d", holders, topic->name, p);
+            else if (offset >= 0)
+                (void)snprintf(out_why, bytes, "no member has read offset %lld of %s-%d", (long long)offset,
+                               topic->name, p);
+            if (holders != 1 || offset >= 0)
+                return false;
+        }
+    }
+    return true;
+}
