@@ -401,6 +401,28 @@ static void test_follower_reaches_the_end_of_a_log_that_ends_in_a_gap(void **unu
     end();
 }
 
+/* No checksum covers a base offset, and below gaps_below one that has grown looks like a gap. */
+static void test_corrupt_base_offset_is_not_copied_as_a_gap(void **unused)
+{
+    (void)unused;
+    for (int index = 0; index < 6; index++) {
+        uint8_t bytes[1024];
+        size_t pos = 0;
+        set_up(2);
+        write_history();
+        const struct stele_segment *segment = stele_log_segment(replica(others[0])->log, 1);
+        const char *path = stele_cached_file_path(segment->file);
+        const size_t count = sim_disk_peek(server(others[0])->disk, path, bytes, sizeof(bytes), 0);
+        for (int i = 0; i < index; i++)
+            pos += (size_t)stele_batch_size(bytes + pos);
+        assert_true(pos < count && bytes[pos + 7] < 32);
+        assert_ok(sim_disk_flip(server(others[0])->disk, path, (int64_t)pos + 7, 32));
+        reassign((const int32_t[]){others[0], others[1], controller}, 3);
+        expect_compacted();
+        end();
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +436,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_half_filled_replica_is_elected),
         cmocka_unit_test(test_filled_leader_truncates_an_uncommitted_tail),
         cmocka_unit_test(test_follower_reaches_the_end_of_a_log_that_ends_in_a_gap),
+        cmocka_unit_test(test_corrupt_base_offset_is_not_copied_as_a_gap),
     };
 #ifdef STELE_MUTATIONS
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;

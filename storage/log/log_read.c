@@ -249,6 +249,19 @@ static bool skips_offsets(const struct stele_log *log, int at, int64_t offset, c
     return stele_batch_place(&order, header) == STELE_BATCH_LEAVES_GAP;
 }
 
+/* No checksum covers a base offset, and one that has grown looks like a legal gap. A reader that believed it would skip
+ * the batches that it overlaps. Errors: CORRUPT (it reaches into the next batch or the next segment), IO. */
+static enum stele_err check_after_gap(struct stele_log *log, int at, int64_t pos,
+                                      const struct stele_batch_header *header)
+{
+    const int64_t bound = at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : log->log_end_offset;
+    bool claims = stele_batch_last_offset(header) >= bound;
+    enum stele_err err = STELE_OK;
+    if (!claims && pos + STELE_BATCH_PREFIX_BYTES + header->length < sound_bytes(log, log->segments[at], pos))
+        err = claims_others(log, at, pos, header, &claims);
+    return claims ? STELE_CORRUPT : err;
+}
+
 enum stele_err stele_log__find(struct stele_log *log, int at, int64_t offset, int64_t *out_pos,
                                struct stele_batch_header *out_header)
 {
@@ -261,7 +274,9 @@ enum stele_err stele_log__find(struct stele_log *log, int at, int64_t offset, in
     /* A corrupt size may have led over batches that are there. */
     if (err == STELE_CORRUPT || claims || (err == STELE_OK && skips_offsets(log, at, offset, out_header)))
         err = find_behind(log, at, offset, out_pos, out_header);
-    return err == STELE_OK && skips_offsets(log, at, offset, out_header) ? STELE_CORRUPT : err;
+    if (err != STELE_OK || out_header->base_offset <= offset)
+        return err;
+    return skips_offsets(log, at, offset, out_header) ? STELE_CORRUPT : check_after_gap(log, at, *out_pos, out_header);
 }
 
 /* A read that starts in a gap must not skip a damaged range on its way to the next batch. */

@@ -153,13 +153,35 @@ static int64_t epoch_start(const struct stele_log *log, int at, int64_t pos, con
     return is_first ? log->segments[0]->base_offset : header->base_offset;
 }
 
+/* No checksum covers a base offset, and one that has grown looks like a legal gap. In a segment that is sealed and
+ * synced, such a batch shows by overlapping what follows it. Errors: CORRUPT (it does), IO. */
+static enum stele_err check_after_gap(const struct segment_scan *scan, const struct stele_scanned *batch)
+{
+    const struct stele_log *log = scan->rec->log;
+    const int64_t last_offset = stele_batch_last_offset(&batch->header);
+    struct stele_batch_header next;
+    int64_t bytes = 0;
+    if (batch->header.base_offset == scan->expected || scan->at + 1 == log->segment_count)
+        return STELE_OK;
+    const int64_t bound = log->segments[scan->at + 1]->base_offset;
+    if (bound > scan->rec->open->recovery_point &&
+        stele_compaction_file_find(&log->compaction, scan->seg->base_offset) == NULL)
+        return STELE_OK;
+    if (last_offset >= bound)
+        return STELE_CORRUPT;
+    const enum stele_err err = stele_segment_header_at(scan->seg, batch->pos + batch->bytes, &next, &bytes);
+    if (err != STELE_OK)
+        return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
+    return next.base_offset >= scan->expected && next.base_offset <= last_offset ? STELE_CORRUPT : STELE_OK;
+}
+
 static enum stele_err take_batch(struct segment_scan *scan, const struct stele_scanned *batch)
 {
     struct stele_recovery *rec = scan->rec;
     const struct stele_batch_header *header = &batch->header;
-    enum stele_err err = STELE_OK;
-    if (!follows(scan, header))
-        return STELE_CORRUPT;
+    enum stele_err err = follows(scan, header) ? check_after_gap(scan, batch) : STELE_CORRUPT;
+    if (err != STELE_OK)
+        return err;
     if (scan->producers != NULL)
         err = apply_producer(rec, scan->producers, batch, scan->is_rebuilding ? scan : NULL);
     if (err == STELE_OK && scan->is_rebuilding)
