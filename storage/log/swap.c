@@ -262,7 +262,7 @@ static void replace_segments(struct stele_swap *swap)
     for (int at = first; at < next; at++)
         stele_segment_free(log->segments[at]);
     memmove(log->segments + first + writer->count, log->segments + next,
-            (size_t)(log->segment_count - next) * sizeof(*log->segments));
+            (size_t)(log->segment_count - next) * sizeof(struct stele_segment *));
     log->segment_count += writer->count - swap->source_count;
     for (int i = 0; i < writer->count; i++) {
         struct stele_segment *seg = writer->outputs[i].segment;

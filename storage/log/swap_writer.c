@@ -1,5 +1,6 @@
 #include "storage/log/swap_writer.h"
 
+#include "base/check.h"
 #include "base/crc32c.h"
 #include "storage/log/log_struct.h"
 #include "storage/segment/batch_order.h"
@@ -36,7 +37,10 @@ static enum stele_err start_output(struct stele_swap_writer *writer, int64_t bas
     enum stele_err err = stele_segment_unlink_as(writer->env->vfs, writer->dir, base_offset, STELE_SEGMENT_SWAP);
     if (err == STELE_OK)
         err = stele_segment_create_cleaned(writer->env, writer->dir, base_offset, &writer->config, &writer->open);
-    return err == STELE_OK ? stele_cached_file_pin(writer->open->file, &writer->file) : err;
+    if (err != STELE_OK)
+        return err;
+    STELE_ASSERT(writer->open != NULL);
+    return stele_cached_file_pin(writer->open->file, &writer->file);
 }
 
 /* A failed sync of a scratch file says nothing about the log's own files, so it leaves no mark (resync.h). */

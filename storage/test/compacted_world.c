@@ -61,8 +61,9 @@ enum stele_err world_replicate(struct log_world *w, int64_t offset, int32_t epoc
 uint64_t world_offsets(struct log_world *w)
 {
     uint64_t offsets = 0;
+    const int64_t start = stele_log_start_offset(w->log);
     int64_t next = -1;
-    for (int64_t offset = stele_log_end_offset(w->log) - 1; offset >= stele_log_start_offset(w->log); offset--) {
+    for (int64_t offset = stele_log_end_offset(w->log) - 1; offset >= 0 && offset >= start; offset--) {
         const struct stele_read read = {
             .offset = offset, .bound = stele_log_end_offset(w->log), .max_bytes = 1, .min_one = true};
         struct stele_slice slice;
