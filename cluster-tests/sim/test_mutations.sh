@@ -76,6 +76,24 @@ table='
 48  compacted_repair  1    quick
 49  compacted_repair  1    quick
 50  compacted_repair  1    quick
+51  group_model       50   quick
+51  group_sim         80   long
+52  group_model       50   quick
+52  group_sim         20   long
+53  group_model       50   quick
+53  group_sim         5    quick
+54  group_model       50   quick
+54  group_sim         5    long
+55  group_model       50   quick
+55  group_sim         5    quick
+56  group_offsets     1    quick
+56  group_sim         20   long
+57  group_model       50   quick
+57  group_sim         10   long
+58  group_offsets     1    quick
+58  group_sim         60   long
+59  group_offsets     1    quick
+60  group_sim         5    long
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -97,6 +115,12 @@ off() {
     stele-sim)
         "$bin/stele-sim-mutations" --mutation "$guard" --seed 1 --seeds "$seeds" --jobs 1 --failures 1
         ;;
+    group_sim)
+        "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --mutation "$guard" --seed 1 \
+            --seeds "$seeds" --jobs 1 --failures 1
+        ;;
+    group_model) "$bin/coordinator_model" "$guard" ;;
+    group_offsets) "$bin/coordinator_offsets" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
     membership_model) "$bin/replication_membership_model" "$guard" ;;
@@ -110,6 +134,7 @@ off() {
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
     node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
+    group_offsets) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | head -n 1 ;;
     esac
 }
@@ -119,6 +144,9 @@ on() {
     local program=$1 seed=$2
     case $program in
     stele-sim) "$bin/stele-sim-mutations" --seed "$seed" ;;
+    group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
+    group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
+    group_offsets) "$bin/coordinator_offsets" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
     membership_model) "$bin/replication_membership_model" ;;
