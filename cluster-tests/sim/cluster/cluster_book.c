@@ -16,9 +16,10 @@ void cluster_value(int64_t tag, uint8_t *out_bytes, size_t bytes)
 {
     uint64_t state = (uint64_t)tag * 0x9e3779b97f4a7c15u + 1;
     memcpy(out_bytes, &tag, sizeof(tag));
-    for (size_t i = sizeof(tag); i < bytes; i++) {
+    for (size_t i = sizeof(tag); i < bytes; i += sizeof(state)) {
         state = state * 6364136223846793005u + 1442695040888963407u;
-        out_bytes[i] = (uint8_t)(state >> 56) & 0x3f; /* it can be compressed */
+        const uint64_t word = (state ^ state >> 32) & 0x3f3f3f3f3f3f3f3fu; /* it can be compressed */
+        memcpy(out_bytes + i, &word, bytes - i < sizeof(word) ? bytes - i : sizeof(word));
     }
 }
 
