@@ -130,11 +130,12 @@ static void check_removed_tombstone(struct audit *audit, int64_t offset, struct 
     }
 }
 
-/* Returns the last offset that is missing, or -1. */
+/* Returns the last offset that is missing, or -1. A repair leaves out deleted records, and a crash may lower the
+ * replica's log start offset again, so what any leader has deleted is not required. */
 static int64_t check_missing(struct audit *audit)
 {
     int64_t last = -1;
-    for (int64_t offset = audit->from; offset < audit->to; offset++) {
+    for (int64_t offset = stele_max_i64(audit->from, audit->partition->start_offset); offset < audit->to; offset++) {
         struct cluster_keyed *keyed = cluster_book_keyed(audit->partition, offset);
         if (keyed == NULL || audit->holds[offset])
             continue;
@@ -187,7 +188,7 @@ void cluster_compaction_check_skipped(struct cluster_client *client, int32_t num
     cluster_reach(run, CLUSTER_POINT_GAP_READ);
     for (int64_t offset = client->expected[number]; offset < to && !partition->was_forced; offset++) {
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
-        if (keyed != NULL && keyed->is_superseded)
+        if (offset < partition->start_offset || (keyed != NULL && keyed->is_superseded))
             continue;
         if (keyed == NULL || !keyed->is_tombstone || !may_have_expired(run, topic, keyed))
             sim_world_fail(&run->world, "C5: %s skips offset %lld of %s-%d, which compaction may not remove",
@@ -245,7 +246,8 @@ static int64_t first_removable(const struct audit *audit)
 /* The first value that only one of the two holds, or -1. */
 static int64_t first_difference(const struct audit *a, const struct audit *b)
 {
-    for (int64_t offset = stele_max_i64(a->from, b->from); offset < stele_min_i64(a->to, b->to); offset++) {
+    const int64_t from = stele_max_i64(stele_max_i64(a->from, b->from), a->partition->start_offset);
+    for (int64_t offset = from; offset < stele_min_i64(a->to, b->to); offset++) {
         if (a->holds[offset] != b->holds[offset] && !cluster_book_keyed(a->partition, offset)->is_tombstone)
             return offset;
     }
