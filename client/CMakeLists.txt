@@ -39,6 +39,11 @@ if(NOT STELE_BUILD_TESTS)
     return()
 endif()
 
+# Gives the example the project's warnings, and the linter a compile command. test_install.sh runs it.
+add_library(stele_client_example OBJECT examples/consume_group.c)
+target_include_directories(stele_client_example PRIVATE .)
+target_link_libraries(stele_client_example PRIVATE stele_flags)
+
 add_library(stele_client_peer STATIC test/peer.c test/peer_group.c test/producer_world.c)
 target_link_libraries(stele_client_peer PRIVATE stele_flags PUBLIC stele::client stele_test_support)
 

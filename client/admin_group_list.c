@@ -149,7 +149,7 @@ struct stele_result stele_group_list(struct stele_client *client, struct stele_g
         stele_answer_free(round.listings);
         return stele_client__result(err, err == STELE_NO_MEMORY ? "" : error.text);
     }
-    stele_sort(round.groups, round.group_count, sizeof(*round.groups), compare_groups);
+    stele_sort(round.groups, round.group_count, sizeof(struct stele_group_listing *), compare_groups);
     round.listings->group_count = round.group_count;
     round.listings->groups = (const struct stele_group_listing *const *)round.groups;
     *out_groups = round.listings;

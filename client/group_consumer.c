@@ -196,12 +196,7 @@ static enum stele_err look_up(struct stele_client *client, const struct stele_to
     enum stele_err err = STELE_OK;
     for (size_t i = 0; i < count && err == STELE_OK; i++) {
         const struct stele_topic_offset *wanted = &partitions[i];
-        if (wanted->topic == NULL ||
-            (wanted->offset < STELE_OFFSET_EARLIEST && wanted->offset != STELE_OFFSET_COMMITTED))
-            err = stele_error_set(
-                error, STELE_INVALID_ARGUMENT,
-                "each partition needs a topic, and an offset or STELE_OFFSET_EARLIEST, _LATEST or _COMMITTED");
-        else if (i == 0 || strcmp(wanted->topic, partitions[i - 1].topic) != 0)
+        if (i == 0 || strcmp(wanted->topic, partitions[i - 1].topic) != 0)
             err = stele_client__topic_to_use(client, wanted->topic, &leaders, error);
         if (err == STELE_OK && (wanted->partition < 0 || wanted->partition >= leaders.count))
             err = stele_error_set(error, STELE_UNKNOWN_TOPIC_OR_PARTITION,
@@ -247,6 +242,13 @@ struct stele_result stele_group_consumer_assign(struct stele_group_consumer *con
         return refuse_in_callback();
     if (consumer->is_subscribed)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "the consumer is subscribed; unsubscribe first");
+    for (size_t i = 0; i < count; i++) {
+        int64_t offset = partitions[i].offset;
+        if (partitions[i].topic == NULL || (offset < STELE_OFFSET_EARLIEST && offset != STELE_OFFSET_COMMITTED))
+            return stele_client__failure(
+                STELE_INVALID_ARGUMENT,
+                "each partition needs a topic, and an offset or STELE_OFFSET_EARLIEST, _LATEST or _COMMITTED");
+    }
     struct stele_topic_partitions *topics = stele_mem_array(mem, STELE_MEM_CLIENT, count, sizeof(*topics));
     enum stele_err err =
         topics == NULL ? STELE_NO_MEMORY : look_up(consumer->client, partitions, count, topics, &error);

@@ -1,6 +1,8 @@
 /* The partitions of a group consumer, and the plain consumers that read them. */
 #include "client/group_internal.h"
 
+#include "base/check.h"
+
 #include <string.h>
 
 enum { TURN_RECORDS = 500 }; /* of one topic in a row, while others have some too */
@@ -72,9 +74,10 @@ static struct group_topic *find_or_add_topic(struct stele_group_consumer *consum
     return &topics[index];
 }
 
-static enum stele_err make_slots(struct stele_mem *mem, struct group_topic *topic, int32_t count)
+static enum stele_err make_slot(struct stele_mem *mem, struct group_topic *topic, int32_t partition)
 {
-    if (count <= topic->slot_count)
+    int32_t count = partition + 1;
+    if (partition < topic->slot_count)
         return STELE_OK;
     if (stele_consumer__grow(topic->reader, count) != STELE_OK)
         return STELE_NO_MEMORY;
@@ -101,12 +104,13 @@ enum stele_err stele_group__add(struct stele_group_consumer *consumer, const str
     /* Backwards, so that a topic's arrays grow once. */
     for (size_t i = set->count; i-- > 0;) {
         const struct set_partition *item = &set->items[i];
+        STELE_ASSERT(item->partition >= 0);
         struct group_topic *topic = find_or_add_topic(consumer, item);
         if (topic == NULL)
             return STELE_NO_MEMORY;
         if (!stele_uuid_equal(&topic->reader->topic_id, &item->topic_id))
             continue; /* a deleted topic and its successor: the coordinator is about to revoke one */
-        if (make_slots(mem, topic, item->partition + 1) != STELE_OK)
+        if (make_slot(mem, topic, item->partition) != STELE_OK)
             return STELE_NO_MEMORY;
         if (topic->slots[item->partition].state != SLOT_NONE)
             continue;

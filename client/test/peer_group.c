@@ -58,6 +58,8 @@ static void note_owned(struct peer_group *group, const struct stele_group_heartb
             owned |= 1U << request->owned[i].partitions[j];
     }
     assert_true(request->member_epoch > 0 || owned == 0);
+    if (request->has_subscription && request->member_epoch > 0)
+        owned |= group->owned; /* like a node after a reconnect, it accepts no revocation from a full heartbeat */
     if (owned != group->owned && request->member_epoch > 0) {
         say(group, "owns");
         for (int p = 0; p < PEER_PARTITIONS; p++) {

@@ -178,6 +178,25 @@ static void test_without_membership(void **state)
     group_expect_error(commit(group, 0, 1), STELE_UNKNOWN_MEMBER_ID, "the node's words");
 }
 
+static void test_an_offset_fetch_from_an_earlier_assignment_is_ignored(void **state)
+{
+    struct peer_group *group = *state;
+    struct stele_topic_offset partition = {"t", 0, STELE_OFFSET_COMMITTED, NULL};
+    peer_cluster(&group->peer, 3);
+    group->coordinator_id = 2;
+    group_append(group, 0, 5);
+    group_open(group, MANUAL);
+    assert_int_equal(commit(group, 0, 1).code, 0);
+    peer_node(&group->peer, 2)->holds_answers = true;
+    assert_int_equal(stele_group_consumer_assign(group->consumer, &partition, 1).code, 0);
+    group_idle(group, 10);
+    assert_int_equal(stele_group_consumer_assign(group->consumer, NULL, 0).code, 0);
+    commit_async(group, 0, 3);
+    assert_int_equal(stele_group_consumer_assign(group->consumer, &partition, 1).code, 0);
+    peer_node(&group->peer, 2)->holds_answers = false;
+    group_expect_record(group, 0, 3);
+}
+
 struct counted {
     struct stele_group_consumer *consumer;
     int64_t count;
@@ -247,6 +266,7 @@ int main(void)
         GROUP_TEST(test_commits_follow_the_coordinator),
         GROUP_TEST(test_timeouts),
         GROUP_TEST(test_without_membership),
+        GROUP_TEST(test_an_offset_fetch_from_an_earlier_assignment_is_ignored),
         GROUP_TEST(test_many_commits_over_failing_connections),
         GROUP_TEST(test_memory_failures),
     };

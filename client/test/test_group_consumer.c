@@ -72,6 +72,48 @@ static void test_revocation_waits_for_the_application_and_the_commit(void **stat
     group_expect_error(stele_group_consumer_seek(group->consumer, "t", 0, 0), STELE_NOT_FOUND, "t-0 is not assigned");
 }
 
+static void test_reconnects_during_a_revocation(void **state)
+{
+    struct peer_group *group = *state;
+    group_join(group, NULL, 0x3);
+    group->commits.count = PEER_SCRIPT;
+    for (int i = 0; i < PEER_SCRIPT; i++)
+        group->commits.errs[i] = STELE_COORDINATOR_LOAD_IN_PROGRESS;
+    group_assign(group, 0x2);
+    group_idle(group, 200);
+    peer_drop(&group->peer);
+    group_idle(group, 200);
+    group_expect(group, "revoked 0@0; ");
+    group_poll(group, 2000);
+    group->heartbeats = (struct group_script){{STELE_NOT_COORDINATOR}, 1}; /* the one that reports the release */
+    group_idle(group, 200);
+    group_expect(group, "commit 0@0 1@0; owns 1; ");
+}
+
+static void test_a_fenced_member_rejoins_after_the_application_knows(void **state)
+{
+    struct peer_group *group = *state;
+    group_join(group, NULL, 0x1);
+    group->heartbeats = (struct group_script){{STELE_UNKNOWN_MEMBER_ID}, 1};
+    group_poll(group, 2000);
+    group_expect(group, "");
+    group_idle(group, 200);
+    group_expect(group, "lost 0@0; join; owns 0; assigned 0@-1; ");
+}
+
+static void test_no_records_while_a_response_is_overdue(void **state)
+{
+    struct peer_group *group = *state;
+    group_join(group, MANUAL, 0x1);
+    group_append(group, 0, 3);
+    group_expect_record(group, 0, 0);
+    group->peer.is_mute = true;
+    group_poll(group, 2500); /* a quarter of the session, for which a heartbeat may be held */
+    group_expect_record(group, 0, 1);
+    group_poll(group, GROUP_GRACE_MS + 200);
+    group_idle(group, 0);
+}
+
 static void test_a_partition_that_was_never_seen_is_released_at_once(void **state)
 {
     struct peer_group *group = *state;
@@ -414,6 +456,9 @@ int main(void)
         GROUP_TEST(test_join_resume_and_leave),
         GROUP_TEST(test_steady_state_and_changed_subscription),
         GROUP_TEST(test_revocation_waits_for_the_application_and_the_commit),
+        GROUP_TEST(test_reconnects_during_a_revocation),
+        GROUP_TEST(test_a_fenced_member_rejoins_after_the_application_knows),
+        GROUP_TEST(test_no_records_while_a_response_is_overdue),
         GROUP_TEST(test_a_partition_that_was_never_seen_is_released_at_once),
         GROUP_TEST(test_callbacks_commit_and_seek),
         GROUP_TEST(test_start_without_an_offset),
