@@ -15,7 +15,7 @@ enum { UNPACKED_BYTES_MAX = 1 << 20 };
 
 static bool is_same_field(const uint8_t *a, size_t a_bytes, const uint8_t *b, size_t b_bytes)
 {
-    return (a == NULL) == (b == NULL) && a_bytes == b_bytes && (a_bytes == 0 || memcmp(a, b, a_bytes) == 0);
+    return a == NULL || b == NULL ? a == b : a_bytes == b_bytes && memcmp(a, b, a_bytes) == 0;
 }
 
 static void check_rewritten(struct stele_mem *mem, const struct stele_filter_batch *in,

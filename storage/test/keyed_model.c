@@ -403,6 +403,7 @@ static const char *check_batches(struct keyed_model *model, const struct stele_l
 
 const char *keyed_check(struct keyed_model *model, struct stele_log *log)
 {
+    STELE_ASSERT(model != NULL);
     if (stele_log_damage_offset(log) >= 0)
         return violated(model, "the log is damaged", stele_log_damage_offset(log));
     decide_transactions(model);

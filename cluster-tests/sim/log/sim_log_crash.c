@@ -165,18 +165,15 @@ static int64_t draw_calls(struct crash_world *world, int64_t most)
     return stele_prng_range(&world->prng, 1, stele_min_i64(limit, most));
 }
 
-/* Where offsets may have holes, a segment's lost tail looks like one: there the process dies but keeps its page cache.
- */
 static enum crash_kind draw_kind(struct crash_world *world)
 {
-    enum crash_kind kind = (enum crash_kind)stele_prng_below(&world->prng, KIND_COUNT);
-    return world->is_gappy ? KIND_KILL : kind;
+    return (enum crash_kind)stele_prng_below(&world->prng, KIND_COUNT);
 }
 
 /* The cache may drop what a failed sync left in it before the process is back. */
 static void drop_lost_pages(struct crash_world *world)
 {
-    if (!world->has_lost_pages || world->is_gappy || !crash_chance(world, 1, 2))
+    if (!world->has_lost_pages || !crash_chance(world, 1, 2))
         return;
     sim_disk_evict(world->disk);
     world->has_lost_pages = false;
@@ -380,6 +377,8 @@ static void heal(struct crash_world *world)
         world->epoch++;
     crash_meet_producers(world);
     world->kept_end = stele_log_end_offset(world->log);
+    if (world->is_gappy) /* an end that only a gap made may be gone */
+        world->durable_end = stele_min_i64(world->durable_end, world->kept_end);
     world->start_max = stele_max_i64(world->start_max, stele_log_start_offset(world->log));
 }
 
