@@ -29,11 +29,11 @@ struct workload {
 };
 
 static const struct workload workloads[] = {
-    {"200k keys, 3M records of 100 B", 200000, 3000000, 100, 128, STELE_CODEC_NONE, 128, true},
-    {"the same, lz4", 200000, 3000000, 100, 128, STELE_CODEC_LZ4, 128, true},
-    {"the same, zstd", 200000, 3000000, 100, 128, STELE_CODEC_ZSTD, 128, true},
-    {"50k keys, 1M batches of one 30 B record", 50000, 1000000, 30, 1, STELE_CODEC_NONE, 128, true},
-    {"10M keys, 12M records of 30 B", 10000000, 12000000, 30, 256, STELE_CODEC_NONE, 300, false},
+    {"200k keys, 2M records of 100 B", 200000, 2000000, 100, 128, STELE_CODEC_NONE, 128, true},
+    {"the same, lz4", 200000, 2000000, 100, 128, STELE_CODEC_LZ4, 128, true},
+    {"the same, zstd", 200000, 2000000, 100, 128, STELE_CODEC_ZSTD, 128, true},
+    {"50k keys, 500k batches of one 30 B record", 50000, 500000, 30, 1, STELE_CODEC_NONE, 128, true},
+    {"10M keys, 11M records of 30 B", 10000000, 11000000, 30, 256, STELE_CODEC_NONE, 300, false},
 };
 
 struct bench {
@@ -98,7 +98,10 @@ static void each_file(struct bench_world *world, int number,
     char dir[512], path[STELE_PATH_BYTES];
     bench_path(world, number == ORIGINAL ? "bench-0" : "bench-1", dir);
     DIR *list = opendir(dir);
-    bench_require(list != NULL, dir);
+    if (list == NULL) {
+        perror(dir);
+        exit(1);
+    }
     for (const struct dirent *entry; (entry = readdir(list)) != NULL;) {
         bench_check(stele_path_join(path, dir, entry->d_name), "a path");
         if (entry->d_name[0] != '.')
