@@ -151,7 +151,7 @@ static struct stele_result plan_topic(struct reset *reset, struct change *change
 {
     static const struct stele_cli_place earliest = {.value = STELE_OFFSET_EARLIEST},
                                         latest = {.value = STELE_OFFSET_LATEST};
-    int64_t *starts = calloc(3 * count, sizeof(*starts));
+    int64_t *starts = calloc(3 * count + 1, sizeof(*starts));
     if (starts == NULL)
         return no_memory;
     int64_t *wanted = starts + count, *ends = wanted + count;

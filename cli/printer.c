@@ -27,7 +27,7 @@ static bool grow(struct stele_printer *printer, size_t count)
 
 static void put(struct stele_printer *printer, const void *bytes, size_t count)
 {
-    if (count == 0 || (count > printer->capacity - printer->bytes && !grow(printer, count)))
+    if (bytes == NULL || count == 0 || (count > printer->capacity - printer->bytes && !grow(printer, count)))
         return;
     memcpy(printer->text + printer->bytes, bytes, count);
     printer->bytes += count;
@@ -131,8 +131,9 @@ static void put_base64(struct stele_printer *printer, const uint8_t *bytes, size
         unsigned group = (unsigned)bytes[at] << 16;
         group |= left > 1 ? (unsigned)bytes[at + 1] << 8 : 0;
         group |= left > 2 ? (unsigned)bytes[at + 2] : 0;
-        char text[4] = {digits[group >> 18], digits[group >> 12 & 63], left > 1 ? digits[group >> 6 & 63] : '=',
-                        left > 2 ? digits[group & 63] : '='};
+        char text[4] = {digits[group >> 18], digits[group >> 12 & 63], digits[group >> 6 & 63], digits[group & 63]};
+        if (left < 3)
+            memset(text + left + 1, '=', 3 - left);
         put(printer, text, 4);
     }
     put(printer, "\"", 1);
