@@ -159,7 +159,7 @@ gives 3 "there is no topic" "$stele" bench consume missing
 gives 3 "there is no topic" "$stele" bench end-to-end missing -n 1
 gives 2 "want one of 0|1|all" "$stele" bench produce load --acks 2
 # a stall of the node shows in all the records that it held up: percentiles are from the intended times
-sum_of_ends() { "$stele" topic offsets load end -o json | python3 -c 'import json, sys; print(sum(p["at"][0]["offset"] for p in json.load(sys.stdin)["partitions"]))'; }
+sum_of_ends() { "$stele" topic offsets load end | awk 'NR > 1 {sum += $2} END {print sum}'; }
 before=$(sum_of_ends)
 "$stele" bench produce load -s 2 -r 1000 --size 100 -o json >"$work/stalled" & bench=$!
 until [ "$(sum_of_ends)" -gt "$before" ]; do kill -0 $bench || die "the bench ended early"; done
