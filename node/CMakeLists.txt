@@ -72,13 +72,19 @@ stele_module(node
         core/slowlog.c
         core/stages.c
         core/throttle.c
+        kafka/kafka_alter_configs.c
+        kafka/kafka_cluster.c
+        kafka/kafka_configs.c
         kafka/kafka_dispatch.c
         kafka/kafka_errors.c
         kafka/kafka_fetch.c
         kafka/kafka_fetch_session.c
+        kafka/kafka_log_dirs.c
         kafka/kafka_metadata.c
         kafka/kafka_offsets.c
+        kafka/kafka_partitions.c
         kafka/kafka_produce.c
+        kafka/kafka_topics.c
         metadata/metadata_image.c
         metadata/metadata_image_cluster.c
         metadata/metadata_image_settings.c

@@ -31,6 +31,14 @@ void stele_kafka_dispatch(struct stele_server_call *call);
  * it could not allocate the response, the connection is closed instead. */
 void stele_kafka_respond(struct kafka_call *kafka, bool has_memory);
 
+/** False: the request has more than STELE_SUBCALLS_MAX topics, groups or resources, and the call has ended. */
+STELE_MUST_CHECK bool stele_kafka_check_count(struct kafka_call *kafka, size_t count);
+
+/** Whether a native Metadata response lists the node. */
+bool stele_kafka_is_listed(const struct stele_metadata_response *native, int32_t node_id);
+/** A listed node for clients to send admin requests to. Every node forwards them. */
+int32_t stele_kafka_controller_id(const struct stele_metadata_response *native);
+
 /** An error as a code that every client knows. Shortages become REQUEST_TIMED_OUT, which clients retry. */
 int16_t stele_kafka_error(enum stele_err err);
 /** NULL for an empty message. */

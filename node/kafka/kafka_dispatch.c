@@ -68,6 +68,13 @@ static void refuse(struct kafka_call *kafka, const char *why)
     stele_server_call_fail(call, why);
 }
 
+bool stele_kafka_check_count(struct kafka_call *kafka, size_t count)
+{
+    if (count > STELE_SUBCALLS_MAX)
+        refuse(kafka, "a Kafka request has more than 10,000 items");
+    return count <= STELE_SUBCALLS_MAX;
+}
+
 /* NULL: it is served. There is no hello, so the first request stands in for one. */
 static const char *greet(struct stele_session *session)
 {

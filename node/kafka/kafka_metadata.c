@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-static bool is_listed(const struct stele_metadata_response *native, int32_t node_id)
+bool stele_kafka_is_listed(const struct stele_metadata_response *native, int32_t node_id)
 {
     for (size_t i = 0; i < native->node_count; i++) {
         if (native->nodes[i].node_id == node_id)
@@ -14,10 +14,15 @@ static bool is_listed(const struct stele_metadata_response *native, int32_t node
     return false;
 }
 
+int32_t stele_kafka_controller_id(const struct stele_metadata_response *native)
+{
+    return stele_kafka_is_listed(native, native->controller_id) ? native->controller_id : native->nodes->node_id;
+}
+
 static bool fill_partition(struct kafka_call *kafka, const struct stele_metadata_response *native,
                            const struct stele_metadata_partition *in, struct kafka_metadata_response_partitions *out)
 {
-    bool has_leader = is_listed(native, in->leader_id);
+    bool has_leader = stele_kafka_is_listed(native, in->leader_id);
     int32_t *offline = NULL;
     *out = (struct kafka_metadata_response_partitions){.error_code = has_leader ? 0 : STELE_LEADER_NOT_AVAILABLE,
                                                        .partition_index = in->partition,
@@ -28,7 +33,7 @@ static bool fill_partition(struct kafka_call *kafka, const struct stele_metadata
                                                        .isr_nodes = in->isr,
                                                        .isr_nodes_count = in->isr_count};
     for (size_t i = 0; i < in->replica_count; i++) {
-        if (is_listed(native, in->replicas[i]))
+        if (stele_kafka_is_listed(native, in->replicas[i]))
             continue;
         if (offline == NULL && (offline = stele_arena_array(kafka->arena, in->replica_count, sizeof(*offline))) == NULL)
             return false;
@@ -81,8 +86,7 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_metadata_
                                                                         stele_kafka_message(node->rack)};
     }
     response->cluster_id = native->cluster_id;
-    /* Clients send their admin requests there, and every node forwards them. */
-    response->controller_id = is_listed(native, native->controller_id) ? native->controller_id : native->nodes->node_id;
+    response->controller_id = stele_kafka_controller_id(native);
     if (request->include_cluster_authorized_operations)
         response->cluster_authorized_operations = KAFKA_CLUSTER_OPERATIONS;
     for (size_t i = 0; i < native->topic_count; i++) {

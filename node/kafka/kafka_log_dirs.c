@@ -1,0 +1,147 @@
+/* DescribeLogDirs and AlterReplicaLogDirs. */
+#include "base/sort.h"
+#include "node/kafka/kafka_call.h"
+
+#include <string.h>
+
+/* The partitions that a request names, sorted. */
+struct wanted {
+    struct stele_partition_name *names;
+    size_t count;
+};
+
+static int by_name(const void *a, const void *b)
+{
+    const struct stele_partition_name *left = a, *right = b;
+    int order = strcmp(left->topic, right->topic);
+    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+static bool is_wanted(const struct wanted *wanted, const struct stele_described_replica *replica)
+{
+    const struct stele_partition_name name = {.topic = replica->topic, .partition = replica->partition};
+    for (size_t low = 0, high = wanted != NULL ? wanted->count : 0; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        int order = by_name(&name, &wanted->names[middle]);
+        if (order == 0)
+            return true;
+        low = order > 0 ? middle + 1 : low;
+        high = order > 0 ? high : middle;
+    }
+    return wanted == NULL;
+}
+
+static bool fill_dir(struct kafka_call *kafka, const struct stele_described_log_dir *in,
+                     struct kafka_describe_log_dirs_response_results *out)
+{
+    struct kafka_describe_log_dirs_response_topics *topic = NULL;
+    struct kafka_describe_log_dirs_response_partitions *partition =
+        stele_arena_array(kafka->arena, in->replica_count, sizeof(*partition));
+    out->error_code = stele_kafka_error(in->err);
+    out->log_dir = in->path;
+    out->usable_bytes = in->err == STELE_OK ? in->free_bytes : -1;
+    if (partition == NULL || !KAFKA_ARRAY(kafka->arena, out->topics, in->replica_count))
+        return false;
+    out->topics_count = 0;
+    for (size_t i = 0; i < in->replica_count; i++) {
+        const struct stele_described_replica *replica = &in->replicas[i];
+        if (!is_wanted(kafka->state, replica))
+            continue;
+        if (topic == NULL || strcmp(topic->name, replica->topic) != 0) {
+            topic = &out->topics[out->topics_count++];
+            topic->name = replica->topic;
+            topic->partitions = partition;
+        }
+        topic->partitions_count++;
+        *partition++ = (struct kafka_describe_log_dirs_response_partitions){replica->partition, replica->bytes,
+                                                                            replica->offset_lag, replica->is_future};
+    }
+    return true;
+}
+
+static void respond_described(struct stele_server_call *call)
+{
+    struct kafka_call *kafka = call->state;
+    struct kafka_describe_log_dirs_response *response = &kafka->response.describe_log_dirs;
+    const struct stele_describe_log_dirs_response *native =
+        &stele_subcall_next(call, NULL)->response.body.describe_log_dirs;
+    bool has_memory = KAFKA_ARRAY(kafka->arena, response->results, native->directory_count);
+    response->error_code = stele_kafka_error(native->err);
+    for (size_t i = 0; has_memory && i < native->directory_count; i++)
+        has_memory = fill_dir(kafka, &native->directories[i], &response->results[i]);
+    stele_kafka_respond(kafka, has_memory);
+}
+
+static bool list_wanted(struct kafka_call *kafka)
+{
+    const struct kafka_describe_log_dirs_request *request = &kafka->request.describe_log_dirs;
+    struct wanted *wanted = stele_arena_alloc(kafka->arena, sizeof(*wanted));
+    size_t count = 0;
+    for (size_t i = 0; i < request->topics_count; i++)
+        count += request->topics[i].partitions_count;
+    if (wanted == NULL || (wanted->names = stele_arena_array(kafka->arena, count, sizeof(*wanted->names))) == NULL)
+        return false;
+    for (size_t i = 0; i < request->topics_count; i++) {
+        for (size_t k = 0; k < request->topics[i].partitions_count; k++)
+            wanted->names[wanted->count++] = (struct stele_partition_name){
+                .topic = request->topics[i].topic, .partition = request->topics[i].partitions[k]};
+    }
+    stele_sort(wanted->names, wanted->count, sizeof(*wanted->names), by_name);
+    kafka->state = wanted;
+    return true;
+}
+
+void stele_kafka_describe_log_dirs(struct kafka_call *kafka)
+{
+    struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_DESCRIBE_LOG_DIRS);
+    if (native == NULL || (kafka->request.describe_log_dirs.topics != NULL && !list_wanted(kafka))) {
+        stele_kafka_respond(kafka, false);
+        return;
+    }
+    native->request.body.describe_log_dirs.node_id = STELE_NO_NODE;
+    stele_subcalls_run(kafka->call, respond_described);
+}
+
+static void respond_altered(struct stele_server_call *call)
+{
+    struct kafka_call *kafka = call->state;
+    struct kafka_alter_replica_log_dirs_response *response = &kafka->response.alter_replica_log_dirs;
+    const struct stele_alter_log_dirs_response *native = &stele_subcall_next(call, NULL)->response.body.alter_log_dirs;
+    bool has_memory = KAFKA_ARRAY(kafka->arena, response->results, native->result_count);
+    for (size_t i = 0; has_memory && i < native->result_count; i++) {
+        const struct stele_alter_log_dirs_result *result = &native->results[i];
+        response->results[i].topic_name = result->topic;
+        has_memory = KAFKA_ARRAY(kafka->arena, response->results[i].partitions, 1);
+        if (has_memory)
+            *response->results[i].partitions = (struct kafka_alter_replica_log_dirs_response_partitions){
+                result->partition, stele_kafka_error(result->err)};
+    }
+    stele_kafka_respond(kafka, has_memory);
+}
+
+void stele_kafka_alter_replica_log_dirs(struct kafka_call *kafka)
+{
+    const struct kafka_alter_replica_log_dirs_request *request = &kafka->request.alter_replica_log_dirs;
+    size_t count = 0, at = 0;
+    for (size_t i = 0; i < request->dirs_count; i++) {
+        for (size_t k = 0; k < request->dirs[i].topics_count; k++)
+            count += request->dirs[i].topics[k].partitions_count;
+    }
+    struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_ALTER_LOG_DIRS);
+    struct stele_moved_replica *replicas = stele_arena_array(kafka->arena, count, sizeof(*replicas));
+    if (native == NULL || replicas == NULL) {
+        stele_kafka_respond(kafka, false);
+        return;
+    }
+    for (const struct kafka_alter_replica_log_dirs_request_dirs *dir = request->dirs;
+         dir < request->dirs + request->dirs_count; dir++) {
+        for (size_t k = 0; k < dir->topics_count; k++) {
+            for (size_t n = 0; n < dir->topics[k].partitions_count; n++)
+                replicas[at++] = (struct stele_moved_replica){
+                    .topic = dir->topics[k].name, .partition = dir->topics[k].partitions[n], .directory = dir->path};
+        }
+    }
+    native->request.body.alter_log_dirs =
+        (struct stele_alter_log_dirs_request){.node_id = STELE_NO_NODE, .replicas = replicas, .replica_count = count};
+    stele_subcalls_run(kafka->call, respond_altered);
+}
