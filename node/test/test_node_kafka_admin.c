@@ -1,0 +1,234 @@
+/* Kafka's administration APIs on one node: what the translation adds to the native handlers. */
+#include "node/kafka/kafka_configs.h"
+#include "node/test/node_world_kafka.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { SET, DELETE, APPEND, SUBTRACT };
+
+static struct node_world *world;
+static struct node_conn *conn;
+
+static struct kafka_create_topics_response_topics create(const char *name, int32_t partitions, const char *config,
+                                                         const char *value)
+{
+    struct kafka_create_topics_request_configs pair = {config, value};
+    struct kafka_create_topics_request_topics topic = {.name = name,
+                                                       .num_partitions = partitions,
+                                                       .replication_factor = -1,
+                                                       .configs = &pair,
+                                                       .configs_count = config != NULL};
+    union kafka_request request = {.create_topics = {.topics = &topic, .topics_count = 1}};
+    return node_kafka_call(conn, KAFKA_CREATE_TOPICS, 7, &request).create_topics.topics[0];
+}
+
+static int begin(void **state)
+{
+    (void)state;
+    world = node_world_new(1, 2);
+    node_world_start(world);
+    conn = node_world_connect(world, STELE_SHARD_DATA);
+    assert_ok(create("t", 3, "retention.ms", "1000").error_code);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    assert_ok(node_world_stop(world));
+    node_world_free(world);
+    return 0;
+}
+
+static struct kafka_describe_configs_response_results describe(int8_t type, const char *name, const char *config)
+{
+    struct kafka_describe_configs_request_resources resource = {type, name, &config, 1};
+    union kafka_request request = {
+        .describe_configs = {.resources = &resource, .resources_count = 1, .include_synonyms = true}};
+    return node_kafka_call(conn, KAFKA_DESCRIBE_CONFIGS, 4, &request).describe_configs.results[0];
+}
+
+static const char *value_of(const char *config)
+{
+    return describe(KAFKA_RESOURCE_TOPIC, "t", config).configs[0].value;
+}
+
+static int16_t alter(int8_t type, const char *name, const char *config, int8_t operation, const char *value)
+{
+    struct kafka_incremental_alter_configs_request_configs change = {config, operation, value};
+    struct kafka_incremental_alter_configs_request_resources resource = {type, name, &change, 1};
+    union kafka_request request = {.incremental_alter_configs = {.resources = &resource, .resources_count = 1}};
+    return node_kafka_call(conn, KAFKA_INCREMENTAL_ALTER_CONFIGS, 1, &request)
+        .incremental_alter_configs.responses[0]
+        .error_code;
+}
+
+static void test_topics_are_created_grown_and_deleted(void **state)
+{
+    (void)state;
+    assert_int_equal(create("t", 1, NULL, NULL).error_code, STELE_TOPIC_ALREADY_EXISTS);
+    assert_int_equal(create("u", 1, "no.such", "1").error_code, STELE_INVALID_CONFIG);
+    assert_int_equal(create("u", 1, "unclean.leader.election.enable", "true").error_code, STELE_INVALID_CONFIG);
+    struct kafka_create_topics_response_topics made = create("u", -1, "unclean.leader.election.enable", "false");
+    assert_ok(made.error_code);
+    assert_int_equal(made.num_partitions, 1);
+    assert_true(made.configs_count > 20);
+
+    struct kafka_create_partitions_request_assignments place = {&(int32_t){1}, 1};
+    struct kafka_create_partitions_request_topics grown[] = {
+        {"t", 4, &place, 1}, {"u", 3, &place, 1}, {"v", 2, NULL, 0}};
+    union kafka_request request = {.create_partitions = {.topics = grown, .topics_count = 3}};
+    const struct kafka_create_partitions_response_results *results =
+        node_kafka_call(conn, KAFKA_CREATE_PARTITIONS, 3, &request).create_partitions.results;
+    assert_ok(results[0].error_code);
+    assert_int_equal(results[1].error_code, STELE_INVALID_REPLICA_ASSIGNMENT);
+    assert_int_equal(results[2].error_code, STELE_UNKNOWN_TOPIC_OR_PARTITION);
+
+    struct kafka_delete_topics_request_topics deleted[] = {
+        {.topic_id = made.topic_id}, {.topic_id = made.topic_id}, {.name = "t\300\200x"}};
+    request = (union kafka_request){.delete_topics = {.topics = deleted, .topics_count = 3}};
+    const struct kafka_delete_topics_response_responses *gone =
+        node_kafka_call(conn, KAFKA_DELETE_TOPICS, 6, &request).delete_topics.responses;
+    assert_string_equal(gone[0].name, "u");
+    assert_int_equal(gone[1].error_code, STELE_UNKNOWN_TOPIC_ID);
+    assert_int_equal(gone[2].error_code, STELE_UNKNOWN_TOPIC_OR_PARTITION);
+}
+
+static void test_a_request_with_many_items(void **state)
+{
+    (void)state;
+    static const char *names[STELE_SUBCALLS_MAX + 1];
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++)
+        names[i] = i == 40 ? "t" : "missing";
+    union kafka_request request = {.delete_topics = {.topic_names = names, .topic_names_count = 50}};
+    const struct kafka_delete_topics_response response =
+        node_kafka_call(conn, KAFKA_DELETE_TOPICS, 4, &request).delete_topics;
+    assert_int_equal(response.responses_count, 50);
+    assert_ok(response.responses[40].error_code);
+
+    assert_ok(create("t", 1, NULL, NULL).error_code);
+    request.delete_topics.topic_names_count = STELE_ARRAY_LEN(names);
+    node_kafka_send(conn, KAFKA_DELETE_TOPICS, 4, &request);
+    node_world_run(world);
+    assert_true(conn->is_closed);
+    conn = node_world_connect(world, STELE_SHARD_DATA);
+    assert_int_equal(create("t", 1, NULL, NULL).error_code, STELE_TOPIC_ALREADY_EXISTS);
+}
+
+static void test_configs_are_edited_and_replaced(void **state)
+{
+    (void)state;
+    const struct kafka_describe_configs_response_configs own =
+        describe(KAFKA_RESOURCE_TOPIC, "t", "retention.ms").configs[0];
+    assert_int_equal(own.config_source, 1);
+    assert_string_equal(own.synonyms[1].name, "log.retention.ms");
+    assert_int_equal(describe(KAFKA_RESOURCE_TOPIC, "t", "no.such").configs_count, 0);
+    assert_int_equal(describe(KAFKA_RESOURCE_TOPIC, "u", "x").error_code, STELE_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_int_equal(describe(32, "g", "x").error_code, STELE_INVALID_REQUEST);
+    assert_true(describe(KAFKA_RESOURCE_BROKER, "1", "log.dirs").configs[0].read_only);
+
+    assert_ok(alter(KAFKA_RESOURCE_TOPIC, "t", "cleanup.policy", APPEND, "compact, delete"));
+    assert_string_equal(value_of("cleanup.policy"), "delete,compact");
+    assert_ok(alter(KAFKA_RESOURCE_TOPIC, "t", "cleanup.policy", SUBTRACT, "delete"));
+    assert_string_equal(value_of("cleanup.policy"), "compact");
+    assert_int_equal(alter(KAFKA_RESOURCE_TOPIC, "t", "retention.ms", APPEND, "1"), STELE_INVALID_CONFIG);
+    assert_int_equal(alter(KAFKA_RESOURCE_TOPIC, "t", "retention.ms", SET, NULL), STELE_INVALID_REQUEST);
+    assert_int_equal(alter(KAFKA_RESOURCE_TOPIC, "u", "cleanup.policy", APPEND, "compact"),
+                     STELE_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_int_equal(alter(32, "g", "cleanup.policy", APPEND, "compact"), STELE_INVALID_REQUEST);
+    assert_ok(alter(KAFKA_RESOURCE_TOPIC, "t", "remote.storage.enable", SET, "false"));
+    assert_ok(alter(KAFKA_RESOURCE_BROKER, "", "log.retention.ms", SET, "5000"));
+
+    struct kafka_alter_configs_request_configs pair = {"segment.ms", "60000"};
+    struct kafka_alter_configs_request_resources resource = {KAFKA_RESOURCE_TOPIC, "t", &pair, 1};
+    union kafka_request request = {
+        .alter_configs = {.resources = &resource, .resources_count = 1, .validate_only = true}};
+    assert_ok(node_kafka_call(conn, KAFKA_ALTER_CONFIGS, 2, &request).alter_configs.responses[0].error_code);
+    assert_string_equal(value_of("retention.ms"), "1000");
+    request.alter_configs.validate_only = false;
+    assert_ok(node_kafka_call(conn, KAFKA_ALTER_CONFIGS, 2, &request).alter_configs.responses[0].error_code);
+    assert_string_equal(value_of("segment.ms"), "60000");
+    assert_string_equal(value_of("retention.ms"), "5000");
+    assert_string_equal(value_of("cleanup.policy"), "delete");
+}
+
+static void test_pages_cover_every_partition_once(void **state)
+{
+    (void)state;
+    assert_ok(create("a", 2, NULL, NULL).error_code);
+    assert_ok(create("z", 1, NULL, NULL).error_code);
+    for (int32_t limit = 1; limit <= 7; limit++) {
+        char seen[64] = "";
+        struct kafka_describe_topic_partitions_request_cursor cursor;
+        union kafka_request request = {.describe_topic_partitions.response_partition_limit = limit};
+        do {
+            const struct kafka_describe_topic_partitions_response page =
+                node_kafka_call(conn, KAFKA_DESCRIBE_TOPIC_PARTITIONS, 0, &request).describe_topic_partitions;
+            for (size_t i = 0; i < page.topics_count; i++) {
+                assert_in_range(page.topics[i].partitions_count, 1, limit);
+                for (size_t k = 0; k < page.topics[i].partitions_count; k++)
+                    (void)snprintf(seen + strlen(seen), sizeof(seen) - strlen(seen), "%s%d", page.topics[i].name,
+                                   (int)page.topics[i].partitions[k].partition_index);
+            }
+            if (page.next_cursor != NULL)
+                cursor = (struct kafka_describe_topic_partitions_request_cursor){page.next_cursor->topic_name,
+                                                                                 page.next_cursor->partition_index};
+            request.describe_topic_partitions.cursor = page.next_cursor != NULL ? &cursor : NULL;
+        } while (request.describe_topic_partitions.cursor != NULL);
+        assert_string_equal(seen, "a0a1t0t1t2z0");
+    }
+}
+
+static void test_log_dirs_list_only_what_is_named(void **state)
+{
+    (void)state;
+    struct kafka_describe_log_dirs_request_topics topic = {"t", (const int32_t[]){7, 2, 0}, 3};
+    const union kafka_request requests[] = {
+        {.describe_log_dirs = {NULL, 0}}, {.describe_log_dirs = {&topic, 1}}, {.describe_log_dirs = {&topic, 0}}};
+    const size_t expected[] = {3, 2, 0};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(requests); i++) {
+        const struct kafka_describe_log_dirs_response response =
+            node_kafka_call(conn, KAFKA_DESCRIBE_LOG_DIRS, 4, &requests[i]).describe_log_dirs;
+        size_t count = 0;
+        for (size_t dir = 0; dir < response.results_count; dir++) {
+            for (size_t k = 0; k < response.results[dir].topics_count; k++)
+                count += strcmp(response.results[dir].topics[k].name, "t") == 0
+                             ? response.results[dir].topics[k].partitions_count
+                             : 0;
+        }
+        assert_int_equal(count, expected[i]);
+    }
+}
+
+/* Every request is empty, with zeros and nulls in every field. */
+static void test_every_advertised_version_answers_an_empty_request(void **state)
+{
+    (void)state;
+    const struct kafka_api_versions_response served =
+        node_kafka_call(conn, KAFKA_API_VERSIONS, 0, &(union kafka_request){.api_versions = {"", ""}}).api_versions;
+    for (size_t i = 0; i < served.api_keys_count; i++) {
+        const struct kafka_api *api = stele_kafka_api(served.api_keys[i].api_key);
+        for (int version = api->version_min; version <= api->version_max; version++) {
+            union kafka_request request;
+            memset(&request, 0, sizeof(request));
+            if (api->key == KAFKA_PRODUCE)
+                request.produce.acks = 1;
+            (void)node_kafka_call(conn, (enum kafka_api_key)api->key, version, &request);
+        }
+    }
+    assert_false(conn->is_closed);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_topics_are_created_grown_and_deleted, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_request_with_many_items, begin, end),
+        cmocka_unit_test_setup_teardown(test_configs_are_edited_and_replaced, begin, end),
+        cmocka_unit_test_setup_teardown(test_pages_cover_every_partition_once, begin, end),
+        cmocka_unit_test_setup_teardown(test_log_dirs_list_only_what_is_named, begin, end),
+        cmocka_unit_test_setup_teardown(test_every_advertised_version_answers_an_empty_request, begin, end),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
