@@ -41,16 +41,16 @@ static void count_traces(struct sim_server *from, const struct stele_trace_event
 
 /* Writing. */
 
-static void put_key(uint8_t key, uint8_t version)
+static void put_key(int key, int version)
 {
     const struct stele_batch_options options = {.codec_level = STELE_CODEC_LEVEL_DEFAULT,
                                                 .partition_leader_epoch = -1,
                                                 .producer_id = -1,
                                                 .producer_epoch = -1,
                                                 .base_sequence = -1};
-    const uint8_t value[VALUE_BYTES] = {version};
+    const uint8_t value[VALUE_BYTES] = {(uint8_t)version}, key_byte = (uint8_t)key;
     const struct stele_record_in record = {.timestamp = stele_env_wall_ms(&cluster.env.env),
-                                           .key = &key,
+                                           .key = &key_byte,
                                            .key_bytes = 1,
                                            .value = version > 0 ? value : NULL,
                                            .value_bytes = version > 0 ? VALUE_BYTES : 0};
@@ -69,7 +69,7 @@ static void put_key(uint8_t key, uint8_t version)
     cluster_nodes_until(&cluster, all_answered, "the record is acknowledged");
     assert_ok(asked->err);
     assert_ok(asked->response.body.produce.results[0].err);
-    latest[key] = version;
+    latest[key] = value[0];
     if (version == 0)
         last_tombstone = asked->response.body.produce.results[0].base_offset;
     cluster_ask_end(asked);
@@ -104,13 +104,13 @@ static void set_up(size_t replica_count)
     for (int32_t id = 1; id <= CLUSTER_NODES; id++)
         server(id)->traced = count_traces;
     (void)snprintf(victim_dir, sizeof(victim_dir), "%s", replica(victim)->path);
-    for (uint8_t key = 0; key < FIRST_KEYS; key++)
+    for (int key = 0; key < FIRST_KEYS; key++)
         put_key(key, 1);
-    for (uint8_t key = 0; key < FIRST_KEYS; key++) {
+    for (int key = 0; key < FIRST_KEYS; key++) {
         if (key % 3 != 1)
             put_key(key, key % 3);
     }
-    for (uint8_t key = FIRST_KEYS; key < KEYS; key++)
+    for (int key = FIRST_KEYS; key < KEYS; key++)
         put_key(key, 1);
 }
 
@@ -427,6 +427,19 @@ static void test_peer_removes_tombstones_during_the_copy(void **unused)
     end();
 }
 
+/* As when it takes the horizon of a leader that it is still filling from. */
+static void test_own_horizon_passes_the_copy(void **unused)
+{
+    (void)unused;
+    stall_in_the_copy();
+    struct stele_compaction state = *state_of(victim);
+    state.gaps_below = state.tombstone_horizon = stele_log_end_offset(replica(victim)->log);
+    assert_ok(stele_log_compaction_set(replica(victim)->log, &state));
+    expect_rebuilt();
+    assert_string_equal(first_failure, "it may hold values whose tombstones the leader has removed");
+    end();
+}
+
 static void test_leader_changes_during_the_copy(void **unused)
 {
     (void)unused;
@@ -560,14 +573,19 @@ static void test_only_replica_names_the_range(void **unused)
 
 static int target_dir;
 
-static void begin_move(void)
+static enum stele_err request_move(void)
 {
     target_dir = 1 - replica(victim)->dir;
     const struct stele_moved_replica moved = {.topic = "t", .directory = target_dir == 0 ? "a" : "b"};
     const struct stele_request request = {
         .header.api = STELE_API_ALTER_LOG_DIRS,
         .body.alter_log_dirs = {.node_id = victim, .replicas = &moved, .replica_count = 1}};
-    assert_ok(cluster_nodes_ask(&cluster, victim, &request)->body.alter_log_dirs.results[0].err);
+    return cluster_nodes_ask(&cluster, victim, &request)->body.alter_log_dirs.results[0].err;
+}
+
+static void begin_move(void)
+{
+    assert_ok(request_move());
 }
 
 static bool has_moved(struct cluster_nodes *nodes)
@@ -602,6 +620,34 @@ static void test_move_over_gaps(void **unused)
         cluster_nodes_start(&cluster);
     }
     assert_int_equal(traced[STELE_TRACE_REPLICA_INCOMPLETE], 0);
+    end();
+}
+
+/* As after a truncation into a gap. */
+static void test_move_of_a_log_that_ends_in_a_gap(void **unused)
+{
+    (void)unused;
+    set_up(1);
+    struct stele_compaction state = *state_of(victim);
+    state.gaps_below = stele_log_end_offset(replica(victim)->log) + 5;
+    assert_ok(stele_log_compaction_set(replica(victim)->log, &state));
+    assert_ok(stele_log_skip_to(replica(victim)->log, state.gaps_below));
+    begin_move();
+    cluster_nodes_until(&cluster, has_moved, "the replica has moved");
+    assert_int_equal(stele_log_end_offset(replica(victim)->log), state.gaps_below);
+    expect_latest(victim);
+    end();
+}
+
+static void test_no_move_during_a_repair(void **unused)
+{
+    (void)unused;
+    stall_in_the_copy();
+    assert_int_equal(request_move(), STELE_KAFKA_STORAGE_ERROR);
+    cluster_nodes_until(&cluster, is_rebuilt, "the prefix is replaced");
+    begin_move();
+    cluster_nodes_until(&cluster, has_moved, "the replica has moved");
+    expect_latest(victim);
     end();
 }
 
@@ -661,6 +707,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_peer_is_more_cleaned),
         cmocka_unit_test(test_damage_above_the_gaps_is_patched),
         cmocka_unit_test(test_peer_removes_tombstones_during_the_copy),
+        cmocka_unit_test(test_own_horizon_passes_the_copy),
         cmocka_unit_test(test_leader_changes_during_the_copy),
         cmocka_unit_test(test_node_ends_during_the_copy),
         cmocka_unit_test(test_topic_is_deleted_during_the_copy),
@@ -669,6 +716,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_peer_must_agree_with_the_leader),
         cmocka_unit_test(test_only_replica_names_the_range),
         cmocka_unit_test(test_move_over_gaps),
+        cmocka_unit_test(test_move_of_a_log_that_ends_in_a_gap),
+        cmocka_unit_test(test_no_move_during_a_repair),
         cmocka_unit_test(test_no_cleaning_during_a_move),
         cmocka_unit_test(test_stale_copy_is_not_resumed),
     };

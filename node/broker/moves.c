@@ -74,7 +74,7 @@ static const char *text_of(enum stele_err err)
     if (err == STELE_INVALID_TOPIC_EXCEPTION)
         return "the topic's name is too long for the directory of a copy (255 bytes)";
     if (err == STELE_KAFKA_STORAGE_ERROR)
-        return "the log directory, or the replica, is offline; the node's log says why";
+        return "the log directory, or the replica, is offline or being repaired; the node's log says why";
     return err == STELE_BROKER_NOT_AVAILABLE ? "the node stops" : "";
 }
 
