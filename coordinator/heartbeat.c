@@ -162,8 +162,10 @@ static bool admit(struct heartbeat *heartbeat)
     if (request->has_subscription) {
         heartbeat->subscription =
             stele_coord_subscription_acquire(groups, request->topics, request->topic_count, request->pattern);
+        /* A pattern that members already use is not refused, whatever topics have been created since. */
         if (heartbeat->subscription != NULL)
-            stele_coord_subscription_resolve(groups, heartbeat->subscription, &heartbeat->error);
+            stele_coord_subscription_resolve(groups, heartbeat->subscription,
+                                             heartbeat->subscription->refs == 1 ? &heartbeat->error : NULL);
     }
     return heartbeat->error.err == STELE_OK && !coord_has_failed(groups);
 }

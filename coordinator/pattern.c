@@ -16,7 +16,7 @@ struct stele_pattern {
     pcre2_code *code;
     pcre2_match_context *context;
     pcre2_match_data *match;
-    int steps;
+    size_t steps;
 };
 
 static void *allocate(PCRE2_SIZE bytes, void *mem)
@@ -129,4 +129,9 @@ enum stele_err stele_pattern_match(struct stele_pattern *pattern, const char *na
     return stele_error_set(error, STELE_INVALID_REGULAR_EXPRESSION,
                            "cannot match the pattern against topic %s: %s; simplify it, or subscribe to a list", name,
                            (const char *)reason);
+}
+
+size_t stele_pattern_steps(const struct stele_pattern *pattern)
+{
+    return pattern->steps;
 }

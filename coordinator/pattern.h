@@ -18,5 +18,7 @@ void stele_pattern_free(struct stele_pattern *pattern);
 /** Errors: as above, if the pattern takes too much work on this name or uses what the matcher does not support. */
 STELE_MUST_CHECK enum stele_err stele_pattern_match(struct stele_pattern *pattern, const char *name, bool *out_is_match,
                                                     struct stele_error *error);
+/** The steps that the latest match took. */
+size_t stele_pattern_steps(const struct stele_pattern *pattern);
 
 #endif

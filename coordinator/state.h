@@ -247,7 +247,7 @@ struct coord_subscription *stele_coord_subscription_acquire(struct stele_groups 
 /** NULL is fine. */
 void stele_coord_subscription_release(struct stele_groups *groups, struct coord_subscription *subscription);
 /** Matches new topics and updates `hash`. `error`, if not NULL, is set if the pattern is invalid or cannot be matched
- * against a topic; such a topic does not match. */
+ * within the limits; the caller must then release the subscription. Otherwise such a topic does not match. */
 void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_subscription *subscription,
                                       struct stele_error *error);
 

@@ -2,6 +2,9 @@
 #include "base/sort.h"
 #include "coordinator/state.h"
 
+/** For matching a new pattern against all topics, which is done in one step. */
+enum { FIRST_MATCH_STEPS_MAX = 3000000 };
+
 static int compare_names(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
@@ -98,6 +101,7 @@ static void match_new_topics(struct stele_groups *groups, struct coord_subscript
                              struct stele_error *error)
 {
     uint64_t stamp = ++groups->stamp;
+    size_t steps = 0;
     for (size_t i = 0; i < subscription->topic_count; i++)
         subscription->topics[i]->stamp = stamp;
     for (struct stele_list *link = groups->topics_by_age.prev; link != &groups->topics_by_age; link = link->prev) {
@@ -108,7 +112,13 @@ static void match_new_topics(struct stele_groups *groups, struct coord_subscript
             continue;
         bool is_match;
         enum stele_err err = stele_pattern_match(subscription->matcher, topic->name, &is_match, error);
-        groups->step_work += strlen(topic->name);
+        groups->step_work += stele_pattern_steps(subscription->matcher);
+        steps += stele_pattern_steps(subscription->matcher);
+        if (err == STELE_OK && error != NULL && steps > FIRST_MATCH_STEPS_MAX)
+            err = stele_error_set(error, STELE_INVALID_REGULAR_EXPRESSION,
+                                  "the pattern takes too long to match against %zu topics; simplify it, or subscribe "
+                                  "to a list",
+                                  groups->step->topics.count);
         if (err == STELE_NO_MEMORY)
             groups->failure = err;
         else if (err != STELE_OK && error != NULL)

@@ -5,7 +5,7 @@
 #include "base/test/support.h"
 #include "coordinator/groups.h"
 
-enum { MACHINE_TOPICS_MAX = 256, SESSION_MS = 9000, GRACE_MS = 1000, REVOKE_MS = 5000 };
+enum { MACHINE_TOPICS_MAX = 1024, SESSION_MS = 9000, GRACE_MS = 1000, REVOKE_MS = 5000 };
 enum { RETENTION_MS = 600000, CHECK_MS = 60000 };
 
 struct stored_record {
@@ -29,7 +29,7 @@ struct machine {
     bool is_wall_trusted;
 
     struct stele_metadata_topic topics[MACHINE_TOPICS_MAX];
-    char names[MACHINE_TOPICS_MAX][64];
+    char names[MACHINE_TOPICS_MAX][250];
     size_t topic_count;
     int64_t version;
 

@@ -373,6 +373,32 @@ static void test_bad_requests_are_refused(void **state)
     REFUSED(instance_id, "late", STELE_INVALID_REQUEST, "new member id");
 }
 
+static void test_the_work_of_a_pattern_is_limited(void **state)
+{
+    struct machine *machine = *state;
+    struct consumer a = consumer_of("a", NULL), b = consumer_of("b", NULL);
+    a.pattern = "(.*){45}";
+    machine_set_topic(machine, "t", 1);
+    consumers_settle(machine, &a, 1);
+
+    /* A topic that the pattern cannot be matched against is skipped, also by the next coordinator. */
+    char name[250] = {0};
+    machine_set_topic(machine, memset(name, 'a', sizeof name - 1), 1);
+    assert_ok(machine_load(machine));
+    a.is_full = true;
+    consumers_settle(machine, &a, 1);
+    assert_int_equal(a.owned_count, 1);
+
+    a.epoch = STELE_EPOCH_LEAVE;
+    consumer_heartbeat(machine, &a);
+    for (int i = 0; i < 1000; i++) {
+        snprintf(name, sizeof name, "%0240d", i);
+        machine_set_topic(machine, name, 1);
+    }
+    b.pattern = "(.*){8}";
+    expect_refusal(machine, b, STELE_INVALID_REGULAR_EXPRESSION, "against 1002 topics");
+}
+
 static void test_the_history_is_bounded_and_reloaded(void **state)
 {
     struct machine *machine = *state;
@@ -465,6 +491,7 @@ int main(void)
         TEST(test_topics_and_patterns_are_followed),
         TEST(test_the_assignor_waits_for_its_interval),
         TEST(test_bad_requests_are_refused),
+        TEST(test_the_work_of_a_pattern_is_limited),
         TEST(test_the_history_is_bounded_and_reloaded),
         TEST(test_a_log_that_lost_records_loads_with_one_owner_each),
         TEST(test_a_large_group_settles_with_few_records),
