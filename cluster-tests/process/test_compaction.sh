@@ -34,7 +34,7 @@ reads_latest() { "$stele" consume users --to end -f '%k:%s\n' 2>/dev/null | cmp 
 lead_by() { # REPLICAS
     "$stele" partition reassign --wait "users/0=$1" >/dev/null 2>&1 || return 1
     "$stele" partition elect users/0 >/dev/null 2>&1 || return 1
-    [ "$("$stele" log explain users/0 -o json | grep -c "/data${1%%,*}/")" = 1 ]
+    [ "$("$stele" log explain users/0 -o json 2>/dev/null | grep -c "/data${1%%,*}/")" = 1 ]
 }
 
 for k in 1 2 3; do start "$k"; done

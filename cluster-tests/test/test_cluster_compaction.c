@@ -14,7 +14,7 @@ enum { DOOMED = 1, HOT = 2, FIRST_COLD = 10, COLD_KEYS = 40, SETTLE_US = 5 * SEC
 
 static int32_t model[KEYED_KEYS], last_value;
 static int32_t watched;
-static int refills, refused_truncations;
+static int refills, refused_truncations, refused_appends;
 
 static struct sim_server *server(int32_t node_id)
 {
@@ -26,6 +26,7 @@ static void count_traces(struct sim_server *from, const struct stele_trace_event
     (void)from;
     refills += event->kind == STELE_TRACE_REPLICA_REFILLS;
     refused_truncations += event->kind == STELE_TRACE_REPLICA_KEPT;
+    refused_appends += event->kind == STELE_TRACE_REPLICA_REFUSED;
 }
 
 /* others[0] leads. A fill takes many fetches. */
@@ -43,7 +44,7 @@ static void set_up(size_t replica_count)
         assert_ok(alter(STELE_SUBJECT_TOPIC, "t", settings[i][0], settings[i][1]));
     cluster_nodes_run(&cluster, SECOND_US / 10);
     memset(model, 0, sizeof(model));
-    last_value = refills = refused_truncations = 0;
+    last_value = refills = refused_truncations = refused_appends = 0;
     for (int32_t id = 1; id <= CLUSTER_NODES; id++)
         server(id)->traced = count_traces;
 }
@@ -234,6 +235,28 @@ static void test_new_replica_fills_through_a_power_loss_and_a_leader_change(void
     write_many(FIRST_COLD, 5);
     expect_compacted();
     assert_int_equal(refills, 0);
+    end();
+}
+
+static void lower_feature_level(struct sim_server *it)
+{
+    it->node->context.feature_level = STELE_FEATURE_COMPACTION - 1;
+}
+
+static void test_follower_writes_no_state_below_the_feature_level(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    write_history();
+    server(controller)->stepped = lower_feature_level;
+    reassign((const int32_t[]){others[0], others[1], controller}, 3);
+    cluster_nodes_run(&cluster, SETTLE_US);
+    assert_true(refused_appends > 0);
+    assert_int_equal(end_of(controller), 0);
+    assert_int_equal(state_of(controller)->gaps_below, 0);
+    server(controller)->stepped = NULL;
+    server(controller)->node->context.feature_level = STELE_FEATURE_COMPACTION;
+    expect_compacted();
     end();
 }
 
@@ -429,6 +452,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_idle_replicas_remove_values_and_tombstones),
         cmocka_unit_test(test_absent_replica_holds_tombstones),
         cmocka_unit_test(test_new_replica_fills_through_a_power_loss_and_a_leader_change),
+        cmocka_unit_test(test_follower_writes_no_state_below_the_feature_level),
         cmocka_unit_test(test_wiped_replica_fills_while_the_leader_cleans),
         cmocka_unit_test(test_restored_replica_does_not_bring_a_key_back),
         cmocka_unit_test(test_replica_assigned_again_does_not_bring_a_key_back),

@@ -478,7 +478,10 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
         bytes = take_batches(partition, ticket, answer, &event.records);
     step(partition, &event, &update);
     if (update.has_marks && partition->shard->node->feature_level < STELE_FEATURE_COMPACTION) {
-        give_up(partition, ticket, STELE_UNSUPPORTED_VERSION); /* the state file is a format of that level */
+        stele_trace(partition->shard->env, STELE_TRACE_REPLICA_REFUSED, partition->name,
+                    "they are compacted, which needs feature level 4 (`stele cluster level 4`)",
+                    stele_log_end_offset(partition->log), 0, 0);
+        stele_replica__lost(partition, ticket);
         return;
     }
     if ((update.has_restart || update.has_marks) && update.append_end_offset >= 0 &&
