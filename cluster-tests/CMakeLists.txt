@@ -137,7 +137,7 @@ foreach(scenario
     "s44-wrong-clock 30 D31"
     "s45-lost-files 31 D33"
     "s46-remount 36 D5"
-    "s47-away-past-tombstones 0 -"
+    "s47-away-past-tombstones 44 it.is.so:.*REPLICA_REFILLS"
     "s48-fill-over-gaps 0 -"
     "b07-read-in-the-rack 13 D11"
     "b22-lost-answer 11 D2")

@@ -178,7 +178,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39); do
+    for guard in $(seq 1 39) $(seq 42 60); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

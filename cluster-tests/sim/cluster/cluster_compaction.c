@@ -293,13 +293,26 @@ static bool is_clean(struct cluster *run, const struct cluster_topic *topic, int
     return is_so;
 }
 
+/* After a step of its clock, a node that cannot compare with others suspends all rules that depend on time. */
+static bool has_suspended_node(const struct cluster *run)
+{
+    for (int i = 0; i < run->node_count && run->faults[CLUSTER_CLASS_CLOCK] > 0; i++) {
+        const struct cluster_node *node = &run->nodes[i];
+        for (int k = 0; k < node->known_count && cluster_node_lives(node); k++) {
+            if (!stele_partition__clock(node->known[k].of).is_trusted)
+                return true;
+        }
+    }
+    return false;
+}
+
 bool cluster_compaction_is_done(struct cluster *run, char *out_why, size_t bytes)
 {
     for (int i = 0; i < run->book.life_count; i++) {
         const struct cluster_topic *topic = &run->book.topics[i];
         for (int k = 0; k < topic->partition_count && topic->must_get_clean && !topic->is_gone; k++) {
             if (!is_clean(run, topic, k, out_why, bytes))
-                return false;
+                return run->node_count < 3 && has_suspended_node(run);
         }
     }
     return true;

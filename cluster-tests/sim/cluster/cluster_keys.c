@@ -69,8 +69,9 @@ int cluster_keys_draw_node(const struct cluster *run, int number, struct cluster
         return 0;
     stele_prng_init(&prng, run->plan.seed, STREAM_COMPACTION + 1 + (uint64_t)number);
     add(out_settings, &count, "log.cleaner.backoff.ms", 300 + sim_draw_log(&prng, 5000));
-    add(out_settings, &count, "log.cleaner.threads", stele_prng_range(&prng, 1, 2));
-    add(out_settings, &count, "log.cleaner.dedupe.buffer.size", sim_chance(&prng, 1, 2) ? 1024 : 65536);
+    const int64_t threads = stele_prng_range(&prng, 1, 2);
+    add(out_settings, &count, "log.cleaner.threads", threads);
+    add(out_settings, &count, "log.cleaner.dedupe.buffer.size", sim_chance(&prng, 1, 2) ? threads * 1536 : 65536);
     add(out_settings, &count, "log.cleaner.io.buffer.size", sim_chance(&prng, 1, 2) ? 4096 : 524288);
     if (sim_chance(&prng, 1, 3)) /* passes then last long enough for faults to hit them */
         add(out_settings, &count, "log.cleaner.io.max.bytes.per.second", stele_prng_range(&prng, 100000, 500000));

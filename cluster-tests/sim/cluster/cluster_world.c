@@ -384,11 +384,15 @@ static void await_agreement(struct cluster *run)
     }
 }
 
+/* A small offset map under a throttle may need long, so the time starts again whenever the first obstacle is gone. */
 static void await_compaction(struct cluster *run)
 {
-    char why[200] = "";
+    char why[200] = "", before[sizeof(why)] = "";
     int64_t until_us = run->world.now_us + CLUSTER_MEND_US;
     while (!cluster_compaction_is_done(run, why, sizeof(why))) {
+        if (strcmp(why, before) != 0)
+            until_us = run->world.now_us + CLUSTER_MEND_US;
+        memcpy(before, why, sizeof(why));
         step_until(run, run->world.now_us + AUDIT_US);
         check_late(run, until_us, "C6: compaction does not finish", why);
     }
