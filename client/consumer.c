@@ -68,6 +68,11 @@ enum stele_err stele_consumer__grow(struct stele_consumer *consumer, int32_t par
     if (assigned == NULL)
         return STELE_NO_MEMORY;
     consumer->assigned = assigned;
+    struct assigned **active =
+        stele_mem_resize(mem, STELE_MEM_CLIENT, consumer->active, (size_t)partitions * sizeof(*active));
+    if (active == NULL)
+        return STELE_NO_MEMORY;
+    consumer->active = active;
     struct stele_fetch_partition *asked =
         stele_mem_resize(mem, STELE_MEM_CLIENT, consumer->asked, (size_t)partitions * sizeof(*asked));
     if (asked == NULL)
@@ -95,7 +100,7 @@ static enum stele_err topic_changed(struct stele_refresh *refresh, const struct 
                                                   consumer->topic);
         return STELE_OK;
     }
-    return stele_consumer__grow(consumer, partitions);
+    return consumer->follows_coordinator ? STELE_OK : stele_consumer__grow(consumer, partitions);
 }
 
 static enum stele_err set_up(struct stele_consumer *consumer)
@@ -197,6 +202,36 @@ static void stop_walking(struct stele_consumer *consumer, const struct assigned 
     stele_record_walker_deinit(&consumer->walker);
 }
 
+/* Where the partition is in `active`, or belongs. */
+static struct assigned **active_place(const struct stele_consumer *consumer, int32_t partition, size_t *out_tail_bytes)
+{
+    int32_t low = 0, high = consumer->active_count;
+    while (low < high) {
+        int32_t middle = low + (high - low) / 2;
+        if (consumer->active[middle]->partition < partition)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *out_tail_bytes = (size_t)(consumer->active_count - low) * sizeof(consumer->active[0]);
+    return &consumer->active[low];
+}
+
+static void set_active(struct stele_consumer *consumer, int32_t partition, bool is_active)
+{
+    size_t tail_bytes;
+    if (consumer->assigned[partition]->is_assigned == is_active)
+        return;
+    struct assigned **place = active_place(consumer, partition, &tail_bytes);
+    if (is_active) {
+        memmove(place + 1, place, tail_bytes);
+        *place = consumer->assigned[partition];
+    } else {
+        memmove(place, place + 1, tail_bytes - sizeof(*place));
+    }
+    consumer->active_count += is_active ? 1 : -1;
+}
+
 struct stele_result stele_consumer_assign(struct stele_consumer *consumer, int32_t partition, int64_t offset)
 {
     if (partition < 0 || partition >= consumer->partitions)
@@ -214,6 +249,7 @@ void stele_consumer__start(struct stele_consumer *consumer, int32_t partition, i
     struct assigned *assigned = consumer->assigned[partition];
     stop_walking(consumer, assigned);
     forget_failure(consumer, assigned);
+    set_active(consumer, partition, true);
     *assigned =
         (struct assigned){.partition = partition,
                           .position = offset,
@@ -237,6 +273,7 @@ void stele_consumer_unassign(struct stele_consumer *consumer, int32_t partition)
     struct assigned *assigned = consumer->assigned[partition];
     stop_walking(consumer, assigned);
     forget_failure(consumer, assigned);
+    set_active(consumer, partition, false);
     assigned->is_assigned = false;
     stele_consumer__restart(assigned, 0);
 }
@@ -312,6 +349,7 @@ void stele_consumer_free(struct stele_consumer *consumer)
         stele_mem_free(mem, consumer->assigned[i]);
     stele_leaders__free(&consumer->leaders);
     stele_mem_free(mem, consumer->asked);
+    stele_mem_free(mem, consumer->active);
     stele_mem_free(mem, consumer->assigned);
     stele_mem_free(mem, consumer->topic);
     stele_settings_free(consumer->settings);

@@ -315,17 +315,17 @@ static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms)
 {
     struct stele_consumer *consumer = fetcher->consumer;
     size_t count = 0;
-    for (int32_t i = 0; i < consumer->partitions; i++) {
-        struct assigned *assigned = consumer->assigned[i];
+    for (int32_t i = 0; i < consumer->active_count; i++) {
+        struct assigned *assigned = consumer->active[i];
         if (assigned->fetcher != fetcher || !is_wanted(assigned, now_ms))
             continue;
         struct stele_fetch_partition *asked = &consumer->asked[count++];
         assigned->asked_generation = assigned->generation;
         assigned->asked_by = fetcher;
-        assigned->asked_epoch = stele_leaders__epoch(&consumer->leaders, i);
+        assigned->asked_epoch = stele_leaders__epoch(&consumer->leaders, assigned->partition);
         *asked = (struct stele_fetch_partition){STELE_FETCH_PARTITION_OF_CONSUMER};
         asked->topic_id = consumer->topic_id;
-        asked->partition = i;
+        asked->partition = assigned->partition;
         asked->fetch_offset = assigned->fetched;
         asked->max_bytes = assigned->max_bytes;
         asked->current_leader_epoch = assigned->asked_epoch;
@@ -396,10 +396,8 @@ void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms)
     stele_refresh__tick(&consumer->refresh, now_ms);
     if (is_of_another_topic(consumer))
         return;
-    for (int32_t i = 0; i < consumer->partitions; i++) {
-        if (consumer->assigned[i]->is_assigned)
-            follow_leader(consumer, consumer->assigned[i], now_ms);
-    }
+    for (int32_t i = 0; i < consumer->active_count; i++)
+        follow_leader(consumer, consumer->active[i], now_ms);
     stele_consumer__drive_resets(consumer, now_ms);
     for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next) {
         struct fetcher *fetcher = fetcher_of(at);
@@ -434,7 +432,7 @@ int64_t stele_consumer__deadline(const struct stele_client_part *part)
             (const struct fetcher *)(const void *)((const char *)at - offsetof(struct fetcher, link));
         deadline = stele_min_i64(deadline, stele_link_deadline(&fetcher->connection));
     }
-    for (int32_t i = 0; i < consumer->partitions && !is_over && !is_full(consumer); i++)
-        deadline = stele_min_i64(deadline, assigned_deadline(consumer, consumer->assigned[i]));
+    for (int32_t i = 0; i < consumer->active_count && !is_over && !is_full(consumer); i++)
+        deadline = stele_min_i64(deadline, assigned_deadline(consumer, consumer->active[i]));
     return deadline;
 }

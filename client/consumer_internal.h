@@ -72,11 +72,14 @@ struct stele_consumer {
     struct stele_uuid topic_id;
     struct stele_leaders leaders;
     int32_t partitions;
-    struct assigned **assigned;          /* one a partition of the topic */
+    struct assigned **assigned; /* one a partition of the topic */
+    /* Those that are assigned, by number. A poll walks only these: a member may read one partition of thousands. */
+    struct assigned **active;
+    int32_t active_count;
     struct stele_fetch_partition *asked; /* room for a request */
     enum stele_isolation isolation;
     bool check_crcs;
-    bool follows_coordinator;   /* a topic that was created again is no failure: the coordinator revokes the old one */
+    bool follows_coordinator;   /* which tells of new partitions, and revokes a topic that was deleted */
     struct stele_list fetchers; /* `any` is the first */
     struct fetcher any;
     struct stele_list ready;

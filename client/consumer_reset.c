@@ -277,8 +277,8 @@ void stele_consumer__drive_resets(struct stele_consumer *consumer, int64_t now_m
         stele_client__wait_before_retry(consumer->client, &consumer->resetting->backoff);
         consumer->resetting = NULL;
     }
-    for (int32_t i = 0; i < consumer->partitions; i++) {
-        struct assigned *assigned = consumer->assigned[i];
+    for (int32_t i = 0; i < consumer->active_count; i++) {
+        struct assigned *assigned = consumer->active[i];
         if (!is_due(consumer, assigned) || now_ms < assigned->backoff.at_ms)
             continue;
         if (assigned->diverging_end >= 0)
@@ -291,8 +291,8 @@ void stele_consumer__drive_resets(struct stele_consumer *consumer, int64_t now_m
 int64_t stele_consumer__reset_deadline(const struct stele_consumer *consumer)
 {
     int64_t deadline = INT64_MAX;
-    for (int32_t i = 0; i < consumer->partitions; i++) {
-        const struct assigned *assigned = consumer->assigned[i];
+    for (int32_t i = 0; i < consumer->active_count; i++) {
+        const struct assigned *assigned = consumer->active[i];
         bool has_way = assigned->diverging_end >= 0 || (consumer->resetting == NULL && assigned->fetcher != NULL);
         if (has_way && is_due(consumer, assigned))
             deadline = stele_min_i64(deadline, assigned->backoff.at_ms);
