@@ -341,6 +341,19 @@ static void compare_epochs(struct stele_verifying *v, const char *path)
     }
 }
 
+/* The file's last epoch wrote nothing, a later one took its place, and a crash came before the file was rewritten. */
+static bool is_superseded(const struct stele_verifying *v, int at)
+{
+    const struct stele_epoch_entry *entry = &v->file_epochs.entries[at];
+    if (v->is_clean || at != v->file_epochs.count - 1 || entry->start_offset < v->rebuilt_from)
+        return false;
+    for (int i = 0; i < v->epochs.count; i++) {
+        if (v->epochs.entries[i].start_offset == entry->start_offset)
+            return v->epochs.entries[i].epoch > entry->epoch;
+    }
+    return false;
+}
+
 /* An epoch that the log does not have wrote nothing: only the newest can be like that, and it starts at the log's end.
  */
 static void check_strange_epochs(struct stele_verifying *v, const char *path)
@@ -353,9 +366,9 @@ static void check_strange_epochs(struct stele_verifying *v, const char *path)
             continue;
         if (v->is_compacted && entry->start_offset <= v->end)
             continue; /* what it wrote was compacted away */
-        stele_verify__found(v, stele_verify__kind_beyond(v, entry->start_offset), path, -1,
-                            "epoch %d, from offset %lld on, is not in the log", entry->epoch,
-                            (long long)entry->start_offset);
+        stele_verify__found(
+            v, is_superseded(v, i) ? STELE_FINDING_CRASH : stele_verify__kind_beyond(v, entry->start_offset), path, -1,
+            "epoch %d, from offset %lld on, is not in the log", entry->epoch, (long long)entry->start_offset);
     }
 }
 

@@ -239,6 +239,20 @@ static void test_epochs(void **state)
     }
 }
 
+/* Epoch 1 wrote nothing. Epoch 2 wrote from the same offset on, and a crash came before the file was rewritten. */
+static void test_superseded_epoch(void **state)
+{
+    struct fixture *f = *state;
+    for (int i = 2; i < BATCHES; i++)
+        stele_batch_stamp(f->bytes + f->ends[i - 1], (int64_t)i * BATCH_RECORDS, 2);
+    disk_put(f->disk, LOG, f->bytes, f->ends[BATCHES - 1]);
+    disk_put_text(f->disk, EPOCHS, "0\n2\n0 0\n1 4\n");
+    disk_put_text(f->disk, "/log/" STELE_RECOVERY_POINT_FILE, AT(4));
+    assert_int_equal(verify(f, "/log").damages, 0);
+    disk_put_text(f->disk, "/log/" STELE_RECOVERY_POINT_FILE, AT(5));
+    assert_int_equal(verify(f, "/log").damages, 2);
+}
+
 /* The file of epochs is written with a flush: after a crash it may be older than the log's start. After a clean stop it
  * is not, and it is never newer. */
 static void test_epochs_below_the_start(void **state)
@@ -368,6 +382,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_markers_that_say_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_metadata_point, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_superseded_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs_below_the_start, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs_of_an_emptied_log, setup, teardown),
         cmocka_unit_test_setup_teardown(test_memory_fails, setup, teardown),
