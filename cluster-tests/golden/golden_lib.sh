@@ -5,7 +5,7 @@ start_with() { # DIRECTORY OPTION...: STELE_BOOTSTRAP is its address then, and t
     local ready at fd; ready=$work/ready$((${#nodes[@]} + 1)); at=$1; shift
     rm -f "$ready"; mkfifo "$ready"
     exec {fd}<>"$ready" # a node does not wait for its reader
-    "$bin/steled" --data "$at" "$@" >"$ready" 2>>"$work/steled.log" &
+    "$bin/steled" --data "$at" --set offsets.retention.minutes=2147483647 --set log.cleaner.backoff.ms=200 "$@" >"$ready" 2>>"$work/steled.log" &
     nodes+=($!)
     waits+=("$fd")
 }
@@ -34,3 +34,10 @@ stop() { # SIGNAL: sets `failed` to the number of nodes that did not end with 0
 }
 topics() { "$bin/stele" topic list -o json | python3 -c 'import json, sys; [print(t["name"]) for t in json.load(sys.stdin)["topics"]]' | sort; }
 records() { "$bin/stele" consume "$1" --from beginning --to end -f '%p %o %T %k %S %s %h\n' | sort -n -k1,1 -k2,2; } # TOPIC
+offsets() { # GROUP, PARTITION and committed OFFSET of every group
+    local group
+    for group in $("$bin/stele" group list -o json | python3 -c 'import json, sys; [print(g["name"]) for g in json.load(sys.stdin)["groups"]]' | sort); do
+        "$bin/stele" group describe "$group" -o json |
+            python3 -c 'import json, sys; [print(g["name"], p["topic"], p["partition"], p["offset"]) for g in json.load(sys.stdin)["groups"] for p in g["partitions"]]'
+    done
+}

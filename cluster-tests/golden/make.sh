@@ -14,6 +14,19 @@ expected() { # STATE
     mkdir -p "$work/expected/$1"
     topics >"$work/expected/$1/topics"
     while read -r topic; do records "$topic" >"$work/expected/$1/$topic"; done <"$work/expected/$1/topics"
+    offsets >"$work/expected/$1/offsets"
+}
+# A compacted topic with gaps and tombstones, and a group with offsets in it. Nothing is left for the cleaner to do.
+compact_and_commit() {
+    local deadline=$((SECONDS + 60))
+    "$bin/stele" topic create latest -p 2 --config cleanup.policy=compact --config segment.ms=200 \
+        --config min.cleanable.dirty.ratio=0 --config delete.retention.ms=9000000000000000000
+    seq 1 3000 | awk '{print $1 % 50 ":" ($1 > 2990 ? "" : $1)}' | "$bin/stele" produce latest -K : -Z --compression lz4
+    until [ "$(records latest | wc -l)" = 50 ]; do
+        [ $SECONDS -lt $deadline ] || { echo "the topic was not compacted" >&2 && exit 1; }
+        sleep 0.2
+    done
+    "$bin/stele" consume latest --group readers --to end >/dev/null
 }
 
 start "$work/clean"
@@ -24,12 +37,14 @@ done
 "$bin/stele" topic create many -p 5 --config flush.before.ack=true
 seq 1 500 | awk '{print $1 "\t" $1 * 7}' | "$bin/stele" produce many -K $'\t'
 "$bin/stele" topic create empty -p 2 --config retention.ms=1000 --config message.timestamp.type=LogAppendTime
+compact_and_commit
 expected clean
 stop -TERM
 cp -a "$work/clean" "$work/crashed"
 start "$work/crashed"
 seq 1 4000 | "$bin/stele" produce codec-zstd --compression zstd
 seq 1 4000 | "$bin/stele" produce many
+"$bin/stele" consume many --group late --count 100 >/dev/null
 expected crashed
 stop -KILL
 
@@ -41,11 +56,13 @@ start_three "$work/cluster-clean"
 "$bin/stele" topic delete gone
 seq 1 3000 | awk '{print $1 "\t" $1 * 7}' | "$bin/stele" produce many -K $'\t' --compression lz4
 seq 1 1000 | "$bin/stele" produce two
+compact_and_commit
 expected cluster-clean
 stop -TERM
 cp -a "$work/cluster-clean" "$work/cluster-crashed"
 start_three "$work/cluster-crashed"
 seq 1 4000 | "$bin/stele" produce many
+"$bin/stele" consume many --group late --count 100 >/dev/null
 expected cluster-crashed
 stop -KILL
 

@@ -26,6 +26,7 @@ for golden in "$root"/cluster-tests/golden/v*.tar.zst; do
         esac || die "$version/$state: no ready line"
         topics | cmp - "$expected/topics" || die "$version/$state: topics"
         while read -r topic; do records "$topic" | cmp - "$expected/$topic" || die "$version/$state: $topic"; done <"$expected/topics"
+        [ ! -f "$expected/offsets" ] || offsets | cmp - "$expected/offsets" || die "$version/$state: committed offsets"
         echo more | "$bin/stele" produce many || die "$version/$state: produce"
         stop -TERM
         [ "$failed" = 0 ] || die "$version/$state: $failed nodes failed as they stopped"
