@@ -64,6 +64,7 @@ struct stele_client {
     struct stele_list nodes; /* of struct stele_client_node, that were named (nodes.h) */
     int32_t node_count;
     uint32_t node_turn;
+    bool was_bootstrap_turn;
     bool is_cluster;                        /* more than one was, or is among the bootstrap addresses */
     struct stele_list producers, consumers; /* of struct stele_client_part */
     struct group_members *members;          /* NULL until a consumer subscribes */

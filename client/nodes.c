@@ -147,11 +147,23 @@ enum stele_err stele_client__take_nodes(struct stele_client *client, const struc
     return err;
 }
 
+static bool are_all_failing(struct stele_client *client)
+{
+    for (struct stele_list *at = client->nodes.next; at != &client->nodes; at = at->next) {
+        if (node_of(at)->links[STELE_FOR_CONTROL].backoff.attempts == 0)
+            return false;
+    }
+    return true;
+}
+
 struct stele_client_node *stele_client__next_node(struct stele_client *client)
 {
     struct stele_list *at = client->nodes.next;
     if (client->node_count == 0)
         return NULL;
+    client->was_bootstrap_turn = !client->was_bootstrap_turn && are_all_failing(client);
+    if (client->was_bootstrap_turn)
+        return &client->any;
     for (uint32_t turn = client->node_turn++ % (uint32_t)client->node_count; turn > 0; turn--)
         at = at->next;
     return node_of(at);

@@ -28,7 +28,8 @@ void stele_client__nodes_deinit(struct stele_client *client);
 /** What a metadata answer or a hint says of nodes; those of before stay known. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_client__take_nodes(struct stele_client *client,
                                                          const struct stele_metadata_node *nodes, size_t count);
-/** The one after that of the last call, so that all are asked by turns; NULL: none is known. */
+/** The one after that of the last call, so that all are asked by turns; NULL: none is known. While no known node
+ * can be reached, every second turn goes to `any`: they may all have been replaced (KIP-899). */
 struct stele_client_node *stele_client__next_node(struct stele_client *client);
 /** Ticks a link of the owner's to the node, which may be elsewhere by now. */
 void stele_client__tick_link(const struct stele_client_node *node, struct stele_link *link, int64_t now_ms);

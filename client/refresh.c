@@ -94,12 +94,16 @@ void stele_refresh__note(struct stele_refresh *refresh, enum stele_err err)
     refresh->next_ms = stele_min_i64(refresh->next_ms, refresh->asked_ms + pause_ms);
 }
 
+static bool takes_turns(const struct stele_refresh *refresh)
+{
+    return refresh->is_urgent && refresh->client->is_cluster && refresh->client->node_count > 0;
+}
+
 static void choose_node(struct stele_refresh *refresh)
 {
     struct stele_client *client = refresh->client;
-    bool takes_turns = refresh->is_urgent && client->is_cluster && client->node_count > 0;
-    refresh->node = takes_turns ? stele_client__next_node(client) : &client->any;
-    if (takes_turns && refresh->is_other_told && refresh->node == refresh->other_from)
+    refresh->node = takes_turns(refresh) ? stele_client__next_node(client) : &client->any;
+    if (takes_turns(refresh) && refresh->is_other_told && refresh->node == refresh->other_from)
         refresh->node = stele_client__next_node(client);
 }
 
@@ -124,7 +128,7 @@ void stele_refresh__tick(struct stele_refresh *refresh, int64_t now_ms)
         return;
     }
     int64_t pause_ms = stele_settings_int(refresh->client->settings, "retry.backoff.max.ms");
-    if (refresh->node->node_id >= 0)
+    if (takes_turns(refresh))
         stele_client__give_up_at(refresh->node, STELE_FOR_CONTROL, &refresh->call, now_ms + URGENT_BACKOFFS * pause_ms);
 }
 

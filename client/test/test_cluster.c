@@ -352,6 +352,31 @@ static void test_dead_bootstrap_node(void **state)
     stele_client_free(client);
 }
 
+/* Every node that the client knows is gone for good. Only a bootstrap address leads to their successor. */
+static void test_all_known_nodes_replaced(void **state)
+{
+    struct producer_world *world = *state;
+    struct peer *peer = &world->peer;
+    struct stele_client *client = NULL;
+    struct stele_error error;
+    assert_ok(stele_client__new(&peer->driver, "n1:1,n4:4", quick, &client, &error));
+    struct stele_producer *producer = world_producer(world, client, NULL);
+    struct stele_consumer *consumer = consumer_of(client, NULL);
+    assert_int_equal(client->node_count, 3);
+    peer_cluster(peer, 4);
+    for (int32_t id = 1; id <= 3; id++) {
+        peer_down(peer, id);
+        peer_move(peer, id - 1, 4);
+    }
+    world_send(client, producer, 1, 0, 5);
+    flush(world, producer, 5);
+    assert_int_equal(stele_consumer_assign(consumer, 1, 0).code, 0);
+    read_next(consumer, 1, 0);
+    stele_consumer_free(consumer);
+    stele_producer_free(producer);
+    stele_client_free(client);
+}
+
 /* Everything that leads dies for a while with nobody in its place; nothing is lost meanwhile. */
 static void test_no_leader(void **state)
 {
@@ -1030,6 +1055,7 @@ int main(void)
         CASE(test_silent_leader),
         CASE(test_stale_metadata),
         CASE(test_dead_bootstrap_node),
+        CASE(test_all_known_nodes_replaced),
         CASE(test_no_leader),
         CASE(test_no_leader_at_first),
         CASE(test_other_address),
