@@ -30,7 +30,8 @@ static void view_list(const struct stele_cli *cli, const cJSON *root)
 static bool is_state(const char *text)
 {
     return strcasecmp(text, "empty") == 0 || strcasecmp(text, "assigning") == 0 ||
-           strcasecmp(text, "reconciling") == 0 || strcasecmp(text, "stable") == 0;
+           strcasecmp(text, "reconciling") == 0 || strcasecmp(text, "stable") == 0 ||
+           strcasecmp(text, "PreparingRebalance") == 0 || strcasecmp(text, "CompletingRebalance") == 0;
 }
 
 static int run_list(const struct stele_cli *cli, void *line)
@@ -40,8 +41,10 @@ static int run_list(const struct stele_cli *cli, void *line)
     struct stele_document document;
     int status = STELE_CLI_DONE;
     if (options->state != NULL && !is_state(options->state))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "--state %s: want empty, assigning, reconciling or stable",
-                              options->state);
+        return stele_cli_fail(
+            cli, STELE_CLI_USAGE,
+            "--state %s: want empty, assigning, reconciling, stable, PreparingRebalance or CompletingRebalance",
+            options->state);
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
@@ -66,10 +69,11 @@ static int run_list(const struct stele_cli *cli, void *line)
 
 static const struct stele_cli_option list_options[] = {
     {.name = "--state",
-     .value = "empty|assigning|reconciling|stable",
+     .value = "STATE",
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct group_line, state),
-     .help = "only the groups in this state"},
+     .help = "only the groups in this state: empty, assigning, reconciling, stable, PreparingRebalance or "
+             "CompletingRebalance"},
     {.name = NULL},
 };
 

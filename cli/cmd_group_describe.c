@@ -37,7 +37,8 @@ static void add_member(struct stele_document *document, cJSON *list, const struc
     int64_t assigned = count_partitions(member->assignment, member->assignment_count);
     int64_t revoking = count_partitions(member->revoking, member->revoking_count);
     bool is_stable = member->member_epoch == group->assignment_epoch &&
-                     assigned == count_partitions(member->target, member->target_count);
+                     assigned == count_partitions(member->target, member->target_count) &&
+                     (group->protocol_type == NULL || strcmp(group->state, "Stable") == 0);
     stele_document_text(document, row, "member_id", member->member_id);
     stele_document_text(document, row, "instance_id", member->instance_id);
     stele_document_text(document, row, "client_id", member->client_id);
@@ -135,6 +136,7 @@ static void add_group(struct stele_document *document, cJSON *list, const struct
     stele_document_text(document, row, "name", group->group_id);
     stele_document_text(document, row, "state", group->state);
     stele_document_known(document, row, "coordinator", group->coordinator_id);
+    stele_document_text(document, row, "classic_protocol_type", group->protocol_type);
     stele_document_text(document, row, "assignor", group->assignor[0] == 0 ? NULL : group->assignor);
     stele_document_number(document, row, "group_epoch", group->group_epoch);
     stele_document_number(document, row, "assignment_epoch", group->assignment_epoch);
@@ -171,6 +173,7 @@ static void view_groups(const struct stele_cli *cli, const cJSON *list)
     static const struct stele_view_column fields[] = {{"name", "group", STELE_VIEW_TEXT},
                                                       {"state", "state", STELE_VIEW_TEXT},
                                                       {"coordinator", "coordinator", STELE_VIEW_COUNT},
+                                                      {"classic_protocol_type", "classic protocol", STELE_VIEW_TEXT},
                                                       {"assignor", "assignor", STELE_VIEW_TEXT},
                                                       {"group_epoch", "group epoch", STELE_VIEW_COUNT},
                                                       {"lag_records", "lag", STELE_VIEW_COUNT},

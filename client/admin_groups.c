@@ -25,7 +25,8 @@ struct stele_result stele_client__check_offsets(const struct stele_topic_offset 
 
 const char *stele_client__group_state(enum stele_group_state state)
 {
-    static const char *const names[] = {"Empty", "Assigning", "Reconciling", "Stable"};
+    static const char *const names[] = {"Empty",  "Assigning",          "Reconciling",
+                                        "Stable", "PreparingRebalance", "CompletingRebalance"};
     return (size_t)state < STELE_ARRAY_LEN(names) ? names[state] : "Unknown";
 }
 
@@ -232,6 +233,8 @@ static void take_group(struct stele_waited *waited, const struct stele_response 
                                            .member_count = from->member_count,
                                            .offset_count = from->offset_count,
                                            .rebalance_count = from->rebalance_count};
+    if (from->protocol_type != NULL && from->protocol_type[0] != 0)
+        to->protocol_type = stele_answer_text(memory, from->protocol_type);
     STELE_ANSWER_LIST(memory, to->members, from->member_count, from->members, struct stele_group_member_description,
                       make_member);
     STELE_ANSWER_LIST(memory, to->offsets, from->offset_count, from->offsets, struct stele_committed_offset,

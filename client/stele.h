@@ -829,7 +829,7 @@ STELE_EXPORT struct stele_result stele_group_consumer_committed(struct stele_gro
                                                                 struct stele_committed_offsets **out_offsets);
 
 /* Group administration. These follow the rules of the other admin calls. A group's state is "Empty", "Assigning",
- * "Reconciling" or "Stable". */
+ * "Reconciling" or "Stable"; with Kafka's classic protocol also "PreparingRebalance" or "CompletingRebalance". */
 
 struct stele_group_listing {
     const char *group_id;
@@ -889,6 +889,8 @@ struct stele_group_description {
     const struct stele_group_member_description *const *members;
     const struct stele_committed_offset *const *offsets;         /* of committed or assigned partitions, sorted */
     const struct stele_rebalance_description *const *rebalances; /* the most recent ones, oldest first */
+    /* NULL, unless its members use Kafka's classic protocol: for example "consumer". Its epochs are its generation. */
+    const char *protocol_type;
 };
 
 enum { STELE_GROUP_WITH_LAG = 1 };

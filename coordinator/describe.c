@@ -78,10 +78,35 @@ static int compare_offsets(const void *left, const void *right)
     return order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
 }
 
-static const struct stele_group_offset *list_offsets(struct stele_groups *groups, const struct coord_group *group,
-                                                     bool with_assigned, size_t *out_count)
+/** Counts a classic group's assigned partitions, and stores those without an offset if `entries` is not NULL. */
+static size_t list_classic(const struct stele_groups *groups, const struct coord_group *group,
+                           const struct stele_describe_group_response *described, struct stele_group_offset *entries)
 {
-    size_t count = 0, capacity = HASH_COUNT(group->offsets) + (with_assigned ? HASH_COUNT(group->slots) : 0);
+    size_t count = 0;
+    for (size_t m = 0; described != NULL && group->classic != NULL && m < described->member_count; m++) {
+        for (size_t t = 0; t < described->members[m].assignment_count; t++) {
+            const struct stele_topic_partitions *topic = &described->members[m].assignment[t];
+            for (size_t i = 0; i < topic->partition_count; i++) {
+                if (entries == NULL) {
+                    count++;
+                } else if (find_live(groups, group, topic->topic, topic->partitions[i]) == NULL) {
+                    entries[count] = no_offset(topic->topic, topic->partitions[i]);
+                    entries[count++].topic_id = topic->topic_id;
+                }
+            }
+        }
+    }
+    return count;
+}
+
+/** With `described`, the assigned partitions are listed too. */
+static const struct stele_group_offset *list_offsets(struct stele_groups *groups, const struct coord_group *group,
+                                                     const struct stele_describe_group_response *described,
+                                                     size_t *out_count)
+{
+    bool with_assigned = described != NULL;
+    size_t count = 0, capacity = HASH_COUNT(group->offsets) + (with_assigned ? HASH_COUNT(group->slots) : 0) +
+                                 list_classic(groups, group, described, NULL);
     struct stele_group_offset *entries = response_array(groups, capacity, sizeof *entries);
     if (entries == NULL)
         return NULL;
@@ -95,9 +120,13 @@ static const struct stele_group_offset *list_offsets(struct stele_groups *groups
         entries[count] = no_offset(topic->name, slot->key.partition);
         entries[count++].topic_id = topic->id;
     }
+    count += list_classic(groups, group, described, entries + count);
     stele_sort(entries, count, sizeof *entries, compare_offsets);
-    copy_texts(groups, entries, count);
-    *out_count = count;
+    *out_count = 0;
+    for (size_t i = 0; i < count; i++) /* a classic leader may assign a partition twice */
+        if (i == 0 || compare_offsets(&entries[*out_count - 1], &entries[i]) != 0)
+            entries[(*out_count)++] = entries[i];
+    copy_texts(groups, entries, *out_count);
     return entries;
 }
 
@@ -135,13 +164,15 @@ enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct st
     struct stele_error error = {0};
     const struct coord_group *group = stele_coord_group_find(groups, request->group_id);
     bool has_member = request->member_epoch >= 0 || coord_text(request->member_id)[0] != 0;
+    if (step->is_kafka && (group == NULL || stele_coord_protocol_type(group) != NULL))
+        has_member = false; /* Kafka checks only the members of KIP-848 groups */
     if (stele_group_id_check(request->group_id, &error) == STELE_OK &&
         (!has_member || stele_coord_check_member(group, request->group_id, request->member_id, NULL,
                                                  request->member_epoch, &error) == STELE_OK)) {
         if (!request->all_partitions)
             fetch_named(groups, group, request, out_response);
         else if (group != NULL)
-            out_response->offsets = list_offsets(groups, group, false, &out_response->offset_count);
+            out_response->offsets = list_offsets(groups, group, NULL, &out_response->offset_count);
     }
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
     return stele_coord_end(groups, stele_coord_group_end(groups, group));
@@ -180,14 +211,17 @@ static void describe_group(struct stele_groups *groups, const struct coord_group
     response->assignment_epoch = group->assignment_epoch;
     if (group->epoch > 0)
         response->assignor = stele_assignor_name(stele_coord_assignor(group));
-    response->offsets = list_offsets(groups, group, true, &response->offset_count);
+    response->protocol_type = stele_coord_response_text(groups, stele_coord_protocol_type(group));
 
-    struct stele_group_member *members = response_array(groups, HASH_COUNT(group->members), sizeof *members);
+    struct stele_group_member *members = response_array(groups, stele_coord_member_count(group), sizeof *members);
+    if (group->classic != NULL)
+        stele_classic_describe(groups, group, members, response);
     for (const struct coord_member *member = group->members; members != NULL && member != NULL;
          member = member->hh.next)
         describe_member(groups, member, &members[response->member_count++]);
     stele_sort(members, response->member_count, sizeof *members, compare_members);
     response->members = members;
+    response->offsets = list_offsets(groups, group, response, &response->offset_count);
 
     struct stele_group_rebalance *history = response_array(groups, group->history_count, sizeof *history);
     for (struct stele_list *link = group->history.next; history != NULL && link != &group->history; link = link->next) {
@@ -223,11 +257,12 @@ enum stele_err stele_groups_list(struct stele_groups *groups, struct stele_group
     out_response->groups = entries;
     out_response->group_count = 0;
     for (const struct coord_group *group = groups->groups; entries != NULL && group != NULL; group = group->hh.next)
-        entries[out_response->group_count++] =
-            (struct stele_listed_group){.group_id = stele_coord_response_text(groups, group->id),
-                                        .state = stele_coord_state(group),
-                                        .member_count = (int32_t)HASH_COUNT(group->members),
-                                        .offset_count = (int32_t)HASH_COUNT(group->offsets)};
+        entries[out_response->group_count++] = (struct stele_listed_group){
+            .group_id = stele_coord_response_text(groups, group->id),
+            .state = stele_coord_state(group),
+            .member_count = (int32_t)stele_coord_member_count(group),
+            .offset_count = (int32_t)HASH_COUNT(group->offsets),
+            .protocol_type = stele_coord_response_text(groups, stele_coord_protocol_type(group))};
     return stele_coord_end(groups, groups->end_offset);
 }
 
@@ -238,7 +273,7 @@ void stele_groups_visit_offsets(const struct stele_groups *groups,
     for (const struct coord_group *group = groups->groups; group != NULL; group = group->hh.next) {
         for (const struct coord_offset *offset = group->offsets; offset != NULL; offset = offset->hh.next) {
             struct stele_group_offset entry = stele_coord_offset_entry(offset);
-            if (!groups->is_loaded || !stele_coord_offset_is_orphan(groups, offset))
+            if (entry.offset >= 0 && (!groups->is_loaded || !stele_coord_offset_is_orphan(groups, offset)))
                 visit(arg, group->id, &entry);
         }
     }

@@ -135,6 +135,7 @@ void stele_coord_group_free(struct stele_groups *groups, struct coord_group *gro
     }
     while (group->members != NULL)
         stele_coord_member_free(groups, group->members);
+    stele_classic_free(groups, group);
     while (group->offsets != NULL)
         stele_coord_offset_free(groups, group, group->offsets);
     stele_coord_history_trim(groups, group, 0);
@@ -144,16 +145,27 @@ void stele_coord_group_free(struct stele_groups *groups, struct coord_group *gro
     stele_mem_free(groups->mem, group);
 }
 
-void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group)
+void stele_coord_delete_epochs(struct stele_groups *groups, struct coord_group *group)
 {
-    while (group->offsets != NULL)
-        stele_coord_offset_delete(groups, group, group->offsets);
     struct stele_group_record tombstone = {.type = STELE_GROUP_RECORD_TARGET_EPOCH, .is_tombstone = true};
     if (group->records != 0) {
         stele_coord_emit(groups, group, &tombstone);
         tombstone.type = STELE_GROUP_RECORD_EPOCH;
         stele_coord_emit(groups, group, &tombstone);
     }
+    group->records = 0;
+    group->epoch = group->assignment_epoch = 0;
+    group->next_assignment_ms = 0;
+    stele_coord_timer_set(&group->assignment_timer, INT64_MAX);
+    stele_coord_history_trim(groups, group, 0);
+}
+
+void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group)
+{
+    while (group->offsets != NULL)
+        stele_coord_offset_delete(groups, group, group->offsets);
+    stele_classic_delete(groups, group);
+    stele_coord_delete_epochs(groups, group);
     groups->removal_end_offset = groups->end_offset;
     stele_coord_group_free(groups, group);
 }
@@ -161,6 +173,11 @@ void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *g
 int64_t stele_coord_group_end(const struct stele_groups *groups, const struct coord_group *group)
 {
     return group != NULL ? group->end_offset : groups->removal_end_offset;
+}
+
+int64_t stele_coord_membership_end(const struct stele_groups *groups, const struct coord_group *group)
+{
+    return group != NULL ? group->membership_end_offset : groups->removal_end_offset;
 }
 
 enum stele_err stele_groups_delete(struct stele_groups *groups, struct stele_group_step *step,
@@ -172,11 +189,11 @@ enum stele_err stele_groups_delete(struct stele_groups *groups, struct stele_gro
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
     struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
-    if (group != NULL && group->members != NULL) {
+    if (group != NULL && stele_coord_member_count(group) > 0) {
         stele_error_set(&error, STELE_NON_EMPTY_GROUP,
-                        "cannot delete group %s while it has members (%u); stop its consumers first. A static member "
+                        "cannot delete group %s while it has members (%zu); stop its consumers first. A static member "
                         "stays until its session timeout",
-                        group->id, HASH_COUNT(group->members));
+                        group->id, stele_coord_member_count(group));
     } else if (group != NULL) {
         stele_coord_group_delete(groups, group);
         group = NULL;

@@ -36,18 +36,25 @@ struct stele_groups_config {
     int32_t groups_max;             /* of this machine */
     int32_t metadata_bytes_max;     /* of one committed offset */
     int64_t retention_ms, retention_check_ms;
+    int32_t classic_session_min_ms, classic_session_max_ms, classic_initial_delay_ms, classic_members_max;
 };
 
-/** A heartbeat whose response the owner holds back. The owner allocates it and initializes `link`. */
+/** A request whose response the owner holds back. The owner allocates it zeroed and initializes `link`. */
 struct stele_group_waiter {
     struct stele_list link; /* the machine's; stele_list_remove ends the wait */
+    int64_t wait_offset;    /* once it is woken, the response waits for this as well as for the step's */
+
+    /* Private. */
+    struct stele_arena *arena;
+    void *response;
 };
 
 /** How a machine reaches its owner. The functions must not call the machine. */
 struct stele_groups_sink {
     /** A record to append. `value` is NULL for a tombstone. The bytes are borrowed. An error fails the step. */
     enum stele_err (*emit)(void *arg, const uint8_t *key, size_t key_bytes, const uint8_t *value, size_t value_bytes);
-    /** The waiter's member has something new, or is gone, and should send a heartbeat now. `link` is unlinked. */
+    /** The response is ready. After a heartbeat, the member has something new or is gone, and should send the next one
+     * now. `link` is unlinked. The waiter may be that of the current step. */
     void (*wake)(void *arg, struct stele_group_waiter *waiter);
     /** A group's epoch has grown. For logs and metrics; the arguments are borrowed. */
     void (*rebalanced)(void *arg, const char *group_id, const struct stele_group_rebalance *rebalance);
@@ -75,11 +82,13 @@ struct stele_group_step {
     bool is_wall_trusted; /* false: no offset expires */
     struct stele_group_topics topics;
     struct stele_arena *arena; /* everything that the response points to is copied here */
+    bool is_kafka;             /* the request came in Kafka's protocol, so Kafka's rules apply where they differ */
 
-    /* Of a heartbeat. */
+    /* Of a heartbeat or a join. */
     const char *client_id, *client_host;
     int64_t connection_id;             /* unique on this node; 0: closing it is not reported */
     struct stele_group_waiter *waiter; /* linked if the response has nothing new; may be NULL */
+    bool keeps_topics, keeps_pattern;  /* the request's subscription lacks that part, which is unchanged */
 
     int64_t wait_offset; /* out: the end of the last record that the response depends on; 0: none */
 };

@@ -1,7 +1,7 @@
 /* KIP-848's heartbeat: joining, leaving, and handing over partitions. */
 #include "coordinator/state.h"
 
-enum { TOPIC_NAME_BYTES_MAX = 249, OWNED_MAX = 1000000 };
+enum { TOPIC_NAME_BYTES_MAX = 249, OWNED_MAX = 1000000, KAFKA_UNSETTLED_HEARTBEAT_MS = 500 };
 
 struct heartbeat {
     struct stele_groups *groups;
@@ -100,6 +100,11 @@ static enum stele_err admit_join(struct heartbeat *heartbeat)
     struct stele_error *error = &heartbeat->error;
     if (group == NULL)
         return stele_coord_check_room(groups, request->group_id, error);
+    if (group->classic != NULL && stele_coord_member_count(group) > 0)
+        return stele_error_set(error, STELE_GROUP_ID_NOT_FOUND,
+                               "group %s has members of Kafka's classic protocol, and a group cannot mix protocols; "
+                               "stop those consumers first, or use another group",
+                               group->id);
     heartbeat->member = stele_coord_member_find(group, request->member_id);
     if (heartbeat->member != NULL) {
         if (coord_text_equal(heartbeat->member->instance_id, request->instance_id))
@@ -141,6 +146,24 @@ static enum stele_err check_epoch(struct heartbeat *heartbeat)
                            member->id, member->group->id, epoch, member->epoch);
 }
 
+static struct coord_subscription *acquire_subscription(const struct heartbeat *heartbeat)
+{
+    const struct stele_group_heartbeat_request *request = heartbeat->request;
+    struct stele_groups *groups = heartbeat->groups;
+    if (request->member_epoch == STELE_EPOCH_JOIN)
+        return stele_coord_subscription_acquire(groups, request->topics, request->topic_count, request->pattern);
+    const struct coord_subscription *old = heartbeat->member->subscription;
+    const char *pattern = groups->step->keeps_pattern ? old->pattern : request->pattern;
+    if (!groups->step->keeps_topics)
+        return stele_coord_subscription_acquire(groups, request->topics, request->topic_count, pattern);
+    const char **topics = stele_coord_arena_alloc(groups, &groups->scratch, old->named_count, sizeof *topics);
+    if (topics == NULL)
+        return NULL;
+    for (size_t i = 0; i < old->named_count; i++)
+        topics[i] = old->topics[i]->name;
+    return stele_coord_subscription_acquire(groups, topics, old->named_count, pattern);
+}
+
 /** Finds the member and decides whether to accept the heartbeat. Changes nothing. */
 static bool admit(struct heartbeat *heartbeat)
 {
@@ -160,8 +183,7 @@ static bool admit(struct heartbeat *heartbeat)
             return false;
     }
     if (request->has_subscription) {
-        heartbeat->subscription =
-            stele_coord_subscription_acquire(groups, request->topics, request->topic_count, request->pattern);
+        heartbeat->subscription = acquire_subscription(heartbeat);
         /* A pattern that members already use is not refused, whatever topics have been created since. */
         if (heartbeat->subscription != NULL)
             stele_coord_subscription_resolve(groups, heartbeat->subscription,
@@ -205,18 +227,6 @@ static void inherit(struct stele_groups *groups, struct coord_member *member, st
     stele_mem_free(groups->mem, target.items);
 }
 
-/** Stores at most STELE_GROUP_ID_BYTES_MAX bytes, ending at a character boundary. */
-static bool set_label(struct stele_groups *groups, char **inout_label, const char *text)
-{
-    char label[STELE_GROUP_ID_BYTES_MAX + 1];
-    size_t bytes = strnlen(text, STELE_GROUP_ID_BYTES_MAX);
-    while (bytes > 0 && ((uint8_t)text[bytes] & 0xc0) == 0x80)
-        bytes--;
-    memcpy(label, text, bytes);
-    label[bytes] = 0;
-    return stele_coord_set_text(groups, inout_label, label);
-}
-
 static bool set_number(int32_t *inout_number, int32_t number)
 {
     bool differs = *inout_number != number;
@@ -232,8 +242,8 @@ static const char *update_member(struct heartbeat *heartbeat)
     struct coord_member *member = heartbeat->member;
     bool is_join = request->member_epoch == STELE_EPOCH_JOIN;
     const char *cause = NULL;
-    bool has_changed = set_label(groups, &member->client_id, coord_text(groups->step->client_id));
-    has_changed |= set_label(groups, &member->client_host, coord_text(groups->step->client_host));
+    bool has_changed = stele_coord_set_label(groups, &member->client_id, coord_text(groups->step->client_id));
+    has_changed |= stele_coord_set_label(groups, &member->client_host, coord_text(groups->step->client_host));
     if (is_join || request->rack != NULL)
         has_changed |= stele_coord_set_text(groups, &member->rack, request->rack);
     if (request->rebalance_timeout_ms > 0)
@@ -261,6 +271,7 @@ static bool add_member(struct heartbeat *heartbeat)
         heartbeat->group = stele_coord_group_add(groups, heartbeat->request->group_id);
     if (heartbeat->group == NULL)
         return false;
+    stele_classic_delete(groups, heartbeat->group);
     heartbeat->member = stele_coord_member_add(groups, heartbeat->group, heartbeat->request->member_id);
     if (heartbeat->member == NULL)
         return false;
@@ -321,6 +332,9 @@ static void serve(struct heartbeat *heartbeat)
     response->heartbeat_interval_ms = (int32_t)stele_max_i64(interval_ms, 1);
     /* A member that never took the revoked partitions has no other reason to confirm soon. */
     response->next_heartbeat_ms = reports_revoked(member) ? 0 : response->heartbeat_interval_ms;
+    /* Kafka's heartbeats are never held, so a member that waits for partitions has to ask more often. */
+    if (groups->step->is_kafka && (!member->is_settled || group->assignment_epoch < group->epoch))
+        response->next_heartbeat_ms = (int32_t)stele_min_i64(response->next_heartbeat_ms, KAFKA_UNSETTLED_HEARTBEAT_MS);
     response->disconnect_grace_ms = groups->config.disconnect_grace_ms;
     response->has_assignment = has_changed || is_full || !is_in_sync;
     if (response->has_assignment)
@@ -349,6 +363,5 @@ enum stele_err stele_groups_heartbeat(struct stele_groups *groups, struct stele_
     stele_coord_subscription_release(groups, heartbeat.subscription);
     stele_mem_free(groups->mem, heartbeat.owned.items);
     stele_coord_respond(groups, &heartbeat.error, &out_response->err, &out_response->message);
-    return stele_coord_end(groups, heartbeat.group != NULL ? heartbeat.group->membership_end_offset
-                                                           : groups->removal_end_offset);
+    return stele_coord_end(groups, stele_coord_membership_end(groups, heartbeat.group));
 }

@@ -125,12 +125,17 @@ void stele_coord_member_delete(struct stele_groups *groups, struct coord_member 
     stele_coord_member_free(groups, member);
 }
 
+void stele_coord_label(const char *id, const char *instance_id, const char *client_id, const char *host,
+                       char out_label[COORD_LABEL_BYTES])
+{
+    snprintf(out_label, COORD_LABEL_BYTES, "%s%s%s%s%s%s%s", id, instance_id != NULL ? ", instance " : "",
+             coord_text(instance_id), coord_text(client_id)[0] != 0 ? ", client " : "", coord_text(client_id),
+             coord_text(host)[0] != 0 ? " on " : "", coord_text(host));
+}
+
 void stele_coord_member_label(const struct coord_member *member, char out_label[COORD_LABEL_BYTES])
 {
-    const char *client_id = coord_text(member->client_id), *host = coord_text(member->client_host);
-    snprintf(out_label, COORD_LABEL_BYTES, "%s%s%s%s%s%s%s", member->id,
-             member->instance_id != NULL ? ", instance " : "", coord_text(member->instance_id),
-             client_id[0] != 0 ? ", client " : "", client_id, host[0] != 0 ? " on " : "", host);
+    stele_coord_label(member->id, member->instance_id, member->client_id, member->client_host, out_label);
 }
 
 void stele_coord_member_remove(struct stele_groups *groups, struct coord_member *member, const char *cause)

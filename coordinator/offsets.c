@@ -119,7 +119,7 @@ static enum stele_err check_commit_size(const struct stele_groups *groups,
     size_t bytes = request->partition_count * (RECORD_OVERHEAD_BYTES + strlen(request->group_id));
     for (size_t i = 0; i < request->partition_count; i++)
         bytes += strlen(coord_text(request->partitions[i].topic)) +
-                 strnlen(coord_text(request->partitions[i].metadata), (size_t)groups->config.metadata_bytes_max);
+                 strnlen(coord_text(request->partitions[i].metadata), 2 * (size_t)groups->config.metadata_bytes_max);
     if (bytes <= COMMIT_BYTES_MAX)
         return STELE_OK;
     return stele_error_set(error, STELE_INVALID_COMMIT_OFFSET_SIZE,
@@ -143,23 +143,30 @@ enum stele_err stele_coord_check_member(const struct coord_group *group, const c
                            member->id, group_id, epoch, member->epoch);
 }
 
-static enum stele_err admit_commit(const struct stele_groups *groups, const struct coord_group *group,
+static enum stele_err admit_commit(struct stele_groups *groups, const struct coord_group *group,
                                    const struct stele_offset_commit_request *request, struct stele_error *error)
 {
     if (stele_group_id_check(request->group_id, error) != STELE_OK ||
         check_commit_size(groups, request, error) != STELE_OK)
         return error->err;
-    if (request->member_epoch >= 0 || coord_text(request->member_id)[0] != 0)
+    bool is_kafka = groups->step->is_kafka, is_empty = group == NULL || stele_coord_member_count(group) == 0;
+    /* Kafka ignores the member id of a commit without a generation to an empty group. */
+    bool has_member = request->member_epoch >= 0 || (coord_text(request->member_id)[0] != 0 && !(is_kafka && is_empty));
+    if (has_member && group == NULL && is_kafka)
+        return stele_error_set(error, STELE_GROUP_ID_NOT_FOUND, "group %s does not exist", request->group_id);
+    if (has_member && group != NULL && group->classic != NULL)
+        return stele_classic_admit_commit(groups, group, request, error);
+    if (has_member)
         return stele_coord_check_member(group, request->group_id, request->member_id, request->instance_id,
                                         request->member_epoch, error);
     if (group == NULL)
         return stele_coord_check_room(groups, request->group_id, error);
-    if (group->members == NULL || !STELE_GUARD(56))
+    if (is_empty || !STELE_GUARD(56))
         return STELE_OK;
     return stele_error_set(error, STELE_UNKNOWN_MEMBER_ID,
-                           "group %s has active members (%u), so only they can commit its offsets; stop the consumers "
+                           "group %s has active members (%zu), so only they can commit its offsets; stop the consumers "
                            "first. A static member stays until its session timeout",
-                           group->id, HASH_COUNT(group->members));
+                           group->id, stele_coord_member_count(group));
 }
 
 /** Returns NULL and sets `error` if there is no such partition. */
@@ -179,6 +186,15 @@ static const struct stele_metadata_topic *require_partition(const struct stele_g
     return NULL;
 }
 
+/** As the client sent it. Kafka's codec holds a NUL byte as C0 80. */
+static size_t metadata_bytes(const char *metadata)
+{
+    size_t bytes = strlen(metadata);
+    for (const char *at = metadata; (at = strstr(at, "\xc0\x80")) != NULL; at += 2)
+        bytes--;
+    return bytes;
+}
+
 /** Creates the group with its first offset. */
 static enum stele_err commit_partition(struct stele_groups *groups, struct coord_group **inout_group,
                                        const char *group_id, const struct stele_commit_partition *commit,
@@ -191,16 +207,16 @@ static enum stele_err commit_partition(struct stele_groups *groups, struct coord
     if (!stele_uuid_is_zero(&commit->topic_id) && !stele_uuid_equal(&commit->topic_id, &topic->topic_id))
         return stele_error_set(error, STELE_UNKNOWN_TOPIC_ID,
                                "topic %s has another id: it was deleted and created again; refresh the metadata", name);
-    if (commit->offset < 0)
+    if (commit->offset < 0 && !groups->step->is_kafka)
         return stele_error_set(error, STELE_OFFSET_OUT_OF_RANGE,
                                "cannot commit offset %" PRId64 " for %s-%d; use 0 or more", commit->offset, name,
                                commit->partition);
     int32_t bytes_max = (int32_t)stele_min_i64(groups->config.metadata_bytes_max, INT16_MAX);
-    if (strlen(metadata) > (size_t)bytes_max)
+    if (metadata_bytes(metadata) > (size_t)bytes_max || strlen(metadata) > INT16_MAX)
         return stele_error_set(error, STELE_OFFSET_METADATA_TOO_LARGE,
                                "the metadata for %s-%d has %zu bytes and the limit is %d; shorten it or raise "
                                "offset.metadata.max.bytes",
-                               name, commit->partition, strlen(metadata), bytes_max);
+                               name, commit->partition, metadata_bytes(metadata), bytes_max);
     if (*inout_group == NULL && (*inout_group = stele_coord_group_add(groups, group_id)) == NULL)
         return STELE_OK;
     struct coord_group *group = *inout_group;
@@ -258,8 +274,8 @@ enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_gro
     return stele_coord_end(groups, STELE_GUARD(55) ? stele_coord_group_end(groups, group) : 0);
 }
 
-/** Stamps the topics that a member subscribes to. */
-static void stamp_subscribed(struct stele_groups *groups, struct coord_group *group)
+/** Stamps the topics that a member subscribes to. False: they are not known. */
+static bool stamp_subscribed(struct stele_groups *groups, struct coord_group *group)
 {
     stele_coord_follow_topics(groups, group);
     uint64_t stamp = ++groups->stamp;
@@ -269,6 +285,7 @@ static void stamp_subscribed(struct stele_groups *groups, struct coord_group *gr
             subscription->topics[i]->stamp = stamp;
         subscription->stamp = stamp;
     }
+    return group->classic == NULL || stele_classic_stamp_subscribed(groups, group);
 }
 
 static void delete_partition(struct stele_groups *groups, struct coord_group *group,
@@ -286,6 +303,36 @@ static void delete_partition(struct stele_groups *groups, struct coord_group *gr
         require_partition(groups, name, partition->partition, error);
 }
 
+static void delete_partitions(struct stele_groups *groups, struct coord_group *group,
+                              const struct stele_offset_delete_request *request,
+                              struct stele_offset_delete_response *response, struct stele_error *error)
+{
+    size_t count = request->partition_count, held = 0;
+    struct stele_group_partition_result *results =
+        stele_coord_arena_alloc(groups, groups->step->arena, count, sizeof *results);
+    /* A classic member's subscription does not keep its topics in the table, where they are stamped. */
+    struct coord_topic **topics =
+        stele_coord_arena_alloc(groups, &groups->scratch, count, sizeof(struct coord_topic *));
+    for (size_t i = 0; group->classic != NULL && i < count && !coord_has_failed(groups); i++) {
+        topics[held] = stele_coord_topic_acquire(groups, coord_text(request->partitions[i].topic));
+        held += topics[held] != NULL;
+    }
+    if (stamp_subscribed(groups, group)) {
+        for (size_t i = 0; i < count && !coord_has_failed(groups); i++) {
+            const struct stele_group_partition *partition = &request->partitions[i];
+            delete_partition(groups, group, partition, error);
+            set_result(groups, &results[i], partition->topic, partition->partition, error);
+        }
+        response->results = results;
+        response->result_count = count;
+    } else {
+        stele_error_set(error, STELE_NON_EMPTY_GROUP,
+                        "group %s has members whose subscriptions are not known; stop them first", group->id);
+    }
+    while (held > 0)
+        stele_coord_topic_release(groups, topics[--held]);
+}
+
 enum stele_err stele_groups_delete_offsets(struct stele_groups *groups, struct stele_group_step *step,
                                            const struct stele_offset_delete_request *request,
                                            struct stele_offset_delete_response *out_response)
@@ -296,16 +343,7 @@ enum stele_err stele_groups_delete_offsets(struct stele_groups *groups, struct s
     struct stele_error error = {0};
     struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
     if (group != NULL && check_partition_count(request->partition_count, STELE_INVALID_REQUEST, &error) == STELE_OK) {
-        struct stele_group_partition_result *results =
-            stele_coord_arena_alloc(groups, step->arena, request->partition_count, sizeof *results);
-        stamp_subscribed(groups, group);
-        for (size_t i = 0; i < request->partition_count && !coord_has_failed(groups); i++) {
-            const struct stele_group_partition *partition = &request->partitions[i];
-            delete_partition(groups, group, partition, &error);
-            set_result(groups, &results[i], partition->topic, partition->partition, &error);
-        }
-        out_response->results = results;
-        out_response->result_count = request->partition_count;
+        delete_partitions(groups, group, request, out_response, &error);
         if (group->offsets == NULL && group->records == 0) { /* no record of it is left */
             stele_coord_group_delete(groups, group);
             group = NULL;
@@ -326,7 +364,8 @@ static void correct_time(int64_t *inout_time_ms, bool *inout_is_untrusted, int64
 void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *group)
 {
     const struct stele_group_step *step = groups->step;
-    bool can_expire = step->is_wall_trusted && (group->members == NULL || !STELE_GUARD(58));
+    bool is_in_use = stele_coord_member_count(group) > 0 || stele_classic_has_pending(group);
+    bool can_expire = step->is_wall_trusted && (!is_in_use || !STELE_GUARD(58));
     int64_t cutoff_ms = step->wall_ms - groups->config.retention_ms;
     if (can_expire)
         correct_time(&group->idle_since_ms, &group->is_time_untrusted, step->wall_ms);
@@ -340,7 +379,7 @@ void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *
         if (has_expired || stele_coord_offset_is_orphan(groups, offset))
             stele_coord_offset_delete(groups, group, offset);
     }
-    if (group->members != NULL || group->offsets != NULL)
+    if (is_in_use || group->offsets != NULL)
         return;
     /* A group without offsets stays for one check interval, so that its history can be read. */
     int64_t grace_ms = stele_min_i64(groups->config.retention_ms, groups->config.retention_check_ms);

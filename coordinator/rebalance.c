@@ -4,6 +4,8 @@
 
 enum stele_group_state stele_coord_state(const struct coord_group *group)
 {
+    if (group->classic != NULL)
+        return stele_classic_state(group);
     if (group->members == NULL)
         return STELE_GROUP_EMPTY;
     if (group->assignment_epoch < group->epoch)

@@ -3,7 +3,7 @@
 #include <string.h>
 
 enum {
-    OFFSET_VERSION = 4,
+    FLEXIBLE_VERSION = 4, /* of the types that began with version 0 before KIP-482 */
     TAG_TOPIC_ID = 0,
     TAG_TOPICS_HASH = 0,
     TAG_CLASSIC_MEMBER = 0,
@@ -28,6 +28,11 @@ struct tag {
 static bool has_member_key(enum stele_group_record_type type)
 {
     return type == STELE_GROUP_RECORD_MEMBER || type == STELE_GROUP_RECORD_TARGET || type == STELE_GROUP_RECORD_CURRENT;
+}
+
+static int16_t latest_version(enum stele_group_record_type type)
+{
+    return type == STELE_GROUP_RECORD_OFFSET || type == STELE_GROUP_RECORD_CLASSIC ? FLEXIBLE_VERSION : 0;
 }
 
 static void write_uvarint(struct stele_writer *writer, size_t value)
@@ -111,6 +116,43 @@ static void write_set(struct stele_writer *writer, const struct stele_partition_
             {TAG_CAUSE, .text = &(value)->cause}, {TAG_DETAIL, .text = &(value)->detail},                              \
             {TAG_MEMBER_COUNT, .integer = (members)}, {TAG_TIME_UNTRUSTED, .integer = (untrusted)},                    \
     }
+#define CLASSIC_TAGS(value, untrusted)                                                                                 \
+    {                                                                                                                  \
+        {TAG_TIME, .integer = &(value)->rebalance_time_ms}, {TAG_CAUSE, .text = &(value)->cause},                      \
+            {TAG_DETAIL, .text = &(value)->detail}, {TAG_TIME_UNTRUSTED, .integer = (untrusted)},                      \
+    }
+
+static void write_blob(struct stele_writer *writer, struct kafka_bytes bytes)
+{
+    write_uvarint(writer, bytes.count + 1);
+    if (bytes.count > 0)
+        stele_write_bytes(writer, bytes.at, bytes.count);
+}
+
+static void write_classic(struct stele_writer *writer, struct stele_classic_value value)
+{
+    int64_t untrusted = value.is_time_untrusted;
+    const struct tag tags[] = CLASSIC_TAGS(&value, &untrusted);
+    write_string(writer, value.protocol_type);
+    stele_write_i32(writer, value.generation);
+    write_string(writer, value.protocol);
+    write_string(writer, value.leader);
+    stele_write_i64(writer, value.time_ms);
+    write_uvarint(writer, value.member_count + 1);
+    for (size_t i = 0; i < value.member_count; i++) {
+        const struct stele_classic_member_value *member = &value.members[i];
+        write_string(writer, member->id);
+        write_string(writer, member->instance_id);
+        write_string(writer, member->client_id);
+        write_string(writer, member->client_host);
+        stele_write_i32(writer, member->rebalance_timeout_ms);
+        stele_write_i32(writer, member->session_timeout_ms);
+        write_blob(writer, member->metadata);
+        write_blob(writer, member->assignment);
+        write_tags(writer, NULL, 0);
+    }
+    write_tags(writer, tags, STELE_ARRAY_LEN(tags));
+}
 
 static void write_offset(struct stele_writer *writer, struct stele_offset_value value)
 {
@@ -165,10 +207,13 @@ size_t stele_group_record_write(const struct stele_group_record *record, struct 
     if (record->is_tombstone)
         return key_bytes;
 
-    stele_write_i16(writer, record->type == STELE_GROUP_RECORD_OFFSET ? OFFSET_VERSION : 0);
+    stele_write_i16(writer, latest_version(record->type));
     switch (record->type) {
     case STELE_GROUP_RECORD_OFFSET:
         write_offset(writer, record->offset);
+        break;
+    case STELE_GROUP_RECORD_CLASSIC:
+        write_classic(writer, record->classic);
         break;
     case STELE_GROUP_RECORD_EPOCH:
         write_epoch(writer, record->epoch);
@@ -330,6 +375,66 @@ static void read_offset(struct decoder *decoder, int16_t version, struct stele_o
     value->is_time_untrusted = untrusted != 0;
 }
 
+static const char *read_classic_string(struct decoder *decoder, int16_t version, bool is_nullable)
+{
+    if (version >= FLEXIBLE_VERSION)
+        return is_nullable ? read_nullable_string(decoder) : read_string(decoder);
+    int16_t bytes = stele_read_i16(&decoder->reader);
+    return bytes == -1 && is_nullable ? NULL : read_text(decoder, (uint16_t)bytes);
+}
+
+static size_t read_classic_count(struct decoder *decoder, int16_t version, size_t item_bytes)
+{
+    if (version >= FLEXIBLE_VERSION)
+        return read_count(decoder, item_bytes);
+    size_t count = stele_read_u32(&decoder->reader);
+    require(decoder, count <= stele_reader_left(&decoder->reader) / item_bytes);
+    return decoder->reader.failed ? 0 : count;
+}
+
+static struct kafka_bytes read_blob(struct decoder *decoder, int16_t version)
+{
+    size_t count = read_classic_count(decoder, version, 1);
+    return (struct kafka_bytes){stele_read_bytes(&decoder->reader, count), count};
+}
+
+static void read_classic_member(struct decoder *decoder, int16_t version, struct stele_classic_member_value *member)
+{
+    member->id = read_classic_string(decoder, version, false);
+    member->instance_id = version >= 3 ? read_classic_string(decoder, version, true) : NULL;
+    member->client_id = read_classic_string(decoder, version, false);
+    member->client_host = read_classic_string(decoder, version, false);
+    member->rebalance_timeout_ms = version >= 1 ? stele_read_i32(&decoder->reader) : -1;
+    member->session_timeout_ms = stele_read_i32(&decoder->reader);
+    if (member->rebalance_timeout_ms < 0)
+        member->rebalance_timeout_ms = member->session_timeout_ms;
+    member->metadata = read_blob(decoder, version);
+    member->assignment = read_blob(decoder, version);
+    if (version >= FLEXIBLE_VERSION)
+        read_tags(decoder, NULL, 0);
+}
+
+static void read_classic(struct decoder *decoder, int16_t version, struct stele_classic_value *value)
+{
+    enum { MEMBER_BYTES_MIN = 15 };
+    int64_t untrusted = 0;
+    const struct tag tags[] = CLASSIC_TAGS(value, &untrusted);
+    value->protocol_type = read_classic_string(decoder, version, false);
+    value->generation = stele_read_i32(&decoder->reader);
+    value->protocol = read_classic_string(decoder, version, true);
+    value->leader = read_classic_string(decoder, version, true);
+    value->time_ms = version >= 2 ? stele_read_i64(&decoder->reader) : -1;
+    value->member_count = read_classic_count(decoder, version, MEMBER_BYTES_MIN);
+    struct stele_classic_member_value *members = allocate(decoder, value->member_count, sizeof *members);
+    for (size_t i = 0; members != NULL && i < value->member_count; i++)
+        read_classic_member(decoder, version, &members[i]);
+    value->members = members;
+    if (version >= FLEXIBLE_VERSION)
+        read_tags(decoder, tags, STELE_ARRAY_LEN(tags));
+    require(decoder, value->generation >= 0);
+    value->is_time_untrusted = untrusted != 0;
+}
+
 static void read_epoch(struct decoder *decoder, struct stele_epoch_value *value)
 {
     int64_t members = 0, untrusted = 0;
@@ -365,10 +470,13 @@ static void read_value(struct decoder *decoder, struct stele_group_record *recor
 {
     struct stele_reader *reader = &decoder->reader;
     int16_t version = stele_read_i16(reader);
-    require(decoder, version >= 0 && version <= (record->type == STELE_GROUP_RECORD_OFFSET ? OFFSET_VERSION : 0));
+    require(decoder, version >= 0 && version <= latest_version(record->type));
     switch (record->type) {
     case STELE_GROUP_RECORD_OFFSET:
         read_offset(decoder, version, &record->offset);
+        break;
+    case STELE_GROUP_RECORD_CLASSIC:
+        read_classic(decoder, version, &record->classic);
         break;
     case STELE_GROUP_RECORD_EPOCH:
         read_epoch(decoder, &record->epoch);
@@ -408,7 +516,7 @@ enum stele_err stele_group_record_read(struct stele_arena *arena, const uint8_t 
     int16_t type = stele_read_i16(&decoder.reader);
     if (type == 0)
         type = STELE_GROUP_RECORD_OFFSET;
-    if (type != STELE_GROUP_RECORD_OFFSET && type != STELE_GROUP_RECORD_EPOCH &&
+    if ((type < STELE_GROUP_RECORD_OFFSET || type > STELE_GROUP_RECORD_EPOCH) &&
         (type < STELE_GROUP_RECORD_MEMBER || type > STELE_GROUP_RECORD_CURRENT)) {
         out_record->type = STELE_GROUP_RECORD_UNKNOWN;
         return STELE_OK;

@@ -1,12 +1,15 @@
 /* The records of __consumer_offsets, in Kafka's layouts. Integers are big-endian.
  *
  * A key is an int16 type and its fields; a string in it has an int16 length. A value is an int16 version and its
- * fields. Values of type 1 from version 4 on, and of the other types from version 0 on, are "flexible" (KIP-482): the
+ * fields. Values of types 1 and 2 from version 4 on, and of the others from version 0 on, are "flexible" (KIP-482): the
  * length of a string or array is a varint of the length plus 1, 0 means null, and each struct ends in tagged fields.
  *
  * type  key                      value
  *  0,1  group, topic, partition  offset i64, leader epoch i32 (3+), metadata, commit time i64, expiry i64 (only 1);
  *                                tag 0: topic id. Written as type 1, version 4.
+ *   2   group                    protocol type, generation i32, protocol?, leader?, Unix time i64 (2+), [member id,
+ *                                instance id? (3+), client id, client host, rebalance timeout i32 (1+),
+ *                                session timeout i32, metadata bytes, assignment bytes]. Written as version 4.
  *   3   group                    group epoch i32; tag 0: hash of the subscribed topics i64
  *   5   group, member            instance id?, rack?, client id, client host, [topic], pattern?,
  *                                rebalance timeout i32, assignor?; tag 0: classic protocol metadata, always null
@@ -18,19 +21,22 @@
  *
  * type  tag
  *   1   10000  the metadata version in which the coordinator saw the topic id
+ *   2   10001  Unix time at which the rebalance began; 10002 cause; 10003 detail
  *   3   10001  Unix time; 10002 cause; 10003 detail; 10004 member count
  *   5   10005  session timeout
- *  1,3  10006  1: the coordinator's wall clock was not trusted */
+ *  1-3  10006  1: the coordinator's wall clock was not trusted */
 #ifndef STELE_COORDINATOR_RECORDS_H
 #define STELE_COORDINATOR_RECORDS_H
 
 #include "base/arena.h"
 #include "base/cursor.h"
 #include "coordinator/partition_set.h"
+#include "proto/kafka/kafka_codec.h"
 
 enum stele_group_record_type {
     STELE_GROUP_RECORD_UNKNOWN = -1,
     STELE_GROUP_RECORD_OFFSET = 1,
+    STELE_GROUP_RECORD_CLASSIC = 2,
     STELE_GROUP_RECORD_EPOCH = 3,
     STELE_GROUP_RECORD_MEMBER = 5,
     STELE_GROUP_RECORD_TARGET_EPOCH = 6,
@@ -73,6 +79,25 @@ struct stele_current_value {
     struct stele_partition_set assigned, revoking;
 };
 
+struct stele_classic_member_value {
+    const char *id, *client_id, *client_host;
+    const char *instance_id; /* may be NULL */
+    int32_t rebalance_timeout_ms, session_timeout_ms;
+    struct kafka_bytes metadata, assignment; /* after reading, they point into the value */
+};
+
+struct stele_classic_value {
+    const char *protocol_type;
+    int32_t generation;
+    const char *protocol, *leader; /* may be NULL */
+    int64_t time_ms;               /* 0 or less: not recorded */
+    const struct stele_classic_member_value *members;
+    size_t member_count;
+    int64_t rebalance_time_ms;  /* 0: not recorded */
+    const char *cause, *detail; /* NULL: not recorded */
+    bool is_time_untrusted;
+};
+
 struct stele_group_record {
     enum stele_group_record_type type;
     const char *group_id;
@@ -82,6 +107,7 @@ struct stele_group_record {
     bool is_tombstone;
     union {
         struct stele_offset_value offset;
+        struct stele_classic_value classic;
         struct stele_epoch_value epoch;
         struct stele_member_value member;
         int32_t target_epoch;

@@ -96,6 +96,8 @@ enum stele_err stele_groups_replay(struct stele_groups *groups, int64_t timestam
         return groups->failure;
     if (record.type == STELE_GROUP_RECORD_OFFSET) {
         replay_offset(groups, group, &record);
+    } else if (record.type == STELE_GROUP_RECORD_CLASSIC) {
+        stele_classic_replay(groups, group, &record, timestamp_ms);
     } else if (record.type == STELE_GROUP_RECORD_EPOCH) {
         replay_epoch(groups, group, &record, timestamp_ms);
     } else if (record.type == STELE_GROUP_RECORD_TARGET_EPOCH) {
@@ -156,6 +158,7 @@ enum stele_err stele_groups_loaded(struct stele_groups *groups, struct stele_gro
     for (struct coord_group *group = groups->groups; group != NULL && !coord_has_failed(groups);
          group = group->hh.next) {
         group->end_offset = group->membership_end_offset = end_offset;
+        stele_classic_restore(groups, group);
         restore_group(groups, group);
     }
     stele_coord_schedule_sweep(groups, true);

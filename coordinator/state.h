@@ -135,6 +135,7 @@ struct coord_group {
     unsigned records;
     int32_t epoch, assignment_epoch;
     struct coord_member *members, *instances;
+    struct coord_classic *classic; /* NULL, or the group has no members above, no epochs and no slots */
     struct coord_slot *slots;
     struct coord_offset *offsets;
     size_t unsettled_count;
@@ -208,6 +209,10 @@ void *stele_coord_arena_alloc(struct stele_groups *groups, struct stele_arena *a
 const char *stele_coord_response_text(struct stele_groups *groups, const char *text);
 /** Replaces an owned string with a copy of `text`, which may be NULL. Returns whether it differed. */
 bool stele_coord_set_text(struct stele_groups *groups, char **inout_text, const char *text);
+/** How much of `text` is valid UTF-8 and fits into `bytes_max`. */
+size_t stele_coord_prefix_bytes(const char *text, size_t bytes_max);
+/** Like set_text, for what a client says about itself: at most STELE_GROUP_ID_BYTES_MAX bytes are stored. */
+bool stele_coord_set_label(struct stele_groups *groups, char **inout_label, const char *text);
 /** Replaces an owned set with a copy of `from`, which may point into it. */
 void stele_coord_set_partitions(struct stele_groups *groups, struct stele_partition_set *set,
                                 const struct stele_partition_set *from);
@@ -262,10 +267,14 @@ struct coord_group *stele_coord_group_require(const struct stele_groups *groups,
                                               struct stele_error *error);
 /** Emits nothing. */
 void stele_coord_group_free(struct stele_groups *groups, struct coord_group *group);
+/** Emits the tombstones of the epochs of a group without members, and forgets them. */
+void stele_coord_delete_epochs(struct stele_groups *groups, struct coord_group *group);
 /** Emits the tombstones of a group without members, and frees it. */
 void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group);
 /** What a response about the group has to wait for. `group` is NULL if there is no such group. */
 int64_t stele_coord_group_end(const struct stele_groups *groups, const struct coord_group *group);
+/** The same for a response that does not depend on offsets. */
+int64_t stele_coord_membership_end(const struct stele_groups *groups, const struct coord_group *group);
 void stele_coord_schedule_sweep(struct stele_groups *groups, bool with_offsets);
 
 /* members.c */
@@ -288,6 +297,8 @@ void stele_coord_member_delete(struct stele_groups *groups, struct coord_member 
 enum { COORD_LABEL_BYTES = 4 * STELE_GROUP_ID_BYTES_MAX + 32 };
 /** Names it for the history, which is read when the member is gone. */
 void stele_coord_member_label(const struct coord_member *member, char out_label[COORD_LABEL_BYTES]);
+void stele_coord_label(const char *id, const char *instance_id, const char *client_id, const char *host,
+                       char out_label[COORD_LABEL_BYTES]);
 /** Deletes it and starts a rebalance. */
 void stele_coord_member_remove(struct stele_groups *groups, struct coord_member *member, const char *cause);
 /** `type` is MEMBER, TARGET or CURRENT. */
@@ -360,5 +371,34 @@ void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *
 /** Converts a set into the step's arena. */
 const struct stele_topic_partitions *stele_coord_response_set(struct stele_groups *groups,
                                                               const struct stele_partition_set *set, size_t *out_count);
+
+/* classic_*.c */
+
+/** Of either protocol. */
+size_t stele_coord_member_count(const struct coord_group *group);
+/** NULL: the group uses KIP-848. "": it never had members. */
+const char *stele_coord_protocol_type(const struct coord_group *group);
+/** Whether a client has been given a member id and has not joined with it yet. */
+bool stele_classic_has_pending(const struct coord_group *group);
+void stele_classic_replay(struct stele_groups *groups, struct coord_group *group,
+                          const struct stele_group_record *record, int64_t timestamp_ms);
+/** Starts the sessions after a load. */
+void stele_classic_restore(struct stele_groups *groups, struct coord_group *group);
+/** Frees the classic part of a group, if it has one. Emits nothing. */
+void stele_classic_free(struct stele_groups *groups, struct coord_group *group);
+/** The same, with a tombstone. */
+void stele_classic_delete(struct stele_groups *groups, struct coord_group *group);
+
+/* The group must be classic. */
+
+enum stele_group_state stele_classic_state(const struct coord_group *group);
+/** Checks that a commit comes from a member of the current generation, and restarts its session. */
+enum stele_err stele_classic_admit_commit(struct stele_groups *groups, const struct coord_group *group,
+                                          const struct stele_offset_commit_request *request, struct stele_error *error);
+/** Gives the current stamp to the topics that a member subscribes to. False: the subscriptions cannot be decoded. */
+bool stele_classic_stamp_subscribed(struct stele_groups *groups, const struct coord_group *group);
+/** Sets the epochs and the assignor, and fills and counts `members`, which may be NULL. */
+void stele_classic_describe(struct stele_groups *groups, const struct coord_group *group,
+                            struct stele_group_member *members, struct stele_describe_group_response *response);
 
 #endif

@@ -39,6 +39,28 @@ bool stele_coord_set_text(struct stele_groups *groups, char **inout_text, const 
     return true;
 }
 
+size_t stele_coord_prefix_bytes(const char *text, size_t bytes_max)
+{
+    size_t at = 0;
+    for (size_t bytes = strnlen(text, bytes_max); at < bytes;) {
+        bool is_valid;
+        size_t length = stele_utf8_next((const uint8_t *)text + at, bytes - at, &is_valid);
+        if (!is_valid)
+            break;
+        at += length;
+    }
+    return at;
+}
+
+bool stele_coord_set_label(struct stele_groups *groups, char **inout_label, const char *text)
+{
+    char label[STELE_GROUP_ID_BYTES_MAX + 1];
+    size_t bytes = stele_coord_prefix_bytes(text, STELE_GROUP_ID_BYTES_MAX);
+    memcpy(label, text, bytes);
+    label[bytes] = 0;
+    return stele_coord_set_text(groups, inout_label, label);
+}
+
 void stele_coord_set_partitions(struct stele_groups *groups, struct stele_partition_set *set,
                                 const struct stele_partition_set *from)
 {

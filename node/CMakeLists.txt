@@ -79,6 +79,9 @@ stele_module(node
         kafka/kafka_errors.c
         kafka/kafka_fetch.c
         kafka/kafka_fetch_session.c
+        kafka/kafka_group_members.c
+        kafka/kafka_group_offsets.c
+        kafka/kafka_groups.c
         kafka/kafka_log_dirs.c
         kafka/kafka_metadata.c
         kafka/kafka_offsets.c

@@ -72,6 +72,7 @@ static struct group_call *begin(struct stele_server_call *call, const char *grou
     {                                                                                                                  \
         struct stele_server_call *call = call_of(request)->call;                                                       \
         struct stele_group_step step = stele_group_step_now(coordinator, &call->arena);                                \
+        step.is_kafka = call->parent != NULL;                                                                          \
         enum stele_err err =                                                                                           \
             step_function(coordinator->machine, &step, &call->request.body.stem, &call->response.body.stem);           \
         request->wait_offset = step.wait_offset;                                                                       \
@@ -186,20 +187,12 @@ static int64_t connection_id_of(const struct stele_session *session)
     return session->id * session->shard->node->shard_count + session->shard->index;
 }
 
-/* Without the port, which changes with every reconnect. NULL: no memory. */
-static const char *client_host_of(struct stele_server_call *call)
-{
-    const char *peer = call->session->conn != NULL ? call->shard->net->ops->peer(call->session->conn) : "";
-    const char *colon = strrchr(peer, ':');
-    return stele_arena_string(&call->arena, peer, colon != NULL ? (size_t)(colon - peer) : strlen(peer));
-}
-
 void stele_handle_group_heartbeat(struct stele_server_call *call)
 {
     struct group_call *group = begin(call, call->request.body.group_heartbeat.group_id, group_heartbeat_error);
     if (group == NULL)
         return;
-    group->client_host = client_host_of(call);
+    group->client_host = stele_group_client_host(call);
     if (group->client_host == NULL) {
         stele_server_call_fail(call, "memory ran out");
         return;

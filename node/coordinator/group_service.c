@@ -2,6 +2,7 @@
 
 #include "base/utf8.h"
 #include "node/metadata/metadata_view.h"
+#include "node/net/session.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -73,6 +74,7 @@ static void wake(void *arg, struct stele_group_waiter *waiter)
     struct stele_group_request *request = STELE_CONTAINER_OF(waiter, struct stele_group_request, waiter);
     (void)arg;
     request->is_woken = true;
+    request->request.wait_offset = stele_max_i64(request->request.wait_offset, waiter->wait_offset);
     stele_coordinator_release(&request->request);
 }
 
@@ -160,6 +162,13 @@ void stele_group_request_address(struct stele_coordinator_request *request, stru
     request->all = &stele_shard_of(home->node, &topic->topic_id, number)->groups->coordinators;
 }
 
+const char *stele_group_client_host(struct stele_server_call *call)
+{
+    const char *peer = call->session->conn != NULL ? call->shard->net->ops->peer(call->session->conn) : "";
+    const char *colon = strrchr(peer, ':');
+    return stele_arena_string(&call->arena, peer, colon != NULL ? (size_t)(colon - peer) : strlen(peer));
+}
+
 void stele_group_service_disconnected(struct stele_group_service *service, int64_t connection_id)
 {
     int64_t now_ms = stele_env_mono_ms(service->coordinators.shard->env);
@@ -199,6 +208,10 @@ enum stele_err stele_group_service_new(struct stele_shard *shard)
         .disconnect_grace_ms = int_setting(shard, "group.consumer.disconnect.grace.ms"),
         .assignment_interval_ms = int_setting(shard, "group.consumer.assignment.interval.ms"),
         .members_max = int_setting(shard, "group.consumer.max.size"),
+        .classic_session_min_ms = int_setting(shard, "group.min.session.timeout.ms"),
+        .classic_session_max_ms = int_setting(shard, "group.max.session.timeout.ms"),
+        .classic_initial_delay_ms = int_setting(shard, "group.initial.rebalance.delay.ms"),
+        .classic_members_max = int_setting(shard, "group.max.size"),
         .groups_max = int_setting(shard, "group.coordinator.max.groups"),
         .metadata_bytes_max = int_setting(shard, "offset.metadata.max.bytes"),
         .retention_ms = (int64_t)int_setting(shard, "offsets.retention.minutes") * 60000,

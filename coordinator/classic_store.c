@@ -1,0 +1,147 @@
+/* A classic group in the log, where one record holds a whole generation, and a group's change of protocol. */
+#include "coordinator/classic_state.h"
+
+static struct coord_classic *classic_new(struct stele_groups *groups, struct coord_group *group)
+{
+    struct coord_classic *classic = stele_coord_alloc(groups, 1, sizeof *classic);
+    if (classic == NULL)
+        return NULL;
+    classic->group = group;
+    stele_coord_timer_init(groups, &classic->timer, stele_classic_timer_expired);
+    group->records |= COORD_HAS(CLASSIC);
+    return group->classic = classic;
+}
+
+void stele_classic_free(struct stele_groups *groups, struct coord_group *group)
+{
+    struct coord_classic *classic = group->classic;
+    if (classic == NULL)
+        return;
+    while (classic->members != NULL)
+        stele_classic_member_free(groups, classic->members);
+    while (classic->pending != NULL)
+        stele_classic_member_free(groups, classic->pending);
+    stele_coord_timer_set(&classic->timer, INT64_MAX);
+    stele_mem_free(groups->mem, classic->protocol_type);
+    stele_mem_free(groups->mem, classic->protocol);
+    stele_mem_free(groups->mem, classic);
+    group->classic = NULL;
+    group->records &= ~COORD_HAS(CLASSIC);
+}
+
+void stele_classic_delete(struct stele_groups *groups, struct coord_group *group)
+{
+    if (group->classic == NULL)
+        return;
+    stele_coord_emit(groups, group,
+                     &(struct stele_group_record){.type = STELE_GROUP_RECORD_CLASSIC, .is_tombstone = true});
+    stele_classic_free(groups, group);
+    stele_coord_history_trim(groups, group, 0);
+}
+
+struct coord_classic *stele_classic_adopt(struct stele_groups *groups, struct coord_group *group)
+{
+    if (group->classic != NULL)
+        return group->classic;
+    stele_coord_delete_epochs(groups, group);
+    /* The record says that the group is in use, so that a load does not expire its offsets. */
+    if (classic_new(groups, group) != NULL)
+        stele_classic_emit(groups, group->classic);
+    return group->classic;
+}
+
+void stele_classic_emit(struct stele_groups *groups, struct coord_classic *classic)
+{
+    struct coord_group *group = classic->group;
+    struct stele_classic_member_value *members =
+        stele_coord_arena_alloc(groups, &groups->scratch, HASH_COUNT(classic->members), sizeof *members);
+    if (coord_has_failed(groups))
+        return;
+    group->idle_since_ms = groups->step->wall_ms;
+    group->is_time_untrusted = !groups->step->is_wall_trusted;
+    struct stele_group_record record = {.type = STELE_GROUP_RECORD_CLASSIC,
+                                        .classic = {.protocol_type = coord_text(classic->protocol_type),
+                                                    .generation = classic->generation,
+                                                    .protocol = classic->protocol,
+                                                    .leader = classic->leader != NULL ? classic->leader->id : NULL,
+                                                    .time_ms = group->idle_since_ms,
+                                                    .is_time_untrusted = group->is_time_untrusted,
+                                                    .members = members}};
+    if (group->history_count > 0) {
+        const struct coord_rebalance *last = STELE_CONTAINER_OF(group->history.prev, struct coord_rebalance, link);
+        record.classic.rebalance_time_ms = last->entry.time_ms;
+        record.classic.cause = last->entry.cause;
+        record.classic.detail = last->entry.detail;
+    }
+    for (const struct classic_member *member = classic->members; member != NULL; member = member->hh.next)
+        members[record.classic.member_count++] =
+            (struct stele_classic_member_value){.id = member->id,
+                                                .instance_id = member->instance_id,
+                                                .client_id = member->client_id,
+                                                .client_host = member->client_host,
+                                                .rebalance_timeout_ms = member->rebalance_timeout_ms,
+                                                .session_timeout_ms = member->session_timeout_ms,
+                                                .metadata = stele_classic_metadata(member),
+                                                .assignment = {member->assignment, member->assignment_bytes}};
+    stele_coord_emit(groups, group, &record);
+}
+
+/** Skips a repeated member, which only a damaged record has. */
+static void replay_member(struct stele_groups *groups, struct coord_group *group, const char *protocol,
+                          const struct stele_classic_member_value *value)
+{
+    if (stele_classic_find(group, value->id) != NULL || stele_classic_find_instance(group, value->instance_id) != NULL)
+        return;
+    struct classic_member *member = stele_classic_add(groups, group, value->id, value->instance_id, false);
+    if (member == NULL)
+        return;
+    member->session_timeout_ms = value->session_timeout_ms;
+    member->rebalance_timeout_ms = value->rebalance_timeout_ms;
+    stele_coord_set_text(groups, &member->client_id, value->client_id);
+    stele_coord_set_text(groups, &member->client_host, value->client_host);
+    stele_classic_set_protocols(groups, member, &(struct kafka_join_group_request_protocols){protocol, value->metadata},
+                                1);
+    stele_classic_set_assignment(groups, member, value->assignment);
+}
+
+void stele_classic_replay(struct stele_groups *groups, struct coord_group *group,
+                          const struct stele_group_record *record, int64_t timestamp_ms)
+{
+    const struct stele_classic_value *value = &record->classic;
+    int32_t previous = group->classic != NULL ? group->classic->generation : INT32_MAX;
+    stele_classic_free(groups, group);
+    if (record->is_tombstone || value->generation < previous) /* the group was deleted, or had the other protocol */
+        stele_coord_history_trim(groups, group, 0);
+    struct coord_classic *classic = record->is_tombstone ? NULL : classic_new(groups, group);
+    if (classic == NULL)
+        return;
+    const char *protocol = value->member_count > 0 ? coord_text(value->protocol) : NULL;
+    classic->generation = value->generation;
+    stele_coord_set_text(groups, &classic->protocol_type, value->protocol_type);
+    stele_coord_set_text(groups, &classic->protocol, protocol);
+    for (size_t i = 0; i < value->member_count; i++)
+        replay_member(groups, group, protocol, &value->members[i]);
+    classic->leader = stele_classic_find(group, value->leader);
+    classic->state = classic->members != NULL ? STELE_GROUP_STABLE : STELE_GROUP_EMPTY;
+    group->idle_since_ms = value->time_ms > 0 ? value->time_ms : timestamp_ms;
+    group->is_time_untrusted = value->is_time_untrusted;
+    if (value->generation > 0 && value->generation != previous)
+        stele_coord_history_add(groups, group,
+                                &(struct stele_epoch_value){.epoch = value->generation,
+                                                            .time_ms = value->rebalance_time_ms != 0
+                                                                           ? value->rebalance_time_ms
+                                                                           : group->idle_since_ms,
+                                                            .cause = value->cause,
+                                                            .detail = value->detail,
+                                                            .member_count = (int32_t)HASH_COUNT(classic->members)});
+}
+
+void stele_classic_restore(struct stele_groups *groups, struct coord_group *group)
+{
+    /* Only a log that lost records has both protocols. */
+    if (group->members != NULL || group->records != COORD_HAS(CLASSIC))
+        stele_classic_delete(groups, group);
+    for (struct classic_member *member = group->classic != NULL ? group->classic->members : NULL; member != NULL;
+         member = member->hh.next)
+        stele_classic_touch(groups, member);
+}

@@ -1,0 +1,390 @@
+/* The requests of group members, and DescribeGroups. They have no native API with the same rules, so each runs directly
+ * as a step of the group's coordinator. A closed connection does not remove a member. */
+#include "coordinator/classic.h"
+#include "node/coordinator/group_service.h"
+#include "node/kafka/kafka_groups.h"
+
+enum {
+    HOLD_MS = INT32_MAX, /* the rebalance timeouts end a wait before this does */
+    LEAVE_BATCH_VERSION = 3,
+    DESCRIBE_NOT_FOUND_VERSION = 6,
+    OWN_MEMBER_ID_VERSION = 1,
+};
+
+struct member_call {
+    struct stele_group_request group;
+    struct kafka_call *kafka;
+    /** On the coordinator's shard. */
+    enum stele_err (*step)(struct member_call *member, struct stele_groups *groups, struct stele_group_step *step);
+    /** If `error` is set, the response of the step is void. */
+    void (*finish)(struct member_call *member, const struct stele_error *error);
+    const char *client_host;
+    struct stele_uuid nonce;
+
+    /* Of ConsumerGroupHeartbeat. */
+    struct stele_group_heartbeat_request heartbeat;
+    struct stele_group_heartbeat_response assigned;
+    char member_id[STELE_GROUP_ID_BYTES_MAX + 1];
+
+    /* Of DescribeGroups. */
+    size_t described;
+    bool is_submitting, is_step_done;
+};
+
+static struct member_call *member_of(struct stele_coordinator_request *request)
+{
+    return STELE_CONTAINER_OF(request, struct member_call, group.request);
+}
+
+static enum stele_err run(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
+{
+    struct member_call *member = member_of(request);
+    struct stele_group_step step = stele_group_step_now(coordinator, member->kafka->arena);
+    step.is_kafka = true;
+    step.client_id = member->kafka->header.client_id;
+    step.client_host = member->client_host;
+    step.waiter = &member->group.waiter;
+    enum stele_err err = member->step(member, coordinator->machine, &step);
+    request->wait_offset = step.wait_offset;
+    if (!stele_list_is_empty(&member->group.waiter.link))
+        request->hold_ms = HOLD_MS;
+    return err;
+}
+
+static void released(struct stele_coordinator_request *request)
+{
+    stele_list_remove(&member_of(request)->group.waiter.link);
+}
+
+static void done(struct stele_coordinator_request *request)
+{
+    struct member_call *member = member_of(request);
+    member->kafka->call->hurry = NULL;
+    member->kafka->call->stages.wait_us = request->held_us;
+    member->finish(member, &request->error);
+}
+
+static void hurry(struct stele_server_call *call)
+{
+    struct member_call *member = ((struct kafka_call *)call->state)->state;
+    call->hurry = NULL;
+    stele_coordinator_hurry(&member->group.request);
+}
+
+/* `finish` may be called from inside. */
+static void submit(struct member_call *member, const char *group_id)
+{
+    struct stele_server_call *call = member->kafka->call;
+    struct stele_coordinator_request *request = &member->group.request;
+    const struct stele_metadata_topic *topic = NULL;
+    member->group = (struct stele_group_request){.request = {.run = run, .released = released, .done = done}};
+    stele_list_init(&member->group.waiter.link);
+    if (stele_group_id_check(group_id, &request->error) != STELE_OK ||
+        stele_offsets_topic(call->shard, &topic, &request->error) != STELE_OK) {
+        done(request);
+        return;
+    }
+    stele_group_request_address(request, call->shard, topic,
+                                stele_group_partition(group_id, (int32_t)topic->partition_count));
+    call->hurry = hurry;
+    stele_coordinator_submit(request);
+}
+
+/* NULL: the call has ended. */
+static struct member_call *begin(struct kafka_call *kafka,
+                                 enum stele_err (*step)(struct member_call *, struct stele_groups *,
+                                                        struct stele_group_step *),
+                                 void (*finish)(struct member_call *, const struct stele_error *))
+{
+    struct member_call *member = stele_arena_alloc(kafka->arena, sizeof(*member));
+    const char *client_host = stele_group_client_host(kafka->call);
+    if (member == NULL || client_host == NULL) {
+        stele_kafka_respond(kafka, false);
+        return NULL;
+    }
+    member->kafka = kafka;
+    member->step = step;
+    member->finish = finish;
+    member->client_host = client_host;
+    kafka->state = member;
+    kafka->call->is_patient = true;
+    return member;
+}
+
+static void draw_nonce(struct member_call *member)
+{
+    struct stele_env *env = member->kafka->call->shard->env;
+    uint64_t high = env->ops->random(env), low = env->ops->random(env);
+    bool is_usable; /* as base64 text, which a member id is not */
+    member->nonce = stele_uuid_make(high, low, &is_usable);
+}
+
+/* JoinGroup. */
+
+static enum stele_err step_join(struct member_call *member, struct stele_groups *groups, struct stele_group_step *step)
+{
+    struct kafka_call *kafka = member->kafka;
+    return stele_groups_join(groups, step, &kafka->request.join_group, kafka->header.version, &member->nonce,
+                             &kafka->response.join_group);
+}
+
+static void finish_join(struct member_call *member, const struct stele_error *error)
+{
+    struct kafka_call *kafka = member->kafka;
+    if (error->err != STELE_OK)
+        kafka->response.join_group =
+            (struct kafka_join_group_response){.error_code = stele_kafka_error(error->err),
+                                               .generation_id = -1,
+                                               .member_id = kafka->request.join_group.member_id};
+    stele_kafka_respond(kafka, true);
+}
+
+void stele_kafka_join_group(struct kafka_call *kafka)
+{
+    struct member_call *member = begin(kafka, step_join, finish_join);
+    if (member == NULL)
+        return;
+    draw_nonce(member);
+    submit(member, kafka->request.join_group.group_id);
+}
+
+/* SyncGroup and Heartbeat. Clients take COORDINATOR_LOAD_IN_PROGRESS from these for fatal, so Kafka never sends it. */
+
+static enum stele_err step_sync(struct member_call *member, struct stele_groups *groups, struct stele_group_step *step)
+{
+    return stele_groups_sync(groups, step, &member->kafka->request.sync_group, &member->kafka->response.sync_group);
+}
+
+static void finish_sync(struct member_call *member, const struct stele_error *error)
+{
+    enum stele_err err = error->err == STELE_COORDINATOR_LOAD_IN_PROGRESS ? STELE_REBALANCE_IN_PROGRESS : error->err;
+    if (err != STELE_OK)
+        member->kafka->response.sync_group = (struct kafka_sync_group_response){.error_code = stele_kafka_error(err)};
+    stele_kafka_respond(member->kafka, true);
+}
+
+void stele_kafka_sync_group(struct kafka_call *kafka)
+{
+    struct member_call *member = begin(kafka, step_sync, finish_sync);
+    if (member != NULL)
+        submit(member, kafka->request.sync_group.group_id);
+}
+
+static enum stele_err step_heartbeat(struct member_call *member, struct stele_groups *groups,
+                                     struct stele_group_step *step)
+{
+    struct kafka_call *kafka = member->kafka;
+    return stele_groups_classic_heartbeat(groups, step, &kafka->request.heartbeat, &kafka->response.heartbeat);
+}
+
+static void finish_heartbeat(struct member_call *member, const struct stele_error *error)
+{
+    /* Every session starts anew when the load ends. */
+    if (error->err != STELE_OK && error->err != STELE_COORDINATOR_LOAD_IN_PROGRESS)
+        member->kafka->response.heartbeat.error_code = stele_kafka_error(error->err);
+    stele_kafka_respond(member->kafka, true);
+}
+
+void stele_kafka_heartbeat(struct kafka_call *kafka)
+{
+    struct member_call *member = begin(kafka, step_heartbeat, finish_heartbeat);
+    if (member != NULL)
+        submit(member, kafka->request.heartbeat.group_id);
+}
+
+/* LeaveGroup. */
+
+static enum stele_err step_leave(struct member_call *member, struct stele_groups *groups, struct stele_group_step *step)
+{
+    struct kafka_call *kafka = member->kafka;
+    struct kafka_leave_group_request request = kafka->request.leave_group;
+    struct kafka_leave_group_request_members sender = {.member_id = request.member_id};
+    if (kafka->header.version < LEAVE_BATCH_VERSION) {
+        request.members = &sender;
+        request.members_count = 1;
+    }
+    return stele_groups_leave(groups, step, &request, &kafka->response.leave_group);
+}
+
+static void finish_leave(struct member_call *member, const struct stele_error *error)
+{
+    struct kafka_leave_group_response *response = &member->kafka->response.leave_group;
+    if (error->err != STELE_OK)
+        *response = (struct kafka_leave_group_response){.error_code = stele_kafka_error(error->err)};
+    else if (member->kafka->header.version < LEAVE_BATCH_VERSION)
+        response->error_code = response->members[0].error_code;
+    stele_kafka_respond(member->kafka, true);
+}
+
+void stele_kafka_leave_group(struct kafka_call *kafka)
+{
+    if (!stele_kafka_check_count(kafka, kafka->request.leave_group.members_count))
+        return;
+    struct member_call *member = begin(kafka, step_leave, finish_leave);
+    if (member != NULL)
+        submit(member, kafka->request.leave_group.group_id);
+}
+
+/* ConsumerGroupHeartbeat. */
+
+static enum stele_err step_consumer(struct member_call *member, struct stele_groups *groups,
+                                    struct stele_group_step *step)
+{
+    const struct kafka_consumer_group_heartbeat_request *request = &member->kafka->request.consumer_group_heartbeat;
+    step->waiter = NULL;
+    step->keeps_topics = request->subscribed_topic_names == NULL;
+    step->keeps_pattern = request->subscribed_topic_regex == NULL;
+    return stele_groups_heartbeat(groups, step, &member->heartbeat, &member->assigned);
+}
+
+static bool fill_assignment(struct stele_arena *arena, const struct stele_group_heartbeat_response *native,
+                            struct kafka_consumer_group_heartbeat_response *response)
+{
+    response->assignment = stele_arena_alloc(arena, sizeof(*response->assignment));
+    if (response->assignment == NULL ||
+        !KAFKA_ARRAY(arena, response->assignment->topic_partitions, native->assignment_count))
+        return false;
+    for (size_t i = 0; i < native->assignment_count; i++)
+        response->assignment->topic_partitions[i] = (struct kafka_consumer_group_heartbeat_response_topic_partitions){
+            native->assignment[i].topic_id, native->assignment[i].partitions, native->assignment[i].partition_count};
+    return true;
+}
+
+static void finish_consumer(struct member_call *member, const struct stele_error *error)
+{
+    struct kafka_consumer_group_heartbeat_response *response = &member->kafka->response.consumer_group_heartbeat;
+    struct stele_group_heartbeat_response *native = &member->assigned;
+    if (error->err != STELE_OK)
+        *native = (struct stele_group_heartbeat_response){.err = error->err, .message = error->text};
+    response->error_code =
+        stele_kafka_error(native->err == STELE_INVALID_GROUP_ID ? STELE_INVALID_REQUEST : native->err);
+    response->error_message = stele_kafka_message(native->message);
+    if (native->err == STELE_OK) {
+        response->member_id = member->heartbeat.member_id;
+        response->member_epoch = native->member_epoch;
+        /* To librdkafka, 0 means "unchanged". */
+        response->heartbeat_interval_ms =
+            native->member_epoch < 0 ? 0 : (int32_t)stele_max_i64(native->next_heartbeat_ms, 100);
+    }
+    stele_kafka_respond(member->kafka,
+                        !native->has_assignment || fill_assignment(member->kafka->arena, native, response));
+}
+
+void stele_kafka_consumer_group_heartbeat(struct kafka_call *kafka)
+{
+    const struct kafka_consumer_group_heartbeat_request *request = &kafka->request.consumer_group_heartbeat;
+    struct member_call *member = begin(kafka, step_consumer, finish_consumer);
+    if (member == NULL)
+        return;
+    struct stele_topic_partitions *owned =
+        stele_arena_array(kafka->arena, request->topic_partitions_count, sizeof(*owned));
+    if (owned == NULL) {
+        stele_kafka_respond(kafka, false);
+        return;
+    }
+    for (size_t i = 0; i < request->topic_partitions_count; i++) {
+        const struct kafka_consumer_group_heartbeat_request_topic_partitions *in = &request->topic_partitions[i];
+        owned[i] = (struct stele_topic_partitions){in->topic_id, "", in->partitions, in->partitions_count};
+    }
+    member->heartbeat = (struct stele_group_heartbeat_request){
+        .group_id = request->group_id,
+        .member_id = request->member_id,
+        .member_epoch = request->member_epoch,
+        .instance_id = request->instance_id,
+        .rack = request->rack_id,
+        .rebalance_timeout_ms = request->rebalance_timeout_ms,
+        .has_subscription = request->subscribed_topic_names != NULL || request->subscribed_topic_regex != NULL,
+        .topics = request->subscribed_topic_names,
+        .topic_count = request->subscribed_topic_names_count,
+        .pattern = request->subscribed_topic_regex != NULL ? request->subscribed_topic_regex : "",
+        .assignor = request->server_assignor,
+        .has_owned = request->topic_partitions != NULL,
+        .owned = owned,
+        .owned_count = request->topic_partitions_count};
+    if (kafka->header.version < OWN_MEMBER_ID_VERSION && request->member_id[0] == 0 &&
+        request->member_epoch == STELE_EPOCH_JOIN) {
+        draw_nonce(member);
+        stele_group_member_id(kafka->header.client_id, &member->nonce, member->member_id);
+        member->heartbeat.member_id = member->member_id;
+    }
+    submit(member, request->group_id);
+}
+
+/* DescribeGroups. The groups share the call's arena, so they are described one after another. */
+
+static enum stele_err step_describe(struct member_call *member, struct stele_groups *groups,
+                                    struct stele_group_step *step)
+{
+    struct kafka_call *kafka = member->kafka;
+    return stele_groups_describe_classic(groups, step, kafka->request.describe_groups.groups[member->described],
+                                         &kafka->response.describe_groups.groups[member->described]);
+}
+
+static bool complete_description(struct member_call *member)
+{
+    struct kafka_call *kafka = member->kafka;
+    const struct kafka_describe_groups_request *request = &kafka->request.describe_groups;
+    struct kafka_describe_groups_response_groups *out = &kafka->response.describe_groups.groups[member->described];
+    enum stele_err err = member->group.request.error.err;
+    if (err != STELE_OK)
+        *out = (struct kafka_describe_groups_response_groups){.error_code = stele_kafka_error(err),
+                                                              .group_id = request->groups[member->described]};
+    if (out->error_code == STELE_GROUP_ID_NOT_FOUND && kafka->header.version < DESCRIBE_NOT_FOUND_VERSION)
+        out->error_code = 0;
+    out->authorized_operations =
+        request->include_authorized_operations && out->error_code == 0 ? KAFKA_GROUP_OPERATIONS : INT32_MIN;
+    for (size_t i = 0; i < out->members_count; i++) {
+        out->members[i].client_host = stele_kafka_client_host(kafka->arena, out->members[i].client_host);
+        if (out->members[i].client_host == NULL)
+            return false;
+    }
+    member->described++;
+    return true;
+}
+
+static void describe_rest(struct member_call *member)
+{
+    struct kafka_call *kafka = member->kafka;
+    const struct kafka_describe_groups_request *request = &kafka->request.describe_groups;
+    while (member->described < request->groups_count) {
+        /* A step that fills the arena would fail the coordinator. */
+        if (kafka->arena->total_bytes + (size_t)4 * STELE_CLASSIC_BYTES_MAX > kafka->arena->bytes_max) {
+            stele_server_call_fail(kafka->call, "a response is too large to encode");
+            return;
+        }
+        member->is_submitting = true;
+        member->is_step_done = false;
+        submit(member, request->groups[member->described]);
+        member->is_submitting = false;
+        if (!member->is_step_done)
+            return;
+        if (!complete_description(member))
+            break;
+    }
+    stele_kafka_respond(kafka, member->described == request->groups_count);
+}
+
+static void finish_describe(struct member_call *member, const struct stele_error *error)
+{
+    (void)error;
+    if (member->is_submitting)
+        member->is_step_done = true;
+    else if (complete_description(member))
+        describe_rest(member);
+    else
+        stele_kafka_respond(member->kafka, false);
+}
+
+void stele_kafka_describe_groups(struct kafka_call *kafka)
+{
+    size_t count = kafka->request.describe_groups.groups_count;
+    if (!stele_kafka_check_count(kafka, count))
+        return;
+    if (!KAFKA_ARRAY(kafka->arena, kafka->response.describe_groups.groups, count)) {
+        stele_kafka_respond(kafka, false);
+        return;
+    }
+    struct member_call *member = begin(kafka, step_describe, finish_describe);
+    if (member != NULL)
+        describe_rest(member);
+}

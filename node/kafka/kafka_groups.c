@@ -1,0 +1,261 @@
+/* FindCoordinator, ListGroups, DeleteGroups and ConsumerGroupDescribe. */
+#include "node/kafka/kafka_groups.h"
+
+#include "coordinator/classic.h"
+#include "node/metadata/metadata_view.h"
+
+#include <string.h>
+
+enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2, KEY_BATCH_VERSION = 4, MEMBER_TYPE_CONSUMER = 1 };
+
+const char *stele_kafka_client_host(struct stele_arena *arena, const char *host)
+{
+    size_t bytes = strlen(host);
+    char *text = stele_arena_alloc(arena, bytes + 2);
+    if (text != NULL) {
+        text[0] = '/';
+        memcpy(text + 1, host, bytes + 1);
+    }
+    return text;
+}
+
+/* FindCoordinator. Without subcalls, the keys are not those of groups. */
+
+static struct stele_find_coordinator_response refusal(const struct kafka_call *kafka)
+{
+    int8_t key_type = kafka->request.find_coordinator.key_type;
+    struct stele_find_coordinator_response response = {
+        .err = STELE_UNSUPPORTED_VERSION, .node_id = -1, .host = "", .port = -1};
+    if (key_type == KEY_TRANSACTION) {
+        response.message = "Stele does not support transactions; unset transactional.id";
+    } else if (key_type == KEY_SHARE) {
+        response.message = "Stele does not support share groups; use a consumer group";
+    } else {
+        response.err = STELE_INVALID_REQUEST;
+        response.message = "the key type is not known";
+    }
+    return response;
+}
+
+static void found(struct stele_server_call *call)
+{
+    struct kafka_call *kafka = call->state;
+    const struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
+    struct kafka_find_coordinator_response *response = &kafka->response.find_coordinator;
+    bool is_batch = kafka->header.version >= KEY_BATCH_VERSION;
+    bool has_memory = KAFKA_ARRAY(kafka->arena, response->coordinators, is_batch ? request->coordinator_keys_count : 1);
+    struct stele_server_call *native = NULL;
+    for (size_t i = 0; has_memory && i < response->coordinators_count; i++) {
+        native = stele_subcall_next(call, native);
+        struct stele_find_coordinator_response in =
+            native != NULL ? native->response.body.find_coordinator : refusal(kafka);
+        response->coordinators[i] = (struct kafka_find_coordinator_response_coordinators){
+            .key = is_batch ? request->coordinator_keys[i] : request->key,
+            .node_id = response->node_id = in.node_id,
+            .host = response->host = in.host,
+            .port = response->port = in.err == STELE_OK ? in.port : -1,
+            .error_code = response->error_code = stele_kafka_error(in.err),
+            .error_message = response->error_message = stele_kafka_message(in.message)};
+    }
+    stele_kafka_respond(kafka, has_memory);
+}
+
+void stele_kafka_find_coordinator(struct kafka_call *kafka)
+{
+    const struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
+    bool is_batch = kafka->header.version >= KEY_BATCH_VERSION;
+    size_t count = is_batch ? request->coordinator_keys_count : 1;
+    if (!stele_kafka_check_count(kafka, count))
+        return;
+    for (size_t i = 0; request->key_type == KEY_GROUP && i < count; i++) {
+        struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_FIND_COORDINATOR);
+        if (native != NULL)
+            native->request.body.find_coordinator.group_id = is_batch ? request->coordinator_keys[i] : request->key;
+    }
+    stele_subcalls_run(kafka->call, found);
+}
+
+/* ListGroups. */
+
+static bool is_same_word(const char *a, const char *b)
+{
+    for (; *a != 0 && *b != 0; a++, b++)
+        if ((*a | 0x20) != (*b | 0x20))
+            return false;
+    return *a == *b;
+}
+
+static bool passes(const char *const *filter, size_t count, const char *word)
+{
+    for (size_t i = 0; i < count; i++)
+        if (is_same_word(filter[i], word))
+            return true;
+    return count == 0;
+}
+
+/* A client cannot tell from Kafka's response that a partition is missing, so it has to retry. */
+static bool is_loading(struct stele_shard *shard, const struct stele_list_groups_response *native)
+{
+    const struct stele_metadata_topic *topic =
+        stele_metadata_view_topic(stele_shard_view(shard), STELE_OFFSETS_TOPIC_NAME);
+    size_t led = 0;
+    for (size_t i = 0; topic != NULL && i < topic->partition_count; i++)
+        led += topic->partitions[i].leader_id == shard->node->node_id;
+    return native->partition_count < led;
+}
+
+static void listed(struct stele_server_call *call)
+{
+    struct kafka_call *kafka = call->state;
+    const struct kafka_list_groups_request *request = &kafka->request.list_groups;
+    struct kafka_list_groups_response *response = &kafka->response.list_groups;
+    const struct stele_list_groups_response *native = &stele_subcall_next(call, NULL)->response.body.list_groups;
+    bool wants_classic = passes(request->types_filter, request->types_filter_count, "classic");
+    bool wants_consumer = passes(request->types_filter, request->types_filter_count, "consumer");
+    bool wants_state[STELE_GROUP_COMPLETING_REBALANCE + 1];
+    for (size_t i = 0; i < STELE_ARRAY_LEN(wants_state); i++)
+        wants_state[i] = passes(request->states_filter, request->states_filter_count,
+                                stele_group_state_name((enum stele_group_state)i));
+    response->error_code = stele_kafka_error(
+        native->err == STELE_OK && is_loading(call->shard, native) ? STELE_COORDINATOR_LOAD_IN_PROGRESS : native->err);
+    bool has_memory = KAFKA_ARRAY(kafka->arena, response->groups, native->group_count);
+    response->groups_count = 0;
+    for (size_t i = 0; has_memory && response->error_code == 0 && i < native->group_count; i++) {
+        const struct stele_listed_group *in = &native->groups[i];
+        bool is_classic = in->protocol_type != NULL;
+        if (wants_state[in->state] && (is_classic ? wants_classic : wants_consumer))
+            response->groups[response->groups_count++] =
+                (struct kafka_list_groups_response_groups){.group_id = in->group_id,
+                                                           .protocol_type = is_classic ? in->protocol_type : "consumer",
+                                                           .group_state = stele_group_state_name(in->state),
+                                                           .group_type = is_classic ? "classic" : "consumer"};
+    }
+    stele_kafka_respond(kafka, has_memory);
+}
+
+void stele_kafka_list_groups(struct kafka_call *kafka)
+{
+    if (stele_subcall_new(kafka->call, STELE_API_LIST_GROUPS) == NULL)
+        stele_kafka_respond(kafka, false);
+    else
+        stele_subcalls_run(kafka->call, listed);
+}
+
+/* DeleteGroups. */
+
+static void deleted(struct stele_server_call *call)
+{
+    struct kafka_call *kafka = call->state;
+    struct kafka_delete_groups_response *response = &kafka->response.delete_groups;
+    bool has_memory = KAFKA_ARRAY(kafka->arena, response->results, kafka->request.delete_groups.groups_names_count);
+    struct stele_server_call *native = NULL;
+    for (size_t i = 0; has_memory && i < response->results_count; i++) {
+        native = stele_subcall_next(call, native);
+        response->results[i].group_id = native->request.body.delete_group.group_id;
+        response->results[i].error_code = stele_kafka_error(native->response.body.delete_group.err);
+    }
+    stele_kafka_respond(kafka, has_memory);
+}
+
+void stele_kafka_delete_groups(struct kafka_call *kafka)
+{
+    const struct kafka_delete_groups_request *request = &kafka->request.delete_groups;
+    if (!stele_kafka_check_count(kafka, request->groups_names_count))
+        return;
+    for (size_t i = 0; i < request->groups_names_count; i++) {
+        struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_DELETE_GROUP);
+        if (native != NULL)
+            native->request.body.delete_group.group_id = request->groups_names[i];
+    }
+    stele_subcalls_run(kafka->call, deleted);
+}
+
+/* ConsumerGroupDescribe. */
+
+static bool fill_member(struct stele_arena *arena, const struct stele_group_member *in,
+                        struct kafka_consumer_group_describe_response_members *out)
+{
+    *out = (struct kafka_consumer_group_describe_response_members){.member_id = in->member_id,
+                                                                   .instance_id = in->instance_id,
+                                                                   .rack_id = in->rack,
+                                                                   .member_epoch = in->member_epoch,
+                                                                   .client_id = in->client_id,
+                                                                   .client_host =
+                                                                       stele_kafka_client_host(arena, in->client_host),
+                                                                   .subscribed_topic_names = in->topics,
+                                                                   .subscribed_topic_names_count = in->topic_count,
+                                                                   .subscribed_topic_regex = in->pattern,
+                                                                   .member_type = MEMBER_TYPE_CONSUMER};
+    if (out->client_host == NULL || !KAFKA_ARRAY(arena, out->assignment.topic_partitions, in->assignment_count) ||
+        !KAFKA_ARRAY(arena, out->target_assignment.topic_partitions, in->target_count))
+        return false;
+    /* Deleted topics have no name, and are left out. */
+    out->assignment.topic_partitions_count = out->target_assignment.topic_partitions_count = 0;
+    for (size_t i = 0; i < in->assignment_count; i++) {
+        const struct stele_topic_partitions *topic = &in->assignment[i];
+        if (topic->topic[0] != 0)
+            out->assignment.topic_partitions[out->assignment.topic_partitions_count++] =
+                (struct kafka_consumer_group_describe_response_topic_partitions){
+                    topic->topic_id, topic->topic, topic->partitions, topic->partition_count};
+    }
+    for (size_t i = 0; i < in->target_count; i++) {
+        const struct stele_topic_partitions *topic = &in->target[i];
+        if (topic->topic[0] != 0)
+            out->target_assignment.topic_partitions[out->target_assignment.topic_partitions_count++] =
+                (struct kafka_consumer_group_describe_response_target_assignment_topic_partitions){
+                    topic->topic_id, topic->topic, topic->partitions, topic->partition_count};
+    }
+    return true;
+}
+
+static bool fill_group(struct kafka_call *kafka, const struct stele_describe_group_response *in,
+                       struct kafka_consumer_group_describe_response_groups *out)
+{
+    out->error_code = stele_kafka_error(in->err);
+    out->error_message = stele_kafka_message(in->message);
+    if (in->err != STELE_OK)
+        return true;
+    if (in->protocol_type != NULL) { /* the client then sends DescribeGroups */
+        out->error_code = STELE_GROUP_ID_NOT_FOUND;
+        out->error_message = "the group is a classic group, not a consumer group";
+        return true;
+    }
+    out->group_state = stele_group_state_name(in->state);
+    out->group_epoch = in->group_epoch;
+    out->assignment_epoch = in->assignment_epoch;
+    out->assignor_name = in->assignor;
+    if (kafka->request.consumer_group_describe.include_authorized_operations)
+        out->authorized_operations = KAFKA_GROUP_OPERATIONS;
+    bool has_memory = KAFKA_ARRAY(kafka->arena, out->members, in->member_count);
+    for (size_t i = 0; has_memory && i < in->member_count; i++)
+        has_memory = fill_member(kafka->arena, &in->members[i], &out->members[i]);
+    return has_memory;
+}
+
+static void described(struct stele_server_call *call)
+{
+    struct kafka_call *kafka = call->state;
+    struct kafka_consumer_group_describe_response *response = &kafka->response.consumer_group_describe;
+    bool has_memory =
+        KAFKA_ARRAY(kafka->arena, response->groups, kafka->request.consumer_group_describe.group_ids_count);
+    struct stele_server_call *native = NULL;
+    for (size_t i = 0; has_memory && i < response->groups_count; i++) {
+        native = stele_subcall_next(call, native);
+        response->groups[i].group_id = native->request.body.describe_group.group_id;
+        has_memory = fill_group(kafka, &native->response.body.describe_group, &response->groups[i]);
+    }
+    stele_kafka_respond(kafka, has_memory);
+}
+
+void stele_kafka_consumer_group_describe(struct kafka_call *kafka)
+{
+    const struct kafka_consumer_group_describe_request *request = &kafka->request.consumer_group_describe;
+    if (!stele_kafka_check_count(kafka, request->group_ids_count))
+        return;
+    for (size_t i = 0; i < request->group_ids_count; i++) {
+        struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_DESCRIBE_GROUP);
+        if (native != NULL)
+            native->request.body.describe_group.group_id = request->group_ids[i];
+    }
+    stele_subcalls_run(kafka->call, described);
+}
