@@ -7,6 +7,7 @@
 #include <string.h>
 
 enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2, KEY_BATCH_VERSION = 4, MEMBER_TYPE_CONSUMER = 1 };
+enum { LIBRDKAFKA_VERSION = 2, TRANSACTIONAL_ID_AUTHORIZATION_FAILED = 53 };
 
 const char *stele_kafka_client_host(struct stele_arena *arena, const char *host)
 {
@@ -27,9 +28,9 @@ static struct stele_find_coordinator_response refusal(const struct kafka_call *k
     struct stele_find_coordinator_response response = {
         .err = STELE_UNSUPPORTED_VERSION, .node_id = -1, .host = "", .port = -1};
     if (key_type == KEY_TRANSACTION) {
-        response.message = "Stele does not support transactions; unset transactional.id";
+        response.message = "transactions are not supported by Stele; unset transactional.id";
     } else if (key_type == KEY_SHARE) {
-        response.message = "Stele does not support share groups; use a consumer group";
+        response.message = "share groups are not supported by Stele; use a consumer group";
     } else {
         response.err = STELE_INVALID_REQUEST;
         response.message = "the key type is not known";
@@ -49,12 +50,16 @@ static void found(struct stele_server_call *call)
         native = stele_subcall_next(call, native);
         struct stele_find_coordinator_response in =
             native != NULL ? native->response.body.find_coordinator : refusal(kafka);
+        int16_t code = stele_kafka_error(in.err);
+        /* librdkafka, which sends these versions, retries every other error until its timeout. */
+        if (request->key_type == KEY_TRANSACTION && kafka->header.version <= LIBRDKAFKA_VERSION)
+            code = TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         response->coordinators[i] = (struct kafka_find_coordinator_response_coordinators){
             .key = is_batch ? request->coordinator_keys[i] : request->key,
             .node_id = response->node_id = in.node_id,
             .host = response->host = in.host,
             .port = response->port = in.err == STELE_OK ? in.port : -1,
-            .error_code = response->error_code = stele_kafka_error(in.err),
+            .error_code = response->error_code = code,
             .error_message = response->error_message = stele_kafka_message(in.message)};
     }
     stele_kafka_respond(kafka, has_memory);
