@@ -47,6 +47,7 @@ struct cluster_record {
 struct cluster_batch {
     int64_t base_offset, end_offset, max_timestamp;
     uint32_t crc;
+    uint32_t compared_crc;       /* of the version of a compacted batch whose records were compared last; 0: none */
     int32_t epoch, committed_in; /* the leader's that wrote it; and of the one whose high watermark went over it */
 };
 
@@ -54,8 +55,9 @@ struct cluster_batch {
 struct cluster_keyed {
     int32_t key; /* 0: no record is known at this offset */
     bool is_tombstone;
-    bool is_superseded; /* a later record of the key was committed, though an unclean election may have lost it */
-    int64_t previous;   /* offset of the key's record before it; -1: none */
+    bool is_in_compared; /* the version of its batch with compared_crc holds it */
+    bool is_superseded;  /* a later record of the key was committed, though an unclean election may have lost it */
+    int64_t previous;    /* offset of the key's record before it; -1: none */
     int64_t timestamp, committed_us;
     int64_t removed_us; /* when a replica was first seen without this tombstone; 0: never */
 };

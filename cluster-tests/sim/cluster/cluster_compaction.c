@@ -36,29 +36,53 @@ static void fail(const struct audit *audit, const char *rule, int64_t offset, co
                    keyed == NULL ? 0 : (int)keyed->key, what);
 }
 
-/* C1. */
-static void take_records(struct audit *audit, const uint8_t *bytes, size_t count)
+/* C1. Sets is_in_compared for the records of the batch. */
+static void compare_records(struct audit *audit, const struct cluster_batch *known, const uint8_t *bytes, size_t count)
 {
+    int64_t next_offset = known->base_offset;
     struct stele_record_walker walker;
     struct stele_record record;
     enum stele_err err = stele_record_walker_init(&walker, &audit->run->mem, bytes, count, UNPACKED_MAX);
     if (err != STELE_OK)
-        fail(audit, "C1", audit->next_offset, "a batch cannot be unpacked");
+        fail(audit, "C1", next_offset, "a batch cannot be unpacked");
+    for (int64_t offset = known->base_offset; offset < known->end_offset; offset++) {
+        struct cluster_keyed *keyed = cluster_book_keyed(audit->partition, offset);
+        if (keyed != NULL)
+            keyed->is_in_compared = false;
+    }
     while ((err = stele_record_next(&walker, &record)) == STELE_OK) {
-        const struct cluster_keyed *keyed = cluster_book_keyed(audit->partition, record.offset);
-        if (record.offset < audit->next_offset)
+        struct cluster_keyed *keyed = cluster_book_keyed(audit->partition, record.offset);
+        if (record.offset < next_offset || record.offset >= known->end_offset)
             fail(audit, "C1", record.offset, "the record is out of order");
-        audit->next_offset = record.offset + 1;
-        if (record.offset < audit->from || record.offset >= audit->to || keyed == NULL)
+        next_offset = record.offset + 1;
+        if (keyed == NULL)
             continue;
         if (cluster_book_tag(&audit->run->book, &record) != audit->partition->tags[record.offset] ||
             record.timestamp != keyed->timestamp)
             fail(audit, "C1", record.offset, "the record is not the committed one");
-        audit->holds[record.offset] = true;
+        keyed->is_in_compared = true;
     }
     if (err != STELE_END)
-        fail(audit, "C1", audit->next_offset, "a batch has invalid records");
+        fail(audit, "C1", next_offset, "a batch has invalid records");
     stele_record_walker_deinit(&walker);
+}
+
+/* Most batches are as they were committed or last compared, and are not unpacked again. */
+static void take_records(struct audit *audit, struct cluster_batch *known, uint32_t crc, const uint8_t *bytes,
+                         size_t count)
+{
+    if (crc != known->crc && (crc != known->compared_crc || crc == 0)) {
+        compare_records(audit, known, bytes, count);
+        known->compared_crc = crc;
+    }
+    if (known->base_offset < audit->next_offset)
+        fail(audit, "C1", known->base_offset, "the batch is out of order");
+    audit->next_offset = known->end_offset;
+    for (int64_t offset = stele_max_i64(known->base_offset, audit->from);
+         offset < stele_min_i64(known->end_offset, audit->to); offset++) {
+        const struct cluster_keyed *keyed = cluster_book_keyed(audit->partition, offset);
+        audit->holds[offset] = keyed != NULL && (crc == known->crc || keyed->is_in_compared);
+    }
 }
 
 static void take_batch(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
@@ -81,7 +105,7 @@ static void take_batch(void *arg, const struct stele_batch_header *header, const
         audit->is_damaged = true;
         return;
     }
-    take_records(audit, bytes, count);
+    take_records(audit, &audit->partition->batches[known - audit->partition->batches], header->crc, bytes, count);
 }
 
 /* False if the files have rotted, so that nothing can be concluded from a missing record. Free `holds` in any case. */
