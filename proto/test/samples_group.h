@@ -1,4 +1,4 @@
-/* Samples of the consumer group messages. */
+/* Samples of what feature level 4 adds: the consumer group messages, and the fields of compaction. */
 #ifndef STELE_PROTO_TEST_SAMPLES_GROUP_H
 #define STELE_PROTO_TEST_SAMPLES_GROUP_H
 
@@ -53,6 +53,38 @@ static const struct stele_offset_lag_partition sample_lag_partition[] = {
 static const struct stele_offset_lag_result sample_lag_result[] = {
     {.high_watermark = 5000000011, .log_start_offset = 9, .timestamp_ms = 1700000000000}};
 
+static const struct stele_fetch_partition sample_cleaned_partition[] = {
+    {.topic_id = SAMPLE_ID, .partition = 3, .fetch_offset = 900, .cleaned_offset = 700}};
+static const struct stele_fetch_result sample_cleaned_result[] = {{.topic_id = SAMPLE_ID,
+                                                                   .partition = 3,
+                                                                   .gaps_below = 800,
+                                                                   .tombstone_horizon = 500,
+                                                                   .all_cleaned_offset = 600,
+                                                                   .gap_end_offset = 750}};
+static const struct stele_described_compaction sample_compaction[] = {{.state = "idle",
+                                                                       .reason = "tombstones_held",
+                                                                       .explanation = "held",
+                                                                       .next_clean_ms = 1700000000000,
+                                                                       .cleaned_offset = 700,
+                                                                       .first_uncleanable_offset = 850,
+                                                                       .clean_bytes = 11,
+                                                                       .dirty_bytes = 12,
+                                                                       .gaps_below = 800,
+                                                                       .tombstone_horizon = 500,
+                                                                       .all_cleaned_offset = 600,
+                                                                       .held_tombstone_offset = 610,
+                                                                       .holding_replicas = sample_numbers,
+                                                                       .holding_replica_count = 2,
+                                                                       .last_clean_ms = 1600000000000,
+                                                                       .last_duration_ms = 13,
+                                                                       .last_bytes_before = 14,
+                                                                       .last_bytes_after = 15,
+                                                                       .last_records_removed = 16,
+                                                                       .last_tombstones_removed = 17,
+                                                                       .failures = 18}};
+static const struct stele_described_log sample_cleaned_log[] = {
+    {.message = "", .topic_id = SAMPLE_ID, .directory = "d", .compactions = sample_compaction, .compaction_count = 1}};
+
 #define SAMPLE_GROUP_REQUEST(stem, api, ...)                                                                           \
     {                                                                                                                  \
 #stem "_request",                                                                                              \
@@ -75,7 +107,10 @@ static const struct stele_offset_lag_result sample_lag_result[] = {
     }
 
 #define SAMPLE_GROUP_REQUESTS                                                                                          \
-    SAMPLE_GROUP_REQUEST(find_coordinator, FIND_COORDINATOR, .group_id = "billing"),                                   \
+    {"fetch_compacted_request",                                                                                        \
+     {{STELE_API_FETCH, 1, 61, "replica"},                                                                             \
+      {.fetch = {.replica_id = 2, .partitions = sample_cleaned_partition, .partition_count = 1}}}},                    \
+        SAMPLE_GROUP_REQUEST(find_coordinator, FIND_COORDINATOR, .group_id = "billing"),                               \
         SAMPLE_GROUP_REQUEST(group_heartbeat, GROUP_HEARTBEAT, .group_id = "billing", .member_id = "member",           \
                              .member_epoch = 4, .instance_id = "instance", .rack = "rack",                             \
                              .rebalance_timeout_ms = 300000, .session_timeout_ms = 10000, .has_subscription = true,    \
@@ -95,8 +130,13 @@ static const struct stele_offset_lag_result sample_lag_result[] = {
         SAMPLE_GROUP_REQUEST(offset_lag, OFFSET_LAG, .partitions = sample_lag_partition, .partition_count = 1)
 
 #define SAMPLE_GROUP_RESPONSES                                                                                         \
-    SAMPLE_GROUP_RESPONSE(find_coordinator, FIND_COORDINATOR, .err = STELE_COORDINATOR_NOT_AVAILABLE,                  \
-                          .message = "wait", .node_id = 2, .host = "host", .port = 7835, .partition = 12),             \
+    {"fetch_compacted_response",                                                                                       \
+     {{STELE_API_FETCH, 1, 61, 0, 0, false}, {.fetch = {.results = sample_cleaned_result, .result_count = 1}}}},       \
+        {"describe_compacted_log_response",                                                                            \
+         {{STELE_API_DESCRIBE_LOG, 1, 62, 0, 0, false},                                                                \
+          {.describe_log = {.logs = sample_cleaned_log, .log_count = 1}}}},                                            \
+        SAMPLE_GROUP_RESPONSE(find_coordinator, FIND_COORDINATOR, .err = STELE_COORDINATOR_NOT_AVAILABLE,              \
+                              .message = "wait", .node_id = 2, .host = "host", .port = 7835, .partition = 12),         \
         SAMPLE_GROUP_RESPONSE(group_heartbeat, GROUP_HEARTBEAT, .err = STELE_FENCED_MEMBER_EPOCH, .message = "rejoin", \
                               .member_epoch = 5, .heartbeat_interval_ms = 3000, .next_heartbeat_ms = 100,              \
                               .has_assignment = true, .assignment = sample_assignment, .assignment_count = 2,          \
