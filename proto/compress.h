@@ -40,4 +40,8 @@ STELE_MUST_CHECK enum stele_err stele_compress(struct stele_mem *mem, enum stele
 STELE_MUST_CHECK enum stele_err stele_unpack(struct stele_mem *mem, enum stele_codec codec, const void *bytes,
                                              size_t count, size_t bytes_max, uint8_t **out_bytes, size_t *out_count);
 
+/** Whether a frame of this zstd stream declares a window above 128 MiB. stele_unpack reads such a frame, but streaming
+ * decoders, Kafka's among them, refuse it. */
+bool stele_zstd_window_is_too_large(const uint8_t *bytes, size_t count);
+
 #endif

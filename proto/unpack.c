@@ -186,6 +186,20 @@ static enum stele_err unpack_zstd(struct stele_unpacked *out, const uint8_t *byt
     return err;
 }
 
+bool stele_zstd_window_is_too_large(const uint8_t *bytes, size_t count)
+{
+    for (size_t at = 0; is_zstd_frame(bytes + at, count - at);) {
+        ZSTD_frameHeader header;
+        const size_t frame_bytes = ZSTD_findFrameCompressedSize(bytes + at, count - at);
+        if (ZSTD_isError(frame_bytes) || ZSTD_getFrameHeader(&header, bytes + at, frame_bytes) != 0)
+            return false;
+        if (header.windowSize > 1ULL << ZSTD_WINDOWLOG_LIMIT_DEFAULT)
+            return true;
+        at += frame_bytes;
+    }
+    return false;
+}
+
 static enum stele_err unpack_plain(struct stele_unpacked *out, const uint8_t *bytes, size_t count)
 {
     enum stele_err err = stele_unpacked_reserve(out, count);

@@ -157,6 +157,11 @@ static enum stele_err check_records(struct checking *c)
 static enum stele_err open_records(struct checking *c)
 {
     int64_t unpacked_bytes_max = c->config->max_unpacked_bytes;
+    if (source_codec(c) == STELE_CODEC_ZSTD &&
+        stele_zstd_window_is_too_large(c->batch + STELE_BATCH_HEADER_BYTES, c->count - STELE_BATCH_HEADER_BYTES))
+        return stele_error_set(c->error, STELE_INVALID_RECORD,
+                               "a zstd frame declares a window above 128 MiB, which Kafka consumers cannot "
+                               "decompress: use a window log of at most 27");
     enum stele_err err = stele_record_walker_init(&c->walker, c->mem, c->batch, c->count, (size_t)unpacked_bytes_max);
     if (err == STELE_INVALID_RECORD)
         return stele_error_set(c->error, err,
@@ -165,7 +170,11 @@ static enum stele_err open_records(struct checking *c)
                                c->count, (long long)unpacked_bytes_max);
     if (err != STELE_OK)
         return stele_error_set(c->error, err, "a batch of %zu bytes cannot be unpacked with %s: %s", c->count,
-                               stele_codec_name(source_codec(c)), stele_err_text(err));
+                               stele_codec_name(source_codec(c)),
+                               err == STELE_NO_MEMORY ? stele_err_text(err)
+                               : source_codec(c) == STELE_CODEC_LZ4
+                                   ? "the stream is not one valid frame of independent blocks"
+                                   : "the stream is invalid or has trailing bytes");
     /* A batch flagged as of append time is stored as one of create time where the topic is. Its records are then dated
      * by their deltas, so those are what is checked and what the largest timestamp is taken from; Kafka's leader looks
      * at the header's instead, and lets pass what contradicts it. */

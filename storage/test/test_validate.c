@@ -149,6 +149,23 @@ static void test_damaged_streams(void **state)
     }
 }
 
+static void test_zstd_windows(void **state)
+{
+    (void)state;
+    enum { DESCRIPTOR_POS = STELE_BATCH_HEADER_BYTES + 4 };
+    for (int window_log = 27; window_log <= 28; window_log++) {
+        struct stele_batch_options options = plain_options();
+        options.codec = STELE_CODEC_ZSTD;
+        struct stele_buf *batch = build(&options, 3, "k", NOW_MS);
+        /* A single segment with a content size of one byte becomes a frame with a window descriptor. */
+        assert_int_equal(batch->bytes[DESCRIPTOR_POS], 0x20);
+        batch->bytes[DESCRIPTOR_POS] = 0;
+        batch->bytes[DESCRIPTOR_POS + 1] = (uint8_t)((window_log - 10) << 3);
+        put_attributes(batch, STELE_CODEC_ZSTD);
+        expect(batch, window_log == 27 ? STELE_OK : STELE_INVALID_RECORD, window_log == 27 ? NULL : "128 MiB");
+    }
+}
+
 /* Sizes are held against the settings that name them. */
 static void test_sizes(void **state)
 {
@@ -514,6 +531,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_restamps, setup, teardown),
         cmocka_unit_test_setup_teardown(test_recompresses, setup, teardown),
         cmocka_unit_test_setup_teardown(test_damaged_streams, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_zstd_windows, setup, teardown),
         cmocka_unit_test_setup_teardown(test_worst_record, setup, teardown),
         cmocka_unit_test_setup_teardown(test_inner_offsets, setup, teardown),
         cmocka_unit_test_setup_teardown(test_foreign_bits, setup, teardown),
