@@ -81,8 +81,8 @@ static enum stele_err response_body_get(struct stele_arena *arena, const Stele__
     return STELE_UNSUPPORTED_VERSION;
 }
 
-enum stele_err stele_request_decode(struct stele_arena *arena, const uint8_t *bytes, size_t count,
-                                    struct stele_request *out)
+static enum stele_err decode_request(struct stele_arena *arena, const uint8_t *bytes, size_t count,
+                                     struct stele_request *out)
 {
     ProtobufCMessage *base;
     memset(out, 0, sizeof(*out));
@@ -100,6 +100,19 @@ enum stele_err stele_request_decode(struct stele_arena *arena, const uint8_t *by
     if (err == STELE_OK)
         err = stele_wire_check_strings(&stele__wire__request__descriptor, bytes, count);
     return err == STELE_OK ? request_body_get(arena, message, out) : err;
+}
+
+/* protobuf-c copies a submessage each time it occurs again, so without a limit the memory would be quadratic. */
+enum stele_err stele_request_decode(struct stele_arena *arena, const uint8_t *bytes, size_t count,
+                                    struct stele_request *out)
+{
+    enum { DECODED_PER_BYTE = 64, DECODED_BYTES_MIN = 64 << 10 };
+    const size_t bytes_max = arena->bytes_max;
+    const size_t budget = arena->total_bytes + DECODED_BYTES_MIN + DECODED_PER_BYTE * count;
+    arena->bytes_max = bytes_max > 0 ? stele_min_size(bytes_max, budget) : budget;
+    const enum stele_err err = decode_request(arena, bytes, count, out);
+    arena->bytes_max = bytes_max;
+    return err;
 }
 
 enum stele_err stele_response_decode(struct stele_arena *arena, const uint8_t *bytes, size_t count,

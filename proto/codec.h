@@ -28,7 +28,8 @@ struct stele_response {
 
 /** Decodes into arena memory. `out->header` is set as far as it could be read also on failure, so that an error can be
  * answered. Errors: MALFORMED, UNSUPPORTED_VERSION (api or version not in api.def), NO_MEMORY;
- * for a request also INVALID_REQUEST (a string contains a NUL byte). */
+ * for a request also INVALID_REQUEST (a string contains a NUL byte), and NO_MEMORY if it needs more than 64 KiB plus 64
+ * times its size. */
 STELE_MUST_CHECK enum stele_err stele_request_decode(struct stele_arena *arena, const uint8_t *bytes, size_t count,
                                                      struct stele_request *out);
 STELE_MUST_CHECK enum stele_err stele_response_decode(struct stele_arena *arena, const uint8_t *bytes, size_t count,

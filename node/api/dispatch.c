@@ -1,6 +1,7 @@
 #include "node/api/services.h"
 #include "node/net/authorize.h"
 #include "node/observe/observe.h"
+#include "proto/record_batch.h"
 
 static void handle(struct stele_server_call *call)
 {
@@ -15,12 +16,35 @@ static void handle(struct stele_server_call *call)
     stele_server_call_fail(call, "a request of an api that is not served");
 }
 
+/* A handler takes over a kilobyte for each partition entry, and an empty entry is two bytes on the wire. A real one has
+ * a topic id, and in a produce a batch. Kafka's entries have a fixed size, so only their batches can be missing. */
+static bool has_too_many_entries(const struct stele_server_call *call)
+{
+    enum { FREE_ENTRIES = 256 };
+    const struct stele_request *request = &call->request;
+    const enum stele_api api = request->header.api;
+    if (api == STELE_API_PRODUCE)
+        return request->body.produce.partition_count > FREE_ENTRIES + call->frame->count / STELE_BATCH_HEADER_BYTES;
+    const size_t count = api == STELE_API_FETCH            ? request->body.fetch.partition_count
+                         : api == STELE_API_LIST_OFFSETS   ? request->body.list_offsets.partition_count
+                         : api == STELE_API_DELETE_RECORDS ? request->body.delete_records.partition_count
+                         : api == STELE_API_DESCRIBE_LOG   ? request->body.describe_log.partition_count
+                                                           : 0;
+    return call->parent == NULL && count > FREE_ENTRIES + call->frame->count / sizeof(struct stele_uuid);
+}
+
 static void route_call(struct stele_server_call *call, const struct stele_route *route)
 {
     if (!stele_authorize(NULL, route->operation, NULL)) {
         stele_server_call_fail(call, "it is not allowed");
         return;
     }
+    if (has_too_many_entries(call)) {
+        STELE_METRIC_ADD(call->shard->env->metrics, connections_refused, 1);
+        stele_server_call_fail(call, "a request has more partition entries than its frame has topic ids or batches");
+        return;
+    }
+    stele_server_call_charge(call, 0);
     const struct stele_node_context *node = call->shard->node;
     bool is_ready = node->is_ready;
     if ((route->flags & STELE_ROUTE_PEER_ONLY) != 0 && !call->session->listener->is_peer)
@@ -46,7 +70,7 @@ static void dispatch(struct stele_server_call *call)
         STELE_METRIC_ADD(call->shard->env->metrics, connections_refused, 1);
         stele_server_call_fail(call, err == STELE_UNSUPPORTED_VERSION
                                          ? "a request of an api or version that is not served"
-                                     : err == STELE_NO_MEMORY ? "memory ran out"
+                                     : err == STELE_NO_MEMORY ? "a request needs more memory than there is for one"
                                                               : "a message that does not decode");
         return;
     }

@@ -356,6 +356,7 @@ void stele_handle_fetch(struct stele_server_call *call)
         stele_server_call_fail(call, "memory ran out");
         return;
     }
+    stele_server_call_charge(call, all->count * sizeof(struct stele_fetch_hold));
     all->deadline_ms = stele_env_mono_ms(call->shard->env) + stele_max_i64(request->max_wait_ms, 0);
     call->hurry = hurry;
     if (all->count == 0)

@@ -35,6 +35,10 @@ static void release(struct stele_server_call *call)
 static void answer(struct describe *all)
 {
     struct stele_server_call *call = all->call;
+    if (stele_server_call_is_too_large(call)) {
+        stele_server_call_fail(call, "a request needs more memory than there is for one");
+        return;
+    }
     call->response.body.describe_log = (struct stele_describe_log_response){.logs = all->logs, .log_count = all->count};
     stele_server_call_done(call);
 }
@@ -61,6 +65,7 @@ static void slot_done(struct stele_op *op)
     log->topic_id = op->topic_id;
     log->partition = op->number;
     slot->is_busy = false;
+    stele_server_call_charge(all->call, all->arenas[slot->index].total_bytes);
     all->done++;
     pump(all);
 }
@@ -105,7 +110,7 @@ static void pump(struct describe *all)
     if (all->is_pumping)
         return;
     all->is_pumping = true;
-    if (all->call->session->conn == NULL) /* nobody waits for the rest */
+    if (all->call->session->conn == NULL || stele_server_call_is_too_large(all->call)) /* the rest is not sent */
         all->count = all->next;
     while (all->next < all->count && (slot = idle_slot(all)) != NULL)
         start(all, slot);

@@ -75,11 +75,27 @@ static bool fill(struct metadata *metadata)
     return fill_nodes(metadata, response) && fill_topics(metadata, response);
 }
 
+/* Each repetition of a name costs three bytes in the request, and all the topic's partitions in the response. */
+static bool repeats_topics(const struct stele_server_call *call)
+{
+    enum { FREE_PARTITIONS = 4096, TIMES_MAX = 4 };
+    const struct stele_metadata_response *response = &call->response.body.metadata;
+    const struct stele_metadata_view *view = ((const struct metadata *)call->state)->view;
+    size_t described = 0, existing = 0;
+    for (size_t i = 0; i < response->topic_count; i++)
+        described += response->topics[i].partition_count;
+    for (size_t i = 0; described > FREE_PARTITIONS && i < view->topic_count; i++)
+        existing += view->topics[i]->topic.partition_count;
+    return described > FREE_PARTITIONS + TIMES_MAX * existing;
+}
+
 static void respond(struct stele_task *task)
 {
     struct metadata *metadata = STELE_CONTAINER_OF(task, struct metadata, task);
     if (metadata->has_no_memory || !fill(metadata))
         stele_server_call_fail(metadata->call, "memory ran out");
+    else if (repeats_topics(metadata->call))
+        stele_server_call_fail(metadata->call, "a metadata request names the same topics many times");
     else
         stele_server_call_done(metadata->call);
 }

@@ -106,6 +106,7 @@ void stele_handle_produce(struct stele_server_call *call)
         return;
     }
     all->count = request->partition_count;
+    stele_server_call_charge(call, 0);
     call->state = all;
     call->release = release;
     all->pending = all->count + 1; /* one for this function: an operation may end at once */

@@ -30,6 +30,8 @@ struct stele_server_call {
     size_t records_bytes;
     uint8_t **batches; /* of a produce whose batches are not in `records`: one per partition */
     struct stele_arena arena;
+    size_t charged_bytes; /* of the arena, that the session knows of */
+    size_t held_bytes;    /* what it adds to the session's call_bytes, with its subcalls */
     struct stele_request request;
     struct stele_response response;
 
@@ -58,9 +60,20 @@ struct stele_server_call {
     void *state; /* the handler's, in the arena */
 };
 
+/** A request whose parts hold more than this beside its frame is given up. */
+enum { STELE_CALL_HELD_BYTES_MAX = 256 << 20 };
+
 /** The response is filled (or has_no_answer is set); it is sent when its turn comes. The call may be gone after this.
  */
 void stele_server_call_done(struct stele_server_call *call);
+/** Counts the call's arena as it is now, and `more` bytes that it holds elsewhere, as memory of its connection, which
+ * reads no further request while it holds too much. For a handler that takes much memory and may then wait. */
+void stele_server_call_charge(struct stele_server_call *call, size_t more);
+/** Whether the call has been charged more than STELE_CALL_HELD_BYTES_MAX. */
+static inline bool stele_server_call_is_too_large(const struct stele_server_call *call)
+{
+    return call->held_bytes > call->frame->capacity + STELE_CALL_HELD_BYTES_MAX;
+}
 /** The request cannot be answered: the connection is closed when its turn comes. `why` is a constant. */
 void stele_server_call_fail(struct stele_server_call *call, const char *why);
 

@@ -15,7 +15,7 @@
 
 enum {
     CALLS_MAX = 64,                  /* without an answer, of one connection */
-    CALL_BYTES_MAX = 32 << 20,       /* of their frames; a larger one is taken alone */
+    CALL_BYTES_MAX = 32 << 20,       /* of their frames and memory; a larger one is taken alone */
     QUEUED_BYTES_MAX = 8 << 20,      /* that the peer has not taken, before no more is read */
     MEMORY_RETRY_MS = 10,            /* until memory is looked at again */
     MEMORY_PERCENT_MAX = 80,         /* of memory.limit, before reading stops */
@@ -36,6 +36,7 @@ void stele_session_unref(struct stele_session *session)
     stele_replica_session_end(session->replica);
     if (session->protocol_state != NULL)
         session->free_protocol_state(session);
+    stele_mem_free(shard->env->mem, session->sent_fetches);
     stele_list_remove(&session->link);
     shard->session_count--;
     stele_mem_free(shard->env->mem, session);
@@ -48,7 +49,7 @@ static void call_free(struct stele_server_call *call)
     struct stele_mem *mem = call->shard->env->mem;
     stele_list_remove(&call->link);
     session->call_count--;
-    session->call_bytes -= call->frame->capacity;
+    session->call_bytes -= call->held_bytes;
     if (call->release != NULL)
         call->release(call);
     stele_subcalls_free(call);
@@ -232,6 +233,20 @@ static void send_answers(struct stele_session *session)
     stele_session_unref(session);
 }
 
+void stele_server_call_charge(struct stele_server_call *call, size_t more)
+{
+    struct stele_session *session = call->session;
+    struct stele_server_call *root = call;
+    while (root->parent != NULL)
+        root = root->parent;
+    const size_t bytes = call->arena.total_bytes - call->charged_bytes + more;
+    call->charged_bytes = call->arena.total_bytes;
+    root->held_bytes += bytes;
+    session->call_bytes += bytes;
+    if (session->call_bytes >= CALL_BYTES_MAX)
+        session->paused |= STELE_PAUSE_CALLS;
+}
+
 void stele_server_call_done(struct stele_server_call *call)
 {
     struct stele_session *session = call->session;
@@ -239,6 +254,7 @@ void stele_server_call_done(struct stele_server_call *call)
     call->is_done = true;
     call->done_us = stele_env_mono_us(call->shard->env);
     call->hurry = NULL;
+    stele_server_call_charge(call, call->encoded != NULL ? call->encoded->capacity : 0);
     if (call->parent != NULL)
         stele_subcall_ended(call);
     else if (session->conn == NULL)
@@ -335,7 +351,8 @@ static struct stele_server_call *call_new(struct stele_session *session)
     stele_list_init(&call->subcalls.list);
     stele_list_push(&session->calls, &call->link);
     session->call_count++;
-    session->call_bytes += frame->capacity;
+    call->held_bytes = frame->capacity;
+    session->call_bytes += call->held_bytes;
     session->refs++;
     session->frame = NULL;
     session->got = 0;

@@ -85,6 +85,8 @@ void stele_subcall_ended(struct stele_server_call *subcall)
     parent->session->service->responded(subcall);
     if (subcall->close_why != NULL)
         parent->subcalls.failure = subcall->close_why;
+    else if (stele_server_call_is_too_large(parent))
+        parent->subcalls.failure = "a request needs more memory than there is for one";
     parent->subcalls.running--;
     pump(parent);
 }
