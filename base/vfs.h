@@ -46,6 +46,9 @@ struct stele_vfs_ops {
     void (*close)(struct stele_file *file);
     /* Reads up to `bytes`; fewer at the end of the file or when the call was cut short; 0 only at the end. */
     enum stele_err (*pread)(struct stele_file *file, void *out_bytes, size_t bytes, int64_t pos, size_t *out_count);
+    /* As pread, but leaves no page in the page cache that was not there before. May be NULL. */
+    enum stele_err (*pread_once)(struct stele_file *file, void *out_bytes, size_t bytes, int64_t pos,
+                                 size_t *out_count);
     /* Writes up to the sum of `iov`; may write fewer (> 0) and return OK. */
     enum stele_err (*pwritev)(struct stele_file *file, const struct iovec *iov, int iov_count, int64_t pos,
                               size_t *out_count);

@@ -185,6 +185,40 @@ static enum stele_err posix_pread(struct stele_file *file, void *out_bytes, size
     return STELE_OK;
 }
 
+/* Fills one byte for each page, as mincore(2) does. False: it cannot be told. */
+static bool find_cached_pages(int fd, int64_t pos, size_t bytes, unsigned char *out_pages)
+{
+    void *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, pos);
+    if (map == MAP_FAILED)
+        return false;
+    const bool is_known = mincore(map, bytes, out_pages) == 0;
+    (void)munmap(map, bytes);
+    return is_known;
+}
+
+/* WILLNEED loads exactly the range, so the read starts no read-ahead, whose pages would later pass for cached ones. */
+static enum stele_err posix_pread_once(struct stele_file *file, void *out_bytes, size_t bytes, int64_t pos,
+                                       size_t *out_count)
+{
+    enum { PAGES_MAX = 32 }; /* the kernel's default limit for one WILLNEED */
+    unsigned char cached[PAGES_MAX];
+    const int fd = fd_of(file);
+    const int64_t page = sysconf(_SC_PAGESIZE), first = pos - pos % page;
+    const int64_t end = stele_min_i64(pos + (int64_t)bytes, first + PAGES_MAX * page);
+    const int64_t pages = (end - first + page - 1) / page;
+    if (!find_cached_pages(fd, first, (size_t)(end - first), cached))
+        return posix_pread(file, out_bytes, bytes, pos, out_count);
+    (void)posix_fadvise(fd, first, end - first, POSIX_FADV_WILLNEED);
+    const enum stele_err err = posix_pread(file, out_bytes, (size_t)(end - pos), pos, out_count);
+    for (int64_t from = 0, to = 0; from < pages; from = ++to) {
+        while (to < pages && (cached[to] & 1) == 0)
+            to++;
+        if (to > from)
+            (void)posix_fadvise(fd, first + from * page, (to - from) * page, POSIX_FADV_DONTNEED);
+    }
+    return err;
+}
+
 static enum stele_err posix_pwritev(struct stele_file *file, const struct iovec *iov, int iov_count, int64_t pos,
                                     size_t *out_count)
 {
@@ -504,6 +538,7 @@ static const struct stele_vfs_ops posix_ops = {
     .open = posix_open,
     .close = posix_close,
     .pread = posix_pread,
+    .pread_once = posix_pread_once,
     .pwritev = posix_pwritev,
     .sync = posix_sync,
     .sync_range = posix_sync_range,

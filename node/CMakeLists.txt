@@ -87,6 +87,7 @@ stele_module(node
         kafka/kafka_offsets.c
         kafka/kafka_partitions.c
         kafka/kafka_produce.c
+        kafka/kafka_refetch.c
         kafka/kafka_topics.c
         metadata/metadata_image.c
         metadata/metadata_image_cluster.c
@@ -132,6 +133,7 @@ stele_module(node
         partition/partitions.c
         partition/replica_fetcher.c
         partition/replica_session.c
+        partition/scrubber.c
         quorum/clock_monitor.c
         quorum/formation.c
         quorum/formation_file.c
@@ -195,6 +197,7 @@ stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)
 stele_test(test/test_node_request_memory.c DEPS stele_node_world)
+stele_test(test/test_node_scrub.c DEPS stele_node_world)
 stele_test(test/test_node_session.c DEPS stele_node_world)
 stele_test(test/test_node_settings.c DEPS stele_node_world)
 stele_test(test/test_node_status.c DEPS stele_node_world)

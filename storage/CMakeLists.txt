@@ -37,6 +37,7 @@ stele_module(storage
         log/log_extent.c
         log/log_flush.c
         log/log_read.c
+        log/log_scrub.c
         log/log_time.c
         log/log_trim.c
         log/producer_state.c

@@ -25,6 +25,16 @@ static void take_cleaner_limits(struct stele_cleaner_limits *limits, const struc
     limits->backoff_ms = stele_max_i64(bounded_ms(settings, "log.cleaner.backoff.ms"), CLEANER_BACKOFF_MS_MIN);
 }
 
+static void take_scrub_limits(struct stele_node_context *node)
+{
+    struct stele_scrub_limits *limits = &node->limits.scrub;
+    const int64_t bytes_per_s = stele_settings_int(node->settings, "log.scrub.io.max.bytes.per.second");
+    if (atomic_exchange(&limits->bytes_per_s, bytes_per_s) != bytes_per_s)
+        node->scrub_due_us = 0; /* a wait at the old rate is void */
+    limits->interval_ms = stele_settings_int(node->settings, "log.scrub.interval.ms");
+    limits->initial_delay_ms = stele_settings_int(node->settings, "log.scrub.initial.delay.ms");
+}
+
 void stele_node_take_limits(struct stele_node_context *node)
 {
     node->limits.move_bytes_per_s =
@@ -32,6 +42,7 @@ void stele_node_take_limits(struct stele_node_context *node)
     node->limits.slow_us = bounded_ms(node->settings, "slow.request.ms") * 1000;
     node->limits.auto_creates_topics = stele_settings_bool(node->settings, "auto.create.topics.enable");
     take_cleaner_limits(&node->limits.cleaner, node->settings);
+    take_scrub_limits(node);
     stele_throttle_take_rates(node);
 }
 

@@ -34,6 +34,12 @@ struct stele_cleaner_limits {
     _Atomic int64_t bytes_per_s, backoff_ms;
 };
 
+/** The log.scrub.* settings of the node. */
+struct stele_scrub_limits {
+    _Atomic int64_t bytes_per_s; /* 0: off */
+    _Atomic int64_t interval_ms, initial_delay_ms;
+};
+
 /** Read from the settings once; constant afterwards, but for what is atomic. */
 struct stele_node_limits {
     uint32_t frame_bytes_max;
@@ -51,6 +57,7 @@ struct stele_node_limits {
     int metrics_groups_max;
     _Atomic int64_t move_bytes_per_s; /* replica.alter.log.dirs.io.max.bytes.per.second */
     struct stele_cleaner_limits cleaner;
+    struct stele_scrub_limits scrub;
 };
 
 /** What shards tell each other of a log directory. */
@@ -130,6 +137,7 @@ struct stele_node_context {
 
     _Atomic int64_t move_due_us;  /* monotonic, when moves may copy the next bytes */
     _Atomic int64_t clean_due_us; /* monotonic, when the cleaner may read or write the next bytes */
+    _Atomic int64_t scrub_due_us; /* monotonic, when the scrubbers may read the next bytes */
     _Atomic int32_t clean_passes; /* that run, on all shards */
 
     bool is_freeing;              /* nothing is sent any more */

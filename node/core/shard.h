@@ -21,6 +21,7 @@ struct stele_metadata_view;
 struct stele_node_context;
 struct stele_partition;
 struct stele_repairs;
+struct stele_scrubber;
 struct stele_slowlog;
 
 /** Names a partition for ever. */
@@ -111,6 +112,7 @@ struct stele_shard {
     struct stele_list replica_sessions; /* of its connections (node/partition/replica_session.h) */
 
     struct stele_clean_queue clean_queue;
+    struct stele_scrubber *scrubber; /* NULL until its first pass */
 
     _Atomic bool is_changed; /* an offset that the checkpoints hold moved since the last round; other shards ask */
     struct stele_timer retain_timer, expire_timer;

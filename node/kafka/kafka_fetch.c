@@ -1,5 +1,6 @@
 /* Fetch. Whatever replica id it names, it is a consumer's: nodes replicate in the native protocol. */
 #include "node/kafka/kafka_fetch_session.h"
+#include "node/kafka/kafka_refetch.h"
 #include "node/metadata/metadata_view.h"
 
 #include <string.h>
@@ -86,6 +87,8 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_server_ca
         if (!fill_partition(kafka, &results[i], out))
             return false;
         out->records.piece = results[i].records_bytes > 0 ? piece++ : NULL;
+        if (out->records.piece != NULL)
+            stele_kafka_refetch_note(native->session, &native->request.body.fetch.partitions[i]);
         if (!stele_kafka_fetch_note(kafka, plan, target, out))
             continue;
         if (previous == NULL || !is_same_topic(previous, target))
@@ -131,6 +134,8 @@ static bool add_native(struct kafka_call *kafka, const struct kafka_fetch_plan *
         out->max_bytes = target->partition.partition_max_bytes;
         out->current_leader_epoch = target->partition.current_leader_epoch;
         out->last_fetched_epoch = target->partition.last_fetched_epoch;
+        if (stele_kafka_is_refetch(native->session, out))
+            out->doubted_offset = out->fetch_offset;
     }
     native->request.body.fetch = (struct stele_fetch_request){
         STELE_FETCH_OF_CONSUMER,

@@ -6,6 +6,7 @@
 #include "node/core/route.h"
 #include "node/net/session.h"
 #include "node/partition/partitions.h"
+#include "node/partition/scrubber.h"
 
 #include <string.h>
 
@@ -176,6 +177,14 @@ static void take_slow(struct stele_observation *observation, const struct stele_
     observation->slow_count += stele_slowlog_read(shard->slowlog, grown + observation->slow_count);
 }
 
+static void take_scrubber(struct stele_views *views, const struct stele_shard *shard)
+{
+    const struct stele_scrub_status status = stele_scrubber_status(shard);
+    views->scrub_passes =
+        shard->index == STELE_SHARD_DATA ? status.passes : stele_min_i64(views->scrub_passes, status.passes);
+    views->scrub_age = stele_max_i64(views->scrub_age, stele_env_mono_us(shard->env) - status.completed_us);
+}
+
 static void take_data(struct stele_observation *observation, struct stele_shard *shard)
 {
     struct stele_views *views = &observation->views;
@@ -185,6 +194,7 @@ static void take_data(struct stele_observation *observation, struct stele_shard 
         views->requests_open += STELE_CONTAINER_OF(at, struct stele_session, link)->call_count;
     stele_partitions_visit(shard, take_partition, observation);
     stele_observe__groups(observation, shard);
+    take_scrubber(views, shard);
     if (observation->with_slow)
         take_slow(observation, shard);
 }

@@ -322,6 +322,7 @@ enum stele_err stele_partition_open(struct stele_node_context *node, const struc
     stele_list_init(&partition->opening_link);
     stele_list_init(&partition->name_link);
     stele_list_init(&partition->repair_link);
+    stele_list_init(&partition->scrub_link);
     stele_partition__init_timers(partition);
     stele_partition__init_cleaning(partition);
     stele_list_push(&node->partitions, &partition->all);
@@ -444,6 +445,7 @@ static void remove_arrived(struct stele_task *task)
     }
     stele_partition__name_never(partition);
     partition->state = STELE_PARTITION_REMOVED;
+    stele_list_remove(&partition->scrub_link);
     stele_clean_queue_leave(partition);
     stele_repair_forget(partition);
     stele_replica__end(partition);

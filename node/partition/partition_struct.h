@@ -119,6 +119,11 @@ struct stele_partition {
     bool is_doubting;
     int64_t doubt_ms; /* not before */
 
+    /* its part in the shard's scrubber pass (node/partition/scrubber.h) */
+    struct stele_list scrub_link;
+    int64_t scrub_offset, scrub_end; /* what is left to verify */
+    int64_t scrub_head_end;          /* the pass began at this offset and verifies what precedes it last; 0: no */
+
     struct stele_task remove_task;
     enum stele_err remove_err; /* for what waits to be acknowledged */
     void (*removed)(struct stele_partition *partition, void *arg);

@@ -6,6 +6,7 @@
 #include "node/partition/partition_repair.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
+#include "node/partition/scrubber.h"
 #include "replication/guard.h"
 
 #include <stdio.h>
@@ -30,6 +31,12 @@ static void expire_fired(struct stele_timer *timer)
     stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + shard->node->limits.expire_ms);
 }
 
+static void file_check_fired(struct stele_timer *timer)
+{
+    stele_integrity_check_files(timer);
+    stele_scrubber_tick(STELE_CONTAINER_OF(timer, struct stele_shard, file_check_timer));
+}
+
 void stele_partitions_init(struct stele_shard *shard)
 {
     stele_list_init(&shard->opening);
@@ -43,13 +50,14 @@ void stele_partitions_init(struct stele_shard *shard)
     stele_clean_queue_init(shard);
     stele_timer_init(&shard->retain_timer, retain_fired);
     stele_timer_init(&shard->expire_timer, expire_fired);
-    stele_timer_init(&shard->file_check_timer, stele_integrity_check_files);
+    stele_timer_init(&shard->file_check_timer, file_check_fired);
 }
 
 void stele_partitions_free(struct stele_node_context *node)
 {
     for (int i = 0; i < node->shard_count; i++) {
         stele_repairs_free(&node->shards[i]);
+        stele_scrubber_free(&node->shards[i]);
         stele_replica_sessions_free(&node->shards[i]);
         stele_partition_forget_all(&node->shards[i]);
         stele_fetch_holds_free(&node->shards[i]);
@@ -84,6 +92,7 @@ void stele_partitions_stop(struct stele_shard *shard)
     struct stele_partition *partition, *next;
     stele_repairs_stop(shard);
     stele_clean_queue_stop(shard);
+    stele_scrubber_stop(shard);
     stele_replica_fetchers_stop(shard);
     stele_timer_cancel(shard->wheel, &shard->retain_timer);
     stele_timer_cancel(shard->wheel, &shard->expire_timer);

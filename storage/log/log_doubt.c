@@ -126,7 +126,7 @@ static enum stele_err measure(struct stele_log *log, int at, const struct stele_
 
 /* What recovery will find in any case when the log is opened anew; until then, or where that is not to be, readers of
  * the range are told, and later starts. */
-static enum stele_err note_damage(struct stele_log *log, int at, const struct stele_log_doubt *doubt)
+enum stele_err stele_log__note_damage(struct stele_log *log, int at, const struct stele_log_doubt *doubt)
 {
     struct stele_segment *seg = log->segments[at];
     struct stele_damaged_range range = {.first_offset = doubt->offset, .last_offset = doubt->offset};
@@ -158,5 +158,5 @@ enum stele_err stele_log_doubt_end(struct stele_log *log, struct stele_log_doubt
     if (log->segments[at]->base_offset != doubt->segment_base || doubt->offset < log->log_start_offset ||
         stele_log__is_damaged(log, doubt->offset))
         return STELE_OK; /* deleted meanwhile, or known */
-    return note_damage(log, at, doubt);
+    return stele_log__note_damage(log, at, doubt);
 }

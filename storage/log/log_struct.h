@@ -9,6 +9,13 @@ struct stele_unlink_due {
     int64_t due_ms; /* monotonic */
 };
 
+/** Where the last scrub step ended, so that the next one needs no lookup. */
+struct stele_scrub_mark {
+    int64_t offset, segment_base, cut_count;
+    int64_t pos; /* 0: there is no mark */
+    int32_t epoch;
+};
+
 struct stele_log {
     struct stele_env *env;
     char *dir, *name;
@@ -49,6 +56,7 @@ struct stele_log {
     struct stele_damaged_range *damaged;
     int damaged_count, damaged_capacity;
     int64_t suspect_offset; /* the lowest one at which a read met damage that is not known; -1 none */
+    struct stele_scrub_mark scrub_mark;
 
     struct stele_batch_header *headers; /* scratch of an append: the batches' headers */
     struct stele_control *controls;     /* and what those of control say */
@@ -93,6 +101,9 @@ STELE_MUST_CHECK enum stele_err stele_log__drop_segments(struct stele_log *log, 
 /** Damage met while reading is an answer that names the place, not a reason to take the log offline: DAMAGED_RANGE. */
 enum stele_err stele_log__report_damage(struct stele_log *log, const struct stele_segment *seg, int64_t offset,
                                         int64_t pos);
+/** Records the corrupt batch that a job found in segment `at`. Errors: DAMAGED_RANGE (it is recorded), IO, NO_MEMORY.
+ */
+enum stele_err stele_log__note_damage(struct stele_log *log, int at, const struct stele_log_doubt *doubt);
 /** In a range that is known. */
 bool stele_log__is_damaged(const struct stele_log *log, int64_t offset);
 /** The batch of segment `at` that holds the offset, or the next one, also behind damage. Errors: END (none), CORRUPT

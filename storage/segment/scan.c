@@ -23,6 +23,8 @@ enum stele_err stele_scan_start(struct stele_scan *scan, struct stele_file *file
 {
     STELE_ASSERT(pos >= 0);
     size_t want = (size_t)stele_min_i64(stele_max_i64(end - pos, STELE_BATCH_HEADER_BYTES), STELE_SCAN_BUFFER_BYTES);
+    if (scan->background_bytes > 0)
+        want = stele_min_size(want, scan->background_bytes);
     if (want > scan->capacity) {
         uint8_t *buffer = stele_mem_raw(scan->mem, STELE_MEM_LOG, want);
         if (buffer == NULL)
@@ -57,8 +59,9 @@ static enum stele_err fill(struct stele_scan *scan, int64_t pos, size_t need)
     size_t full = (size_t)stele_min_i64((int64_t)scan->capacity, scan->end - pos);
     while (scan->count < full) {
         size_t count = 0;
-        enum stele_err err = scan->file->vfs->ops->pread(scan->file, scan->buffer + scan->count, full - scan->count,
-                                                         scan->at + (int64_t)scan->count, &count);
+        const struct stele_vfs_ops *ops = scan->file->vfs->ops;
+        enum stele_err err = (scan->background_bytes > 0 && ops->pread_once != NULL ? ops->pread_once : ops->pread)(
+            scan->file, scan->buffer + scan->count, full - scan->count, scan->at + (int64_t)scan->count, &count);
         if (err != STELE_OK)
             return err;
         if (count == 0)

@@ -16,6 +16,8 @@ struct stele_scan {
     size_t capacity, count;
     int64_t at;
     int64_t bad_bytes; /* after CORRUPT: size of the bad batch when its header makes sense, else 0 */
+    /* Set before start, for a scan in the background: the size of the buffer. It then spares the page cache. */
+    size_t background_bytes;
 };
 
 struct stele_scanned {

@@ -1,0 +1,284 @@
+#include "node/partition/scrubber.h"
+
+#include "node/partition/partition_repair.h"
+#include "storage/log/log_scrub.h"
+
+enum {
+    STEPS_PER_S = 8,
+    STEP_BYTES_MIN = 16 << 10, /* also the least that a step is charged, which bounds the steps per second */
+    STEP_BYTES_MAX = 1 << 20,
+    BUSY_TICKS_MAX = 60, /* for so long a pass waits for its last replicas, if they cannot be read */
+};
+
+struct stele_scrubber {
+    struct stele_shard *shard;
+    struct stele_list pending; /* partitions, by scrub_link; the first is being verified */
+    bool is_in_pass;
+    int busy_ticks; /* in a row, at which no step could begin */
+    struct stele_scrub_status status;
+
+    struct stele_timer timer; /* armed while it waits for the rate */
+    int64_t bytes_per_s;      /* by which the wait was computed */
+
+    struct stele_partition *partition; /* of the job; NULL: none runs */
+    struct stele_job job;
+    struct stele_log_scrub step;
+    int64_t step_began_us;
+};
+
+static struct stele_partition *partition_at(struct stele_list *link)
+{
+    return STELE_CONTAINER_OF(link, struct stele_partition, scrub_link);
+}
+
+static void move_to_back(struct stele_scrubber *scrubber, struct stele_partition *partition)
+{
+    stele_list_remove(&partition->scrub_link);
+    stele_list_push(&scrubber->pending, &partition->scrub_link);
+}
+
+static void clear_pending(struct stele_scrubber *scrubber)
+{
+    while (!stele_list_is_empty(&scrubber->pending))
+        stele_list_remove(scrubber->pending.next);
+}
+
+/* Passes. */
+
+/* Every stored byte is about equally likely to be the first. */
+static void begin_at_random(struct stele_scrubber *scrubber, int64_t total_bytes)
+{
+    struct stele_env *env = scrubber->shard->env;
+    struct stele_partition *first = partition_at(scrubber->pending.next);
+    for (int64_t skipped = (int64_t)(env->ops->random(env) % (uint64_t)total_bytes);
+         skipped >= stele_log_bytes(first->log); first = partition_at(scrubber->pending.next)) {
+        skipped -= stele_log_bytes(first->log);
+        move_to_back(scrubber, first);
+    }
+    first->scrub_offset += (int64_t)(env->ops->random(env) % (uint64_t)(first->scrub_end - first->scrub_offset));
+    first->scrub_head_end = first->scrub_offset;
+}
+
+static void begin_pass(struct stele_scrubber *scrubber)
+{
+    struct stele_partition *const all = scrubber->shard->partitions;
+    int64_t total_bytes = 0;
+    for (struct stele_partition *partition = all; partition != NULL; partition = partition->hh.next) {
+        if (partition->state != STELE_PARTITION_OPEN)
+            continue;
+        partition->scrub_offset = stele_log_start_offset(partition->log);
+        partition->scrub_end = stele_log_high_watermark(partition->log);
+        partition->scrub_head_end = 0;
+        if (partition->scrub_offset < partition->scrub_end) {
+            stele_list_push(&scrubber->pending, &partition->scrub_link);
+            total_bytes += stele_log_bytes(partition->log);
+        }
+    }
+    if (scrubber->status.passes == 0 && total_bytes > 0)
+        begin_at_random(scrubber, total_bytes);
+    /* One that is being opened has no offsets yet. */
+    for (struct stele_partition *partition = all; partition != NULL; partition = partition->hh.next) {
+        if (partition->state != STELE_PARTITION_OPENING)
+            continue;
+        partition->scrub_offset = partition->scrub_head_end = 0;
+        partition->scrub_end = INT64_MAX;
+        stele_list_push(&scrubber->pending, &partition->scrub_link);
+    }
+    scrubber->is_in_pass = true;
+    scrubber->busy_ticks = 0;
+}
+
+static void end_pass(struct stele_scrubber *scrubber)
+{
+    clear_pending(scrubber);
+    scrubber->is_in_pass = false;
+    scrubber->status.passes++;
+    scrubber->status.completed_us = stele_env_mono_us(scrubber->shard->env);
+}
+
+/* Steps. */
+
+/* Takes the step's time from the node's rate, and waits for its end. */
+static void wait_for_rate(struct stele_scrubber *scrubber)
+{
+    struct stele_shard *shard = scrubber->shard;
+    struct stele_node_context *node = shard->node;
+    scrubber->bytes_per_s = node->limits.scrub.bytes_per_s;
+    if (scrubber->bytes_per_s == 0 || shard->is_stopping)
+        return;
+    const int64_t cost_us = stele_max_i64(scrubber->step.bytes, STEP_BYTES_MIN) * 1000000 / scrubber->bytes_per_s;
+    int64_t before_us = node->scrub_due_us, due_us;
+    do
+        due_us = stele_max_i64(before_us, scrubber->step_began_us) + cost_us;
+    while (!atomic_compare_exchange_weak(&node->scrub_due_us, &before_us, due_us));
+    stele_shard_arm(shard, &scrubber->timer,
+                    stele_max_i64((due_us + 999) / 1000, stele_env_mono_ms(shard->env) + (cost_us == 0)));
+}
+
+static bool has_other_in_sync(const struct stele_partition *partition)
+{
+    const struct stele_node_set *isr = &partition->replica.state.isr;
+    return isr->count > (stele_node_set_has(isr, partition->shard->node->node_id) ? 1 : 0);
+}
+
+static void take_result(struct stele_scrubber *scrubber, struct stele_partition *partition, enum stele_err err)
+{
+    partition->scrub_offset = scrubber->step.offset;
+    if (err == STELE_DAMAGED_RANGE || err == STELE_IO)
+        STELE_METRIC_ADD(scrubber->shard->env->metrics, scrub_errors, 1);
+    if (stele_log_is_failed(partition->log))
+        stele_partition_fail(partition);
+    else if (err == STELE_DAMAGED_RANGE)
+        stele_repair_look(partition);
+    else if (err == STELE_IO && has_other_in_sync(partition)) /* the last copy goes on serving what it can */
+        stele_partition_unreadable(partition);
+}
+
+static void step_work(struct stele_job *job)
+{
+    stele_log_scrub_work(&STELE_CONTAINER_OF(job, struct stele_scrubber, job)->step);
+}
+
+/* Nothing may be recorded in a log that is held for a move or is being truncated. */
+static bool is_ready(const struct stele_partition *partition)
+{
+    return partition->state == STELE_PARTITION_OPEN && !partition->is_held && partition->truncating == NULL;
+}
+
+static void step_done(struct stele_job *job)
+{
+    struct stele_scrubber *scrubber = STELE_CONTAINER_OF(job, struct stele_scrubber, job);
+    struct stele_partition *partition = scrubber->partition;
+    scrubber->partition = NULL;
+    STELE_METRIC_ADD(scrubber->shard->env->metrics, scrub_bytes, scrubber->step.bytes);
+    if (is_ready(partition))
+        take_result(scrubber, partition, stele_log_scrub_end(partition->log, &scrubber->step));
+    else
+        stele_slice_release(&scrubber->step.doubt.slice);
+    wait_for_rate(scrubber);
+    stele_partition__job_done(partition);
+}
+
+static void begin_step(struct stele_scrubber *scrubber, struct stele_partition *partition)
+{
+    struct stele_env *env = scrubber->shard->env;
+    const int64_t bytes = scrubber->shard->node->limits.scrub.bytes_per_s / STEPS_PER_S;
+    partition->scrub_end = stele_min_i64(partition->scrub_end, stele_log_high_watermark(partition->log));
+    scrubber->busy_ticks = 0;
+    scrubber->step_began_us = stele_env_mono_us(env);
+    scrubber->step =
+        (struct stele_log_scrub){.offset = partition->scrub_offset,
+                                 .end_offset = partition->scrub_end,
+                                 .max_bytes = stele_min_i64(stele_max_i64(bytes, STEP_BYTES_MIN), STEP_BYTES_MAX)};
+    const enum stele_err err = stele_log_scrub_begin(partition->log, &scrubber->step);
+    if (err != STELE_OK) {
+        take_result(scrubber, partition, err);
+        wait_for_rate(scrubber);
+        return;
+    }
+    scrubber->partition = partition;
+    partition->job_count++;
+    scrubber->job = (struct stele_job){.work = step_work, .done = step_done};
+    env->ops->job(env, &scrubber->job);
+}
+
+/* The first partition that has something left and can be read now. Drops those that are finished or offline. */
+static struct stele_partition *choose(struct stele_scrubber *scrubber)
+{
+    for (struct stele_list *at = scrubber->pending.next; at != &scrubber->pending;) {
+        struct stele_partition *partition = partition_at(at);
+        at = at->next;
+        if (partition->scrub_offset >= partition->scrub_end && partition->scrub_head_end > 0) {
+            partition->scrub_offset = 0;
+            partition->scrub_end = partition->scrub_head_end;
+            partition->scrub_head_end = 0;
+            move_to_back(scrubber, partition);
+            at = scrubber->pending.next;
+        } else if (partition->scrub_offset >= partition->scrub_end ||
+                   (partition->state != STELE_PARTITION_OPEN && partition->state != STELE_PARTITION_OPENING)) {
+            stele_list_remove(&partition->scrub_link);
+        } else if (is_ready(partition)) {
+            return partition;
+        }
+    }
+    return NULL;
+}
+
+static void go_on(struct stele_scrubber *scrubber)
+{
+    if (scrubber->shard->node->limits.scrub.bytes_per_s == 0)
+        return;
+    struct stele_partition *partition = choose(scrubber);
+    if (partition != NULL)
+        begin_step(scrubber, partition);
+    else if (stele_list_is_empty(&scrubber->pending) || ++scrubber->busy_ticks > BUSY_TICKS_MAX)
+        end_pass(scrubber);
+}
+
+static void timer_fired(struct stele_timer *timer)
+{
+    go_on(STELE_CONTAINER_OF(timer, struct stele_scrubber, timer));
+}
+
+/* NULL: no memory. */
+static struct stele_scrubber *scrubber_new(struct stele_shard *shard)
+{
+    struct stele_scrubber *scrubber = stele_mem_alloc(shard->env->mem, STELE_MEM_NODE, sizeof(*scrubber));
+    if (scrubber == NULL)
+        return NULL;
+    scrubber->shard = shard;
+    scrubber->status.completed_us = shard->node->began_us;
+    stele_list_init(&scrubber->pending);
+    stele_timer_init(&scrubber->timer, timer_fired);
+    return scrubber;
+}
+
+static bool is_pass_due(const struct stele_shard *shard)
+{
+    const struct stele_scrub_limits *limits = &shard->node->limits.scrub;
+    const struct stele_scrub_status status = stele_scrubber_status(shard);
+    return (stele_env_mono_us(shard->env) - status.completed_us) / 1000 >=
+           (status.passes == 0 ? limits->initial_delay_ms : limits->interval_ms);
+}
+
+void stele_scrubber_tick(struct stele_shard *shard)
+{
+    struct stele_scrubber *scrubber = shard->scrubber;
+    const int64_t bytes_per_s = shard->node->limits.scrub.bytes_per_s;
+    if (bytes_per_s == 0 || shard->is_stopping || shard->is_closed)
+        return;
+    if (scrubber == NULL || !scrubber->is_in_pass) {
+        if (!is_pass_due(shard) || (scrubber == NULL && (scrubber = scrubber_new(shard)) == NULL))
+            return;
+        shard->scrubber = scrubber;
+        begin_pass(scrubber);
+    }
+    if (scrubber->bytes_per_s != bytes_per_s)
+        stele_timer_cancel(shard->wheel, &scrubber->timer);
+    if (scrubber->partition == NULL && !stele_timer_is_armed(&scrubber->timer))
+        go_on(scrubber);
+}
+
+void stele_scrubber_stop(struct stele_shard *shard)
+{
+    if (shard->scrubber == NULL)
+        return;
+    stele_timer_cancel(shard->wheel, &shard->scrubber->timer);
+    clear_pending(shard->scrubber);
+}
+
+void stele_scrubber_free(struct stele_shard *shard)
+{
+    if (shard->scrubber == NULL)
+        return;
+    stele_scrubber_stop(shard);
+    stele_slice_release(&shard->scrubber->step.doubt.slice);
+    stele_mem_free(shard->env->mem, shard->scrubber);
+    shard->scrubber = NULL;
+}
+
+struct stele_scrub_status stele_scrubber_status(const struct stele_shard *shard)
+{
+    return shard->scrubber != NULL ? shard->scrubber->status
+                                   : (struct stele_scrub_status){.completed_us = shard->node->began_us};
+}

@@ -1,0 +1,27 @@
+/* Verifies every replica of a data shard in the background, and hands corrupt batches to the repair.
+ *
+ * A pass takes the replicas that have committed records, one after another, each up to the high watermark that it had
+ * when the pass began. A shard runs one job at a time, and all shards share log.scrub.io.max.bytes.per.second.
+ * Nothing is stored on disk. The first pass after a start begins at a random place and wraps around, so a node that
+ * restarts more often than a pass takes still covers all its data over time.
+ *
+ * Call these on the shard. */
+#ifndef STELE_NODE_PARTITION_SCRUBBER_H
+#define STELE_NODE_PARTITION_SCRUBBER_H
+
+#include "node/core/shard.h"
+
+/** Once a second: starts a pass that is due, and notices changed settings. Between passes it takes constant time. */
+void stele_scrubber_tick(struct stele_shard *shard);
+/** Starts no more jobs. One that runs counts as a job of its partition. */
+void stele_scrubber_stop(struct stele_shard *shard);
+/** At the end of the node, before its partitions are freed. */
+void stele_scrubber_free(struct stele_shard *shard);
+
+struct stele_scrub_status {
+    int64_t passes;       /* that are complete */
+    int64_t completed_us; /* monotonic: the end of the last one, or the start of the node */
+};
+struct stele_scrub_status stele_scrubber_status(const struct stele_shard *shard);
+
+#endif

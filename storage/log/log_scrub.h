@@ -1,0 +1,32 @@
+/* Verifies the stored batches of an open log in bounded steps: begin on the loop, work in a job, end on the loop.
+ * The log may change in any way between these calls. A corrupt batch is recorded as after stele_log_doubt_end. */
+#ifndef STELE_STORAGE_LOG_LOG_SCRUB_H
+#define STELE_STORAGE_LOG_LOG_SCRUB_H
+
+#include "storage/log/log.h"
+#include "storage/segment/batch_order.h"
+
+struct stele_log_scrub {
+    /* Set by the caller. */
+    int64_t offset;     /* the first to verify; begin and end move it to where the next step starts */
+    int64_t end_offset; /* exclusive */
+    int64_t max_bytes;  /* the step ends with the batch that reaches it */
+
+    int64_t bytes; /* that work verified */
+
+    /* The log's. */
+    struct stele_log_doubt doubt; /* its slice must be released if end is never called */
+    struct stele_batch_order order;
+    int64_t segment_end_offset;
+};
+
+/** After OK, work and end must follow. Errors: END (this step has nothing to read, and `offset` has advanced),
+ * DAMAGED_RANGE and IO (as for end), NO_MEMORY, NO_SPACE, OFFLINE (the log is FAILED). */
+STELE_MUST_CHECK enum stele_err stele_log_scrub_begin(struct stele_log *log, struct stele_log_scrub *scrub);
+void stele_log_scrub_work(struct stele_log_scrub *scrub);
+/** `log` may be the successor of the one that began. After a truncation or a swap, `offset` stays where it was.
+ * Errors: DAMAGED_RANGE (a corrupt batch that was not known; `offset` is past it), IO (the segment cannot be read;
+ * `offset` is past it and the log stays open), NO_MEMORY, NO_SPACE, OFFLINE. */
+STELE_MUST_CHECK enum stele_err stele_log_scrub_end(struct stele_log *log, struct stele_log_scrub *scrub);
+
+#endif
