@@ -296,7 +296,7 @@ static void serve(struct heartbeat *heartbeat)
     if (heartbeat->member == NULL && !add_member(heartbeat))
         return;
     struct coord_member *member = heartbeat->member;
-    struct coord_group *group = heartbeat->group;
+    struct coord_group *group = member->group;
     bool is_new = member->subscription == NULL;
     stele_coord_member_wake(groups, member);
     const char *cause = update_member(heartbeat);

@@ -12,7 +12,10 @@ static struct coord_offset *find_offset(const struct coord_group *group, const s
 {
     if (group == NULL || topic == NULL)
         return NULL;
-    struct coord_offset_key key = {topic->serial, partition};
+    struct coord_offset_key key;
+    memset(&key, 0, sizeof key); /* it is hashed as bytes */
+    key.topic_serial = topic->serial;
+    key.partition = partition;
     struct coord_offset *offset;
     HASH_FIND(hh, group->offsets, &key, sizeof key, offset);
     return offset;

@@ -56,6 +56,7 @@ static void release(struct stele_groups *groups, struct coord_member *member, co
         if (slot->owner != NULL)
             continue;
         if (slot->heir == NULL) {
+            /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the table holds the slot, so it is not empty */
             HASH_DELETE(hh, member->group->slots, slot);
             stele_mem_free(groups->mem, slot);
         } else if (role == OWNER && !coord_has_failed(groups)) {

@@ -19,10 +19,10 @@ enum {
 /** A tagged field that a struct may have. It is of exactly one kind. Zero and NULL values are not written. */
 struct tag {
     uint32_t number;
+    bool is_null_struct; /* only for writing */
     int64_t *integer;
     const char **text;
     struct stele_uuid *uuid;
-    bool is_null_struct; /* only for writing */
 };
 
 static bool has_member_key(enum stele_group_record_type type)
