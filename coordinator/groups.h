@@ -66,7 +66,7 @@ struct stele_groups_sink {
 struct stele_group_topics {
     /** NULL: there is no such topic. */
     const struct stele_metadata_topic *(*find)(const void *arg, const char *name);
-    /** `index` is below `count`. Patterns do not match internal topics. */
+    /** `index` is below `count`. A pattern matches an internal topic only if it spells out the name. */
     const struct stele_metadata_topic *(*at)(const void *arg, size_t index);
     size_t count;
     /* The offset of the metadata log that these topics reflect. It is stored with each commit, so that a coordinator

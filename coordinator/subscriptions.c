@@ -2,6 +2,8 @@
 #include "base/sort.h"
 #include "coordinator/state.h"
 
+#include <string.h>
+
 /** For matching a new pattern against all topics, which is done in one step. */
 enum { FIRST_MATCH_STEPS_MAX = 3000000 };
 
@@ -108,7 +110,8 @@ static void match_new_topics(struct stele_groups *groups, struct coord_subscript
         struct coord_topic *topic = STELE_CONTAINER_OF(link, struct coord_topic, link);
         if (topic->created_seq <= subscription->seen_seq || coord_has_failed(groups))
             return;
-        if (topic->stamp == stamp || !topic->exists || topic->is_internal)
+        if (topic->stamp == stamp || !topic->exists ||
+            (topic->is_internal && strstr(subscription->pattern, topic->name) == NULL))
             continue;
         bool is_match;
         enum stele_err err = stele_pattern_match(subscription->matcher, topic->name, &is_match, error);

@@ -270,6 +270,16 @@ static void test_an_absent_static_member_holds_up_no_rebalance(void **state)
     assert_int_equal(a.owned_count, 4);
 }
 
+static void test_a_pattern_can_name_an_internal_topic(void **state)
+{
+    struct machine *machine = *state;
+    struct consumer a = consumer_of("a", "missing");
+    a.pattern = ".*(?:" STELE_OFFSETS_TOPIC_NAME ").*";
+    machine_set_topic(machine, STELE_OFFSETS_TOPIC_NAME, 2)->is_internal = true;
+    consumers_settle(machine, &a, 1);
+    assert_int_equal(a.owned_count, 2);
+}
+
 static void test_topics_and_patterns_are_followed(void **state)
 {
     struct machine *machine = *state;
@@ -488,6 +498,7 @@ int main(void)
         TEST(test_waiters),
         TEST(test_a_static_member_restarts_without_a_rebalance),
         TEST(test_an_absent_static_member_holds_up_no_rebalance),
+        TEST(test_a_pattern_can_name_an_internal_topic),
         TEST(test_topics_and_patterns_are_followed),
         TEST(test_the_assignor_waits_for_its_interval),
         TEST(test_bad_requests_are_refused),
