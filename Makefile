@@ -1,6 +1,6 @@
 # A front end for CMake and tools/. On Debian, each target first installs the packages that it needs.
-.PHONY: help build install demo sim check test test-full test-long bench bench-node bench-vs-kafka format clean \
-	configure-tests test-programs bench-programs
+.PHONY: help build install demo sim check test test-full test-long test-compat bench bench-node bench-vs-kafka \
+	format clean configure-tests test-programs bench-programs
 # The targets share build/release, and Ninja already uses every core.
 .NOTPARALLEL:
 
@@ -13,6 +13,7 @@ help:
 	@echo "make test            all unit tests, lint and the main process tests: under 10 minutes"
 	@echo "make test-full       what make test leaves out: sanitizers, clang, fuzzers, 1,000 seeds, mutations, process tests"
 	@echo "make test-long       longer fuzzing, more crashes and seeds, valgrind, containers: about three hours"
+	@echo "make test-compat     the test suites of Kafka clients, and Kafka applications, against three nodes"
 	@echo "make bench           measure each component"
 	@echo "make bench-node      measure a node's resource use and the effect of cold reads"
 	@echo "make bench-vs-kafka  compare three nodes with three Kafka nodes"
@@ -42,7 +43,7 @@ sim: configure-tests
 
 # The programs that the test_*.sh scripts run.
 test-programs: sim
-	@cmake --build build/release --target flips write_logs
+	@cmake --build build/release --target flips write_logs kafka_echo
 
 bench-programs: configure-tests
 	@cmake --build build/release --target bench/all
@@ -62,6 +63,10 @@ test-full:
 test-long:
 	@tools/deps.sh long
 	@tools/test-long.sh
+
+test-compat:
+	@tools/deps.sh compat
+	@tools/test.sh --compat
 
 bench: bench-programs
 	@bench/run.sh

@@ -210,6 +210,10 @@ add_executable(write_cleaned kafka/write_cleaned.c)
 target_link_libraries(write_cleaned PRIVATE stele_flags stele_keyed_model stele::host)
 add_dependencies(write_logs write_cleaned)
 
+# For kafka/test_messages.sh.
+add_executable(kafka_echo kafka/kafka_echo.c)
+target_link_libraries(kafka_echo PRIVATE stele_flags stele::host stele::proto)
+
 # Files that real Kafka wrote. The samples are unpacked once a build directory.
 set(samples ${CMAKE_BINARY_DIR}/samples)
 add_test(NAME kafka_samples_unpack COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/kafka/unpack.sh ${samples})

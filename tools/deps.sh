@@ -1,20 +1,21 @@
 #!/usr/bin/env bash
-# Installs the missing packages on Debian 12 or 13:  deps.sh [LEVEL]. Each level but docker includes those above it.
+# Installs the missing packages on Debian 12 or 13:  deps.sh [LEVEL]. Each level up to long includes those above it.
 #   build    compiling and running Stele (default)
 #   dev      cmocka, for STELE_BUILD_TESTS
-#   test     the linters, and librdkafka for the benchmark client
-#   full     clang, its sanitizers, and a JDK with Maven for Kafka's tools
+#   test     the linters, librdkafka for the benchmark client, kcat, and a JDK with Maven for Kafka's tools
+#   full     clang and its sanitizers
 #   long     valgrind and debootstrap
+#   compat   test, and what builds and runs the suites of Kafka clients
 #   docker   only what deploy/test.sh needs
 set -euo pipefail
 
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev libpcre2-dev python3 zstd)
 dev=("${build[@]}" libcmocka-dev)
-test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev)
+test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev kcat)
+command -v javac >/dev/null || test+=(default-jdk-headless)
+command -v mvn >/dev/null || test+=(maven)
 full=("${test[@]}" clang libclang-rt-dev)
-command -v javac >/dev/null || full+=(default-jdk-headless)
-command -v mvn >/dev/null || full+=(maven)
 
 case ${1:-build} in
 build) want=("${build[@]}") ;;
@@ -22,12 +23,17 @@ dev) want=("${dev[@]}") ;;
 test) want=("${test[@]}") ;;
 full) want=("${full[@]}") ;;
 long) want=("${full[@]}" valgrind debootstrap) ;;
+compat)
+    want=("${test[@]}" g++ libssl-dev curl)
+    command -v go >/dev/null || want+=(golang-go)
+    command -v npm >/dev/null || want+=(npm)
+    ;;
 docker)
     want=(debootstrap)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
-*) echo "usage: deps.sh build|dev|test|full|long|docker" >&2 && exit 2 ;;
+*) echo "usage: deps.sh build|dev|test|full|long|compat|docker" >&2 && exit 2 ;;
 esac
 
 missing=()

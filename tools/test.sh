@@ -3,13 +3,14 @@
 #   test.sh              the checks of `make test`
 #   test.sh --changed    the checks of `make check`
 #   test.sh --full       the checks of `make test-full`
+#   test.sh --compat     the checks of `make test-compat`
 #   test.sh NAME...      only these checks, by the names that the summary shows
 # shellcheck source=tools/checks.sh
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 
 # `make test` runs these scripts. `make test-full` runs every other script that the second list matches.
 test_scripts=(docs/test_*.sh cluster-tests/golden/test_*.sh
-    cluster-tests/process/test_{steled,cli,cluster,failover,groups,install,demo}.sh)
+    cluster-tests/process/test_{steled,cli,cluster,failover,groups,install,demo}.sh cluster-tests/kafka/test_clients.sh)
 full_scripts=()
 for script in cluster-tests/process/test_*.sh cluster-tests/kafka/test_*.sh; do
     [[ " ${test_scripts[*]} " == *" $script "* ]] || full_scripts+=("$script")
@@ -85,6 +86,7 @@ case "$*" in
 '') names=(unit few-seeds lint floors "${test_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
 --full) names=(release-build seeds "${full_scripts[@]}" sim clang asan tsan fuzz) ;;
+--compat) names=(cluster-tests/compat/test_*.sh) ;;
 *) names=("$@") ;;
 esac
 for name in "${names[@]}"; do

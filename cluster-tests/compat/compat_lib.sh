@@ -1,0 +1,31 @@
+# shellcheck shell=bash
+# Sourced by the tests of this folder, whose optional argument is the directory of the programs.
+set -euo pipefail
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+here=$root/cluster-tests/compat
+# shellcheck disable=SC2034 # for the tests
+clients=$root/build/compat
+bin=${1:-$root/build/bin}
+name=$(basename "$0" .sh)
+# shellcheck source=cluster-tests/process/cluster_lib.sh
+. "$root/cluster-tests/process/cluster_lib.sh"
+export STELE_BOOTSTRAP=$peers
+
+install() { "$here/install.sh" "$1" >"$work/install" 2>&1 || die "cannot install $1: $(tail -n 20 "$work/install")"; }
+
+start_cluster() { # SETTING...
+    local k setting options=()
+    for setting in group.initial.rebalance.delay.ms=0 "$@"; do options+=(--set "$setting"); done
+    for k in 1 2 3; do begin_with $k --node $k "${options[@]}"; done
+    for k in 1 2 3; do ready $k; done
+}
+# Fails if a node has crashed.
+stop_cluster() { for k in 1 2 3; do end $k TERM; done; }
+
+eventually() { # COMMAND...
+    local deadline=$((SECONDS + 240))
+    until "$@"; do
+        [ $SECONDS -lt $deadline ] || die "timed out: $*"
+        sleep 0.2
+    done
+}

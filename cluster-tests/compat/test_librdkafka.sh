@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# librdkafka's integration tests, most in quick mode, against three nodes. The logs are in build/logs/librdkafka.
+# Left out: tests that need transactions (0103, 0129), ACLs (0081, 0109, 0115, 0119), share groups, TLS
+# or SASL, and tests that use fixed ports or no broker.
+# shellcheck source=cluster-tests/compat/compat_lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/compat_lib.sh"
+# shellcheck source=cluster-tests/kafka/java_lib.sh
+. "$root/cluster-tests/kafka/java_lib.sh"
+
+tests=(00{01,02,03,05,07,08,11,12,13,14,15,16,17,18,19,20,21,22,26,29,30,31,33,34,35,36,38,39,40,41,42,44,45,48}
+    00{50,51,52,54,56,57,59,60,61,63,64,65,67,69,70,73,77,83,84,85,89,90,91,93,99}
+    01{02,12,13,14,18,22,23,25,27,30,32,37,40})
+# Quick mode would skip all of these group tests.
+in_full=(0026 0045 0050 0089 0102 0122 0132)
+[ -z "${TESTS:-}" ] || read -r -a tests <<<"$TESTS"
+
+install librdkafka
+start_cluster num.partitions=4
+logs=$root/build/logs/librdkafka suite=$clients/librdkafka
+mkdir -p "$work/kafka/bin" "$logs"
+printf '#!/bin/sh\nexec "%s" tool org.apache.kafka.tools.TopicCommand "$@"\n' "$kafka" >"$work/kafka/bin/kafka-topics.sh"
+chmod +x "$work/kafka/bin/kafka-topics.sh"
+echo "bootstrap.servers=$peers" >"$work/test.conf"
+
+# Prints the verdict. A skipped test also exits with 0, and quick mode passes a test whose parts it has all skipped.
+run() {
+    local log=$logs/$1.log verdict=passed mode=(-Q)
+    [[ " ${in_full[*]} " != *" $1 "* ]] || mode=()
+    TESTS=$1 LD_LIBRARY_PATH="$suite/src:$suite/src-cpp" TEST_KAFKA_VERSION=4.4.0 CI=true BROKERS="$peers" \
+        KAFKA_PATH="$work/kafka" timeout 400 "$suite/tests/test-runner" "${mode[@]}" -L -E -p1 >"$log" 2>&1 || verdict=FAILED
+    if [ $verdict = passed ] && ! sed 's/\x1b\[[0-9;]*m//g' "$log" |
+        awk -F '|' '$2 !~ /MAIN/ && $3 ~ /PASSED/ && $4 + 0 >= 0.01 {ran = 1} END {exit !ran}'; then
+        verdict=skipped
+    fi
+    echo "$1 $verdict"
+}
+cd "$work"
+lanes=()
+for lane in {0..7}; do # the tests mostly wait
+    for ((i = lane; i < ${#tests[@]}; i += 8)); do run "${tests[i]}"; done >>verdicts &
+    lanes+=($!)
+done
+wait "${lanes[@]}"
+sort verdicts
+echo "librdkafka: $(cut -d ' ' -f 2 verdicts | sort | uniq -c | xargs)"
+! grep -q FAILED verdicts || die "see $logs"
+stop_cluster
