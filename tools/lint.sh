@@ -69,7 +69,9 @@ each 100 clang-format --dry-run --Werror -- "${formatted[@]}"
 each 100 shellcheck --external-sources -- "${shell[@]}"
 each 100 "$venv/bin/ruff" check --no-cache --quiet -- "${python[@]}"
 each 1 "$venv/bin/mypy" --strict --no-error-summary --cache-dir=/dev/null -- "${typed[@]}"
-tidy=(clang-tidy --quiet --extra-arg=-fno-caret-diagnostics -p "$state")
+# With its default budget of 225,000 nodes for each function, the analyzer spends minutes in uthash's macros.
+tidy=(clang-tidy --quiet --extra-arg=-fno-caret-diagnostics -p "$state"
+    --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=20000})
 each 1 "${tidy[@]}" -- "${sources[@]}"
 # A header does not call its own inline functions, and its structs group their fields by purpose, not by size.
 each 8 "${tidy[@]}" --extra-arg=-Wno-unused-function --checks=-clang-analyzer-optin.performance.Padding \

@@ -192,7 +192,7 @@ void stele_handle_group_heartbeat(struct stele_server_call *call)
     struct group_call *group = begin(call, call->request.body.group_heartbeat.group_id, group_heartbeat_error);
     if (group == NULL)
         return;
-    group->client_host = stele_group_client_host(call);
+    group->client_host = stele_server_call_host(call);
     if (group->client_host == NULL) {
         stele_server_call_fail(call, "memory ran out");
         return;

@@ -2,7 +2,6 @@
 
 #include "base/utf8.h"
 #include "node/metadata/metadata_view.h"
-#include "node/net/session.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -160,13 +159,6 @@ void stele_group_request_address(struct stele_coordinator_request *request, stru
     request->home = home;
     request->key = (struct stele_partition_key){.topic_id = topic->topic_id, .number = number};
     request->all = &stele_shard_of(home->node, &topic->topic_id, number)->groups->coordinators;
-}
-
-const char *stele_group_client_host(struct stele_server_call *call)
-{
-    const char *peer = call->session->conn != NULL ? call->shard->net->ops->peer(call->session->conn) : "";
-    const char *colon = strrchr(peer, ':');
-    return stele_arena_string(&call->arena, peer, colon != NULL ? (size_t)(colon - peer) : strlen(peer));
 }
 
 void stele_group_service_disconnected(struct stele_group_service *service, int64_t connection_id)

@@ -7,8 +7,6 @@
 #include "coordinator/groups.h"
 #include "node/coordinator/lag_monitor.h"
 
-struct stele_server_call;
-
 struct stele_group_service {
     struct stele_coordinators coordinators; /* their machines are struct stele_groups */
     struct stele_lag_client lag;
@@ -46,8 +44,6 @@ STELE_MUST_CHECK enum stele_err stele_offsets_topic(struct stele_shard *shard,
 /** On any shard: sets `home`, `all` and `key` of a request for the partition `number` of that topic. */
 void stele_group_request_address(struct stele_coordinator_request *request, struct stele_shard *home,
                                  const struct stele_metadata_topic *topic, int32_t number);
-/** On the call's shard: its peer without the port, which changes with every reconnect. NULL: no memory. */
-const char *stele_group_client_host(struct stele_server_call *call);
 
 /** The clocks and topics for a step of `coordinator`'s machine that runs now. */
 struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinator, struct stele_arena *arena);

@@ -97,7 +97,7 @@ static struct member_call *begin(struct kafka_call *kafka,
                                  void (*finish)(struct member_call *, const struct stele_error *))
 {
     struct member_call *member = stele_arena_alloc(kafka->arena, sizeof(*member));
-    const char *client_host = stele_group_client_host(kafka->call);
+    const char *client_host = stele_server_call_host(kafka->call);
     if (member == NULL || client_host == NULL) {
         stele_kafka_respond(kafka, false);
         return NULL;

@@ -76,5 +76,7 @@ static inline bool stele_server_call_is_too_large(const struct stele_server_call
 }
 /** The request cannot be answered: the connection is closed when its turn comes. `why` is a constant. */
 void stele_server_call_fail(struct stele_server_call *call, const char *why);
+/** The client's address without the port, in the call's arena. NULL: no memory. */
+const char *stele_server_call_host(struct stele_server_call *call);
 
 #endif

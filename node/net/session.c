@@ -270,6 +270,13 @@ void stele_server_call_fail(struct stele_server_call *call, const char *why)
     stele_server_call_done(call);
 }
 
+const char *stele_server_call_host(struct stele_server_call *call)
+{
+    const char *peer = call->session->conn != NULL ? call->shard->net->ops->peer(call->session->conn) : "";
+    const char *colon = strrchr(peer, ':');
+    return stele_arena_string(&call->arena, peer, colon != NULL ? (size_t)(colon - peer) : strlen(peer));
+}
+
 /* Requests. */
 
 static void refuse(struct stele_session *session, const char *what)
