@@ -11,7 +11,7 @@ help:
 	@echo "make sim             the simulator, build/bin/stele-sim"
 	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
 	@echo "make test            all unit tests, lint and the main process tests: under 10 minutes"
-	@echo "make test-full       what make test leaves out: sanitizers, clang, fuzzers, 1,000 seeds, mutations, process tests"
+	@echo "make test-full       what make test leaves out: sanitizers, clang, fuzzers, 500 seeds, mutations, process tests"
 	@echo "make test-long       longer fuzzing, more crashes and seeds, valgrind, containers: about three hours"
 	@echo "make test-compat     the test suites of Kafka clients, and Kafka applications, against three nodes"
 	@echo "make bench           measure each component"

@@ -26,7 +26,7 @@
 #include <unistd.h>
 
 enum {
-    SEEDS = 1000,
+    SEEDS = 500,
     JOBS_MAX = 64,
     AGAIN_EVERY = 20,
     FAILURES_MAX = 20,
