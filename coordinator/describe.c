@@ -154,6 +154,27 @@ static void fetch_named(struct stele_groups *groups, const struct coord_group *g
     response->offset_count = request->partition_count;
 }
 
+/** A response that filled its arena would fail the machine. */
+static enum stele_err check_fetch_size(const struct stele_groups *groups, const struct coord_group *group,
+                                       const struct stele_offset_fetch_request *request, struct stele_error *error)
+{
+    enum { FETCH_BYTES_MAX = 48 << 20, ENTRY_BYTES = sizeof(struct stele_group_offset) + 32 };
+    size_t bytes = 0;
+    for (const struct coord_offset *offset = group != NULL && request->all_partitions ? group->offsets : NULL;
+         offset != NULL; offset = offset->hh.next)
+        bytes += ENTRY_BYTES + strlen(offset->topic->name) + strlen(offset->value.metadata);
+    for (size_t i = 0; !request->all_partitions && i < request->partition_count && bytes <= FETCH_BYTES_MAX; i++) {
+        const struct stele_group_partition *asked = &request->partitions[i];
+        const struct coord_offset *offset = stele_coord_offset_find(groups, group, asked->topic, asked->partition);
+        bytes += ENTRY_BYTES + strlen(coord_text(asked->topic)) + (offset != NULL ? strlen(offset->value.metadata) : 0);
+    }
+    if (bytes <= FETCH_BYTES_MAX)
+        return STELE_OK;
+    return stele_error_set(error, STELE_INVALID_REQUEST,
+                           "the offsets and their metadata take more than %d bytes; fetch fewer partitions at a time",
+                           FETCH_BYTES_MAX);
+}
+
 enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct stele_group_step *step,
                                           const struct stele_offset_fetch_request *request,
                                           struct stele_offset_fetch_response *out_response)
@@ -167,6 +188,7 @@ enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct st
     if (step->is_kafka && (group == NULL || stele_coord_protocol_type(group) != NULL))
         has_member = false; /* Kafka checks only the members of KIP-848 groups */
     if (stele_group_id_check(request->group_id, &error) == STELE_OK &&
+        check_fetch_size(groups, group, request, &error) == STELE_OK &&
         (!has_member || stele_coord_check_member(group, request->group_id, request->member_id, NULL,
                                                  request->member_epoch, &error) == STELE_OK)) {
         if (!request->all_partitions)

@@ -94,6 +94,11 @@ table='
 58  group_sim         60   long
 59  group_offsets     1    quick
 60  group_sim         5    long
+61  group_classic     1    quick
+62  group_classic     1    quick
+63  group_classic     1    quick
+64  group_classic     1    quick
+65  group_classic     1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -121,6 +126,7 @@ off() {
         ;;
     group_model) "$bin/coordinator_model" "$guard" ;;
     group_offsets) "$bin/coordinator_offsets" "$guard" ;;
+    group_classic) "$bin/coordinator_classic" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
     membership_model) "$bin/replication_membership_model" "$guard" ;;
@@ -134,7 +140,7 @@ off() {
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
     node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
-    group_offsets) ! grep -q FAILED "$work/off" || echo 1 ;;
+    group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | head -n 1 ;;
     esac
 }
@@ -147,6 +153,7 @@ on() {
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
     group_offsets) "$bin/coordinator_offsets" ;;
+    group_classic) "$bin/coordinator_classic" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
     membership_model) "$bin/replication_membership_model" ;;
@@ -178,7 +185,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 60); do
+    for guard in $(seq 1 39) $(seq 42 65); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -6,6 +6,17 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count);
 
+/** A classic group stores its members only when a rebalance ends. */
+static bool is_rebalancing(struct machine *machine)
+{
+    struct stele_list_groups_response list;
+    STELE_ASSERT(stele_groups_list(machine->groups, machine_step(machine), &list) == STELE_OK);
+    for (size_t i = 0; i < list.group_count; i++)
+        if (list.groups[i].state == STELE_GROUP_PREPARING_REBALANCE)
+            return true;
+    return false;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
 {
     struct machine *machine = machine_new();
@@ -21,6 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     enum stele_err err = machine_load(machine);
     STELE_ASSERT(err == STELE_OK || err == STELE_CORRUPT);
     if (err == STELE_OK) {
+        (void)machine_describe(machine, "g");
         struct stele_group_heartbeat_response response;
         struct consumer consumer = consumer_of("a", "t");
         STELE_ASSERT(consumer_send(machine, &consumer, NULL, &response) == STELE_OK);
@@ -28,9 +40,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
         (void)machine_describe(machine, "g");
         machine_advance(machine, SESSION_MS);
         struct stele_groups_counts before = stele_groups_count(machine->groups);
+        bool may_differ = is_rebalancing(machine);
         STELE_ASSERT(machine_load(machine) == STELE_OK);
         struct stele_groups_counts after = stele_groups_count(machine->groups);
-        STELE_ASSERT(before.groups == after.groups && before.members == after.members &&
+        STELE_ASSERT(before.groups == after.groups && (before.members == after.members || may_differ) &&
                      before.offsets == after.offsets);
     }
     machine_free(machine);

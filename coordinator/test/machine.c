@@ -152,7 +152,10 @@ struct machine *machine_new(void)
                                                    .groups_max = 100000,
                                                    .metadata_bytes_max = 4096,
                                                    .retention_ms = RETENTION_MS,
-                                                   .retention_check_ms = CHECK_MS};
+                                                   .retention_check_ms = CHECK_MS,
+                                                   .classic_session_min_ms = 1000,
+                                                   .classic_session_max_ms = RETENTION_MS,
+                                                   .classic_members_max = 10000};
     machine->now_ms = 1000;
     machine->wall_ms = 1800000000000;
     machine->is_wall_trusted = true;

@@ -49,6 +49,7 @@ static void test_kafkas_log_loads(void **state)
     assert_int_equal(machine_offset(machine, "group-classic", "codec.none", 0), 150);
     assert_int_equal(machine_offset(machine, "group-consumer", "codec.lz4", 0), 200);
     assert_int_equal(machine_offset(machine, "group-manual", "codec.zstd", 0), -1);
+    assert_string_equal(machine_describe(machine, "group-classic").protocol_type, "consumer");
     struct stele_describe_group_response group = machine_describe(machine, "group-consumer");
     assert_int_equal(group.state, STELE_GROUP_EMPTY);
     assert_int_equal(group.group_epoch, 3);
@@ -96,7 +97,8 @@ static void test_we_write_kafkas_bytes(void **state)
                 stele_group_record_read(&machine->arena, stored->key, stored->key_bytes, stored->value, cut, &record),
                 STELE_CORRUPT);
     }
-    /* Of 23. Offsets 11 and 12 have optional tags that we do not write, and 10 has its topics in another order. */
+    /* Kafka writes classic groups in version 3. Of the other 23, offsets 11 and 12 have optional tags that we do not
+     * write, and 10 has its topics in another order. */
     assert_int_equal(same_values, 20);
 }
 
