@@ -70,6 +70,12 @@ static void answer(struct produce *all)
     stele_server_call_done(call);
 }
 
+const struct stele_refused_records *stele_produce_refused_records(const struct stele_server_call *call, size_t index)
+{
+    const struct produce *all = call->state;
+    return &all->parts[index].produce.validated.refused;
+}
+
 static void part_done(struct stele_op *op)
 {
     struct produce_part *part = STELE_CONTAINER_OF(op, struct produce_part, produce.op);

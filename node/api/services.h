@@ -8,6 +8,7 @@
 #include "node/net/session.h"
 #include "node/quorum/formation.h"
 
+struct stele_refused_records;
 struct stele_voters_call;
 
 /** Producer ids that were taken from the metadata log and are not given yet (node/api/handle_producer_id.c). */
@@ -52,6 +53,9 @@ struct stele_services *stele_services_of(const struct stele_session *session);
 void stele_voters_call_ended(struct stele_services *services, enum stele_err err);
 /** On the control shard: looks again at the fetches of the metadata log that wait. */
 void stele_quorum_calls_wake(struct stele_services *services);
+
+/** Of a produce that has ended: the records for which the batch of its partition at `index` was refused. */
+const struct stele_refused_records *stele_produce_refused_records(const struct stele_server_call *call, size_t index);
 
 /* Between the files of this folder. Each call ends in stele_server_call_done or _fail, now or later. */
 

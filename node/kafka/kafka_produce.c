@@ -1,6 +1,7 @@
 /* Produce and InitProducerId. */
+#include "node/api/services.h"
 #include "node/kafka/kafka_call.h"
-#include "proto/record_batch.h"
+#include "storage/log/validate.h"
 
 enum { ZSTD_VERSION = 7, STORAGE_ERROR_VERSION = 4 };
 
@@ -31,8 +32,22 @@ static void fill_partition(struct kafka_call *kafka, const struct stele_produce_
     out->current_leader = (struct kafka_produce_response_current_leader){error.leader_id, error.leader_epoch};
 }
 
-static bool fill_response(struct kafka_call *kafka, const struct stele_produce_result *result)
+/* Clients fail these records as invalid, and the others of the batch with an error that allows sending them again. */
+static bool fill_record_errors(struct kafka_call *kafka, const struct stele_refused_records *refused,
+                               struct kafka_produce_response_partition_responses *out)
 {
+    if (refused->count == 0 || (out->error_code != STELE_INVALID_RECORD && out->error_code != STELE_INVALID_TIMESTAMP))
+        return true;
+    if (!KAFKA_ARRAY(kafka->arena, out->record_errors, refused->count))
+        return false;
+    for (size_t i = 0; i < refused->count; i++)
+        out->record_errors[i].batch_index = refused->indexes[i];
+    return true;
+}
+
+static bool fill_response(struct kafka_call *kafka, const struct stele_server_call *native)
+{
+    size_t at = 0;
     const struct kafka_produce_request *request = &kafka->request.produce;
     struct kafka_produce_response *response = &kafka->response.produce;
     struct stele_hints hints = {.count = 0};
@@ -44,8 +59,10 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_produce_r
         out->name = topic->name;
         if (!KAFKA_ARRAY(kafka->arena, out->partition_responses, topic->partition_data_count))
             return false;
-        for (size_t k = 0; k < topic->partition_data_count; k++) {
-            fill_partition(kafka, result++, &out->partition_responses[k]);
+        for (size_t k = 0; k < topic->partition_data_count; k++, at++) {
+            fill_partition(kafka, &native->response.body.produce.results[at], &out->partition_responses[k]);
+            if (!fill_record_errors(kafka, stele_produce_refused_records(native, at), &out->partition_responses[k]))
+                return false;
             if (is_refused(kafka, &topic->partition_data[k].records)) {
                 out->partition_responses[k].error_code = STELE_UNSUPPORTED_COMPRESSION_TYPE;
                 out->partition_responses[k].error_message = NULL;
@@ -69,7 +86,7 @@ static void produced(struct stele_server_call *call)
         stele_server_call_done(call);
         return;
     }
-    stele_kafka_respond(kafka, fill_response(kafka, stele_subcall_next(call, NULL)->response.body.produce.results));
+    stele_kafka_respond(kafka, fill_response(kafka, stele_subcall_next(call, NULL)));
 }
 
 static bool fill_request(struct kafka_call *kafka, struct stele_server_call *native)

@@ -137,6 +137,37 @@ static void test_errors_are_per_partition(void **state)
     end();
 }
 
+static void test_a_refused_batch_names_its_invalid_records(void **state)
+{
+    (void)state;
+    begin(3);
+    struct kafka_create_topics_request_configs config = {"cleanup.policy", "compact"};
+    struct kafka_create_topics_request_topics topic = {
+        .name = "c", .num_partitions = 1, .replication_factor = 1, .configs = &config, .configs_count = 1};
+    union kafka_request request = {.create_topics = {.topics = &topic, .topics_count = 1}};
+    assert_ok(node_kafka_call(conn, KAFKA_CREATE_TOPICS, 7, &request).create_topics.topics[0].error_code);
+
+    struct stele_batch_builder *builder = stele_batch_builder_new(
+        &world->own.mem, &(struct stele_batch_options){.producer_id = -1, .producer_epoch = -1, .base_sequence = -1});
+    struct stele_buf *batch = NULL;
+    for (int i = 0; i < 100; i++)
+        assert_ok(stele_batch_builder_add(builder, &(struct stele_record_in){.key = i % 2 == 0 ? "" : NULL}));
+    assert_ok(stele_batch_builder_finish(builder, &batch));
+    struct kafka_produce_request_partition_data data = {0, {.at = batch->bytes, .count = batch->count}};
+    struct kafka_produce_request_topic_data topics[] = {{"t", &data, 1}, {"c", &data, 1}};
+    request.produce = (struct kafka_produce_request){.acks = 1, .topic_data = topics, .topic_data_count = 2};
+    struct kafka_produce_response response = node_kafka_call(conn, KAFKA_PRODUCE, 9, &request).produce;
+    assert_int_equal(response.responses[0].partition_responses->record_errors_count, 0);
+    const struct kafka_produce_response_partition_responses *refused = response.responses[1].partition_responses;
+    assert_int_equal(refused->error_code, STELE_INVALID_RECORD);
+    assert_int_equal(refused->record_errors_count, 32);
+    for (int i = 0; i < 32; i++)
+        assert_int_equal(refused->record_errors[i].batch_index, 2 * i + 1);
+    stele_buf_unref(batch);
+    stele_batch_builder_free(builder);
+    end();
+}
+
 static void test_acks_0_has_no_response_and_closes_on_an_error(void **state)
 {
     (void)state;
@@ -304,6 +335,7 @@ int main(void)
         cmocka_unit_test(test_a_newer_api_versions_gets_the_range_in_version_0),
         cmocka_unit_test(test_every_version_produces_and_fetches),
         cmocka_unit_test(test_errors_are_per_partition),
+        cmocka_unit_test(test_a_refused_batch_names_its_invalid_records),
         cmocka_unit_test(test_acks_0_has_no_response_and_closes_on_an_error),
         cmocka_unit_test(test_a_fetch_session_sends_only_news),
         cmocka_unit_test(test_metadata_by_name_and_id),

@@ -143,6 +143,8 @@ static enum stele_err check_records(struct checking *c)
             c->is_reordered = true;
         c->max_timestamp = stele_max_i64(c->max_timestamp, record.timestamp);
         enum stele_err bad = check_record(c, &record);
+        if (bad != STELE_OK && c->out->refused.count < STELE_REFUSED_RECORDS_MAX)
+            c->out->refused.indexes[c->out->refused.count++] = i;
         if (bad == STELE_OK || bad == worst || worst == STELE_INVALID_TIMESTAMP)
             continue;
         worst = bad;
@@ -319,5 +321,6 @@ enum stele_err stele_validate(struct stele_mem *mem, const struct stele_log_conf
         *out = validated;
     else
         out->bad_record = validated.bad_record;
+    out->refused = validated.refused;
     return err;
 }

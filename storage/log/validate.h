@@ -6,12 +6,21 @@
 #include "proto/record_batch.h"
 #include "storage/segment/log_config.h"
 
+enum { STELE_REFUSED_RECORDS_MAX = 32 };
+
+/** The indexes of the first records of a batch that lack a key or have a forbidden timestamp. */
+struct stele_refused_records {
+    int32_t indexes[STELE_REFUSED_RECORDS_MAX];
+    size_t count;
+};
+
 struct stele_validated {
     struct stele_batch_header header; /* of the batch to append; base_offset 0 */
     struct stele_buf *rebuilt; /* a new batch of one reference when codec or offsets forced one; otherwise NULL: append
                                   the given bytes */
     size_t bytes;              /* of the batch to append */
     int32_t bad_record;        /* on an error of one record: its index, also when stele_validate fails; otherwise -1 */
+    struct stele_refused_records refused; /* set also when stele_validate fails */
 };
 
 /** True when the batch must be unpacked and is larger than 16 KiB, so that validation belongs in a job. */
