@@ -15,7 +15,7 @@ in_full=(0026 0045 0050 0089 0102 0122 0132)
 [ -z "${TESTS:-}" ] || read -r -a tests <<<"$TESTS"
 
 install librdkafka
-start_cluster num.partitions=4
+start_cluster num.partitions=4 group.initial.rebalance.delay.ms=3000 # 0089 needs two members in the first generation
 logs=$root/build/logs/librdkafka suite=$clients/librdkafka
 mkdir -p "$work/kafka/bin" "$logs"
 printf '#!/bin/sh\nexec "%s" tool org.apache.kafka.tools.TopicCommand "$@"\n' "$kafka" >"$work/kafka/bin/kafka-topics.sh"

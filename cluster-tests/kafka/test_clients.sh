@@ -21,7 +21,10 @@ eventually() { # COMMAND...
         sleep 0.1
     done
 }
-start() { begin_with "$1" --node "$1" --set "log.dirs=$work/data$1,$work/other$1" --set offsets.topic.num.partitions=3; }
+start() {
+    begin_with "$1" --node "$1" --set "log.dirs=$work/data$1,$work/other$1" --set offsets.topic.num.partitions=3 \
+        --set group.initial.rebalance.delay.ms=0 --set auto.leader.rebalance.enable=false
+}
 
 : >"$work/said"
 coproc tools { exec "$kafka" tool "$here/Tools.java" "$work/said" 2>"$work/tools.errors"; }
@@ -125,7 +128,8 @@ verifiable() { # OUTPUT CLASS ARGUMENT...
     "$kafka" tool "org.apache.kafka.tools.$2" --bootstrap-server "$peers" --topic t "${@:3}" >"$work/$1" 2>"$work/$1.errors" &
     started+=($!)
 }
-verifiable produced VerifiableProducer --throughput 200 --acks -1 --command-config "$work/producer.properties"
+verifiable produced VerifiableProducer --throughput 200 --acks -1 --repeating-keys 30 \
+    --command-config "$work/producer.properties"
 for protocol in classic consumer; do
     verifiable $protocol VerifiableConsumer --group-id $protocol --group-protocol $protocol --verbose
 done
@@ -143,6 +147,7 @@ in_sync() { # TOPIC
     says '(Isr: \d,\d,\d(?s).*){3}' TopicCommand --describe --topic "$1"
 }
 progresses
+step "the verifiable clients run"
 for k in 1 2 3; do # whichever node leads or coordinates is killed, now or later
     eventually in_sync t
     eventually in_sync __consumer_offsets

@@ -12,7 +12,8 @@ Record = tuple[int, int, int]
 
 def records(path: str, event_name: str) -> list[Record]:
     events = [json.loads(line) for line in Path(path).read_text().splitlines()]
-    failed = [event for event in events if event["name"] == "producer_send_error"]
+    # At SIGTERM, VerifiableProducer can close its producer just before a last send.
+    failed = [e for e in events if e["name"] == "producer_send_error" and "closed" not in str(e["message"])]
     assert not failed, f"the producer failed: {failed[0]}"
     return [(e["partition"], e["offset"], int(e["value"])) for e in events if e["name"] == event_name]
 
