@@ -86,7 +86,19 @@ def protocol_differences() -> Iterator[str]:
             yield f"protocol.md: error {code} {name} differs from base/err.def"
 
 
+def kafka_api_differences() -> Iterator[str]:
+    served = re.findall(r"^KAFKA_HANDLER\(\w+, (\w+)\)", read("node/kafka/kafka_handlers.def"), re.M)
+    expected = {
+        f"| {key} | {name.title().replace('_', '')} | {low if low == high else f'{low}-{high}'} |"
+        for key, name, low, high in re.findall(r"^api (\d+) (\w+) (\d+)-(\d+)", read("proto/kafka/messages.schema"), re.M)
+        if name in served
+    }
+    listed = set(re.findall(r"^\| \d+ \| \w+ \| [\d-]+ \|", read("docs/kafka-compatibility.md"), re.M))
+    yield from (f"kafka-compatibility.md: the API table lacks the row {row}" for row in sorted(expected - listed))
+    yield from (f"kafka-compatibility.md: no node serves {row}" for row in sorted(listed - expected))
+
+
 if __name__ == "__main__":
-    errors = [*broken_references(), *undefined_labels(), *protocol_differences()]
+    errors = [*broken_references(), *undefined_labels(), *protocol_differences(), *kafka_api_differences()]
     print("\n".join(errors) or f"{len(PAGES)} pages: links, paths, labels and the protocol match the source")
     sys.exit(1 if errors else 0)
