@@ -83,7 +83,9 @@ static size_t list_classic(const struct stele_groups *groups, const struct coord
                            const struct stele_describe_group_response *described, struct stele_group_offset *entries)
 {
     size_t count = 0;
-    for (size_t m = 0; described != NULL && group->classic != NULL && m < described->member_count; m++) {
+    for (size_t m = 0;
+         described != NULL && described->members != NULL && group->classic != NULL && m < described->member_count;
+         m++) {
         for (size_t t = 0; t < described->members[m].assignment_count; t++) {
             const struct stele_topic_partitions *topic = &described->members[m].assignment[t];
             for (size_t i = 0; i < topic->partition_count; i++) {
@@ -154,25 +156,47 @@ static void fetch_named(struct stele_groups *groups, const struct coord_group *g
     response->offset_count = request->partition_count;
 }
 
-/** A response that filled its arena would fail the machine. */
+/* A response that filled its arena would fail the machine, so its size is checked first. */
+enum { RESPONSE_BYTES_MAX = 48 << 20, ENTRY_BYTES = sizeof(struct stele_group_offset) + 32 };
+
+static size_t all_offsets_bytes(const struct coord_group *group)
+{
+    size_t bytes = 0;
+    for (const struct coord_offset *offset = group->offsets; offset != NULL; offset = offset->hh.next)
+        bytes += ENTRY_BYTES + strlen(offset->topic->name) + strlen(offset->value.metadata);
+    return bytes;
+}
+
+static enum stele_err check_describe_size(const struct coord_group *group, struct stele_error *error)
+{
+    size_t bytes = all_offsets_bytes(group) + (size_t)HASH_COUNT(group->slots) * ENTRY_BYTES;
+    for (const struct coord_member *member = group->members; member != NULL && bytes <= RESPONSE_BYTES_MAX;
+         member = member->hh.next) {
+        for (size_t i = 0; i < member->subscription->named_count; i++)
+            bytes += 32 + strlen(member->subscription->topics[i]->name);
+    }
+    if (bytes <= RESPONSE_BYTES_MAX)
+        return STELE_OK;
+    return stele_error_set(error, STELE_INVALID_REQUEST,
+                           "the group's subscriptions, offsets and commit metadata take more than %d bytes; fetch the "
+                           "offsets of some partitions instead",
+                           RESPONSE_BYTES_MAX);
+}
+
 static enum stele_err check_fetch_size(const struct stele_groups *groups, const struct coord_group *group,
                                        const struct stele_offset_fetch_request *request, struct stele_error *error)
 {
-    enum { FETCH_BYTES_MAX = 48 << 20, ENTRY_BYTES = sizeof(struct stele_group_offset) + 32 };
-    size_t bytes = 0;
-    for (const struct coord_offset *offset = group != NULL && request->all_partitions ? group->offsets : NULL;
-         offset != NULL; offset = offset->hh.next)
-        bytes += ENTRY_BYTES + strlen(offset->topic->name) + strlen(offset->value.metadata);
-    for (size_t i = 0; !request->all_partitions && i < request->partition_count && bytes <= FETCH_BYTES_MAX; i++) {
+    size_t bytes = group != NULL && request->all_partitions ? all_offsets_bytes(group) : 0;
+    for (size_t i = 0; !request->all_partitions && i < request->partition_count && bytes <= RESPONSE_BYTES_MAX; i++) {
         const struct stele_group_partition *asked = &request->partitions[i];
         const struct coord_offset *offset = stele_coord_offset_find(groups, group, asked->topic, asked->partition);
         bytes += ENTRY_BYTES + strlen(coord_text(asked->topic)) + (offset != NULL ? strlen(offset->value.metadata) : 0);
     }
-    if (bytes <= FETCH_BYTES_MAX)
+    if (bytes <= RESPONSE_BYTES_MAX)
         return STELE_OK;
     return stele_error_set(error, STELE_INVALID_REQUEST,
                            "the offsets and their metadata take more than %d bytes; fetch fewer partitions at a time",
-                           FETCH_BYTES_MAX);
+                           RESPONSE_BYTES_MAX);
 }
 
 enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct stele_group_step *step,
@@ -264,7 +288,7 @@ enum stele_err stele_groups_describe(struct stele_groups *groups, struct stele_g
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
     const struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
-    if (group != NULL)
+    if (group != NULL && check_describe_size(group, &error) == STELE_OK)
         describe_group(groups, group, out_response);
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
     return stele_coord_end(groups, stele_coord_group_end(groups, group));

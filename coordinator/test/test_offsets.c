@@ -46,6 +46,22 @@ static void test_groups_are_routed_as_in_kafka(void **state)
     assert_int_equal(stele_group_partition("\xf0\x9f\x98\x80", INT32_MAX), 31 * 0xd83d + 0xde00);
 }
 
+static void test_an_oversized_description_is_refused(void **state)
+{
+    enum { PARTITIONS = 13000 };
+    struct machine *machine = *state;
+    char metadata[4097] = {0};
+    memset(metadata, 'm', sizeof metadata - 1);
+    machine_set_topic(machine, "t", PARTITIONS);
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        struct stele_commit_partition partition = {"t", .partition = i, .offset = 7, .metadata = metadata};
+        assert_ok(machine_commit(machine, "g", "", -1, partition).results[0].err);
+    }
+    struct stele_describe_group_response response = machine_describe(machine, "g");
+    expect_error(response.err, response.message, STELE_INVALID_REQUEST, "more than");
+    assert_int_equal(machine_offset(machine, "g", "t", PARTITIONS - 1), 7);
+}
+
 static void test_each_partition_of_a_commit_has_its_own_result(void **state)
 {
     struct machine *machine = *state;
@@ -315,6 +331,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         TEST(test_groups_are_routed_as_in_kafka),
         TEST(test_each_partition_of_a_commit_has_its_own_result),
+        TEST(test_an_oversized_description_is_refused),
         TEST(test_only_a_current_member_commits_to_an_active_group),
         TEST(test_offsets_go_with_their_topic),
         TEST(test_a_coordinator_that_lags_keeps_the_offsets_of_a_new_topic),
