@@ -117,13 +117,12 @@ static void read_ended(struct stele_task *task)
         return;
     }
     stele_slice_release(&loader->read.slice);
-    if (is_over)
-        end(loader, STELE_CANCELLED);
-    else if (loader->read.op.err != STELE_OK)
+    bool is_rest_hidden = loader->offset < log.end_offset && log.end_offset > log.gaps_below; /* by a truncation */
+    if (!is_over && loader->read.op.err != STELE_OK) {
         end(loader, read_error(loader));
-    else if (loader->offset < log.end_offset && log.end_offset > log.gaps_below)
-        end(loader, STELE_CANCELLED); /* a truncation hides the rest */
-    else {
+    } else if (is_over || is_rest_hidden) {
+        end(loader, STELE_CANCELLED);
+    } else {
         loader->offset = log.end_offset;
         end(loader, STELE_OK);
     }

@@ -5,9 +5,9 @@
 int16_t stele_kafka_error(enum stele_err err)
 {
     int16_t code = stele_err_wire(err);
-    return code == STELE_THROTTLING_QUOTA_EXCEEDED || code == STELE_BROKER_NOT_AVAILABLE
-               ? (int16_t)STELE_REQUEST_TIMED_OUT
-               : code;
+    if (code == STELE_THROTTLING_QUOTA_EXCEEDED || code == STELE_BROKER_NOT_AVAILABLE)
+        return STELE_REQUEST_TIMED_OUT;
+    return code;
 }
 
 const char *stele_kafka_message(const char *message)

@@ -53,7 +53,7 @@ static struct entry *find(const struct fetch_session *session, const char *topic
     struct key key;
     struct entry *entry = NULL;
     size_t bytes = make_key(topic, topic_id, partition, &key);
-    if (bytes > 0)
+    if (bytes > 0) /* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): make_key set the bytes */
         HASH_FIND(hh, session->table, &key, bytes, entry);
     return entry;
 }

@@ -196,7 +196,7 @@ static void respond_reassigned(struct stele_server_call *call)
     const struct stele_reassign_result *result = native->results;
     bool is_whole = native->err == STELE_OK && native->result_count == subcall->request.body.reassign.partition_count;
     response->error_code =
-        is_whole ? 0 : stele_kafka_error(native->err != STELE_OK ? native->err : STELE_UNKNOWN_SERVER_ERROR);
+        stele_kafka_error(is_whole || native->err != STELE_OK ? native->err : STELE_UNKNOWN_SERVER_ERROR);
     response->error_message = stele_kafka_message(native->message);
     bool has_memory = !is_whole || KAFKA_ARRAY(kafka->arena, response->responses, request->topics_count);
     for (size_t i = 0; has_memory && i < response->responses_count; i++) {

@@ -111,7 +111,7 @@ static void test_every_version_produces_and_fetches(void **state)
         assert_int_equal(topic.partitions_count, PARTITIONS);
         assert_non_null(topic.partitions[0].records.at); /* librdkafka refuses null */
         assert_int_equal(topic.partitions[1].high_watermark, end_offset);
-        assert_ok(stele_batch_check(records->at, records->count * 2 / (size_t)end_offset, &header));
+        assert_ok(stele_batch_check(records->at, (size_t)stele_batch_size(records->at), &header));
     }
     end();
 }

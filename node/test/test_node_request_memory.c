@@ -43,7 +43,7 @@ static void end(void)
 
 /* A request that is a head and one item many times, both in hexadecimal. A native head ends with the key of the body,
  * and a Kafka head before the count of the array. */
-struct flood {
+struct flood { /* NOLINT(clang-analyzer-optin.performance.Padding): the order of the table below */
     const char *name;
     bool is_kafka;
     const char *head, *item, *tail;

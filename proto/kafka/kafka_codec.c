@@ -48,9 +48,9 @@ struct array {
 };
 
 #define EACH_FIELD(one, type)                                                                                          \
-    for (const struct field *one = all_fields + all_types[type].first_field,                                           \
-                            *fields_end = one + all_types[type].field_count;                                           \
-         one < fields_end; one++)
+    for (const struct field *(one) = all_fields + all_types[type].first_field,                                         \
+                            *fields_end = (one) + all_types[type].field_count;                                         \
+         (one) < fields_end; (one)++)
 
 const struct kafka_api *stele_kafka_api(int16_t key)
 {

@@ -2,12 +2,20 @@
 #ifndef STELE_PROTO_TEST_SAMPLES_GROUP_H
 #define STELE_PROTO_TEST_SAMPLES_GROUP_H
 
+#include "proto/codec.h"
+
+#define SAMPLE_TOPIC_ID                                                                                                \
+    {                                                                                                                  \
+        .bytes = { 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16 }                                             \
+    }
+
+static const char *const sample_subscription[] = {"orders", "payments.eu"};
 static const int32_t sample_numbers[] = {0, 3, 700};
 static const struct stele_topic_partitions sample_assignment[] = {
-    {.topic_id = SAMPLE_ID, .topic = "orders", .partitions = sample_numbers, .partition_count = 3},
-    {.topic_id = SAMPLE_ID, .topic = "", .partitions = sample_numbers + 2, .partition_count = 1}};
+    {.topic_id = SAMPLE_TOPIC_ID, .topic = "orders", .partitions = sample_numbers, .partition_count = 3},
+    {.topic_id = SAMPLE_TOPIC_ID, .topic = "", .partitions = sample_numbers + 2, .partition_count = 1}};
 static const struct stele_commit_partition sample_commit_partition[] = {{.topic = "orders",
-                                                                         .topic_id = SAMPLE_ID,
+                                                                         .topic_id = SAMPLE_TOPIC_ID,
                                                                          .partition = 3,
                                                                          .offset = 5000000001,
                                                                          .leader_epoch = 7,
@@ -16,7 +24,7 @@ static const struct stele_group_partition sample_group_partition[] = {{.topic = 
 static const struct stele_group_partition_result sample_group_result[] = {
     {.err = STELE_OFFSET_METADATA_TOO_LARGE, .message = "too large", .topic = "orders", .partition = 3}};
 static const struct stele_group_offset sample_group_offset[] = {{.topic = "orders",
-                                                                 .topic_id = SAMPLE_ID,
+                                                                 .topic_id = SAMPLE_TOPIC_ID,
                                                                  .partition = 3,
                                                                  .offset = 5000000001,
                                                                  .leader_epoch = 7,
@@ -33,7 +41,7 @@ static const struct stele_group_member sample_group_member[] = {{.member_id = "m
                                                                  .client_id = "client",
                                                                  .client_host = "10.0.0.1",
                                                                  .member_epoch = 4,
-                                                                 .topics = sample_topics,
+                                                                 .topics = sample_subscription,
                                                                  .topic_count = 2,
                                                                  .pattern = "ord.*",
                                                                  .assignment = sample_assignment,
@@ -49,13 +57,13 @@ static const struct stele_group_rebalance sample_rebalance[] = {{.time_ms = 1700
                                                                  .member_count = 2,
                                                                  .duration_ms = 120}};
 static const struct stele_offset_lag_partition sample_lag_partition[] = {
-    {.topic_id = SAMPLE_ID, .partition = 3, .offset = 5000000001}};
+    {.topic_id = SAMPLE_TOPIC_ID, .partition = 3, .offset = 5000000001}};
 static const struct stele_offset_lag_result sample_lag_result[] = {
     {.high_watermark = 5000000011, .log_start_offset = 9, .timestamp_ms = 1700000000000}};
 
 static const struct stele_fetch_partition sample_cleaned_partition[] = {
-    {.topic_id = SAMPLE_ID, .partition = 3, .fetch_offset = 900, .cleaned_offset = 700}};
-static const struct stele_fetch_result sample_cleaned_result[] = {{.topic_id = SAMPLE_ID,
+    {.topic_id = SAMPLE_TOPIC_ID, .partition = 3, .fetch_offset = 900, .cleaned_offset = 700}};
+static const struct stele_fetch_result sample_cleaned_result[] = {{.topic_id = SAMPLE_TOPIC_ID,
                                                                    .partition = 3,
                                                                    .gaps_below = 800,
                                                                    .tombstone_horizon = 500,
@@ -82,8 +90,11 @@ static const struct stele_described_compaction sample_compaction[] = {{.state = 
                                                                        .last_records_removed = 16,
                                                                        .last_tombstones_removed = 17,
                                                                        .failures = 18}};
-static const struct stele_described_log sample_cleaned_log[] = {
-    {.message = "", .topic_id = SAMPLE_ID, .directory = "d", .compactions = sample_compaction, .compaction_count = 1}};
+static const struct stele_described_log sample_cleaned_log[] = {{.message = "",
+                                                                 .topic_id = SAMPLE_TOPIC_ID,
+                                                                 .directory = "d",
+                                                                 .compactions = sample_compaction,
+                                                                 .compaction_count = 1}};
 
 #define SAMPLE_GROUP_REQUEST(stem, api, ...)                                                                           \
     {                                                                                                                  \
@@ -114,7 +125,7 @@ static const struct stele_described_log sample_cleaned_log[] = {
         SAMPLE_GROUP_REQUEST(group_heartbeat, GROUP_HEARTBEAT, .group_id = "billing", .member_id = "member",           \
                              .member_epoch = 4, .instance_id = "instance", .rack = "rack",                             \
                              .rebalance_timeout_ms = 300000, .session_timeout_ms = 10000, .has_subscription = true,    \
-                             .topics = sample_topics, .topic_count = 2, .pattern = "ord.*", .assignor = "range",       \
+                             .topics = sample_subscription, .topic_count = 2, .pattern = "ord.*", .assignor = "range", \
                              .has_owned = true, .owned = sample_assignment, .owned_count = 2, .max_wait_ms = 3000),    \
         SAMPLE_GROUP_REQUEST(offset_commit, OFFSET_COMMIT, .group_id = "billing", .member_id = "member",               \
                              .member_epoch = 4, .instance_id = "instance", .partitions = sample_commit_partition,      \

@@ -1,4 +1,5 @@
 /* The Kafka codec's limits and edge cases. cluster-tests/kafka compares every version with Kafka's own classes. */
+#include "base/check.h"
 #include "base/test/support.h"
 #include "proto/kafka/kafka_codec.h"
 
@@ -121,8 +122,8 @@ static void test_records_are_spliced_in(void **state)
     union kafka_response response;
     struct kafka_frame frame;
     stele_kafka_defaults(KAFKA_TYPE_FETCH_RESPONSE, &response);
-    assert_true(KAFKA_ARRAY(&arena, response.fetch.responses, 1));
-    assert_true(KAFKA_ARRAY(&arena, response.fetch.responses->partitions, 3));
+    STELE_ASSERT(KAFKA_ARRAY(&arena, response.fetch.responses, 1));
+    STELE_ASSERT(KAFKA_ARRAY(&arena, response.fetch.responses->partitions, 3));
     response.fetch.responses->partitions[0].records.piece = response.fetch.responses->partitions[2].records.piece =
         &range;
     assert_ok(stele_kafka_response_encode(&arena, &of, &response, &frame));

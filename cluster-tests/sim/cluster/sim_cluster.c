@@ -25,14 +25,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum {
-    SEEDS = 500,
-    JOBS_MAX = 64,
-    AGAIN_EVERY = 20,
-    FAILURES_MAX = 20,
-    SHRINK_SECONDS = 600,
-    ACKNOWLEDGED_MIN = 1000
-};
+enum { SEEDS = 500, JOBS_MAX = 64, AGAIN_EVERY = 20, FAILURES_MAX = 20, SHRINK_SECONDS = 600, ACKNOWLEDGED_MIN = 1000 };
 
 struct wish {
     uint64_t first, seeds;
