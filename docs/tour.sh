@@ -50,6 +50,7 @@ expect() {
 
         # README.md and cli.md
         "stele topic list" | "stele topic list  "*) prints '^greetings +3 ' ;;
+        "stele consume greetings --group "*) prints '^ciao$' '^hallo$' '^buongiorno$' ;;
         "stele consume greetings "*)
             [ "$(wc -l <"$output")" = 3 ] || die "does not print three records"
             prints '^1/0 de says hallo$' '^0/0 it says ciao$' '^0/1 it says buongiorno$' ;;
