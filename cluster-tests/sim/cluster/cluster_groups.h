@@ -55,7 +55,8 @@ struct cluster_groups {
 
     /* Its partition of __consumer_offsets. */
     int64_t committed_offset;
-    int64_t *appended_at; /* by offset: book.record_count then */
+    int64_t high_watermark; /* a coordinator may answer and unload in one event, which hides its committed offset */
+    int64_t *appended_at;   /* by offset: book.record_count then */
     int64_t appended_capacity;
     int64_t metadata_offset;   /* up to which elections were looked at */
     bool was_overruled;        /* a client may have forced an election */

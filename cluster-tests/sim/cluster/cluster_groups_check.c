@@ -4,6 +4,7 @@
 
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "node/coordinator/group_service.h"
+#include "node/partition/partition_struct.h"
 
 /* Both the node and the group machine configure uthash. This file changes no table. */
 #undef uthash_malloc
@@ -150,7 +151,7 @@ void cluster_groups_note_acknowledged(struct cluster *run, int64_t serial)
     const struct cluster_group_commit *commit = &groups->commits[serial];
     if (commit->life < 0 || commit->sent_us < groups->confused_until_us)
         return;
-    if (commit->log_end > groups->committed_offset)
+    if (commit->log_end > stele_max_i64(groups->committed_offset, groups->high_watermark))
         sim_world_fail(&run->world, "G1: commit %lld is acknowledged before it is replicated", (long long)serial);
     struct cluster_group_offset *offset = &groups->offsets[commit->life][commit->partition];
     offset->acknowledged = stele_max_i64(offset->acknowledged, serial);
@@ -277,6 +278,9 @@ void cluster_groups_check(struct cluster_node *node)
     if (is_load)
         note_load(node, coordinator);
     groups->committed_offset = stele_max_i64(groups->committed_offset, coordinator->committed_offset);
+    const struct stele_partition *partition = stele_partition_find(coordinator->all->shard, &coordinator->key);
+    if (partition != NULL && partition->log != NULL)
+        groups->high_watermark = stele_log_high_watermark(partition->log);
     if (!is_load && machine->end_offset == groups->end_offset)
         return;
 
