@@ -197,6 +197,25 @@ static void test_waits_for_the_complete_replica(void **unused)
     }
 }
 
+/* No checkpoint covers the hole, but a killed process cannot have left one before its last segment. */
+static void test_notices_a_hole_after_the_checkpoint(void **unused)
+{
+    (void)unused;
+    const enum sim_file_loss losses[] = {SIM_LOSS_MIDDLE_SEGMENT, SIM_LOSS_MIDDLE_HALVED};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(losses); i++) {
+        set_up(3, 0);
+        leave_one_behind();
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        produce(30); /* the middle of the log is now past the checkpoint */
+        kill_all(SIM_DEATH_KILL);
+        lose(losses[i]);
+        expect_wait_for_controller();
+        expect_restored();
+        assert_int_equal(incomplete_reports, 1);
+        tear_down();
+    }
+}
+
 /* Both ISR members come back on new mounts, and only the victim has really lost its tail. */
 static void test_recovers_when_all_members_are_back(void **unused)
 {
@@ -503,6 +522,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_waits_for_the_complete_replica),
+        cmocka_unit_test(test_notices_a_hole_after_the_checkpoint),
         cmocka_unit_test(test_recovers_when_all_members_are_back),
         cmocka_unit_test(test_follower_keeps_committed_records),
         cmocka_unit_test(test_deleted_records_stay_deleted),

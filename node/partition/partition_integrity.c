@@ -26,6 +26,12 @@ static void quarantine(struct stele_partition *partition, const char *cause, con
     partition->is_quarantined = true;
 }
 
+/* Appends and truncations work at the end of the log, so a killed process can have torn only its last segment. */
+static bool was_cut_at_a_hole(const struct stele_partition *partition)
+{
+    return partition->has_kept_cache && partition->report.cut_offset >= 0 && partition->report.segments_deleted > 0;
+}
+
 void stele_integrity_check_opened(struct stele_partition *partition)
 {
     const struct stele_log_extent *expected = &partition->open.expected;
@@ -49,9 +55,15 @@ void stele_integrity_check_opened(struct stele_partition *partition)
         (void)snprintf(cause, sizeof(cause), "it ends at offset %lld, and ended at %lld when the node stopped",
                        (long long)stele_log_end_offset(log), (long long)expected->end_offset);
         quarantine(partition, cause, "it has no other replica");
-    } else if (partition->open.is_replicated && expected->epoch >= 0) {
+    } else if (partition->open.is_replicated) {
         /* Kafka's checkpoint covers only synced records. A follower must know of the others to refuse truncation. */
-        stele_log_set_high_watermark(log, expected->high_watermark);
+        if (expected->epoch >= 0)
+            stele_log_set_high_watermark(log, expected->high_watermark);
+        if (was_cut_at_a_hole(partition)) {
+            (void)snprintf(cause, sizeof(cause), "it was cut at offset %lld, where records were missing or corrupt",
+                           (long long)partition->report.cut_offset);
+            quarantine(partition, cause, "it has no other replica");
+        }
     }
 }
 

@@ -178,6 +178,7 @@ static void use_opened(struct stele_partition *partition)
     partition->opened = NULL;
     partition->open.written_end = 0;
     partition->has_lost_files = false;
+    partition->has_kept_cache = false;
     partition->state = STELE_PARTITION_OPEN;
     stele_log_attach(partition->log, shard->cache);
     shard->is_changed = true;
@@ -286,6 +287,7 @@ static enum stele_err fill(struct stele_partition *partition, const struct stele
                                               .high_watermark = setup->high_watermark,
                                               .expected = setup->expected,
                                               .must_exist = setup->is_at_start};
+    partition->has_kept_cache = setup->has_kept_cache;
     if (setup->has_kept_cache &&
         setup->state.replicas.count == 1) /* with other replicas, a lost tail is fetched again */
         partition->open.written_end = setup->expected.high_watermark;

@@ -100,6 +100,7 @@ struct stele_partition {
 
     /* lost records or files (node/partition/partition_integrity.h) */
     bool is_quarantined, has_lost_files;
+    bool has_kept_cache;     /* of its setup, until the log is first used */
     int32_t closed_in_epoch; /* its leader epoch when the log was last closed */
     struct stele_task reopen_task;
 
