@@ -121,7 +121,7 @@ off() {
         "$bin/stele-sim-mutations" --mutation "$guard" --seed 1 --seeds "$seeds" --jobs 1 --failures 1
         ;;
     group_sim)
-        "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --mutation "$guard" --seed 1 \
+        "$bin/stele-sim-mutations" --mutation "$guard" --config cluster-tests/sim/groups.conf --seed 1 \
             --seeds "$seeds" --jobs 1 --failures 1
         ;;
     group_model) "$bin/coordinator_model" "$guard" ;;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 enum { FINISH_MS = 240000, STEP_MS = 500 };
+enum { ROT_REPORT_MS = 15000 }; /* allowed for each damaged batch: a consumer retries before it reports one */
 
 static int64_t now_ms(struct run_client *self)
 {
@@ -36,7 +37,7 @@ bool script_is_done(struct run_client *self, const struct stele_result *result, 
 
 static void check_time(struct run_client *self, int64_t until_ms, const char *what)
 {
-    if (now_ms(self) >= until_ms)
+    if (now_ms(self) >= until_ms + self->run->rot_reports * ROT_REPORT_MS)
         sim_world_fail(&self->run->world, "%s: %s takes longer than %d ms without faults", self->sim.process.name, what,
                        FINISH_MS);
 }
@@ -326,6 +327,7 @@ static void pass_rot(struct run_client *self, int topic, const struct stele_resu
             break;
         sim_world_log(&run->world, "%s: %s", self->sim.process.name, result->text);
         run_reach(run, RUN_POINT_ROT_TOLD);
+        run->rot_reports++;
         assign(self, topic, i, rot->last_offset + 1);
         return;
     }
