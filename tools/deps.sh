@@ -3,9 +3,10 @@
 #   build    compiling and running Stele (default)
 #   dev      cmocka, for STELE_BUILD_TESTS
 #   test     the linters, librdkafka for the benchmark client, kcat, and a JDK with Maven for Kafka's tools
-#   full     clang and its sanitizers
+#   full     clang and its sanitizers, and chaos
 #   long     valgrind and debootstrap
 #   compat   test, and what builds and runs the suites of Kafka clients
+#   chaos    build, and the network, disk and Kafka tools of the fault-injection harness
 #   docker   only what deploy/test.sh needs
 set -euo pipefail
 
@@ -15,7 +16,8 @@ dev=("${build[@]}" libcmocka-dev)
 test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev kcat)
 command -v javac >/dev/null || test+=(default-jdk-headless)
 command -v mvn >/dev/null || test+=(maven)
-full=("${test[@]}" clang libclang-rt-dev)
+faults=(git iproute2 nftables e2fsprogs mount python3-confluent-kafka)
+full=("${test[@]}" "${faults[@]}" clang libclang-rt-dev)
 
 case ${1:-build} in
 build) want=("${build[@]}") ;;
@@ -28,12 +30,13 @@ compat)
     command -v go >/dev/null || want+=(golang-go)
     command -v npm >/dev/null || want+=(npm)
     ;;
+chaos) want=("${build[@]}" "${faults[@]}") ;;
 docker)
     want=(debootstrap)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
-*) echo "usage: deps.sh build|dev|test|full|long|compat|docker" >&2 && exit 2 ;;
+*) echo "usage: deps.sh build|dev|test|full|long|compat|chaos|docker" >&2 && exit 2 ;;
 esac
 
 missing=()

@@ -1,0 +1,185 @@
+"""A cluster of steled processes on this machine."""
+
+import enum
+import shutil
+import socket
+import subprocess
+import tempfile
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from . import network, preload, sandbox
+from .admin import Admin
+from .common import Unavailable, bound_to_parent, wait_for
+from .node import Node
+from .volume import Volume
+
+
+class Feature(enum.Enum):
+    NETWORK = "cluster.network: partitions and delay; needs root and nftables"
+    VOLUMES = "node.volume: full and crashed file systems; needs root and loop devices"
+    PRELOAD = "node.preload: clock errors and slow, hung and failing disks; needs a C compiler"
+
+
+class Cluster(Admin):
+    """Nodes 1 to `size`, not yet started. Use it in a `with` block, which kills what is left and removes all files.
+
+    Without features the nodes listen on free loopback ports, and no privilege is needed. NETWORK and VOLUMES need an
+    earlier `sandbox.enter()`, which `run_test` does. A feature that the machine lacks raises Unavailable.
+    """
+
+    def __init__(
+        self,
+        programs: Path,
+        size: int = 3,
+        settings: dict[str, object] | None = None,
+        features: Iterable[Feature] = (),
+        volume_bytes: int = 512 << 20,
+    ) -> None:
+        self.programs = programs.resolve()
+        self.settings = dict(settings or {})  # of nodes that are added later too
+        self.features = set(features)
+        self.nodes: list[Node] = []  # the current members
+        self.work = Path(tempfile.mkdtemp(prefix="stele-", dir=sandbox.PRIVATE_DIRECTORY if sandbox.is_entered() else None))
+        self._volume_bytes = volume_bytes
+        self._all_nodes: list[Node] = []
+        self._spawned: list[subprocess.Popen[Any]] = []
+        self._ports: list[socket.socket] = []
+        self._network: network.Network | None = None
+        try:
+            self._network = network.Network() if Feature.NETWORK in self.features else None
+            self._library = preload.build_library(self.work) if Feature.PRELOAD in self.features else None
+            for _ in range(size):
+                self.add_node()
+        except BaseException:
+            self.close()
+            raise
+
+    def __enter__(self) -> "Cluster":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        for process in self._spawned:
+            process.kill()
+            process.wait()
+        for node in self._all_nodes:
+            node.close()
+        for port in self._ports:
+            port.close()
+        if self._network is not None:
+            self._network.close()
+        shutil.rmtree(self.work)
+
+    def __getitem__(self, node_id: int) -> Node:
+        return self._all_nodes[node_id - 1]
+
+    @property
+    def bootstrap(self) -> str:
+        return ",".join(node.address for node in self.nodes)
+
+    def node_ids(self) -> list[int]:
+        return [node.id for node in self.nodes]
+
+    @property
+    def network(self) -> "network.Network":
+        if self._network is None:
+            raise Unavailable("needs Feature.NETWORK")
+        return self._network
+
+    def _free_address(self) -> str:
+        # A socket that is bound but does not listen keeps the port from other programs while the node is down.
+        holder = socket.socket()
+        self._ports.append(holder)
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        return f"127.0.0.1:{holder.getsockname()[1]}"
+
+    def add_node(self) -> Node:
+        """Creates a node with the next id, and does not start it. In a formed cluster it joins as an observer."""
+        node_id = len(self._all_nodes) + 1
+        home = self.work / f"node{node_id}"
+        volume = Volume(home, self._volume_bytes) if Feature.VOLUMES in self.features else None
+        home.mkdir(exist_ok=True)
+        host = network.host(node_id)
+        node = Node(
+            id=node_id,
+            address=f"{host}:7835" if self._network else self._free_address(),
+            http_address=f"{host}:7836" if self._network else self._free_address(),
+            data=home / "data",
+            log=home.with_suffix(".log"),
+            program=self.programs / "steled",
+            settings=dict(self.settings),
+            peers=lambda: self.bootstrap,
+            prefix=self._network.attach(node_id) if self._network else [],
+            _volume=volume,
+            _preload=preload.Preload(self._library, home.with_suffix(".control")) if self._library else None,
+        )
+        self._all_nodes.append(node)
+        self.nodes.append(node)
+        return node
+
+    def start(self) -> None:
+        """Starts every node that is not running, and waits until the cluster is healthy."""
+        stopped = [node for node in self.nodes if not node.is_running()]
+        for node in stopped:
+            node.start(wait=False)
+        for node in stopped:
+            node.wait_ready()
+        self.wait_healthy()
+
+    def spawn(self, command: Iterable[object], **options: Any) -> "subprocess.Popen[Any]":
+        """Starts a process, with the options of subprocess.Popen, that is killed with the cluster at the latest."""
+        self._spawned.append(subprocess.Popen(bound_to_parent([str(word) for word in command]), **options))
+        return self._spawned[-1]
+
+    def leader(self, topic: str, partition: int = 0) -> Node:
+        return self[self.leader_id(topic, partition)]
+
+    def controller(self) -> Node:
+        return self[self.controller_id()]
+
+    def others(self, node: Node) -> list[Node]:
+        return [other for other in self.nodes if other is not node]
+
+    # The procedures of docs/cluster.md and docs/upgrade.md. Each ends with a healthy cluster.
+
+    def replace_disk(self, node: Node) -> None:
+        """Kills the node, starts it with an empty data directory, and makes it a voter again."""
+        node.kill()
+        node.wipe()
+        node.start()
+        wait_for(f"`stele quorum readmit {node.id}`", lambda: self.stele("quorum", "readmit", node.id))
+        self.wait_healthy()
+
+    def replace_node(self, old: Node) -> Node:
+        """Moves the replicas and the vote of a node, running or not, to a new node. Returns the new node."""
+        new = self.add_node()
+        new.start()
+        wait_for(f"`stele quorum add {new.id}`", lambda: self.stele("quorum", "add", new.id))
+        moves = [
+            f"{topic}/{partition}=" + ",".join(str(new.id if replica == old.id else replica) for replica in row["replicas"])
+            for (topic, partition), row in self.partitions().items()
+            if old.id in row["replicas"]
+        ]
+        if moves:
+            self.stele("partition", "reassign", "--wait", *moves, timeout=300)
+        self.stele("quorum", "remove", old.id)
+        if old.is_running():
+            old.stop()
+        self.nodes.remove(old)
+        wait_for(f"`stele node unregister {old.id}`", lambda: self.stele("node", "unregister", old.id))
+        self.wait_healthy()
+        return new
+
+    def upgrade(self, settings: dict[str, object] | None = None) -> None:
+        """Restarts each node in turn with the steled in `programs`, and adds `settings`. The feature level stays."""
+        self.settings |= settings or {}
+        for node in self.nodes:
+            node.stop()
+            node.program = self.programs / "steled"
+            node.settings |= settings or {}
+            self.start()
