@@ -177,7 +177,7 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--rounds", type=int, default=3, help="measured rounds of each workload")
     add("--seconds", type=int, default=2, help="length of a commit round")
-    add("--warm-up", type=int, default=80, metavar="SECONDS", help="limit for Kafka's warm-up")
+    add("--warm-up", type=int, default=330, metavar="SECONDS", help="limit for Kafka's warm-up")
     add("--members", type=int, default=1000, help="size of the group that settles")
     add("--groups", type=int, default=10000, help="the cost is measured at this many groups, and at a tenth")
     add("--without-kafka", action="store_true", help="measure Stele only")
