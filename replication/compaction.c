@@ -9,11 +9,14 @@ static bool is_empty(const struct stele_log_view *log)
 }
 
 enum stele_refill_reason stele_compaction_must_refill(const struct stele_log_view *log, int64_t kept_end,
-                                                      const struct stele_compaction_marks *leaders, bool is_unclean)
+                                                      const struct stele_fetch_answer *answer, bool is_unclean)
 {
+    const struct stele_compaction_marks *leaders = &answer->marks;
     if (is_empty(log))
         return STELE_REFILL_NONE;
-    if (STELE_GUARD(46) && is_unclean && kept_end < stele_max_i64(log->marks.gaps_below, leaders->gaps_below))
+    const bool may_lack_successors =
+        kept_end < log->marks.gaps_below || stele_max_i64(kept_end, answer->epoch_end_offset) < leaders->gaps_below;
+    if (STELE_GUARD(46) && is_unclean && may_lack_successors)
         return STELE_REFILL_UNCLEAN;
     if (STELE_GUARD(45) && stele_max_i64(kept_end, log->marks.tombstone_horizon) < leaders->tombstone_horizon)
         return STELE_REFILL_TOMBSTONES;

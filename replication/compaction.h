@@ -16,8 +16,10 @@
  *     whose tombstone is gone, and it discards its log.
  *  5. A horizon above the log's end is a promise about records that are yet to come. It is lowered before records come
  *     from a leader that promises less, or from producers.
- *  6. An unclean election can lose the record in favour of which an older one was removed. A follower whose log, or
- *     whose leader's log, was compacted past the point up to which they agree discards its log. */
+ *  6. An unclean election can lose the record in favour of which an older one was removed. A follower discards its
+ *     log if it was compacted past the point up to which it agrees with the leader's. It also does if the leader's log
+ *     was compacted past the end of the follower's last epoch: only then can an election since have chosen a log that
+ *     ended below its own gaps_below. Otherwise it keeps its log, which may have the only intact copy of a batch. */
 #ifndef STELE_REPLICATION_COMPACTION_H
 #define STELE_REPLICATION_COMPACTION_H
 
@@ -32,7 +34,7 @@ enum stele_refill_reason {
 /** Whether a follower must discard its log, of which it would keep what is below `kept_end`. `is_unclean`: it has not
  * agreed with a leader since an unclean election. */
 enum stele_refill_reason stele_compaction_must_refill(const struct stele_log_view *log, int64_t kept_end,
-                                                      const struct stele_compaction_marks *leaders, bool is_unclean);
+                                                      const struct stele_fetch_answer *answer, bool is_unclean);
 
 /** What a follower must have stored before it appends batches from a leader with these marks. */
 struct stele_compaction_marks stele_compaction_marks_to_follow(const struct stele_log_view *log,

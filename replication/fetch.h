@@ -58,7 +58,8 @@ struct stele_fetch_answer {
     int64_t read_end_offset;      /* the leader's own: records below it may be sent */
     struct stele_compaction_marks marks; /* of the leader's log when the records were read from it */
     int64_t all_cleaned_offset;          /* the lowest cleaned_offset of all assigned replicas */
-    int64_t gap_end_offset; /* no batch lies between the fetch offset and this one, nor after it; 0: not said */
+    int64_t gap_end_offset;   /* no batch lies between the fetch offset and this one, nor after it; 0: not said */
+    int64_t epoch_end_offset; /* where the fetcher's last epoch ends in the leader's log; 0: not said */
 };
 
 static inline bool stele_epoch_end_is_known(const struct stele_epoch_end *end)

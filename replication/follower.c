@@ -134,7 +134,7 @@ static bool refill(struct stele_follower *follower, const struct stele_follower_
 {
     const bool is_unclean = follows_unclean_election(follower, &event->log) && !follower->is_relied_on;
     const enum stele_refill_reason reason =
-        stele_compaction_must_refill(&event->log, kept_end, &event->answer.marks, is_unclean);
+        stele_compaction_must_refill(&event->log, kept_end, &event->answer, is_unclean);
     if (reason == STELE_REFILL_NONE || event->answer.log_start_offset < 0) {
         return false;
     }

@@ -281,6 +281,7 @@ struct stele_fetch_answer stele_leader_look(struct stele_leader *leader, const s
             answer.err = STELE_OFFSET_OUT_OF_RANGE;
             return answer;
         }
+        answer.epoch_end_offset = fetch->epoch_end.end_offset;
         if (fetch->epoch_end.epoch < line->last_fetched_epoch || fetch->epoch_end.end_offset < line->fetch_offset) {
             STELE_REACHED(leader, STELE_LEADER_REACHED_DIVERGING);
             answer.diverging = fetch->epoch_end;

@@ -323,6 +323,28 @@ static void test_replica_assigned_again_does_not_bring_a_key_back(void **unused)
     end();
 }
 
+static void test_replica_that_is_behind_survives_a_power_loss_of_the_others(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    write_many(FIRST_COLD, 5);
+    expect_compacted();
+    take_out(others[1]);
+    write_many(FIRST_COLD, 20);
+    cluster_nodes_run(&cluster, SETTLE_US);
+    kill_node(others[0], SIM_DEATH_POWER_ORDERED);
+    kill_node(controller, SIM_DEATH_POWER_ORDERED);
+    sim_server_start(server(others[0]));
+    sim_server_start(server(controller));
+    for (int i = 0; i < 3000 && !(is_led(&cluster) && partition()->unclean_epoch > 0); i++)
+        cluster_nodes_run(&cluster, 10000);
+    assert_true(partition()->unclean_epoch > 0);
+    cluster_nodes_start(&cluster);
+    expect_compacted();
+    assert_int_equal(refills, 0);
+    end();
+}
+
 static void elect_uncleanly(int32_t node_id)
 {
     cluster_nodes_until(&cluster, is_leaderless, "nobody leads");
@@ -456,6 +478,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_wiped_replica_fills_while_the_leader_cleans),
         cmocka_unit_test(test_restored_replica_does_not_bring_a_key_back),
         cmocka_unit_test(test_replica_assigned_again_does_not_bring_a_key_back),
+        cmocka_unit_test(test_replica_that_is_behind_survives_a_power_loss_of_the_others),
         cmocka_unit_test(test_unclean_election_restores_the_older_values),
         cmocka_unit_test(test_half_filled_replica_is_elected),
         cmocka_unit_test(test_filled_leader_truncates_an_uncommitted_tail),

@@ -80,6 +80,7 @@ static void fill(struct stele_fetch_result *out, const struct stele_replica_resu
     out->tombstone_horizon = answer->marks.tombstone_horizon;
     out->all_cleaned_offset = answer->all_cleaned_offset;
     out->gap_end_offset = answer->gap_end_offset;
+    out->epoch_end_offset = answer->marks.gaps_below > 0 ? answer->epoch_end_offset : 0;
     out->diverging_epoch = answer->diverging.epoch;
     out->diverging_end_offset = answer->diverging.end_offset;
     if (answer->err == STELE_NOT_LEADER_OR_FOLLOWER || answer->err == STELE_FENCED_LEADER_EPOCH) {

@@ -161,7 +161,8 @@ static struct stele_fetch_answer answer_of(const struct stele_fetch_result *resu
         .current_leader_epoch = result->current_leader_epoch,
         .marks = {.gaps_below = result->gaps_below, .tombstone_horizon = result->tombstone_horizon},
         .all_cleaned_offset = result->all_cleaned_offset,
-        .gap_end_offset = result->gap_end_offset};
+        .gap_end_offset = result->gap_end_offset,
+        .epoch_end_offset = result->epoch_end_offset};
 }
 
 static void take_result(struct stele_replica_fetcher *fetcher, const struct request *request,

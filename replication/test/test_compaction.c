@@ -198,6 +198,18 @@ static void test_refill_after_an_unclean_election(void **state)
     assert_int_equal(receive(&it, 30, 100, 0).refill, STELE_REFILL_NONE);
 }
 
+/* The leader may have a corrupt batch that nobody has read yet, so a needless refill can destroy the last good copy. */
+static void test_a_follower_that_is_only_behind_keeps_its_log(void **state)
+{
+    (void)state;
+    for (int64_t epoch_end = 99; epoch_end <= 101; epoch_end++) {
+        struct following it = after_unclean_election(30, 20);
+        struct stele_follower_event event = response(&it, 100, 0);
+        event.answer.epoch_end_offset = epoch_end;
+        assert_int_equal(step(&it, event).refill, epoch_end < 100 ? STELE_REFILL_UNCLEAN : STELE_REFILL_NONE);
+    }
+}
+
 static void test_cleaned_records_count_as_committed(void **state)
 {
     (void)state;
@@ -305,6 +317,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_horizon_falls_with_the_leaders),
         cmocka_unit_test(test_horizon_of_a_leader_is_within_its_log),
         cmocka_unit_test(test_refill_after_an_unclean_election),
+        cmocka_unit_test(test_a_follower_that_is_only_behind_keeps_its_log),
         cmocka_unit_test(test_cleaned_records_count_as_committed),
         cmocka_unit_test(test_every_assigned_replica_holds_tombstones),
         cmocka_unit_test(test_incremental_session_sends_a_new_minimum),
