@@ -185,7 +185,8 @@ void cluster_compaction_check(struct cluster_node *node, const struct cluster_kn
     struct cluster_replica *replica = known->replica;
     const struct stele_log *log = known->of->log;
     struct audit audit;
-    if (cluster_gaps_below(known->topic, log) == 0 || (!replica->needs_audit && replica->audited == version_of(log)))
+    replica->gaps_below = cluster_gaps_below(known->topic, log);
+    if (replica->gaps_below == 0 || (!replica->needs_audit && replica->audited == version_of(log)))
         return;
     /* Such a replica serves nothing of what it lacks. It is checked once it is complete again. */
     if (replica->files != CLUSTER_FILES_INTACT || stele_log_damaged_count(log) > 0 || stele_log_is_failed(log) ||

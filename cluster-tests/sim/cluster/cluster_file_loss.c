@@ -5,9 +5,11 @@
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "node/partition/partition_struct.h"
+#include "storage/files/resync.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 void cluster_note_data_loss(struct cluster_node *node)
 {
@@ -124,6 +126,18 @@ static bool has_open_log(struct cluster_node *node, const struct cluster_topic *
     return false;
 }
 
+static void note_failed_sync(void *arg, const char *name)
+{
+    *(bool *)arg |= strcmp(name, STELE_SYNC_FAILED_FILE) == 0;
+}
+
+static bool has_failed_sync(struct sim_disk *disk, const char *dir)
+{
+    bool is_marked = false;
+    sim_disk_peek_names(disk, dir, note_failed_sync, &is_marked);
+    return is_marked;
+}
+
 static void lose_files(struct cluster_node *node, struct cluster_topic *topic, int number, enum sim_file_loss loss)
 {
     struct cluster *run = node->run;
@@ -139,10 +153,15 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
             sim_disk_free(before);
             continue;
         }
+        /* Without the marker, nothing rewrites the pages that only the cache has. They are corruption from now on. */
+        if (has_failed_sync(before, dir) && !has_failed_sync(node->server.disk, dir))
+            node->rots++;
         if (node->before_loss != NULL)
             sim_disk_free(node->before_loss);
         node->before_loss = before;
         replica->files = is_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;
+        struct cluster_partition *partition = &topic->partitions[number];
+        partition->lost_gaps_below = stele_max_i64(partition->lost_gaps_below, replica->gaps_below);
         cluster_note_data_loss(node);
         cluster_reach(run, is_open ? CLUSTER_POINT_LOST_WHILE_OPEN : CLUSTER_POINT_LOST_WHILE_CLOSED);
         sim_world_log(&run->world, "%s: %s suffers file loss %d", node->server.process.name, dir, (int)loss);

@@ -106,17 +106,34 @@ static bool is_nowhere_else(struct cluster *run, struct cluster_topic *topic, in
     return true;
 }
 
-/* The leader's first damaged range that no other replica has. NULL: there is none, or a replica is down. */
-static const struct stele_damaged_range *first_lost_range(struct cluster *run, struct cluster_topic *topic,
-                                                          int32_t partition)
+static void note_next_batch(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
+{
+    struct stele_damaged_range *range = arg;
+    (void)bytes;
+    (void)count;
+    if (header != NULL && header->base_offset > range->first_offset)
+        range->last_offset = stele_min_i64(range->last_offset, header->base_offset - 1);
+}
+
+/* The leader's first damaged range that no other replica has. False: there is none, or a replica is down. */
+static bool first_lost_range(struct cluster *run, struct cluster_topic *topic, int32_t partition,
+                             struct stele_damaged_range *out_range)
 {
     const struct cluster_replica *leader = cluster_replicas_leader(run, topic, partition);
-    for (int i = 0; leader != NULL && leader->of->log != NULL && i < stele_log_damaged_count(leader->of->log); i++) {
-        const struct stele_damaged_range *range = stele_log_damaged(leader->of->log, i);
-        if (is_nowhere_else(run, topic, partition, leader, range))
-            return range;
+    const struct stele_log *log = leader != NULL ? leader->of->log : NULL;
+    for (int i = 0; log != NULL && i < stele_log_damaged_count(log); i++) {
+        *out_range = *stele_log_damaged(log, i);
+        if (is_nowhere_else(run, topic, partition, leader, out_range))
+            return true;
     }
-    return NULL;
+    if (log == NULL || stele_log_suspect_offset(log) < 0)
+        return false;
+    /* The node cannot tell where this corruption ends. An operator asks `stele dump --verify`. */
+    *out_range = (struct stele_damaged_range){.first_offset = stele_log_suspect_offset(log),
+                                              .last_offset = stele_log_end_offset(log) - 1};
+    cluster_log_each(run->nodes[leader->of->shard->node->node_id - 1].server.disk, stele_log_dir(log), note_next_batch,
+                     out_range);
+    return is_nowhere_else(run, topic, partition, leader, out_range);
 }
 
 /* Followers cannot pass a lost range, so the ISR may be too small for the high watermark to reach its end, and records
@@ -142,12 +159,12 @@ static void delete_what_rotted(struct cluster_operator *self)
     for (int i = 0; i < run->book.topic_count; i++) {
         struct cluster_topic *topic = cluster_book_last(run, i);
         for (int32_t partition = 0; partition < topic->partition_count && !topic->is_gone; partition++) {
-            const struct stele_damaged_range *range = first_lost_range(run, topic, partition);
-            if (range == NULL)
+            struct stele_damaged_range range;
+            if (!first_lost_range(run, topic, partition, &range))
                 continue;
-            const int64_t end = range->last_offset + 1;
+            const int64_t end = range.last_offset + 1;
             if (!topic->partitions[partition].was_overruled)
-                cluster_check_loss(run, topic, partition, range->first_offset);
+                cluster_check_loss(run, topic, partition, range.first_offset);
             lower_min_isr_if_stuck(self, topic, partition, end);
             cluster_keys_set_policy(self, &(struct cluster_fault){.a = i, .arg = CLUSTER_POLICY_BOTH});
             delete_below(self, topic, partition, end);

@@ -55,6 +55,12 @@ static bool is_rotten(const struct look *look, const struct cluster_log_place *p
     return is_bad;
 }
 
+/* A replica that lost its compaction state can be elected uncleanly. It then serves batches that it had cleaned. */
+static bool may_be_cleaned(const struct look *look, const struct cluster_batch *known)
+{
+    return look->partition->was_forced && known->base_offset < look->partition->lost_gaps_below;
+}
+
 /* A forced leader began behind all that was known: of what it had deleted nobody saw a batch. */
 static bool is_in_hole(const struct cluster_batch *known, int64_t offset)
 {
@@ -88,7 +94,8 @@ static void verify(struct look *look, int64_t to, const char *rule)
             continue;
         }
         bool is_same = is_there && header.base_offset == known->base_offset &&
-                       stele_batch_last_offset(&header) + 1 == known->end_offset && header.crc == known->crc &&
+                       stele_batch_last_offset(&header) + 1 == known->end_offset &&
+                       (header.crc == known->crc || may_be_cleaned(look, known)) &&
                        header.partition_leader_epoch == known->epoch;
         if (!is_same && !is_rotten(look, is_there ? &replica->place : NULL, &header, known))
             sim_world_fail(world,

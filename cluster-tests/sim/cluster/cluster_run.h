@@ -131,6 +131,7 @@ struct cluster_replica {
     enum cluster_files files;
     bool needs_audit;    /* its compacted range has to be compared, */
     int64_t audited;     /* as after every change of this version of the log */
+    int64_t gaps_below;  /* when it was last open */
     int64_t copied_from; /* it has fetched a compacted range from there on since the last comparison; -1: none */
 };
 

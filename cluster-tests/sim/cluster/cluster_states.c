@@ -99,6 +99,29 @@ static void note_forced(const struct cluster_node *node, struct cluster_topic *t
     partition->was_overruled |= is_excused && node->run->forcing_count > 0;
 }
 
+static void set_text(const struct stele_node_set *set, char out_text[64])
+{
+    size_t used = 0;
+    out_text[0] = 0;
+    for (int32_t i = 0; i < set->count && used < 50; i++)
+        used += (size_t)snprintf(out_text + used, 64 - used, "%s%d", i == 0 ? "" : ",", (int)set->ids[i]);
+}
+
+static void log_state(struct cluster *run, const struct cluster_topic *topic, int number,
+                      const struct stele_partition_state *state)
+{
+    char replicas[64], isr[64], elr[64], last_known[64];
+    if (!run->world.is_verbose)
+        return;
+    set_text(&state->replicas, replicas);
+    set_text(&state->isr, isr);
+    set_text(&state->elr, elr);
+    set_text(&state->last_known_elr, last_known);
+    sim_world_log(&run->world, "%s-%d: leader %d in epoch %d, replicas [%s], ISR [%s], ELR [%s], last known [%s]%s",
+                  topic->name, number, (int)state->leader_id, (int)state->leader_epoch, replicas, isr, elr, last_known,
+                  state->is_recovering ? ", recovering" : "");
+}
+
 static void check_partition(struct cluster_node *node, struct cluster_topic *topic, int number,
                             const struct stele_partition_state *state)
 {
@@ -123,6 +146,7 @@ static void check_partition(struct cluster_node *node, struct cluster_topic *top
         check_step(node, topic, number, &partition->state, state);
     if (state->is_recovering)
         note_forced(node, topic, number, state);
+    log_state(node->run, topic, number, state);
     partition->state = *state;
     partition->has_state = true;
 }
@@ -181,14 +205,6 @@ bool cluster_states_are_led(const struct cluster *run)
 }
 
 /* At the end. */
-
-static void set_text(const struct stele_node_set *set, char out_text[64])
-{
-    size_t used = 0;
-    out_text[0] = 0;
-    for (int32_t i = 0; i < set->count && used < 50; i++)
-        used += (size_t)snprintf(out_text + used, 64 - used, "%s%d", i == 0 ? "" : ",", (int)set->ids[i]);
-}
 
 void cluster_states_print(struct cluster *run)
 {
