@@ -80,7 +80,8 @@ struct stele_vfs_ops {
     enum stele_err (*list)(struct stele_vfs *vfs, const char *path, enum stele_err (*each)(void *arg, const char *name),
                            void *arg);
     enum stele_err (*set_mtime)(struct stele_vfs *vfs, const char *path, int64_t mtime_ms);
-    enum stele_err (*free_bytes)(struct stele_vfs *vfs, const char *path, int64_t *out_bytes);
+    /* Of the volume that holds `path`. `out_total_bytes`, its size, may be NULL. */
+    enum stele_err (*free_bytes)(struct stele_vfs *vfs, const char *path, int64_t *out_bytes, int64_t *out_total_bytes);
     /* Creates `path` when missing and takes an exclusive lock on it without waiting. LOCKED when another holds it.
      * Kafka takes a POSIX record lock on the same file, so the two exclude each other. close gives it up. */
     enum stele_err (*lock)(struct stele_vfs *vfs, const char *path, struct stele_file **out_file);

@@ -476,13 +476,16 @@ static enum stele_err posix_set_mtime(struct stele_vfs *vfs, const char *path, i
     return result(utimensat(AT_FDCWD, path, times, 0));
 }
 
-static enum stele_err posix_free_bytes(struct stele_vfs *vfs, const char *path, int64_t *out_bytes)
+static enum stele_err posix_free_bytes(struct stele_vfs *vfs, const char *path, int64_t *out_bytes,
+                                       int64_t *out_total_bytes)
 {
     struct statvfs stat;
     (void)vfs;
     if (statvfs(path, &stat) != 0)
         return err_of(errno);
     *out_bytes = (int64_t)(stat.f_bavail * stat.f_frsize);
+    if (out_total_bytes != NULL)
+        *out_total_bytes = (int64_t)(stat.f_blocks * stat.f_frsize);
     return STELE_OK;
 }
 

@@ -123,7 +123,7 @@ static void test_full_disk(void **state)
     struct stele_file *file = disk_open("/f"), *other = disk_open("/other");
     assert_ok(stele_file_write(other, bytes, 300, 0));
     sim_disk_set_quota(disk, 1000);
-    assert_ok(vfs->ops->free_bytes(vfs, "/", &free_bytes));
+    assert_ok(vfs->ops->free_bytes(vfs, "/", &free_bytes, NULL));
     assert_int_equal(free_bytes, 700);
     assert_ok(vfs->ops->pwritev(file, &iov, 1, 0, &count));
     assert_int_equal(count, 700);
@@ -237,7 +237,7 @@ static void call_all(enum stele_err out_err[SIM_DISK_OP_COUNT])
     out_err[SIM_DISK_MKDIR] = ops->mkdir(vfs, "/dir/sub");
     out_err[SIM_DISK_RMDIR] = ops->rmdir(vfs, "/dir/empty");
     out_err[SIM_DISK_LIST] = ops->list(vfs, "/dir", see_name, &names);
-    out_err[SIM_DISK_FREE_BYTES] = ops->free_bytes(vfs, "/dir", &number);
+    out_err[SIM_DISK_FREE_BYTES] = ops->free_bytes(vfs, "/dir", &number, NULL);
     out_err[SIM_DISK_LOCK] = ops->lock(vfs, "/dir/lock", &lock);
     out_err[SIM_DISK_SYNC_DIR] = ops->sync_dir(vfs, "/dir");
     if (map != NULL)

@@ -188,7 +188,7 @@ static void test_wrong_paths(void **state)
     assert_int_equal(ops->sync_dir(world->vfs, AT("no")), STELE_NOT_FOUND);
     assert_int_equal(ops->sync_dir(world->vfs, AT("f")), STELE_NOT_FOUND);
     assert_int_equal(ops->set_mtime(world->vfs, AT("no"), 1), STELE_NOT_FOUND);
-    assert_int_equal(ops->free_bytes(world->vfs, AT("no"), &bytes), STELE_NOT_FOUND);
+    assert_int_equal(ops->free_bytes(world->vfs, AT("no"), &bytes, NULL), STELE_NOT_FOUND);
     assert_int_equal(ops->lock(world->vfs, AT("no/lock"), &file), STELE_NOT_FOUND);
     assert_int_equal(ops->lock(world->vfs, AT("d"), &file), STELE_IO);
     assert_null(file);
@@ -530,8 +530,9 @@ static void test_sync_and_hints(void **state)
     assert_ok(ops->sync(file));
     assert_ok(ops->sync_dir(world->vfs, world->root));
     assert_int_not_equal(ops->resident(file, 0, 3), STELE_RESIDENT_NO); /* just written */
-    assert_ok(ops->free_bytes(world->vfs, world->root, &bytes));
-    assert_true(bytes > 0);
+    int64_t total_bytes = 0;
+    assert_ok(ops->free_bytes(world->vfs, world->root, &bytes, &total_bytes));
+    assert_true(bytes > 0 && total_bytes > bytes);
     assert_true((ops->descriptor(file) >= 0) == (world->disk == NULL));
     assert_holds(file, "abc");
     ops->close(file);

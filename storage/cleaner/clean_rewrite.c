@@ -22,7 +22,7 @@ static enum stele_err write_out(struct stele_clean_pass *pass, const uint8_t *by
     int64_t free_bytes = 0;
     if (count == 0)
         return STELE_OK;
-    if (pass->options.reserve_bytes > 0 && vfs->ops->free_bytes(vfs, pass->dir, &free_bytes) == STELE_OK &&
+    if (pass->options.reserve_bytes > 0 && vfs->ops->free_bytes(vfs, pass->dir, &free_bytes, NULL) == STELE_OK &&
         free_bytes - (int64_t)count < pass->options.reserve_bytes)
         return fail_to_write(pass, STELE_NO_SPACE);
     pass->stats.bytes_written += (int64_t)count;

@@ -171,6 +171,12 @@ int64_t stele_log_dirs_free_bytes(const struct stele_log_dirs *dirs, int dir)
     return dirs->dirs[dir].room + dirs->reserve_bytes;
 }
 
+int64_t stele_log_dirs_total_bytes(const struct stele_log_dirs *dirs, int dir)
+{
+    int64_t bytes = dirs->dirs[dir].total_bytes;
+    return bytes > 0 ? bytes : -1;
+}
+
 void stele_log_dirs_take(struct stele_log_dirs *dirs, int at, int64_t bytes)
 {
     struct stele_log_dir *dir = &dirs->dirs[at];
@@ -191,11 +197,12 @@ bool stele_log_dirs_is_measure_due(const struct stele_log_dirs *dirs, int dir)
 void stele_log_dirs_measure(struct stele_log_dirs *dirs, int at)
 {
     struct stele_log_dir *dir = &dirs->dirs[at];
-    int64_t bytes = 0;
+    int64_t bytes = 0, total_bytes = 0;
     bool has_refused = atomic_exchange(&dir->has_refused, false);
     dir->is_taken = false;
-    if (dir->is_offline || vfs_of(dirs)->ops->free_bytes(vfs_of(dirs), dir->path, &bytes) != STELE_OK)
+    if (dir->is_offline || vfs_of(dirs)->ops->free_bytes(vfs_of(dirs), dir->path, &bytes, &total_bytes) != STELE_OK)
         return;
+    dir->total_bytes = total_bytes;
     dir->room = bytes - dirs->reserve_bytes;
     /* A disk that refused a write is full, whatever it says is free. */
     bool is_full = dir->room < 0 || has_refused;

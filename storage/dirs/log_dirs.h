@@ -156,6 +156,8 @@ void stele_log_dirs_fail(struct stele_log_dirs *dirs, int dir, const char *reaso
 bool stele_log_dirs_is_full(const struct stele_log_dirs *dirs, int dir);
 /** As last measured, less what was taken since; may be below 0. */
 int64_t stele_log_dirs_free_bytes(const struct stele_log_dirs *dirs, int dir);
+/** The size of the volume as last measured; -1: not known. */
+int64_t stele_log_dirs_total_bytes(const struct stele_log_dirs *dirs, int dir);
 void stele_log_dirs_take(struct stele_log_dirs *dirs, int dir, int64_t bytes);
 bool stele_log_dirs_is_measure_due(const struct stele_log_dirs *dirs, int dir);
 void stele_log_dirs_measure(struct stele_log_dirs *dirs, int dir);

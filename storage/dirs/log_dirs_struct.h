@@ -14,6 +14,7 @@ struct stele_log_dir {
     _Atomic int64_t room;          /* free bytes above the reserve as last measured, less what was taken since */
     _Atomic bool is_taken;         /* something was */
     _Atomic bool has_refused;      /* the disk, a write */
+    _Atomic int64_t total_bytes;   /* of the volume; 0: not measured */
     bool is_told_full;             /* the trace said so */
     enum stele_err checkpoint_err; /* of the last round */
     bool is_stale;                 /* its checkpoints may name partitions that are gone */

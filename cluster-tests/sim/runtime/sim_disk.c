@@ -477,7 +477,8 @@ static enum stele_err sim_set_mtime(struct stele_vfs *vfs, const char *path, int
     return STELE_OK;
 }
 
-static enum stele_err sim_free_bytes(struct stele_vfs *vfs, const char *path, int64_t *out_bytes)
+static enum stele_err sim_free_bytes(struct stele_vfs *vfs, const char *path, int64_t *out_bytes,
+                                     int64_t *out_total_bytes)
 {
     struct sim_disk *disk = sim_disk_of(vfs);
     struct sim_place place;
@@ -487,6 +488,8 @@ static enum stele_err sim_free_bytes(struct stele_vfs *vfs, const char *path, in
     if (place.node == NULL)
         return STELE_NOT_FOUND;
     int64_t quota = disk->quota_bytes < 0 ? (int64_t)1 << 40 : disk->quota_bytes;
+    if (out_total_bytes != NULL)
+        *out_total_bytes = quota;
     *out_bytes = stele_max_i64(quota - disk->names.used_bytes, 0);
     if (sim_disk_is_broken_full(disk, path))
         *out_bytes = 0;
