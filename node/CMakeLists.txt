@@ -82,6 +82,8 @@ stele_module(node
         kafka/kafka_group_members.c
         kafka/kafka_group_offsets.c
         kafka/kafka_groups.c
+        kafka/kafka_items.c
+        kafka/kafka_keys.c
         kafka/kafka_log_dirs.c
         kafka/kafka_metadata.c
         kafka/kafka_offsets.c
@@ -194,6 +196,7 @@ stele_test(test/test_node_groups.c DEPS stele_node_world)
 stele_test(test/test_node_kafka.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_admin.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_groups.c DEPS stele_node_world)
+stele_test(test/test_node_kafka_memory.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)

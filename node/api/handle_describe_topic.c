@@ -6,7 +6,7 @@
 struct describe {
     struct stele_task task;
     struct stele_server_call *call;
-    bool has_no_memory;
+    const char *failure;
 };
 
 /* Everything is copied: the image may change before the answer is packed on its own shard. */
@@ -104,11 +104,26 @@ static bool fill(struct stele_server_call *call, const struct stele_image *image
     return true;
 }
 
+/* Each repetition of a name costs three bytes in the request, and all the topic's partitions in the response. */
+static bool repeats_topics(const struct stele_describe_topic_request *request, const struct stele_image *image)
+{
+    enum { FREE_PARTITIONS = 4096, TIMES_MAX = 4 };
+    size_t described = 0, existing = 0;
+    for (size_t i = 0; !request->all_topics && i < request->topic_count; i++) {
+        const struct stele_image_topic *topic = stele_image_topic_named(image, request->topics[i]);
+        described += topic != NULL ? (size_t)topic->partition_count : 0;
+    }
+    for (const struct stele_image_topic *topic = image->by_name; described > FREE_PARTITIONS && topic != NULL;
+         topic = topic->by_name.next)
+        existing += (size_t)topic->partition_count;
+    return described > FREE_PARTITIONS + TIMES_MAX * existing;
+}
+
 static void home(struct stele_task *task)
 {
     struct describe *describe = STELE_CONTAINER_OF(task, struct describe, task);
-    if (describe->has_no_memory)
-        stele_server_call_fail(describe->call, "memory ran out");
+    if (describe->failure != NULL)
+        stele_server_call_fail(describe->call, describe->failure);
     else
         stele_server_call_done(describe->call);
 }
@@ -117,7 +132,11 @@ static void arrived(struct stele_task *task)
 {
     struct describe *describe = STELE_CONTAINER_OF(task, struct describe, task);
     struct stele_server_call *call = describe->call;
-    describe->has_no_memory = !fill(call, &stele_services_of(call->session)->mlog->image);
+    const struct stele_image *image = &stele_services_of(call->session)->mlog->image;
+    if (repeats_topics(&call->request.body.describe_topic, image))
+        describe->failure = "a request to describe topics names the same ones many times";
+    else if (!fill(call, image))
+        describe->failure = "memory ran out";
     task->run = home;
     stele_shard_send(&call->shard->node->shards[STELE_SHARD_CONTROL], call->shard, task);
 }

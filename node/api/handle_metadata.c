@@ -9,14 +9,15 @@ struct metadata {
     struct stele_server_call *call;
     struct stele_metadata_view *view; /* a reference: the response points into it */
     bool has_no_memory;
-    struct stele_auto_create *makes; /* one a topic that was named, or NULL */
+    struct stele_auto_create **makes; /* for each named topic; NULL if it is not being created */
     size_t make_count, pending;
 };
 
 /* What there is to say of a topic that is missing: why it could not be made. */
 static enum stele_err missing_error(const struct metadata *metadata, size_t at)
 {
-    enum stele_err err = metadata->makes != NULL ? metadata->makes[at].change.make.error.err : STELE_OK;
+    const struct stele_auto_create *create = metadata->makes != NULL ? metadata->makes[at] : NULL;
+    enum stele_err err = create != NULL ? create->change.make.error.err : STELE_OK;
     return err == STELE_OK || err == STELE_TOPIC_ALREADY_EXISTS ? STELE_UNKNOWN_TOPIC_OR_PARTITION : err;
 }
 
@@ -148,25 +149,37 @@ static void release(struct stele_server_call *call)
 {
     struct metadata *metadata = call->state;
     stele_metadata_view_unref(metadata->view);
-    for (size_t i = 0; i < metadata->make_count; i++)
-        stele_auto_create_drop(&metadata->makes[i]);
+    for (size_t i = 0; i < metadata->make_count; i++) {
+        if (metadata->makes[i] != NULL)
+            stele_auto_create_drop(metadata->makes[i]);
+    }
 }
+
+/* A creation takes kilobytes. A Kafka client asks again for the topics beyond this number, as it must with Kafka. */
+enum { KAFKA_CREATIONS_MAX = 100 };
 
 static void make_missing(struct metadata *metadata)
 {
     struct stele_server_call *call = metadata->call;
     struct stele_services *services = stele_services_of(call->session);
     const struct stele_metadata_request *request = &call->request.body.metadata;
-    metadata->makes = stele_arena_array(&call->arena, request->topic_count, sizeof(*metadata->makes));
+    metadata->makes = stele_arena_array(&call->arena, request->topic_count, sizeof(struct stele_auto_create *));
     if (metadata->makes == NULL) {
         metadata->has_no_memory = true;
         return;
     }
     metadata->make_count = request->topic_count;
-    for (size_t i = 0; i < request->topic_count; i++) {
-        struct stele_auto_create *one = &metadata->makes[i];
+    size_t left = call->parent != NULL ? KAFKA_CREATIONS_MAX : request->topic_count;
+    for (size_t i = 0; i < request->topic_count && left > 0; i++) {
         if (stele_image_topic_named(&services->mlog->image, request->topics[i]) != NULL)
             continue;
+        struct stele_auto_create *one = stele_arena_alloc(&call->arena, sizeof(*one));
+        if (one == NULL) {
+            metadata->has_no_memory = true;
+            return;
+        }
+        metadata->makes[i] = one;
+        left--;
         one->call = call;
         one->done = made;
         metadata->pending++;

@@ -7,41 +7,20 @@
 
 enum { OPERATION_SET, OPERATION_DELETE, OPERATION_APPEND, OPERATION_SUBTRACT };
 
-struct alteration {
-    struct kafka_incremental_alter_configs_request_resources resource;
-    struct stele_error error; /* of a resource that was not passed on */
-    struct stele_server_call *describe, *alter;
-};
-
+/* The resources in the layout of IncrementalAlterConfigs. */
 struct alterations {
-    struct alteration *items;
-    size_t count;
+    struct kafka_incremental_alter_configs_request_resources *resources;
+    size_t resources_count;
     bool replaces, validate_only;
 };
 
-static void respond(struct stele_server_call *call)
-{
-    struct kafka_call *kafka = call->state;
-    const struct alterations *all = kafka->state;
-    struct kafka_alter_configs_response *whole = &kafka->response.alter_configs;
-    struct kafka_incremental_alter_configs_response *incremental = &kafka->response.incremental_alter_configs;
-    bool has_memory = all->replaces ? KAFKA_ARRAY(kafka->arena, whole->responses, all->count)
-                                    : KAFKA_ARRAY(kafka->arena, incremental->responses, all->count);
-    for (size_t i = 0; has_memory && i < all->count; i++) {
-        const struct alteration *one = &all->items[i];
-        const struct stele_alter_settings_response *native =
-            one->alter != NULL ? &one->alter->response.body.alter_settings : NULL;
-        int16_t code = stele_kafka_error(native != NULL ? native->err : one->error.err);
-        const char *message = code == 0 ? NULL : native != NULL ? native->message : one->error.text;
-        if (all->replaces)
-            whole->responses[i] = (struct kafka_alter_configs_response_responses){
-                code, message, one->resource.resource_type, one->resource.resource_name};
-        else
-            incremental->responses[i] = (struct kafka_incremental_alter_configs_response_responses){
-                code, message, one->resource.resource_type, one->resource.resource_name};
-    }
-    stele_kafka_respond(kafka, has_memory);
-}
+/* One step for one resource. */
+struct alteration {
+    const struct kafka_incremental_alter_configs_request_resources *resource;
+    enum stele_subject_kind kind;
+    const struct stele_describe_settings_response *described;
+    struct stele_error error;
+};
 
 /* Lists. */
 
@@ -82,7 +61,7 @@ static bool is_list(const struct alteration *one, const char *name)
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
     const struct stele_setting_row *row =
-        stele_settings_find(rows, count, name, one->resource.resource_type == KAFKA_RESOURCE_TOPIC, NULL);
+        stele_settings_find(rows, count, name, one->resource->resource_type == KAFKA_RESOURCE_TOPIC, NULL);
     return row != NULL && (row->type == STELE_SETTING_LIST || strstr(name, ".throttled.replicas") != NULL);
 }
 
@@ -90,7 +69,7 @@ static bool is_list(const struct alteration *one, const char *name)
 static const char *edit_list(struct kafka_call *kafka, struct alteration *one,
                              const struct kafka_incremental_alter_configs_request_configs *config)
 {
-    const struct stele_describe_settings_response *described = &one->describe->response.body.describe_settings;
+    const struct stele_describe_settings_response *described = one->described;
     const char *current = "";
     if (!is_list(one, config->name)) {
         (void)stele_error_set(&one->error, STELE_INVALID_CONFIG, "%.100s is not a list: set it instead", config->name);
@@ -117,8 +96,8 @@ static size_t add_changes(struct kafka_call *kafka, struct alteration *one, bool
                           struct stele_altered_setting *out)
 {
     size_t count = 0;
-    for (size_t i = 0; i < one->resource.configs_count && one->error.err == STELE_OK; i++) {
-        const struct kafka_incremental_alter_configs_request_configs *config = &one->resource.configs[i];
+    for (size_t i = 0; i < one->resource->configs_count && one->error.err == STELE_OK; i++) {
+        const struct kafka_incremental_alter_configs_request_configs *config = &one->resource->configs[i];
         const char *value = config->config_operation == OPERATION_DELETE ? NULL : config->value;
         if (config->config_operation < OPERATION_SET || config->config_operation > OPERATION_SUBTRACT ||
             (value == NULL && config->config_operation != OPERATION_DELETE && !replaces))
@@ -149,103 +128,138 @@ static size_t add_removals(const struct stele_describe_settings_response *descri
     return count;
 }
 
-static void add_alter(struct kafka_call *kafka, const struct alterations *all, struct alteration *one)
+static bool set_result(struct kafka_call *kafka, const struct kafka_item *item, enum stele_err err, const char *text)
+{
+    const struct alterations *all = kafka->state;
+    const struct kafka_incremental_alter_configs_request_resources *resource = &all->resources[item->at];
+    const char *message = NULL;
+    int16_t code = 0;
+    bool has_memory = stele_kafka_item_error(kafka, err, text, &code, &message);
+    if (all->replaces)
+        kafka->response.alter_configs.responses[item->at] = (struct kafka_alter_configs_response_responses){
+            code, message, resource->resource_type, resource->resource_name};
+    else
+        kafka->response.incremental_alter_configs.responses[item->at] =
+            (struct kafka_incremental_alter_configs_response_responses){code, message, resource->resource_type,
+                                                                        resource->resource_name};
+    return has_memory;
+}
+
+static bool add_alter(struct kafka_call *kafka, struct kafka_item *item, struct alteration *one)
+{
+    const struct alterations *all = kafka->state;
+    struct stele_altered_setting *changes =
+        stele_arena_array(kafka->arena, one->resource->configs_count + one->described->setting_count, sizeof(*changes));
+    if (changes == NULL)
+        return false;
+    size_t count = add_changes(kafka, one, all->replaces, changes);
+    if (one->error.err != STELE_OK)
+        return set_result(kafka, item, one->error.err, one->error.text);
+    if (all->replaces)
+        count = add_removals(one->described, one->kind, changes, count);
+    struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_ALTER_SETTINGS);
+    if (native != NULL)
+        native->body.alter_settings = (struct stele_alter_settings_request){.kind = one->kind,
+                                                                            .subject = one->resource->resource_name,
+                                                                            .settings = changes,
+                                                                            .setting_count = count,
+                                                                            .validate_only = all->validate_only};
+    return native != NULL;
+}
+
+/* An edit of a list copies the list, so a request must not edit it again and again. */
+static bool repeats_config(struct kafka_call *kafka, struct alteration *one)
+{
+    const struct kafka_incremental_alter_configs_request_resources *resource = one->resource;
+    const struct kafka_repeat *repeats = stele_kafka_find_repeats(
+        kafka->arena, resource->configs, resource->configs_count, sizeof(*resource->configs), stele_kafka_name_key);
+    if (repeats == NULL)
+        (void)stele_error_set(&one->error, STELE_NO_MEMORY, "memory ran out");
+    for (size_t i = 0; one->error.err == STELE_OK && repeats != NULL && i < resource->configs_count; i++) {
+        if (repeats[i].has_later)
+            (void)stele_error_set(&one->error, STELE_INVALID_REQUEST, "%.100s is given twice",
+                                  resource->configs[i].name);
+    }
+    return one->error.err != STELE_OK;
+}
+
+static bool needs_values(const struct alterations *all, const struct alteration *one)
+{
+    bool needs = all->replaces;
+    for (size_t i = 0; i < one->resource->configs_count; i++)
+        needs = needs || one->resource->configs[i].config_operation >= OPERATION_APPEND;
+    return needs;
+}
+
+static bool alter(struct kafka_call *kafka, struct kafka_item *item)
 {
     static const struct stele_describe_settings_response nothing = {.setting_count = 0};
-    const struct stele_describe_settings_response *described =
-        one->describe != NULL ? &one->describe->response.body.describe_settings : &nothing;
-    enum stele_subject_kind kind = STELE_SUBJECT_TOPIC;
-    if (stele_kafka_subject_kind(one->resource.resource_type, one->resource.resource_name, &kind, &one->error) !=
-        STELE_OK)
-        return;
-    struct stele_altered_setting *changes =
-        stele_arena_array(kafka->arena, one->resource.configs_count + described->setting_count, sizeof(*changes));
-    if (described->err != STELE_OK || changes == NULL) {
-        (void)stele_error_set(&one->error, changes != NULL ? described->err : STELE_NO_MEMORY, "%s",
-                              changes != NULL ? described->message : "memory ran out");
-        return;
-    }
-    size_t count = add_changes(kafka, one, all->replaces, changes);
-    if (all->replaces)
-        count = add_removals(described, kind, changes, count);
-    one->alter = one->error.err == STELE_OK ? stele_subcall_new(kafka->call, STELE_API_ALTER_SETTINGS) : NULL;
-    if (one->alter != NULL)
-        one->alter->request.body.alter_settings =
-            (struct stele_alter_settings_request){.kind = kind,
-                                                  .subject = one->resource.resource_name,
-                                                  .settings = changes,
-                                                  .setting_count = count,
-                                                  .validate_only = all->validate_only};
+    const struct alterations *all = kafka->state;
+    const struct kafka_repeat *repeat = &kafka->repeats[item->at];
+    const struct stele_server_call *ended = item->subcall_count > 0 ? item->subcalls[item->subcall_count - 1] : NULL;
+    struct alteration one = {.resource = &all->resources[item->at], .described = &nothing};
+    if (repeat->earlier > 0 || repeat->has_later)
+        return set_result(kafka, item, STELE_INVALID_REQUEST, "the request names the resource more than once");
+    if (ended != NULL && ended->request.header.api == STELE_API_ALTER_SETTINGS)
+        return set_result(kafka, item, ended->response.body.alter_settings.err,
+                          ended->response.body.alter_settings.message);
+    const char *name = one.resource->resource_name;
+    if (stele_kafka_subject_kind(one.resource->resource_type, name, &one.kind, &one.error) != STELE_OK ||
+        (ended == NULL && repeats_config(kafka, &one)))
+        return set_result(kafka, item, one.error.err, one.error.text);
+    if (ended == NULL && needs_values(all, &one))
+        return stele_kafka_describe_resource(kafka, item, one.kind, name);
+    if (ended != NULL)
+        one.described = &ended->response.body.describe_settings;
+    return one.described->err == STELE_OK ? add_alter(kafka, item, &one)
+                                          : set_result(kafka, item, one.described->err, one.described->message);
 }
 
-static void alter(struct stele_server_call *call)
+static struct kafka_key resource_key(const void *item)
 {
-    struct kafka_call *kafka = call->state;
-    struct alterations *all = kafka->state;
-    for (size_t i = 0; i < all->count; i++)
-        add_alter(kafka, all, &all->items[i]);
-    stele_subcalls_run(call, respond);
+    const struct kafka_incremental_alter_configs_request_resources *resource = item;
+    return (struct kafka_key){.name = resource->resource_name, .number = resource->resource_type};
 }
 
-static void describe(struct kafka_call *kafka, struct alterations *all)
+static void serve(struct kafka_call *kafka, bool has_memory, const struct alterations *all)
 {
-    for (size_t i = 0; i < all->count; i++) {
-        struct alteration *one = &all->items[i];
-        bool needs_values = all->replaces;
-        for (size_t k = 0; k < one->resource.configs_count; k++)
-            needs_values = needs_values || one->resource.configs[k].config_operation >= OPERATION_APPEND;
-        if (needs_values)
-            one->describe = stele_kafka_describe_resource(kafka, one->resource.resource_type,
-                                                          one->resource.resource_name, &one->error);
+    struct alterations *kept = has_memory ? stele_arena_alloc(kafka->arena, sizeof(*kept)) : NULL;
+    if (kept != NULL) {
+        *kept = *all;
+        kafka->state = kept;
+        kafka->repeats = stele_kafka_find_repeats(kafka->arena, all->resources, all->resources_count,
+                                                  sizeof(*all->resources), resource_key);
     }
-    stele_subcalls_run(kafka->call, alter);
-}
-
-/* NULL: the call has ended. */
-static struct alterations *begin(struct kafka_call *kafka, size_t count, bool replaces, bool validate_only)
-{
-    if (!stele_kafka_check_count(kafka, count))
-        return NULL;
-    struct alterations *all = stele_arena_alloc(kafka->arena, sizeof(*all));
-    struct alteration *items = stele_arena_array(kafka->arena, count, sizeof(*items));
-    if (all == NULL || items == NULL) {
-        stele_kafka_respond(kafka, false);
-        return NULL;
-    }
-    *all = (struct alterations){.items = items, .count = count, .replaces = replaces, .validate_only = validate_only};
-    kafka->state = all;
-    return all;
+    stele_kafka_serve_items(kafka, kafka->repeats != NULL, all->resources_count, alter);
 }
 
 void stele_kafka_incremental_alter_configs(struct kafka_call *kafka)
 {
     const struct kafka_incremental_alter_configs_request *request = &kafka->request.incremental_alter_configs;
-    struct alterations *all = begin(kafka, request->resources_count, false, request->validate_only);
-    if (all == NULL)
-        return;
-    for (size_t i = 0; i < all->count; i++)
-        all->items[i].resource = request->resources[i];
-    describe(kafka, all);
+    const struct alterations all = {request->resources, request->resources_count, false, request->validate_only};
+    if (stele_kafka_check_count(kafka, all.resources_count))
+        serve(kafka,
+              KAFKA_ARRAY(kafka->arena, kafka->response.incremental_alter_configs.responses, all.resources_count),
+              &all);
 }
 
 void stele_kafka_alter_configs(struct kafka_call *kafka)
 {
     const struct kafka_alter_configs_request *request = &kafka->request.alter_configs;
-    struct alterations *all = begin(kafka, request->resources_count, true, request->validate_only);
-    if (all == NULL)
+    struct alterations all = {.replaces = true, .validate_only = request->validate_only};
+    if (!stele_kafka_check_count(kafka, request->resources_count))
         return;
-    for (size_t i = 0; i < all->count; i++) {
+    bool has_memory = KAFKA_ARRAY(kafka->arena, all.resources, request->resources_count) &&
+                      KAFKA_ARRAY(kafka->arena, kafka->response.alter_configs.responses, request->resources_count);
+    for (size_t i = 0; has_memory && i < all.resources_count; i++) {
         const struct kafka_alter_configs_request_resources *in = &request->resources[i];
-        struct kafka_incremental_alter_configs_request_resources *out = &all->items[i].resource;
+        struct kafka_incremental_alter_configs_request_resources *out = &all.resources[i];
         out->resource_type = in->resource_type;
         out->resource_name = in->resource_name;
-        if (!KAFKA_ARRAY(kafka->arena, out->configs, in->configs_count)) {
-            stele_kafka_respond(kafka, false);
-            return;
-        }
-        for (size_t k = 0; k < in->configs_count; k++)
+        has_memory = KAFKA_ARRAY(kafka->arena, out->configs, in->configs_count);
+        for (size_t k = 0; has_memory && k < in->configs_count; k++)
             out->configs[k] = (struct kafka_incremental_alter_configs_request_configs){
                 in->configs[k].name, OPERATION_SET, in->configs[k].value};
     }
-    describe(kafka, all);
+    serve(kafka, has_memory, &all);
 }

@@ -4,6 +4,7 @@
 #ifndef STELE_NODE_KAFKA_KAFKA_CALL_H
 #define STELE_NODE_KAFKA_KAFKA_CALL_H
 
+#include "node/kafka/kafka_keys.h"
 #include "node/net/session.h"
 #include "node/net/subcall.h"
 #include "proto/kafka/kafka_codec.h"
@@ -14,8 +15,10 @@ struct kafka_call {
     struct stele_arena *arena; /* the call's */
     struct kafka_header header;
     union kafka_request request;
-    union kafka_response response; /* starts with its defaults */
-    void *state;                   /* the handler's */
+    union kafka_response response;      /* starts with its defaults */
+    const struct kafka_repeat *repeats; /* of the request's items, if the handler looked for them */
+    struct kafka_items *items;          /* node/kafka/kafka_items.h */
+    void *state;                        /* the handler's */
 };
 
 /** Bits of Kafka's ACL operations that apply to each kind of resource. Everything is allowed. */
@@ -31,8 +34,14 @@ void stele_kafka_dispatch(struct stele_server_call *call);
  * it could not allocate the response, the connection is closed instead. */
 void stele_kafka_respond(struct kafka_call *kafka, bool has_memory);
 
-/** False: the request has more than STELE_SUBCALLS_MAX topics, groups or resources, and the call has ended. */
+enum { KAFKA_ITEMS_MAX = 10000 };
+
+/** False: the request has more than KAFKA_ITEMS_MAX topics, groups or resources, and the call has ended. */
 STELE_MUST_CHECK bool stele_kafka_check_count(struct kafka_call *kafka, size_t count);
+/** Adds a topic's partitions to `inout_total`, for a native request that repeats the name for each of them. False: the
+ * name is too long for a topic and would be copied many times, and the call has ended. */
+STELE_MUST_CHECK bool stele_kafka_count_partitions(struct kafka_call *kafka, const char *topic, size_t count,
+                                                   size_t *inout_total);
 
 /** Whether a native Metadata response lists the node. */
 bool stele_kafka_is_listed(const struct stele_metadata_response *native, int32_t node_id);

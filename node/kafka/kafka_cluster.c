@@ -108,7 +108,8 @@ static void respond_quorum(struct stele_server_call *call)
         has_memory = KAFKA_ARRAY(kafka->arena, out->partitions, request->topics[i].partitions_count);
         for (size_t k = 0; has_memory && k < out->partitions_count; k++) {
             out->partitions[k].partition_index = request->topics[i].partitions[k].partition_index;
-            if (strcmp(out->topic_name, STELE_METADATA_TOPIC_NAME) == 0 && out->partitions[k].partition_index == 0)
+            if (request->topics_count == 1 && out->partitions_count == 1 &&
+                strcmp(out->topic_name, STELE_METADATA_TOPIC_NAME) == 0 && out->partitions[k].partition_index == 0)
                 has_memory = fill_quorum(kafka, native, &out->partitions[k]);
             else
                 out->partitions[k].error_code = STELE_UNKNOWN_TOPIC_OR_PARTITION;

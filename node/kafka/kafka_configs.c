@@ -59,25 +59,16 @@ enum stele_err stele_kafka_subject_kind(int8_t type, const char *name, enum stel
     return STELE_OK;
 }
 
-struct stele_server_call *stele_kafka_describe_resource(struct kafka_call *kafka, int8_t type, const char *name,
-                                                        struct stele_error *error)
+bool stele_kafka_describe_resource(struct kafka_call *kafka, struct kafka_item *item, enum stele_subject_kind kind,
+                                   const char *name)
 {
-    enum stele_subject_kind kind = STELE_SUBJECT_TOPIC;
-    struct stele_server_call *native = stele_kafka_subject_kind(type, name, &kind, error) == STELE_OK
-                                           ? stele_subcall_new(kafka->call, STELE_API_DESCRIBE_SETTINGS)
-                                           : NULL;
+    struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_DESCRIBE_SETTINGS);
     if (native != NULL)
-        native->request.body.describe_settings =
-            (struct stele_describe_settings_request){.kind = kind, .subject = name};
-    return native;
+        native->body.describe_settings = (struct stele_describe_settings_request){.kind = kind, .subject = name};
+    return native != NULL;
 }
 
 /* DescribeConfigs. */
-
-struct description {
-    struct stele_error error;
-    struct stele_server_call *native;
-};
 
 static bool is_wanted(const struct kafka_describe_configs_request_resources *resource, const char *name)
 {
@@ -123,19 +114,12 @@ static bool fill_config(struct kafka_call *kafka, const struct stele_described_s
     return true;
 }
 
-static bool fill_result(struct kafka_call *kafka, const struct kafka_describe_configs_request_resources *resource,
-                        const struct description *description, struct kafka_describe_configs_response_results *out)
+static bool fill_configs(struct kafka_call *kafka, const struct kafka_describe_configs_request_resources *resource,
+                         const struct stele_describe_settings_response *native,
+                         struct kafka_describe_configs_response_results *out)
 {
-    const struct stele_describe_settings_response *native =
-        description->native != NULL ? &description->native->response.body.describe_settings : NULL;
     bool is_of_topic = resource->resource_type == KAFKA_RESOURCE_TOPIC;
     size_t count = 0;
-    out->resource_type = resource->resource_type;
-    out->resource_name = resource->resource_name;
-    out->error_code = stele_kafka_error(native != NULL ? native->err : description->error.err);
-    out->error_message = stele_kafka_message(native != NULL ? native->message : description->error.text);
-    if (native == NULL || native->err != STELE_OK)
-        return true;
     if (!KAFKA_ARRAY(kafka->arena, out->configs, native->setting_count + STELE_ARRAY_LEN(fixed_configs)))
         return false;
     for (size_t i = 0; i < native->setting_count; i++) {
@@ -155,33 +139,46 @@ static bool fill_result(struct kafka_call *kafka, const struct kafka_describe_co
     return true;
 }
 
-static void respond_described(struct stele_server_call *call)
+static bool describe(struct kafka_call *kafka, struct kafka_item *item)
 {
-    struct kafka_call *kafka = call->state;
-    const struct kafka_describe_configs_request *request = &kafka->request.describe_configs;
-    struct kafka_describe_configs_response *response = &kafka->response.describe_configs;
-    const struct description *descriptions = kafka->state;
-    bool has_memory = KAFKA_ARRAY(kafka->arena, response->results, request->resources_count);
-    for (size_t i = 0; has_memory && i < request->resources_count; i++)
-        has_memory = fill_result(kafka, &request->resources[i], &descriptions[i], &response->results[i]);
-    stele_kafka_respond(kafka, has_memory);
+    const struct kafka_describe_configs_request_resources *resource =
+        &kafka->request.describe_configs.resources[item->at];
+    struct kafka_describe_configs_response_results *out = &kafka->response.describe_configs.results[item->at];
+    struct stele_error error = {.err = STELE_OK};
+    enum stele_subject_kind kind = STELE_SUBJECT_TOPIC;
+    out->resource_type = resource->resource_type;
+    out->resource_name = resource->resource_name;
+    if (item->subcall_count > 0) {
+        const struct stele_describe_settings_response *native = &item->subcalls[0]->response.body.describe_settings;
+        item->keeps = native->err == STELE_OK;
+        return native->err == STELE_OK
+                   ? fill_configs(kafka, resource, native, out)
+                   : stele_kafka_item_error(kafka, native->err, native->message, &out->error_code, &out->error_message);
+    }
+    if (kafka->repeats[item->at].earlier > KAFKA_REPEATS_MAX)
+        (void)stele_error_set(&error, STELE_INVALID_REQUEST, "the request names the resource too often");
+    else if (stele_kafka_subject_kind(resource->resource_type, resource->resource_name, &kind, &error) == STELE_OK)
+        return stele_kafka_describe_resource(kafka, item, kind, resource->resource_name);
+    return stele_kafka_item_error(kafka, error.err, error.text, &out->error_code, &out->error_message);
+}
+
+static struct kafka_key resource_key(const void *item)
+{
+    const struct kafka_describe_configs_request_resources *resource = item;
+    return (struct kafka_key){.name = resource->resource_name, .number = resource->resource_type};
 }
 
 void stele_kafka_describe_configs(struct kafka_call *kafka)
 {
     const struct kafka_describe_configs_request *request = &kafka->request.describe_configs;
-    if (!stele_kafka_check_count(kafka, request->resources_count))
+    size_t count = request->resources_count;
+    if (!stele_kafka_check_count(kafka, count))
         return;
-    struct description *descriptions = stele_arena_array(kafka->arena, request->resources_count, sizeof(*descriptions));
-    if (descriptions == NULL) {
-        stele_kafka_respond(kafka, false);
-        return;
-    }
-    kafka->state = descriptions;
-    for (size_t i = 0; i < request->resources_count; i++)
-        descriptions[i].native = stele_kafka_describe_resource(
-            kafka, request->resources[i].resource_type, request->resources[i].resource_name, &descriptions[i].error);
-    stele_subcalls_run(kafka->call, respond_described);
+    kafka->repeats =
+        stele_kafka_find_repeats(kafka->arena, request->resources, count, sizeof(*request->resources), resource_key);
+    bool has_memory =
+        kafka->repeats != NULL && KAFKA_ARRAY(kafka->arena, kafka->response.describe_configs.results, count);
+    stele_kafka_serve_items(kafka, has_memory, count, describe);
 }
 
 /* ListConfigResources. Version 0 lists client metrics subscriptions, of which there are none. */

@@ -2,7 +2,7 @@
 #ifndef STELE_NODE_KAFKA_KAFKA_CONFIGS_H
 #define STELE_NODE_KAFKA_KAFKA_CONFIGS_H
 
-#include "node/kafka/kafka_call.h"
+#include "node/kafka/kafka_items.h"
 
 enum { KAFKA_RESOURCE_TOPIC = 2, KAFKA_RESOURCE_BROKER = 4 };
 
@@ -12,9 +12,9 @@ int8_t stele_kafka_config_source(enum stele_setting_origin origin);
  * stored. Any other `value` than that one or NULL sets `error`. */
 bool stele_kafka_is_fixed_config(const char *name, const char *value, struct stele_error *error);
 
-/** Adds a subcall that describes every setting of a resource. NULL: `error` is set, or stele_subcall_new has failed. */
-struct stele_server_call *stele_kafka_describe_resource(struct kafka_call *kafka, int8_t type, const char *name,
-                                                        struct stele_error *error);
+/** Adds a subcall to the item that describes every setting of a resource. False: no memory. */
+STELE_MUST_CHECK bool stele_kafka_describe_resource(struct kafka_call *kafka, struct kafka_item *item,
+                                                    enum stele_subject_kind kind, const char *name);
 /** Errors: INVALID_REQUEST (the type has no settings here). */
 STELE_MUST_CHECK enum stele_err stele_kafka_subject_kind(int8_t type, const char *name,
                                                          enum stele_subject_kind *out_kind, struct stele_error *error);

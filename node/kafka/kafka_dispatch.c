@@ -1,8 +1,11 @@
 /* Decodes a Kafka request and calls its handler. ApiVersions is here too, because it lists the handlers. */
 #include "node/core/context.h"
 #include "node/kafka/kafka_call.h"
+#include "node/metadata/metadata_replay.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static const int16_t served_keys[] = {
 #define KAFKA_HANDLER(name, stem) KAFKA_##name,
@@ -28,6 +31,23 @@ void stele_kafka_respond(struct kafka_call *kafka, bool has_memory)
     stele_server_call_done(call);
 }
 
+/* For kafka-features. The level only rises, so it serves as the epoch. Kafka's own features are not listed: clients
+ * would infer a Kafka release from them. */
+static bool fill_features(struct kafka_call *kafka)
+{
+    static const char name[] = "stele.feature.level";
+    struct kafka_api_versions_response *response = &kafka->response.api_versions;
+    int16_t level = (int16_t)kafka->call->shard->node->feature_level;
+    if (!KAFKA_ARRAY(kafka->arena, response->supported_features, 1) ||
+        !KAFKA_ARRAY(kafka->arena, response->finalized_features, 1))
+        return false;
+    *response->supported_features =
+        (struct kafka_api_versions_response_supported_features){name, 1, STELE_METADATA_LEVEL};
+    *response->finalized_features = (struct kafka_api_versions_response_finalized_features){name, level, level};
+    response->finalized_features_epoch = level;
+    return true;
+}
+
 void stele_kafka_api_versions(struct kafka_call *kafka)
 {
     struct kafka_api_versions_response *response = &kafka->response.api_versions;
@@ -40,7 +60,7 @@ void stele_kafka_api_versions(struct kafka_call *kafka)
             .min_version = (int16_t)(api->key == KAFKA_PRODUCE ? 0 : api->version_min),
             .max_version = api->version_max};
     }
-    stele_kafka_respond(kafka, has_memory);
+    stele_kafka_respond(kafka, has_memory && fill_features(kafka));
 }
 
 /* In the layout of version 0, which every client can read. The client retries with a version from this range. */
@@ -70,9 +90,19 @@ static void refuse(struct kafka_call *kafka, const char *why)
 
 bool stele_kafka_check_count(struct kafka_call *kafka, size_t count)
 {
-    if (count > STELE_SUBCALLS_MAX)
+    if (count > KAFKA_ITEMS_MAX)
         refuse(kafka, "a Kafka request has more than 10,000 items");
-    return count <= STELE_SUBCALLS_MAX;
+    return count <= KAFKA_ITEMS_MAX;
+}
+
+bool stele_kafka_count_partitions(struct kafka_call *kafka, const char *topic, size_t count, size_t *inout_total)
+{
+    enum { COPIES_MAX = 16 };
+    bool is_refused = count > COPIES_MAX && strlen(topic) > STELE_TOPIC_NAME_MAX;
+    *inout_total += count;
+    if (is_refused)
+        refuse(kafka, "a Kafka request has many partitions of a topic whose name is too long");
+    return !is_refused;
 }
 
 /* NULL: it is served. There is no hello, so the first request stands in for one. */

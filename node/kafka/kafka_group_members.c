@@ -377,10 +377,11 @@ static void finish_describe(struct member_call *member, const struct stele_error
 
 void stele_kafka_describe_groups(struct kafka_call *kafka)
 {
-    size_t count = kafka->request.describe_groups.groups_count;
-    if (!stele_kafka_check_count(kafka, count))
+    struct kafka_describe_groups_request *request = &kafka->request.describe_groups;
+    if (!stele_kafka_check_count(kafka, request->groups_count))
         return;
-    if (!KAFKA_ARRAY(kafka->arena, kafka->response.describe_groups.groups, count)) {
+    if (!KAFKA_MERGE(kafka->arena, request->groups, stele_kafka_name_key, NULL) ||
+        !KAFKA_ARRAY(kafka->arena, kafka->response.describe_groups.groups, request->groups_count)) {
         stele_kafka_respond(kafka, false);
         return;
     }

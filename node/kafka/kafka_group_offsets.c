@@ -1,5 +1,6 @@
 /* OffsetCommit, OffsetFetch and OffsetDelete. */
-#include "node/kafka/kafka_call.h"
+#include "node/kafka/kafka_groups.h"
+#include "node/kafka/kafka_items.h"
 
 #include <string.h>
 
@@ -39,8 +40,10 @@ void stele_kafka_offset_commit(struct kafka_call *kafka)
 {
     const struct kafka_offset_commit_request *request = &kafka->request.offset_commit;
     size_t count = 0, at = 0;
-    for (size_t i = 0; i < request->topics_count; i++)
-        count += request->topics[i].partitions_count;
+    for (size_t i = 0; i < request->topics_count; i++) {
+        if (!stele_kafka_count_partitions(kafka, request->topics[i].name, request->topics[i].partitions_count, &count))
+            return;
+    }
     struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_OFFSET_COMMIT);
     struct stele_commit_partition *partitions = stele_arena_array(kafka->arena, count, sizeof(*partitions));
     if (native == NULL || partitions == NULL) {
@@ -59,7 +62,7 @@ void stele_kafka_offset_commit(struct kafka_call *kafka)
         }
     }
     native->request.body.offset_commit =
-        (struct stele_offset_commit_request){.group_id = request->group_id,
+        (struct stele_offset_commit_request){.group_id = stele_kafka_offsets_group(request->group_id),
                                              .member_id = request->member_id,
                                              .member_epoch = request->generation_id_or_member_epoch,
                                              .instance_id = request->group_instance_id,
@@ -79,10 +82,11 @@ static size_t topic_end(const struct stele_offset_fetch_response *native, size_t
 }
 
 /* `asked` is NULL if the request was for all topics. */
-static bool fill_topics(struct stele_arena *arena, const struct kafka_offset_fetch_request_groups_topics *asked,
-                        size_t asked_count, const struct stele_offset_fetch_response *native,
+static bool fill_topics(struct stele_arena *arena, struct kafka_item *item,
+                        const struct kafka_offset_fetch_request_groups_topics *asked, size_t asked_count,
                         struct kafka_offset_fetch_response_groups *group)
 {
+    const struct stele_offset_fetch_response *native = &item->subcalls[0]->response.body.offset_fetch;
     size_t count = asked_count;
     for (size_t at = 0; asked == NULL && at < native->offset_count; at = topic_end(native, at))
         count++;
@@ -94,8 +98,10 @@ static bool fill_topics(struct stele_arena *arena, const struct kafka_offset_fet
                                  asked != NULL ? asked[i].partition_indexes_count : topic_end(native, at) - at);
         for (size_t k = 0; has_memory && k < out->partitions_count; k++) {
             const struct stele_group_offset *in = &native->offsets[at++];
+            bool has_metadata = stele_kafka_message(in->metadata) != NULL;
+            item->keeps = item->keeps || asked == NULL || has_metadata;
             out->partitions[k] = (struct kafka_offset_fetch_response_groups_topics_partitions){
-                in->partition, in->offset, in->leader_epoch, in->metadata, 0};
+                in->partition, in->offset, in->leader_epoch, has_metadata ? in->metadata : "", 0};
         }
     }
     return has_memory;
@@ -128,25 +134,6 @@ static bool unbatch_response(struct kafka_call *kafka)
     return has_memory;
 }
 
-static void fetched(struct stele_server_call *call)
-{
-    struct kafka_call *kafka = call->state;
-    const struct kafka_offset_fetch_request *request = &kafka->request.offset_fetch;
-    struct kafka_offset_fetch_response *response = &kafka->response.offset_fetch;
-    bool has_memory = KAFKA_ARRAY(kafka->arena, response->groups, request->groups_count);
-    struct stele_server_call *subcall = NULL;
-    for (size_t i = 0; has_memory && i < request->groups_count; i++) {
-        subcall = stele_subcall_next(call, subcall);
-        const struct kafka_offset_fetch_request_groups *in = &request->groups[i];
-        const struct stele_offset_fetch_response *native = &subcall->response.body.offset_fetch;
-        response->groups[i].group_id = in->group_id;
-        response->groups[i].error_code = stele_kafka_error(native->err);
-        if (native->err == STELE_OK)
-            has_memory = fill_topics(kafka->arena, in->topics, in->topics_count, native, &response->groups[i]);
-    }
-    stele_kafka_respond(kafka, has_memory && (kafka->header.version >= FETCH_BATCH_VERSION || unbatch_response(kafka)));
-}
-
 static bool batch_request(struct stele_arena *arena, struct kafka_offset_fetch_request *request)
 {
     if (!KAFKA_ARRAY(arena, request->groups, 1))
@@ -161,41 +148,86 @@ static bool batch_request(struct stele_arena *arena, struct kafka_offset_fetch_r
     return true;
 }
 
-static bool add_fetch(struct kafka_call *kafka, const struct kafka_offset_fetch_request_groups *group)
+static struct kafka_key partition_key(const void *item)
 {
+    const struct stele_group_partition *partition = item;
+    return (struct kafka_key){.name = partition->topic, .number = partition->partition};
+}
+
+static bool add_fetch(struct kafka_call *kafka, struct kafka_item *item)
+{
+    const struct kafka_offset_fetch_request_groups *group = &kafka->request.offset_fetch.groups[item->at];
     size_t count = 0, at = 0;
     for (size_t i = 0; i < group->topics_count; i++)
         count += group->topics[i].partition_indexes_count;
-    struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_OFFSET_FETCH);
     struct stele_group_partition *partitions = stele_arena_array(kafka->arena, count, sizeof(*partitions));
-    if (native == NULL || partitions == NULL)
+    if (partitions == NULL)
         return false;
     for (size_t i = 0; i < group->topics_count; i++)
         for (size_t k = 0; k < group->topics[i].partition_indexes_count; k++)
             partitions[at++] =
                 (struct stele_group_partition){group->topics[i].name, group->topics[i].partition_indexes[k]};
-    native->request.body.offset_fetch =
-        (struct stele_offset_fetch_request){.group_id = group->group_id,
-                                            .member_id = group->member_id != NULL ? group->member_id : "",
-                                            .member_epoch = group->member_epoch,
-                                            .all_partitions = group->topics == NULL,
-                                            .partitions = partitions,
-                                            .partition_count = count};
-    return true;
+    const struct kafka_repeat *repeats =
+        stele_kafka_find_repeats(kafka->arena, partitions, count, sizeof(*partitions), partition_key);
+    if (repeats == NULL)
+        return false;
+    bool repeats_much = kafka->repeats[item->at].earlier > KAFKA_REPEATS_MAX;
+    for (size_t i = 0; i < count; i++)
+        repeats_much = repeats_much || repeats[i].earlier > KAFKA_REPEATS_MAX;
+    if (repeats_much) {
+        kafka->response.offset_fetch.groups[item->at].error_code = STELE_INVALID_REQUEST;
+        return true;
+    }
+    struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_OFFSET_FETCH);
+    if (native != NULL)
+        native->body.offset_fetch =
+            (struct stele_offset_fetch_request){.group_id = stele_kafka_offsets_group(group->group_id),
+                                                .member_id = group->member_id != NULL ? group->member_id : "",
+                                                .member_epoch = group->member_epoch,
+                                                .all_partitions = group->topics == NULL,
+                                                .partitions = partitions,
+                                                .partition_count = count};
+    return native != NULL;
+}
+
+static bool fetch_group(struct kafka_call *kafka, struct kafka_item *item)
+{
+    const struct kafka_offset_fetch_request_groups *in = &kafka->request.offset_fetch.groups[item->at];
+    struct kafka_offset_fetch_response_groups *out = &kafka->response.offset_fetch.groups[item->at];
+    out->group_id = in->group_id;
+    if (item->subcall_count == 0) {
+        if (!add_fetch(kafka, item))
+            return false;
+        if (item->subcall_count > 0)
+            return true;
+    } else {
+        out->error_code = stele_kafka_error(item->subcalls[0]->response.body.offset_fetch.err);
+        if (out->error_code == 0 && !fill_topics(kafka->arena, item, in->topics, in->topics_count, out))
+            return false;
+    }
+    return kafka->header.version >= FETCH_BATCH_VERSION || unbatch_response(kafka);
 }
 
 void stele_kafka_offset_fetch(struct kafka_call *kafka)
 {
     struct kafka_offset_fetch_request *request = &kafka->request.offset_fetch;
+    size_t partition_count = 0;
     if (!stele_kafka_check_count(kafka, request->groups_count))
         return;
     bool has_memory = kafka->header.version >= FETCH_BATCH_VERSION || batch_request(kafka->arena, request);
-    for (size_t i = 0; has_memory && i < request->groups_count; i++)
-        has_memory = add_fetch(kafka, &request->groups[i]);
+    for (size_t i = 0; has_memory && i < request->groups_count; i++) {
+        for (size_t k = 0; k < request->groups[i].topics_count; k++) {
+            const struct kafka_offset_fetch_request_groups_topics *topic = &request->groups[i].topics[k];
+            if (!stele_kafka_count_partitions(kafka, topic->name, topic->partition_indexes_count, &partition_count))
+                return;
+        }
+    }
     if (has_memory)
-        stele_subcalls_run(kafka->call, fetched);
-    else
-        stele_kafka_respond(kafka, false);
+        kafka->repeats = stele_kafka_find_repeats(kafka->arena, request->groups, request->groups_count,
+                                                  sizeof(*request->groups), stele_kafka_name_key);
+    has_memory =
+        kafka->repeats != NULL && KAFKA_ARRAY(kafka->arena, kafka->response.offset_fetch.groups, request->groups_count);
+    stele_kafka_serve_items(kafka, has_memory, request->groups_count, fetch_group);
 }
 
 /* OffsetDelete. */
@@ -224,8 +256,10 @@ void stele_kafka_offset_delete(struct kafka_call *kafka)
 {
     const struct kafka_offset_delete_request *request = &kafka->request.offset_delete;
     size_t count = 0, at = 0;
-    for (size_t i = 0; i < request->topics_count; i++)
-        count += request->topics[i].partitions_count;
+    for (size_t i = 0; i < request->topics_count; i++) {
+        if (!stele_kafka_count_partitions(kafka, request->topics[i].name, request->topics[i].partitions_count, &count))
+            return;
+    }
     struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_OFFSET_DELETE);
     struct stele_group_partition *partitions = stele_arena_array(kafka->arena, count, sizeof(*partitions));
     if (native == NULL || partitions == NULL) {

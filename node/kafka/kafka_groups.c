@@ -2,6 +2,7 @@
 #include "node/kafka/kafka_groups.h"
 
 #include "coordinator/classic.h"
+#include "node/kafka/kafka_items.h"
 #include "node/metadata/metadata_view.h"
 
 #include <string.h>
@@ -20,7 +21,12 @@ const char *stele_kafka_client_host(struct stele_arena *arena, const char *host)
     return text;
 }
 
-/* FindCoordinator. Without subcalls, the keys are not those of groups. */
+const char *stele_kafka_offsets_group(const char *group_id)
+{
+    return group_id[0] != 0 ? group_id : "__no_group_id";
+}
+
+/* FindCoordinator. */
 
 static struct stele_find_coordinator_response refusal(const struct kafka_call *kafka)
 {
@@ -38,46 +44,53 @@ static struct stele_find_coordinator_response refusal(const struct kafka_call *k
     return response;
 }
 
-static void found(struct stele_server_call *call)
+/* The fields of the versions for one key are set too. */
+static bool set_coordinator(struct kafka_call *kafka, const struct stele_find_coordinator_response *in,
+                            struct kafka_find_coordinator_response_coordinators *out)
 {
-    struct kafka_call *kafka = call->state;
-    const struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
     struct kafka_find_coordinator_response *response = &kafka->response.find_coordinator;
-    bool is_batch = kafka->header.version >= KEY_BATCH_VERSION;
-    bool has_memory = KAFKA_ARRAY(kafka->arena, response->coordinators, is_batch ? request->coordinator_keys_count : 1);
-    struct stele_server_call *native = NULL;
-    for (size_t i = 0; has_memory && i < response->coordinators_count; i++) {
-        native = stele_subcall_next(call, native);
-        struct stele_find_coordinator_response in =
-            native != NULL ? native->response.body.find_coordinator : refusal(kafka);
-        int16_t code = stele_kafka_error(in.err);
-        /* librdkafka, which sends these versions, retries every other error until its timeout. */
-        if (request->key_type == KEY_TRANSACTION && kafka->header.version <= LIBRDKAFKA_VERSION)
-            code = TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-        response->coordinators[i] = (struct kafka_find_coordinator_response_coordinators){
-            .key = is_batch ? request->coordinator_keys[i] : request->key,
-            .node_id = response->node_id = in.node_id,
-            .host = response->host = in.host,
-            .port = response->port = in.err == STELE_OK ? in.port : -1,
-            .error_code = response->error_code = code,
-            .error_message = response->error_message = stele_kafka_message(in.message)};
+    bool has_memory = stele_kafka_item_error(kafka, in->err, in->message, &out->error_code, &out->error_message);
+    /* librdkafka, which sends these versions, retries every other error until its timeout. */
+    if (kafka->request.find_coordinator.key_type == KEY_TRANSACTION && kafka->header.version <= LIBRDKAFKA_VERSION)
+        out->error_code = TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    response->node_id = out->node_id = in->node_id;
+    response->host = out->host = stele_arena_string(kafka->arena, in->host, strlen(in->host));
+    response->port = out->port = in->err == STELE_OK ? in->port : -1;
+    response->error_code = out->error_code;
+    response->error_message = out->error_message;
+    return has_memory && out->host != NULL;
+}
+
+static bool find(struct kafka_call *kafka, struct kafka_item *item)
+{
+    const struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
+    struct kafka_find_coordinator_response_coordinators *out = &kafka->response.find_coordinator.coordinators[item->at];
+    out->key = request->coordinator_keys[item->at];
+    if (request->key_type != KEY_GROUP) {
+        const struct stele_find_coordinator_response refused = refusal(kafka);
+        return set_coordinator(kafka, &refused, out);
     }
-    stele_kafka_respond(kafka, has_memory);
+    if (item->subcall_count > 0)
+        return set_coordinator(kafka, &item->subcalls[0]->response.body.find_coordinator, out);
+    struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_FIND_COORDINATOR);
+    if (native != NULL)
+        native->body.find_coordinator.group_id = stele_kafka_offsets_group(out->key);
+    return native != NULL;
 }
 
 void stele_kafka_find_coordinator(struct kafka_call *kafka)
 {
-    const struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
-    bool is_batch = kafka->header.version >= KEY_BATCH_VERSION;
-    size_t count = is_batch ? request->coordinator_keys_count : 1;
-    if (!stele_kafka_check_count(kafka, count))
-        return;
-    for (size_t i = 0; request->key_type == KEY_GROUP && i < count; i++) {
-        struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_FIND_COORDINATOR);
-        if (native != NULL)
-            native->request.body.find_coordinator.group_id = is_batch ? request->coordinator_keys[i] : request->key;
+    struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
+    if (kafka->header.version < KEY_BATCH_VERSION) {
+        request->coordinator_keys = &request->key;
+        request->coordinator_keys_count = 1;
     }
-    stele_subcalls_run(kafka->call, found);
+    if (!stele_kafka_check_count(kafka, request->coordinator_keys_count))
+        return;
+    bool has_memory =
+        KAFKA_MERGE(kafka->arena, request->coordinator_keys, stele_kafka_name_key, NULL) &&
+        KAFKA_ARRAY(kafka->arena, kafka->response.find_coordinator.coordinators, request->coordinator_keys_count);
+    stele_kafka_serve_items(kafka, has_memory, request->coordinator_keys_count, find);
 }
 
 /* ListGroups. */
@@ -148,31 +161,28 @@ void stele_kafka_list_groups(struct kafka_call *kafka)
 
 /* DeleteGroups. */
 
-static void deleted(struct stele_server_call *call)
+static bool delete_group(struct kafka_call *kafka, struct kafka_item *item)
 {
-    struct kafka_call *kafka = call->state;
-    struct kafka_delete_groups_response *response = &kafka->response.delete_groups;
-    bool has_memory = KAFKA_ARRAY(kafka->arena, response->results, kafka->request.delete_groups.groups_names_count);
-    struct stele_server_call *native = NULL;
-    for (size_t i = 0; has_memory && i < response->results_count; i++) {
-        native = stele_subcall_next(call, native);
-        response->results[i].group_id = native->request.body.delete_group.group_id;
-        response->results[i].error_code = stele_kafka_error(native->response.body.delete_group.err);
+    struct kafka_delete_groups_response_results *out = &kafka->response.delete_groups.results[item->at];
+    out->group_id = kafka->request.delete_groups.groups_names[item->at];
+    if (item->subcall_count > 0) {
+        out->error_code = stele_kafka_error(item->subcalls[0]->response.body.delete_group.err);
+        return true;
     }
-    stele_kafka_respond(kafka, has_memory);
+    struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_DELETE_GROUP);
+    if (native != NULL)
+        native->body.delete_group.group_id = out->group_id;
+    return native != NULL;
 }
 
 void stele_kafka_delete_groups(struct kafka_call *kafka)
 {
-    const struct kafka_delete_groups_request *request = &kafka->request.delete_groups;
+    struct kafka_delete_groups_request *request = &kafka->request.delete_groups;
     if (!stele_kafka_check_count(kafka, request->groups_names_count))
         return;
-    for (size_t i = 0; i < request->groups_names_count; i++) {
-        struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_DELETE_GROUP);
-        if (native != NULL)
-            native->request.body.delete_group.group_id = request->groups_names[i];
-    }
-    stele_subcalls_run(kafka->call, deleted);
+    bool has_memory = KAFKA_MERGE(kafka->arena, request->groups_names, stele_kafka_name_key, NULL) &&
+                      KAFKA_ARRAY(kafka->arena, kafka->response.delete_groups.results, request->groups_names_count);
+    stele_kafka_serve_items(kafka, has_memory, request->groups_names_count, delete_group);
 }
 
 /* ConsumerGroupDescribe. */
@@ -216,10 +226,8 @@ static bool fill_member(struct stele_arena *arena, const struct stele_group_memb
 static bool fill_group(struct kafka_call *kafka, const struct stele_describe_group_response *in,
                        struct kafka_consumer_group_describe_response_groups *out)
 {
-    out->error_code = stele_kafka_error(in->err);
-    out->error_message = stele_kafka_message(in->message);
     if (in->err != STELE_OK)
-        return true;
+        return stele_kafka_item_error(kafka, in->err, in->message, &out->error_code, &out->error_message);
     if (in->protocol_type != NULL) { /* the client then sends DescribeGroups */
         out->error_code = STELE_GROUP_ID_NOT_FOUND;
         out->error_message = "the group is a classic group, not a consumer group";
@@ -237,30 +245,29 @@ static bool fill_group(struct kafka_call *kafka, const struct stele_describe_gro
     return has_memory;
 }
 
-static void described(struct stele_server_call *call)
+static bool describe_group(struct kafka_call *kafka, struct kafka_item *item)
 {
-    struct kafka_call *kafka = call->state;
-    struct kafka_consumer_group_describe_response *response = &kafka->response.consumer_group_describe;
-    bool has_memory =
-        KAFKA_ARRAY(kafka->arena, response->groups, kafka->request.consumer_group_describe.group_ids_count);
-    struct stele_server_call *native = NULL;
-    for (size_t i = 0; has_memory && i < response->groups_count; i++) {
-        native = stele_subcall_next(call, native);
-        response->groups[i].group_id = native->request.body.describe_group.group_id;
-        has_memory = fill_group(kafka, &native->response.body.describe_group, &response->groups[i]);
+    struct kafka_consumer_group_describe_response_groups *out =
+        &kafka->response.consumer_group_describe.groups[item->at];
+    out->group_id = kafka->request.consumer_group_describe.group_ids[item->at];
+    if (item->subcall_count > 0) {
+        bool has_memory = fill_group(kafka, &item->subcalls[0]->response.body.describe_group, out);
+        item->keeps = out->error_code == 0;
+        return has_memory;
     }
-    stele_kafka_respond(kafka, has_memory);
+    struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_DESCRIBE_GROUP);
+    if (native != NULL)
+        native->body.describe_group.group_id = out->group_id;
+    return native != NULL;
 }
 
 void stele_kafka_consumer_group_describe(struct kafka_call *kafka)
 {
-    const struct kafka_consumer_group_describe_request *request = &kafka->request.consumer_group_describe;
+    struct kafka_consumer_group_describe_request *request = &kafka->request.consumer_group_describe;
     if (!stele_kafka_check_count(kafka, request->group_ids_count))
         return;
-    for (size_t i = 0; i < request->group_ids_count; i++) {
-        struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_DESCRIBE_GROUP);
-        if (native != NULL)
-            native->request.body.describe_group.group_id = request->group_ids[i];
-    }
-    stele_subcalls_run(kafka->call, described);
+    bool has_memory =
+        KAFKA_MERGE(kafka->arena, request->group_ids, stele_kafka_name_key, NULL) &&
+        KAFKA_ARRAY(kafka->arena, kafka->response.consumer_group_describe.groups, request->group_ids_count);
+    stele_kafka_serve_items(kafka, has_memory, request->group_ids_count, describe_group);
 }

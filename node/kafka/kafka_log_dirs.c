@@ -1,37 +1,11 @@
 /* DescribeLogDirs and AlterReplicaLogDirs. */
-#include "base/sort.h"
+#include "node/core/context.h"
 #include "node/kafka/kafka_call.h"
+#include "storage/dirs/log_dirs.h"
 
 #include <string.h>
 
-/* The partitions that a request names, sorted. */
-struct wanted {
-    struct stele_partition_name *names;
-    size_t count;
-};
-
-static int by_name(const void *a, const void *b)
-{
-    const struct stele_partition_name *left = a, *right = b;
-    int order = strcmp(left->topic, right->topic);
-    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
-}
-
-static bool is_wanted(const struct wanted *wanted, const struct stele_described_replica *replica)
-{
-    const struct stele_partition_name name = {.topic = replica->topic, .partition = replica->partition};
-    for (size_t low = 0, high = wanted != NULL ? wanted->count : 0; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        int order = by_name(&name, &wanted->names[middle]);
-        if (order == 0)
-            return true;
-        low = order > 0 ? middle + 1 : low;
-        high = order > 0 ? high : middle;
-    }
-    return wanted == NULL;
-}
-
-static bool fill_dir(struct kafka_call *kafka, const struct stele_described_log_dir *in,
+static bool fill_dir(struct kafka_call *kafka, int dir, const struct stele_described_log_dir *in,
                      struct kafka_describe_log_dirs_response_results *out)
 {
     struct kafka_describe_log_dirs_response_topics *topic = NULL;
@@ -39,13 +13,14 @@ static bool fill_dir(struct kafka_call *kafka, const struct stele_described_log_
         stele_arena_array(kafka->arena, in->replica_count, sizeof(*partition));
     out->error_code = stele_kafka_error(in->err);
     out->log_dir = in->path;
-    out->usable_bytes = in->err == STELE_OK ? in->free_bytes : -1;
+    out->total_bytes = in->err == STELE_OK ? stele_log_dirs_total_bytes(kafka->call->shard->node->log_dirs, dir) : -1;
+    out->usable_bytes = in->err == STELE_OK ? stele_max_i64(in->free_bytes, 0) : -1;
     if (partition == NULL || !KAFKA_ARRAY(kafka->arena, out->topics, in->replica_count))
         return false;
     out->topics_count = 0;
     for (size_t i = 0; i < in->replica_count; i++) {
         const struct stele_described_replica *replica = &in->replicas[i];
-        if (!is_wanted(kafka->state, replica))
+        if (!stele_kafka_set_has(kafka->state, replica->topic, replica->partition))
             continue;
         if (topic == NULL || strcmp(topic->name, replica->topic) != 0) {
             topic = &out->topics[out->topics_count++];
@@ -68,25 +43,23 @@ static void respond_described(struct stele_server_call *call)
     bool has_memory = KAFKA_ARRAY(kafka->arena, response->results, native->directory_count);
     response->error_code = stele_kafka_error(native->err);
     for (size_t i = 0; has_memory && i < native->directory_count; i++)
-        has_memory = fill_dir(kafka, &native->directories[i], &response->results[i]);
+        has_memory = fill_dir(kafka, (int)i, &native->directories[i], &response->results[i]);
     stele_kafka_respond(kafka, has_memory);
 }
 
 static bool list_wanted(struct kafka_call *kafka)
 {
     const struct kafka_describe_log_dirs_request *request = &kafka->request.describe_log_dirs;
-    struct wanted *wanted = stele_arena_alloc(kafka->arena, sizeof(*wanted));
     size_t count = 0;
     for (size_t i = 0; i < request->topics_count; i++)
         count += request->topics[i].partitions_count;
-    if (wanted == NULL || (wanted->names = stele_arena_array(kafka->arena, count, sizeof(*wanted->names))) == NULL)
+    struct kafka_partition_set *wanted = stele_kafka_set_new(kafka->arena, count);
+    if (wanted == NULL)
         return false;
-    for (size_t i = 0; i < request->topics_count; i++) {
-        for (size_t k = 0; k < request->topics[i].partitions_count; k++)
-            wanted->names[wanted->count++] = (struct stele_partition_name){
-                .topic = request->topics[i].topic, .partition = request->topics[i].partitions[k]};
-    }
-    stele_sort(wanted->names, wanted->count, sizeof(*wanted->names), by_name);
+    for (size_t i = 0; i < request->topics_count; i++)
+        stele_kafka_set_add(wanted, request->topics[i].topic, request->topics[i].partitions,
+                            request->topics[i].partitions_count);
+    stele_kafka_set_sort(wanted);
     kafka->state = wanted;
     return true;
 }
@@ -124,8 +97,11 @@ void stele_kafka_alter_replica_log_dirs(struct kafka_call *kafka)
     const struct kafka_alter_replica_log_dirs_request *request = &kafka->request.alter_replica_log_dirs;
     size_t count = 0, at = 0;
     for (size_t i = 0; i < request->dirs_count; i++) {
-        for (size_t k = 0; k < request->dirs[i].topics_count; k++)
-            count += request->dirs[i].topics[k].partitions_count;
+        for (size_t k = 0; k < request->dirs[i].topics_count; k++) {
+            const struct kafka_alter_replica_log_dirs_request_topics *topic = &request->dirs[i].topics[k];
+            if (!stele_kafka_count_partitions(kafka, topic->name, topic->partitions_count, &count))
+                return;
+        }
     }
     struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_ALTER_LOG_DIRS);
     struct stele_moved_replica *replicas = stele_arena_array(kafka->arena, count, sizeof(*replicas));

@@ -120,12 +120,20 @@ static const char *name_of(struct kafka_call *kafka, const struct kafka_metadata
     return topic != NULL ? stele_arena_string(kafka->arena, topic->name, strlen(topic->name)) : "";
 }
 
+static struct kafka_key topic_key(const void *item)
+{
+    const struct kafka_metadata_request_topics *topic = item;
+    return is_by_id(topic) ? (struct kafka_key){.id = &topic->topic_id} : (struct kafka_key){.name = topic->name};
+}
+
 void stele_kafka_metadata(struct kafka_call *kafka)
 {
-    const struct kafka_metadata_request *request = &kafka->request.metadata;
+    struct kafka_metadata_request *request = &kafka->request.metadata;
+    bool has_memory = request->topics_count < 2 || KAFKA_MERGE(kafka->arena, request->topics, topic_key, NULL);
     struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_METADATA);
     const char **names = stele_arena_array(kafka->arena, request->topics_count, sizeof(*names));
-    bool has_memory = native != NULL && names != NULL, has_id = false;
+    bool has_id = false;
+    has_memory = has_memory && native != NULL && names != NULL;
     for (size_t i = 0; has_memory && i < request->topics_count; i++) {
         names[i] = name_of(kafka, &request->topics[i]);
         has_memory = names[i] != NULL;

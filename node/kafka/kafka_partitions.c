@@ -17,18 +17,22 @@ static bool has_id(const int32_t *ids, size_t count, int32_t id)
     return false;
 }
 
-/* The caller fills in the `count` names that it returns. NULL: the call has ended. */
-static const char **add_describe(struct kafka_call *kafka, size_t count, bool all_topics)
+/* Describes the topics that `items` name, each once, or all topics. An item begins with its name. */
+static void describe(struct kafka_call *kafka, const void *items, size_t count, size_t item_bytes, bool all_topics,
+                     void (*then)(struct stele_server_call *call))
 {
     struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_DESCRIBE_TOPIC);
     const char **names = stele_arena_array(kafka->arena, count, sizeof(*names));
-    if (native == NULL || names == NULL) {
+    size_t names_count = count;
+    for (size_t i = 0; names != NULL && i < count; i++)
+        names[i] = stele_kafka_name_key((const uint8_t *)items + i * item_bytes).name;
+    if (native == NULL || names == NULL || !KAFKA_MERGE(kafka->arena, names, stele_kafka_name_key, NULL)) {
         stele_kafka_respond(kafka, false);
-        return NULL;
+        return;
     }
     native->request.body.describe_topic =
-        (struct stele_describe_topic_request){.topics = names, .topic_count = count, .all_topics = all_topics};
-    return names;
+        (struct stele_describe_topic_request){.topics = names, .topic_count = names_count, .all_topics = all_topics};
+    stele_subcalls_run(kafka->call, then);
 }
 
 /* DescribeTopicPartitions. */
@@ -91,7 +95,7 @@ static bool fill_page(struct kafka_call *kafka, const struct stele_described_top
     for (const struct stele_described_topic *topic = topics; topic < topics + topic_count; topic++) {
         int order = request->cursor != NULL ? strcmp(topic->name, request->cursor->topic_name) : 1;
         size_t first = order == 0 ? (size_t)stele_max_i64(request->cursor->partition_index, 0) : 0;
-        if (order < 0 || (topic > topics && by_name(topic - 1, topic) == 0))
+        if (order < 0)
             continue;
         first = stele_min_size(first, topic->partition_count);
         size_t count = stele_min_size(topic->partition_count - first, left);
@@ -125,24 +129,19 @@ static void respond_page(struct stele_server_call *call)
 void stele_kafka_describe_topic_partitions(struct kafka_call *kafka)
 {
     const struct kafka_describe_topic_partitions_request *request = &kafka->request.describe_topic_partitions;
-    const char **names = add_describe(kafka, request->topics_count, request->topics_count == 0);
-    if (names == NULL)
-        return;
-    for (size_t i = 0; i < request->topics_count; i++)
-        names[i] = request->topics[i].name;
-    stele_subcalls_run(kafka->call, respond_page);
+    describe(kafka, request->topics, request->topics_count, sizeof(*request->topics), request->topics_count == 0,
+             respond_page);
 }
 
 /* ListPartitionReassignments. */
 
 static bool fill_reassignments(struct kafka_call *kafka, const struct stele_described_topic *topic,
-                               const struct kafka_list_partition_reassignments_request_topics *asked,
                                struct kafka_list_partition_reassignments_response_topics *out)
 {
     for (size_t i = 0; i < topic->partition_count; i++) {
         const struct stele_described_partition *in = &topic->partitions[i];
         if (in->adding_count + in->removing_count == 0 ||
-            (asked != NULL && !has_id(asked->partition_indexes, asked->partition_indexes_count, in->partition)))
+            !stele_kafka_set_has(kafka->state, topic->name, in->partition))
             continue;
         if (out->partitions == NULL)
             out->partitions = stele_arena_array(kafka->arena, topic->partition_count - i, sizeof(*out->partitions));
@@ -159,15 +158,13 @@ static bool fill_reassignments(struct kafka_call *kafka, const struct stele_desc
 static void respond_reassignments(struct stele_server_call *call)
 {
     struct kafka_call *kafka = call->state;
-    const struct kafka_list_partition_reassignments_request *request = &kafka->request.list_partition_reassignments;
     struct kafka_list_partition_reassignments_response *response = &kafka->response.list_partition_reassignments;
     const struct stele_describe_topic_response *native = &stele_subcall_next(call, NULL)->response.body.describe_topic;
     bool has_memory = KAFKA_ARRAY(kafka->arena, response->topics, native->topic_count);
     response->topics_count = 0;
     for (size_t i = 0; has_memory && i < native->topic_count; i++) {
         struct kafka_list_partition_reassignments_response_topics *out = &response->topics[response->topics_count];
-        has_memory =
-            fill_reassignments(kafka, &native->topics[i], request->topics != NULL ? &request->topics[i] : NULL, out);
+        has_memory = fill_reassignments(kafka, &native->topics[i], out);
         response->topics_count += out->partitions_count > 0;
     }
     stele_kafka_respond(kafka, has_memory);
@@ -176,12 +173,21 @@ static void respond_reassignments(struct stele_server_call *call)
 void stele_kafka_list_partition_reassignments(struct kafka_call *kafka)
 {
     const struct kafka_list_partition_reassignments_request *request = &kafka->request.list_partition_reassignments;
-    const char **names = add_describe(kafka, request->topics_count, request->topics == NULL);
-    if (names == NULL)
+    size_t count = 0;
+    for (size_t i = 0; i < request->topics_count; i++)
+        count += request->topics[i].partition_indexes_count;
+    struct kafka_partition_set *wanted = stele_kafka_set_new(kafka->arena, count);
+    if (wanted == NULL) {
+        stele_kafka_respond(kafka, false);
         return;
-    for (size_t i = 0; request->topics != NULL && i < request->topics_count; i++)
-        names[i] = request->topics[i].name;
-    stele_subcalls_run(kafka->call, respond_reassignments);
+    }
+    for (size_t i = 0; i < request->topics_count; i++)
+        stele_kafka_set_add(wanted, request->topics[i].name, request->topics[i].partition_indexes,
+                            request->topics[i].partition_indexes_count);
+    stele_kafka_set_sort(wanted);
+    kafka->state = request->topics != NULL ? wanted : NULL;
+    describe(kafka, request->topics, request->topics_count, sizeof(*request->topics), request->topics == NULL,
+             respond_reassignments);
 }
 
 /* AlterPartitionReassignments. */
@@ -214,8 +220,10 @@ void stele_kafka_alter_partition_reassignments(struct kafka_call *kafka)
 {
     const struct kafka_alter_partition_reassignments_request *request = &kafka->request.alter_partition_reassignments;
     size_t count = 0, at = 0;
-    for (size_t i = 0; i < request->topics_count; i++)
-        count += request->topics[i].partitions_count;
+    for (size_t i = 0; i < request->topics_count; i++) {
+        if (!stele_kafka_count_partitions(kafka, request->topics[i].name, request->topics[i].partitions_count, &count))
+            return;
+    }
     struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_REASSIGN);
     struct stele_reassigned_partition *partitions = stele_arena_array(kafka->arena, count, sizeof(*partitions));
     if (native == NULL || partitions == NULL) {
@@ -269,8 +277,11 @@ void stele_kafka_elect_leaders(struct kafka_call *kafka)
 {
     const struct kafka_elect_leaders_request *request = &kafka->request.elect_leaders;
     size_t count = 0, at = 0;
-    for (size_t i = 0; i < request->topic_partitions_count; i++)
-        count += request->topic_partitions[i].partitions_count;
+    for (size_t i = 0; i < request->topic_partitions_count; i++) {
+        const struct kafka_elect_leaders_request_topic_partitions *topic = &request->topic_partitions[i];
+        if (!stele_kafka_count_partitions(kafka, topic->topic, topic->partitions_count, &count))
+            return;
+    }
     bool is_known = request->election_type >= 0 && request->election_type <= ELECTION_UNCLEAN;
     if (!is_known || (count == 0 && request->topic_partitions != NULL)) { /* natively no partitions means all */
         kafka->response.elect_leaders.error_code = is_known ? 0 : STELE_INVALID_REQUEST;

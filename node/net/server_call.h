@@ -15,7 +15,7 @@ struct stele_server_call;
 struct stele_subcalls {
     struct stele_list list;
     struct stele_server_call *last_run;
-    int count, running;
+    int running;
     bool is_pumping;
     const char *failure;
     void (*then)(struct stele_server_call *parent);

@@ -8,10 +8,9 @@ struct stele_server_call *stele_subcall_new(struct stele_server_call *parent, en
 {
     struct stele_subcalls *all = &parent->subcalls;
     struct stele_mem *mem = parent->shard->env->mem;
-    struct stele_server_call *call =
-        all->count < STELE_SUBCALLS_MAX ? stele_mem_alloc(mem, STELE_MEM_REQUEST, sizeof(*call)) : NULL;
+    struct stele_server_call *call = stele_mem_alloc(mem, STELE_MEM_REQUEST, sizeof(*call));
     if (call == NULL) {
-        all->failure = all->count < STELE_SUBCALLS_MAX ? "memory ran out" : "a request has more than 10,000 items";
+        all->failure = "memory ran out";
         return NULL;
     }
     call->parent = parent;
@@ -24,7 +23,6 @@ struct stele_server_call *stele_subcall_new(struct stele_server_call *parent, en
     call->response.header.api = api;
     stele_arena_init(&call->arena, mem, STELE_MEM_REQUEST, parent->arena.bytes_max);
     stele_list_push(&all->list, &call->link);
-    all->count++;
     return call;
 }
 
@@ -91,14 +89,22 @@ void stele_subcall_ended(struct stele_server_call *subcall)
     pump(parent);
 }
 
+void stele_subcall_free(struct stele_server_call *subcall)
+{
+    struct stele_subcalls *all = &subcall->parent->subcalls;
+    struct stele_list *previous = subcall->link.prev;
+    if (all->last_run == subcall)
+        all->last_run = previous != &all->list ? STELE_CONTAINER_OF(previous, struct stele_server_call, link) : NULL;
+    stele_list_remove(&subcall->link);
+    if (subcall->release != NULL)
+        subcall->release(subcall);
+    stele_arena_deinit(&subcall->arena);
+    stele_mem_free(subcall->parent->shard->env->mem, subcall);
+}
+
 void stele_subcalls_free(struct stele_server_call *parent)
 {
     for (struct stele_server_call *call = stele_subcall_next(parent, NULL); call != NULL;
-         call = stele_subcall_next(parent, NULL)) {
-        stele_list_remove(&call->link);
-        if (call->release != NULL)
-            call->release(call);
-        stele_arena_deinit(&call->arena);
-        stele_mem_free(parent->shard->env->mem, call);
-    }
+         call = stele_subcall_next(parent, NULL))
+        stele_subcall_free(call);
 }

@@ -86,7 +86,7 @@ static void test_topics_are_created_grown_and_deleted(void **state)
     assert_int_equal(results[2].error_code, STELE_UNKNOWN_TOPIC_OR_PARTITION);
 
     struct kafka_delete_topics_request_topics deleted[] = {
-        {.topic_id = made.topic_id}, {.topic_id = made.topic_id}, {.name = "t\300\200x"}};
+        {.topic_id = made.topic_id}, {.topic_id = {.bytes = {9}}}, {.name = "t\300\200x"}};
     request = (union kafka_request){.delete_topics = {.topics = deleted, .topics_count = 3}};
     const struct kafka_delete_topics_response_responses *gone =
         node_kafka_call(conn, KAFKA_DELETE_TOPICS, 6, &request).delete_topics.responses;
@@ -98,9 +98,12 @@ static void test_topics_are_created_grown_and_deleted(void **state)
 static void test_a_request_with_many_items(void **state)
 {
     (void)state;
-    static const char *names[STELE_SUBCALLS_MAX + 1];
-    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++)
-        names[i] = i == 40 ? "t" : "missing";
+    static const char *names[KAFKA_ITEMS_MAX + 1];
+    static char texts[KAFKA_ITEMS_MAX + 1][8];
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
+        (void)snprintf(texts[i], sizeof(texts[i]), "%zu", i);
+        names[i] = i == 40 ? "t" : texts[i];
+    }
     union kafka_request request = {.delete_topics = {.topic_names = names, .topic_names_count = 50}};
     const struct kafka_delete_topics_response response =
         node_kafka_call(conn, KAFKA_DELETE_TOPICS, 4, &request).delete_topics;
@@ -114,6 +117,52 @@ static void test_a_request_with_many_items(void **state)
     assert_true(conn->is_closed);
     conn = node_world_connect(world, STELE_SHARD_DATA);
     assert_int_equal(create("t", 1, NULL, NULL).error_code, STELE_TOPIC_ALREADY_EXISTS);
+}
+
+static void test_a_topic_that_is_named_twice_is_left_alone(void **state)
+{
+    (void)state;
+    struct kafka_create_topics_request_topics topics[] = {{.name = "u", .num_partitions = 1, .replication_factor = 1},
+                                                          {.name = "v", .num_partitions = 1, .replication_factor = 1},
+                                                          {.name = "u", .num_partitions = 2, .replication_factor = 1}};
+    union kafka_request request = {.create_topics = {.topics = topics, .topics_count = 3}};
+    const struct kafka_create_topics_response made =
+        node_kafka_call(conn, KAFKA_CREATE_TOPICS, 7, &request).create_topics;
+    assert_int_equal(made.topics_count, 2);
+    assert_int_equal(made.topics[0].error_code, STELE_INVALID_REQUEST);
+    assert_ok(made.topics[1].error_code);
+    assert_ok(create("u", 1, NULL, NULL).error_code);
+
+    struct kafka_create_partitions_request_topics grown[] = {{"t", 4, NULL, 0}, {"t", 5, NULL, 0}};
+    request = (union kafka_request){.create_partitions = {.topics = grown, .topics_count = 2}};
+    assert_int_equal(
+        node_kafka_call(conn, KAFKA_CREATE_PARTITIONS, 3, &request).create_partitions.results[0].error_code,
+        STELE_INVALID_REQUEST);
+    request =
+        (union kafka_request){.delete_topics = {.topic_names = (const char *[]){"t", "t"}, .topic_names_count = 2}};
+    assert_int_equal(node_kafka_call(conn, KAFKA_DELETE_TOPICS, 5, &request).delete_topics.responses[0].error_code,
+                     STELE_INVALID_REQUEST);
+    struct kafka_alter_configs_request_resources resources[] = {{KAFKA_RESOURCE_TOPIC, "t", NULL, 0},
+                                                                {KAFKA_RESOURCE_TOPIC, "t", NULL, 0}};
+    request = (union kafka_request){.alter_configs = {.resources = resources, .resources_count = 2}};
+    assert_int_equal(node_kafka_call(conn, KAFKA_ALTER_CONFIGS, 2, &request).alter_configs.responses[1].error_code,
+                     STELE_INVALID_REQUEST);
+    assert_string_equal(value_of("retention.ms"), "1000");
+
+    struct kafka_metadata_request_topics names[] = {{.name = "t"}, {.name = "v"}, {.name = "t"}};
+    request = (union kafka_request){.metadata = {.topics = names, .topics_count = 3}};
+    const struct kafka_metadata_response described = node_kafka_call(conn, KAFKA_METADATA, 12, &request).metadata;
+    assert_int_equal(described.topics_count, 2);
+    assert_int_equal(described.topics[0].partitions_count, 3);
+}
+
+static void test_api_versions_has_the_feature_level(void **state)
+{
+    (void)state;
+    const struct kafka_api_versions_response response =
+        node_kafka_call(conn, KAFKA_API_VERSIONS, 3, &(union kafka_request){.api_versions = {"", ""}}).api_versions;
+    assert_int_equal(response.finalized_features_count, 1);
+    assert_in_range(response.finalized_features->max_version_level, 4, response.supported_features->max_version);
 }
 
 static void test_configs_are_edited_and_replaced(void **state)
@@ -198,6 +247,8 @@ static void test_log_dirs_list_only_what_is_named(void **state)
                              : 0;
         }
         assert_int_equal(count, expected[i]);
+        assert_in_range(response.results[0].usable_bytes, 1, response.results[0].total_bytes);
+        assert_true(response.results[0].total_bytes > 0);
     }
 }
 
@@ -225,6 +276,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_topics_are_created_grown_and_deleted, begin, end),
         cmocka_unit_test_setup_teardown(test_a_request_with_many_items, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_topic_that_is_named_twice_is_left_alone, begin, end),
+        cmocka_unit_test_setup_teardown(test_api_versions_has_the_feature_level, begin, end),
         cmocka_unit_test_setup_teardown(test_configs_are_edited_and_replaced, begin, end),
         cmocka_unit_test_setup_teardown(test_pages_cover_every_partition_once, begin, end),
         cmocka_unit_test_setup_teardown(test_log_dirs_list_only_what_is_named, begin, end),

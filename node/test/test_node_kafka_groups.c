@@ -214,6 +214,8 @@ static void test_offsets_in_every_version(void **state)
     static const char metadata[] = "a\xc0\x80z"; /* a NUL byte */
     static const int32_t numbers[] = {0, 1};
     struct kafka_offset_fetch_request_topics topic = {"t", numbers, 2};
+    char long_id[ID_BYTES + 1] = {0};
+    memset(long_id, 'g', ID_BYTES);
     begin(6);
     assert_int_equal(commit(8, "m", 1, ""), STELE_ILLEGAL_GENERATION);
     assert_int_equal(commit(9, "m", 1, ""), STELE_GROUP_ID_NOT_FOUND);
@@ -229,7 +231,7 @@ static void test_offsets_in_every_version(void **state)
     }
     assert_int_equal(CALL(offset_fetch, OFFSET_FETCH, 2, .group_id = "g").topics[0].partitions_count, 1);
     assert_int_equal(CALL(offset_fetch, OFFSET_FETCH, 2, .group_id = "g", .topics = &topic).topics_count, 0);
-    assert_int_equal(CALL(offset_fetch, OFFSET_FETCH, 1, .group_id = "", .topics = &topic, .topics_count = 1)
+    assert_int_equal(CALL(offset_fetch, OFFSET_FETCH, 1, .group_id = long_id, .topics = &topic, .topics_count = 1)
                          .topics[0]
                          .partitions[1]
                          .error_code,
@@ -242,6 +244,23 @@ static void test_offsets_in_every_version(void **state)
     struct kafka_offset_delete_request_topics doomed = {"t", &(struct kafka_offset_delete_request_partitions){1}, 1};
     assert_ok(CALL(offset_delete, OFFSET_DELETE, 0, "g", &doomed, 1).topics[0].partitions[0].error_code);
     assert_int_equal(CALL(offset_delete, OFFSET_DELETE, 0, "g", &doomed, 1).error_code, STELE_GROUP_ID_NOT_FOUND);
+    end();
+}
+
+static void test_the_empty_group_id_has_offsets_and_no_members(void **state)
+{
+    (void)state;
+    struct kafka_offset_commit_request_partitions offset = {1, 7, -1, NULL};
+    struct kafka_offset_commit_request_topics topic = {"t", &offset, 1};
+    begin(6);
+    assert_ok(CALL(find_coordinator, FIND_COORDINATOR, 2, .key = "").error_code);
+    assert_ok(
+        CALL(offset_commit, OFFSET_COMMIT, 4, .generation_id_or_member_epoch = -1, .topics = &topic, .topics_count = 1)
+            .topics[0]
+            .partitions[0]
+            .error_code);
+    assert_int_equal(CALL(offset_fetch, OFFSET_FETCH, 4, .group_id = "").topics[0].partitions[0].committed_offset, 7);
+    assert_int_equal(CALL(heartbeat, HEARTBEAT, 0, "", 1, "m", NULL).error_code, STELE_INVALID_GROUP_ID);
     end();
 }
 
@@ -284,7 +303,7 @@ static void test_a_consumer_group_member_outlives_its_connection(void **state)
         CALL(consumer_group_describe, CONSUMER_GROUP_DESCRIBE, 1, groups, 1, false).groups[0].members[0];
     assert_int_equal(member.subscribed_topic_names_count, 1);
     assert_string_equal(member.subscribed_topic_regex, "u.*");
-    assert_int_equal(commit(9, id, 1, ""), STELE_STALE_MEMBER_EPOCH);
+    assert_int_equal(commit(9, id, member.member_epoch + 1, ""), STELE_STALE_MEMBER_EPOCH);
     assert_ok(commit(9, id, member.member_epoch, ""));
     assert_string_equal(CALL(list_groups, LIST_GROUPS, 5, 0).groups[0].group_type, "consumer");
     assert_int_equal(CALL(list_groups, LIST_GROUPS, 5, .types_filter = types, .types_filter_count = 1).groups_count, 0);
@@ -294,7 +313,8 @@ static void test_a_consumer_group_member_outlives_its_connection(void **state)
 static void test_only_groups_have_coordinators(void **state)
 {
     (void)state;
-    static const char *const keys[] = {"g", ""};
+    char long_id[ID_BYTES + 1] = {0};
+    const char *const keys[] = {"g", memset(long_id, 'g', ID_BYTES)};
     begin(9);
     struct kafka_find_coordinator_response found = CALL(find_coordinator, FIND_COORDINATOR, 4, NULL, 0, keys, 2);
     assert_ok(found.coordinators[0].error_code);
@@ -312,6 +332,7 @@ int main(void)
         cmocka_unit_test(test_joins_are_held_and_assignments_wait_for_the_log),
         cmocka_unit_test(test_a_loading_coordinator_sends_errors_that_clients_retry),
         cmocka_unit_test(test_offsets_in_every_version),
+        cmocka_unit_test(test_the_empty_group_id_has_offsets_and_no_members),
         cmocka_unit_test(test_an_oversized_fetch_leaves_the_coordinator_loaded),
         cmocka_unit_test(test_a_consumer_group_member_outlives_its_connection),
         cmocka_unit_test(test_only_groups_have_coordinators),

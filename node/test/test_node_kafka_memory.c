@@ -1,0 +1,261 @@
+/* A small Kafka request cannot make a node hold much memory, whatever it names and however often. */
+#include "node/kafka/kafka_configs.h"
+#include "node/test/node_world_kafka.h"
+
+#include <string.h>
+
+enum { COUNT = 4000, PARTITIONS = 100, FIXED_BYTES = 512 << 10, TIMES_FRAME = 160 };
+
+/* "t" is a topic, a group with large commit metadata, and a resource with configs. */
+enum shape {
+    SAME_NAME,       /* "t", COUNT times */
+    SHORT_NAMES,     /* COUNT names of two bytes that do not exist and are no legal topic names */
+    SAME_PARTITION,  /* t-0, COUNT times */
+    MANY_PARTITIONS, /* COUNT partitions of "t" */
+    LONGEST_NAME,    /* COUNT partitions of a name of 249 bytes */
+    OVERLONG_NAME,   /* COUNT partitions of a name of 20,000 bytes */
+    SHAPE_COUNT
+};
+
+static struct node_world *world;
+static const char *names[COUNT];
+static int32_t numbers[COUNT];
+static size_t name_count, number_count;
+static struct stele_mem_source source;
+static int64_t peak_bytes;
+
+static void *watch(void *ctx, void *ptr, size_t bytes)
+{
+    peak_bytes = stele_max_i64(peak_bytes, world->mem.mem.total_bytes);
+    return source.resize(ctx, ptr, bytes);
+}
+
+static void set_shape(enum shape shape)
+{
+    static char texts[COUNT][3], long_name[20001];
+    memset(long_name, 'n', sizeof(long_name) - 1);
+    long_name[249] = shape == LONGEST_NAME ? 0 : 'n';
+    name_count = shape <= SHORT_NAMES ? COUNT : 1;
+    number_count = shape <= SHORT_NAMES ? 1 : COUNT;
+    for (int i = 0; i < COUNT; i++) {
+        memcpy(texts[i], (uint8_t[]){(uint8_t)(0x80 + i / 64), (uint8_t)('0' + i % 64)}, 2);
+        names[i] = shape == SHORT_NAMES ? texts[i] : shape >= LONGEST_NAME ? long_name : "t";
+        numbers[i] = shape == SAME_PARTITION ? 0 : i;
+    }
+}
+
+/* Allocates the array, and runs the statements for each `it` in it, with its index `at`. */
+#define FILL(array, count, it, at, ...)                                                                                \
+    do {                                                                                                               \
+        assert_true(KAFKA_ARRAY(&world->arena, array, (count)));                                                       \
+        for (size_t at = 0; (at) < (count); (at)++) {                                                                  \
+            __typeof__(array) it = &(array)[at];                                                                       \
+            __VA_ARGS__;                                                                                               \
+        }                                                                                                              \
+    } while (0)
+#define NAMED(array, field, ...) FILL(array, name_count, one, i, one->field = names[i]; __VA_ARGS__)
+#define NUMBERED(array, field) FILL(array, number_count, part, k, part->field = numbers[k])
+#define NAMES(array) ((array) = names, array##_count = name_count)
+#define NUMBERS(array) ((array) = numbers, array##_count = number_count)
+
+/* False: there is no such request to send. */
+static bool fill(int key, union kafka_request *out)
+{
+    switch (key) {
+    case KAFKA_PRODUCE:
+        out->produce.acks = 1;
+        NAMED(out->produce.topic_data, name, NUMBERED(one->partition_data, index));
+        return true;
+    case KAFKA_FETCH:
+        NAMED(out->fetch.topics, topic, NUMBERED(one->partitions, partition));
+        return true;
+    case KAFKA_LIST_OFFSETS:
+        NAMED(out->list_offsets.topics, name, NUMBERED(one->partitions, partition_index));
+        return true;
+    case KAFKA_METADATA:
+        NAMED(out->metadata.topics, name, (void)0);
+        return true;
+    case KAFKA_OFFSET_COMMIT:
+        out->offset_commit.group_id = "other";
+        NAMED(out->offset_commit.topics, name, NUMBERED(one->partitions, partition_index));
+        return true;
+    case KAFKA_OFFSET_FETCH:
+        NAMED(out->offset_fetch.groups, group_id, one->topics = NULL);
+        if (name_count == 1) {
+            out->offset_fetch.groups->group_id = "t";
+            NAMED(out->offset_fetch.groups->topics, name, NUMBERS(one->partition_indexes));
+        }
+        return true;
+    case KAFKA_OFFSET_DELETE:
+        out->offset_delete.group_id = "other";
+        NAMED(out->offset_delete.topics, name, NUMBERED(one->partitions, partition_index));
+        return true;
+    case KAFKA_FIND_COORDINATOR:
+        NAMES(out->find_coordinator.coordinator_keys);
+        return true;
+    case KAFKA_LEAVE_GROUP:
+        out->leave_group.group_id = "t";
+        NAMED(out->leave_group.members, member_id, (void)0);
+        return true;
+    case KAFKA_DESCRIBE_GROUPS:
+        NAMES(out->describe_groups.groups);
+        return true;
+    case KAFKA_CONSUMER_GROUP_DESCRIBE:
+        NAMES(out->consumer_group_describe.group_ids);
+        return true;
+    case KAFKA_DELETE_GROUPS:
+        NAMES(out->delete_groups.groups_names);
+        return strcmp(names[0], "t") != 0; /* the group is still needed */
+    case KAFKA_CREATE_TOPICS:
+        out->create_topics.validate_only = true;
+        NAMED(out->create_topics.topics, name, one->num_partitions = one->replication_factor = 1);
+        return true;
+    case KAFKA_DELETE_TOPICS:
+        NAMES(out->delete_topics.topic_names);
+        return name_count > 1;
+    case KAFKA_CREATE_PARTITIONS:
+        NAMED(out->create_partitions.topics, name, (void)0);
+        return true;
+    case KAFKA_DELETE_RECORDS:
+        NAMED(out->delete_records.topics, name, NUMBERED(one->partitions, partition_index));
+        return true;
+    case KAFKA_OFFSET_FOR_LEADER_EPOCH:
+        NAMED(out->offset_for_leader_epoch.topics, topic, NUMBERED(one->partitions, partition));
+        return true;
+    case KAFKA_DESCRIBE_CONFIGS:
+        out->describe_configs.include_synonyms = out->describe_configs.include_documentation = true;
+        NAMED(out->describe_configs.resources, resource_name, one->resource_type = KAFKA_RESOURCE_TOPIC);
+        return true;
+    case KAFKA_ALTER_CONFIGS:
+        NAMED(out->alter_configs.resources, resource_name, one->resource_type = KAFKA_RESOURCE_TOPIC);
+        return true;
+    case KAFKA_INCREMENTAL_ALTER_CONFIGS:
+        NAMED(out->incremental_alter_configs.resources, resource_name, one->resource_type = KAFKA_RESOURCE_TOPIC);
+        return true;
+    case KAFKA_ALTER_REPLICA_LOG_DIRS:
+        FILL(out->alter_replica_log_dirs.dirs, 1, dir, d, NAMED(dir->topics, name, NUMBERS(one->partitions)));
+        return true;
+    case KAFKA_DESCRIBE_LOG_DIRS:
+        NAMED(out->describe_log_dirs.topics, topic, NUMBERS(one->partitions));
+        return true;
+    case KAFKA_ELECT_LEADERS:
+        NAMED(out->elect_leaders.topic_partitions, topic, NUMBERS(one->partitions));
+        return true;
+    case KAFKA_ALTER_PARTITION_REASSIGNMENTS:
+        NAMED(out->alter_partition_reassignments.topics, name, NUMBERED(one->partitions, partition_index));
+        return true;
+    case KAFKA_LIST_PARTITION_REASSIGNMENTS:
+        NAMED(out->list_partition_reassignments.topics, name, NUMBERS(one->partition_indexes));
+        return true;
+    case KAFKA_DESCRIBE_QUORUM:
+        NAMED(out->describe_quorum.topics, topic_name, NUMBERED(one->partitions, partition_index));
+        if (name_count == 1)
+            out->describe_quorum.topics->topic_name = "__cluster_metadata";
+        return true;
+    case KAFKA_DESCRIBE_TOPIC_PARTITIONS:
+        NAMED(out->describe_topic_partitions.topics, name, (void)0);
+        return true;
+    default:
+        return false;
+    }
+}
+
+static void commit_much_metadata(struct node_conn *conn)
+{
+    static char metadata[4001];
+    memset(metadata, 'm', sizeof(metadata) - 1);
+    union kafka_request request = {.find_coordinator.key = "t"};
+    assert_ok(node_kafka_call(conn, KAFKA_FIND_COORDINATOR, 0, &request).find_coordinator.error_code);
+    node_world_pass(world, 100);
+    struct kafka_offset_commit_request_topics topic = {
+        "t", &(struct kafka_offset_commit_request_partitions){0, 1, -1, metadata}, 1};
+    request = (union kafka_request){
+        .offset_commit = {.group_id = "t", .generation_id_or_member_epoch = -1, .topics = &topic, .topics_count = 1}};
+    assert_ok(node_kafka_call(conn, KAFKA_OFFSET_COMMIT, 8, &request).offset_commit.topics->partitions->error_code);
+}
+
+static int begin(void **state)
+{
+    (void)state;
+    struct stele_uuid topic_id;
+    world = node_world_new(1, 1);
+    source = world->mem.mem.source;
+    world->mem.mem.source.resize = watch;
+    node_world_set(world, "offsets.topic.num.partitions", "1");
+    node_world_start(world);
+    assert_ok(node_conn_create_topic(node_world_greet(world, STELE_SHARD_DATA), "t", PARTITIONS, &topic_id));
+    commit_much_metadata(node_world_connect(world, STELE_SHARD_DATA));
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    assert_ok(node_world_stop(world));
+    node_world_free(world);
+    return 0;
+}
+
+/* Runs what has been sent. */
+static bool is_bounded(struct node_conn *conn, int key, enum shape shape)
+{
+    int64_t frame_bytes = (int64_t)conn->in_count, before = world->mem.mem.total_bytes;
+    peak_bytes = before;
+    node_world_pass(world, 1);
+    assert_true(conn->is_closed || conn->out_count > 0);
+    conn->out_count = 0;
+    bool is_small = peak_bytes - before <= FIXED_BYTES + TIMES_FRAME * frame_bytes;
+    if (!is_small)
+        print_error("API %d, shape %d: a request of %lld bytes took %lld\n", key, (int)shape, (long long)frame_bytes,
+                    (long long)(peak_bytes - before));
+    return is_small;
+}
+
+static void test_every_list_of_names(void **state)
+{
+    (void)state;
+    struct node_conn *conn = node_world_connect(world, STELE_SHARD_DATA);
+    int failures = 0;
+    for (enum shape shape = 0; shape < SHAPE_COUNT; shape++) {
+        set_shape(shape);
+        for (int16_t key = 0; key < INT8_MAX; key++) {
+            const struct kafka_api *api = stele_kafka_api(key);
+            union kafka_request request;
+            if (api == NULL)
+                continue;
+            stele_kafka_defaults(api->request, &request);
+            if (!fill(key, &request))
+                continue;
+            int version = key == KAFKA_FETCH           ? 12
+                          : key == KAFKA_DELETE_TOPICS ? 5
+                          : key == KAFKA_METADATA      ? 1
+                                                       : api->version_max;
+            node_kafka_send(conn, (enum kafka_api_key)key, version, &request);
+            failures += !is_bounded(conn, key, shape);
+            assert_true(!conn->is_closed || shape == OVERLONG_NAME || key == KAFKA_PRODUCE); /* it has no batches */
+            if (conn->is_closed)
+                conn = node_world_connect(world, STELE_SHARD_DATA);
+        }
+    }
+    assert_int_equal(failures, 0);
+}
+
+static void test_a_native_request_that_repeats_a_topic(void **state)
+{
+    (void)state;
+    struct node_conn *conn = node_world_greet(world, STELE_SHARD_DATA);
+    struct stele_request request = {.header.api = STELE_API_DESCRIBE_TOPIC,
+                                    .body.describe_topic = {.topics = names, .topic_count = COUNT / 4}};
+    set_shape(SAME_NAME);
+    (void)node_conn_send(conn, &request, NULL, 0);
+    assert_true(is_bounded(conn, -1, SAME_NAME));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_every_list_of_names, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_native_request_that_repeats_a_topic, begin, end),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
