@@ -14,7 +14,7 @@ enum { DOOMED = 1, HOT = 2, FIRST_COLD = 10, COLD_KEYS = 40, SETTLE_US = 5 * SEC
 
 static int32_t model[KEYED_KEYS], last_value;
 static int32_t watched;
-static int refills, refused_truncations, refused_appends;
+static int refills, refused_truncations, refused_appends, incomplete_reports;
 
 static struct sim_server *server(int32_t node_id)
 {
@@ -26,6 +26,7 @@ static void count_traces(struct sim_server *from, const struct stele_trace_event
     (void)from;
     refills += event->kind == STELE_TRACE_REPLICA_REFILLS;
     refused_truncations += event->kind == STELE_TRACE_REPLICA_KEPT;
+    incomplete_reports += event->kind == STELE_TRACE_REPLICA_INCOMPLETE;
     refused_appends += event->kind == STELE_TRACE_REPLICA_REFUSED;
 }
 
@@ -44,7 +45,7 @@ static void set_up(size_t replica_count)
         assert_ok(alter(STELE_SUBJECT_TOPIC, "t", settings[i][0], settings[i][1]));
     cluster_nodes_run(&cluster, SECOND_US / 10);
     memset(model, 0, sizeof(model));
-    last_value = refills = refused_truncations = refused_appends = 0;
+    last_value = refills = refused_truncations = refused_appends = incomplete_reports = 0;
     for (int32_t id = 1; id <= CLUSTER_NODES; id++)
         server(id)->traced = count_traces;
 }
@@ -345,6 +346,27 @@ static void test_replica_that_is_behind_survives_a_power_loss_of_the_others(void
     end();
 }
 
+/* With flush.before.ack a power loss leaves a replica eligible, so it has to notice that its gaps are not a torn tail.
+ */
+static void test_lost_compaction_state_is_noticed_without_a_checkpoint(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "true"));
+    cluster_nodes_run(&cluster, SETTLE_US); /* a checkpoint has the empty log */
+    write_many(FIRST_COLD, 20);
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_true(state_of(others[1])->gaps_below > 0);
+    assert_int_equal(replica(others[1])->replica.told_high_watermark, 0);
+    kill_node(others[1], SIM_DEATH_POWER_ORDERED);
+    assert_true(sim_lose_files(server(others[1])->disk, replica(others[0])->path, SIM_LOSS_OTHER_FILES, NULL));
+    cluster_nodes_until(&cluster, lacks_second_other, "the node is fenced");
+    cluster_nodes_start(&cluster);
+    expect_compacted();
+    assert_int_equal(incomplete_reports, 1);
+    end();
+}
+
 static void elect_uncleanly(int32_t node_id)
 {
     cluster_nodes_until(&cluster, is_leaderless, "nobody leads");
@@ -478,6 +500,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_wiped_replica_fills_while_the_leader_cleans),
         cmocka_unit_test(test_restored_replica_does_not_bring_a_key_back),
         cmocka_unit_test(test_replica_assigned_again_does_not_bring_a_key_back),
+        cmocka_unit_test(test_lost_compaction_state_is_noticed_without_a_checkpoint),
         cmocka_unit_test(test_replica_that_is_behind_survives_a_power_loss_of_the_others),
         cmocka_unit_test(test_unclean_election_restores_the_older_values),
         cmocka_unit_test(test_half_filled_replica_is_elected),

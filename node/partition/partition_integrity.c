@@ -26,10 +26,13 @@ static void quarantine(struct stele_partition *partition, const char *cause, con
     partition->is_quarantined = true;
 }
 
-/* Appends and truncations work at the end of the log, so a killed process can have torn only its last segment. */
+/* Appends and truncations work at the end of the log, so a killed process can have torn only its last segment.
+ * Not even a power loss leaves a gap between two adjacent valid batches; a lost compaction state does. */
 static bool was_cut_at_a_hole(const struct stele_partition *partition)
 {
-    return partition->has_kept_cache && partition->report.cut_offset >= 0 && partition->report.segments_deleted > 0;
+    const struct stele_recovery_report *report = &partition->report;
+    return report->is_cut_at_gap ||
+           (partition->has_kept_cache && report->cut_offset >= 0 && report->segments_deleted > 0);
 }
 
 void stele_integrity_check_opened(struct stele_partition *partition)

@@ -51,6 +51,7 @@ struct stele_recovery_report {
     int segments_scanned, segments_deleted, indexes_rebuilt;
     int64_t bytes_scanned, bytes_cut;
     int64_t cut_offset; /* -1 */
+    bool is_cut_at_gap; /* the cut was not at a torn write, but at a valid batch with too high an offset */
     bool found_damage;  /* an invalid batch below max(recovery point, high watermark): kept, see damaged ranges */
 };
 

@@ -29,6 +29,7 @@ struct segment_scan {
     int at;                            /* index of the segment */
     int64_t expected;                  /* offset after the last sound batch */
     int64_t bad_pos;                   /* of what did not check; -1 none */
+    int64_t gap_pos;                   /* of a valid batch that was refused because it leaves a gap; -1 none */
     bool is_rebuilding;                /* indexes */
     int txn_count;                     /* entries of the transaction index that the batches so far agree with */
     bool is_txn_changed;               /* the index was not what the batches say */
@@ -180,6 +181,9 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
     struct stele_recovery *rec = scan->rec;
     const struct stele_batch_header *header = &batch->header;
     enum stele_err err = follows(scan, header) ? check_after_gap(scan, batch) : STELE_CORRUPT;
+    if (err == STELE_CORRUPT && header->base_offset > scan->expected &&
+        header->partition_leader_epoch >= rec->last_epoch)
+        scan->gap_pos = batch->pos;
     if (err != STELE_OK)
         return err;
     if (scan->producers != NULL)
@@ -356,7 +360,7 @@ static enum stele_err scan_segment(struct segment_scan *scan)
     struct stele_segment *seg = scan->seg;
     struct stele_file *file = NULL;
     enum stele_err err = STELE_OK;
-    scan->bad_pos = -1;
+    scan->bad_pos = scan->gap_pos = -1;
     seg->joint_count = 0;
     if (scan->is_rebuilding)
         err = stele_segment_restart_indexes(seg);
@@ -610,6 +614,7 @@ static enum stele_err settle_bad(struct segment_scan *scan, enum join *out_join)
         return stele_recovery_damage(rec, scan->at, &range);
     }
     rec->report.cut_offset = scan->expected;
+    rec->report.is_cut_at_gap = scan->gap_pos == scan->bad_pos;
     err = stele_recovery_delete_from(rec, next, STELE_REASON_AFTER_CUT);
     if (err == STELE_OK)
         err = cut_tail(rec, scan->seg, scan->bad_pos);
