@@ -17,6 +17,7 @@ stele_module(client
         consumer.c
         consumer_fetch.c
         consumer_reset.c
+        consumer_status.c
         coordinator_link.c
         group_commit.c
         group_consumer.c
@@ -56,6 +57,7 @@ stele_test(test/test_cluster.c DEPS stele_client_peer)
 stele_test(test/test_consumer.c DEPS stele_client_peer)
 stele_test(test/test_consumer_compacted.c DEPS stele_client_peer)
 stele_test(test/test_consumer_reset.c DEPS stele_client_peer)
+stele_test(test/test_frozen.c DEPS stele_client_peer)
 stele_test(test/test_group_commit.c DEPS stele_client_peer)
 stele_test(test/test_group_consumer.c DEPS stele_client_peer)
 stele_test(test/test_partitioner.c DEPS stele::client)

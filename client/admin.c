@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { QUICK_ATTEMPT_MS = 1000, QUICK_DOUBLINGS_MAX = 20 };
+
 static void waited_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
     struct stele_waited *waited = STELE_CONTAINER_OF(call, struct stele_waited, call);
@@ -11,6 +13,26 @@ static void waited_done(struct stele_call *call, enum stele_err err, const struc
     waited->err = err;
     if (err == STELE_OK)
         waited->take(waited, answer->response);
+}
+
+/* Requests that change nothing and that a healthy node answers from memory. */
+static bool is_quick(const struct stele_request *request)
+{
+    if (request->header.api == STELE_API_METADATA)
+        return !request->body.metadata.allow_auto_topic_creation;
+    if (request->header.api != STELE_API_LIST_OFFSETS || request->body.list_offsets.partition_count == 0)
+        return false;
+    int64_t time_ms = request->body.list_offsets.partitions[0].timestamp;
+    return time_ms == STELE_TIME_LATEST || time_ms == STELE_TIME_EARLIEST;
+}
+
+int64_t stele_client__attempt_until(const struct stele_client *client, const struct stele_request *request,
+                                    const struct stele_backoff *backoff, int64_t until)
+{
+    int64_t attempt_ms = (int64_t)QUICK_ATTEMPT_MS << stele_min_i64(backoff->attempts, QUICK_DOUBLINGS_MAX);
+    if (!client->is_cluster || !is_quick(request))
+        return until;
+    return stele_min_i64(until, stele_client__now_ms(client) + attempt_ms);
 }
 
 enum stele_err stele_client__wait_once(struct stele_client *client, struct stele_waited *waited,
@@ -103,7 +125,8 @@ enum stele_err stele_client__wait_for(struct stele_client *client, struct stele_
     struct tries tries = {.told.text = ""};
     enum stele_err err;
     do {
-        err = stele_client__wait_once(client, waited, request, until);
+        err = stele_client__wait_once(client, waited, request,
+                                      stele_client__attempt_until(client, request, &backoff, until));
         if (err == STELE_OK)
             return err;
         note_try(&tries, waited, err);
@@ -233,7 +256,8 @@ enum stele_err stele_client__wait_at_leader(struct stele_client *client, struct 
             return stele_client__wait_for(client, waited, request);
         waited->err = err = STELE_LEADER_NOT_AVAILABLE;
         if (waited->node != NULL)
-            err = stele_client__wait_once(client, waited, request, until);
+            err = stele_client__wait_once(client, waited, request,
+                                          stele_client__attempt_until(client, request, &backoff, until));
         if (err == STELE_OK || (waited->node != NULL && waited->is_done && waited->is_final))
             return err;
     } while (stele_client__wait_to_retry(client, &backoff, err, until));

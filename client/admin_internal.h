@@ -25,6 +25,10 @@ STELE_MUST_CHECK enum stele_err stele_client__wait_for(struct stele_client *clie
 /** One try, given up at `until` or, of a node that was named, when it cannot be reached. */
 STELE_MUST_CHECK enum stele_err stele_client__wait_once(struct stele_client *client, struct stele_waited *waited,
                                                         struct stele_request *request, int64_t until);
+/** When an attempt is given up, at `until` or sooner. In a cluster, a quick read leaves a frozen node early, for
+ * another node or a new leader. Its time doubles with each retry, so a slow node still gets to respond. */
+int64_t stele_client__attempt_until(const struct stele_client *client, const struct stele_request *request,
+                                    const struct stele_backoff *backoff, int64_t until);
 /** Polls until a failed try may be made again. False: that is not before `until`, or never. */
 bool stele_client__wait_to_retry(struct stele_client *client, struct stele_backoff *backoff, enum stele_err err,
                                  int64_t until);

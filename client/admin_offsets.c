@@ -48,6 +48,7 @@ struct search {
     struct stele_error *error;
     const char *topic;
     int64_t time_ms, until;
+    struct stele_backoff backoff;
     struct stele_leaders leaders;
     struct stele_offsets *offsets;
     struct stele_offset_found **found;           /* of it, by partition; NULL: not yet */
@@ -100,7 +101,8 @@ static enum stele_err ask_node(struct search *search, struct stele_client_node *
     }
     if (*count == 0)
         return STELE_OK;
-    return search->client->is_cluster ? stele_client__wait_once(search->client, &waited, &request, search->until)
+    int64_t until = stele_client__attempt_until(search->client, &request, &search->backoff, search->until);
+    return search->client->is_cluster ? stele_client__wait_once(search->client, &waited, &request, until)
                                       : stele_client__wait_for(search->client, &waited, &request);
 }
 
@@ -163,11 +165,10 @@ static enum stele_err begin_search(struct search *search)
 
 static enum stele_err run_search(struct search *search)
 {
-    struct stele_backoff backoff = {0};
     struct stele_uuid topic_id = search->leaders.topic_id;
     enum stele_err err = ask_leaders(search);
     while (err == STELE_OK && search->client->is_cluster && !is_complete(search) &&
-           stele_client__wait_to_retry(search->client, &backoff, search->err, search->until)) {
+           stele_client__wait_to_retry(search->client, &search->backoff, search->err, search->until)) {
         err = stele_client__topic(search->client, search->topic, &search->leaders, search->error);
         if (err == STELE_OK && !stele_uuid_equal(&topic_id, &search->leaders.topic_id))
             return stele_error_set(search->error, STELE_INCONSISTENT_TOPIC_ID,

@@ -132,6 +132,7 @@ int stele_client_poll(struct stele_client *client, int wait_ms)
     int64_t deadline = stele_client__deadline(client);
     client->driver->wait(client->driver,
                          client->callbacks > 0 || client->has_news ? 0 : stele_min_i64(until, deadline));
+    client->group.waits++;
     client->group.has_queued = false; /* and again at the end */
     tick(client);
     client->is_polling = false;
@@ -149,7 +150,7 @@ static void set_up_group(struct stele_client *client)
     client->group.set_up_timeout_ms = stele_settings_int(settings, "socket.connection.setup.timeout.ms");
     client->group.backoff_ms = stele_settings_int(settings, "reconnect.backoff.ms");
     client->group.backoff_max_ms = stele_settings_int(settings, "reconnect.backoff.max.ms");
-    client->group.looks_at_apis = true;
+    client->group.looks_at_apis = client->group.has_scouts = true;
     client->group.in_flight_max = (int32_t)stele_settings_int(settings, "max.in.flight.requests.per.connection");
 }
 
@@ -187,10 +188,18 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
     return STELE_OK;
 }
 
+/* The members are leaked: their thread may have been changing them when the process forked. */
+void stele_client__begin_free(struct stele_client *client)
+{
+    if (client->driver->leave_parent != NULL && client->driver->leave_parent(client->driver))
+        client->members = NULL;
+}
+
 void stele_client_free(struct stele_client *client)
 {
     if (client == NULL)
         return;
+    stele_client__begin_free(client);
     stele_client__free_members(client);
     STELE_ASSERT(stele_list_is_empty(&client->producers));
     STELE_ASSERT(stele_list_is_empty(&client->consumers));

@@ -31,6 +31,9 @@ struct stele_client_driver {
     /* Sets *out_thread, then starts a thread that ticks `part`. False: it cannot. NULL: heartbeats run inside poll. */
     bool (*start_thread)(struct stele_client_driver *driver, struct stele_client_part *part,
                          struct stele_client_thread **out_thread);
+    /* Makes it safe to close connections in a child process. True: the heartbeat thread was left behind in the parent.
+     * May be NULL. */
+    bool (*leave_parent)(struct stele_client_driver *driver);
     struct stele_env *env;
     struct stele_net *net;
 };
@@ -52,6 +55,7 @@ struct stele_client_node {
     int32_t node_id; /* -1: whoever answers at the bootstrap addresses, or in a cluster at any other */
     char address[STELE_ADDRESS_BYTES];
     struct stele_link links[STELE_PURPOSE_COUNT];
+    int64_t silent_until_ms; /* a metadata request timed out: other nodes are preferred until then */
 };
 
 struct stele_client {
@@ -86,6 +90,8 @@ struct stele_client_part {
  * handed to the net by the driver. */
 int64_t stele_client__deadline(struct stele_client *client);
 
+/** To be called first by everything that frees a handle, which a forked child may do. */
+void stele_client__begin_free(struct stele_client *client);
 /** Stops the heartbeat thread (group_member.c). */
 void stele_client__free_members(struct stele_client *client);
 

@@ -110,6 +110,8 @@ static enum stele_err set_up(struct stele_consumer *consumer)
     consumer->check_crcs = stele_settings_bool(consumer->settings, "check.crcs");
     stele_refresh__init(&consumer->refresh, &consumer->leaders, consumer->settings, consumer->topic);
     consumer->refresh.changed = topic_changed;
+    consumer->refresh.stall_ms = stele_consumer__stall_ms;
+    consumer->max_wait_ms = (int32_t)stele_settings_int(consumer->settings, "fetch.max.wait.ms");
     consumer->topic_id = consumer->leaders.topic_id;
     return stele_consumer__grow(consumer, consumer->leaders.count);
 }
@@ -336,10 +338,9 @@ void stele_consumer_free(struct stele_consumer *consumer)
     if (consumer == NULL)
         return;
     struct stele_mem *mem = consumer->client->env->mem;
+    stele_client__begin_free(consumer->client);
     stele_list_remove(&consumer->part.link);
     free_fetchers(consumer);
-    if (consumer->resetting != NULL)
-        stele_client__cancel(consumer->reset_node, STELE_FOR_CONTROL, &consumer->reset_call);
     stele_refresh__stop(&consumer->refresh);
     if (consumer->is_walking)
         stele_record_walker_deinit(&consumer->walker);

@@ -53,7 +53,9 @@ void stele_fetcher__close(struct fetcher *fetcher)
 {
     if (fetcher->is_calling)
         stele_link_cancel(&fetcher->connection, &fetcher->call);
-    fetcher->is_calling = false;
+    if (fetcher->is_resetting)
+        stele_client__cancel(fetcher->node, STELE_FOR_CONTROL, &fetcher->reset_call);
+    fetcher->is_calling = fetcher->is_resetting = false;
     fetcher->connection.changed = NULL;
     stele_link_close(&fetcher->connection);
     stele_list_remove(&fetcher->link);
@@ -82,6 +84,19 @@ static struct stele_client_node *node_to_ask(const struct stele_consumer *consum
     return replica != NULL ? replica : stele_leaders__route(&consumer->leaders, assigned->partition);
 }
 
+static bool is_at_stalled_replica(const struct assigned *assigned, int64_t now_ms)
+{
+    const struct fetcher *fetcher = assigned->fetcher;
+    return fetcher != NULL && fetcher->node->node_id == assigned->replica_id &&
+           now_ms >= stele_fetcher__stall_ms(fetcher);
+}
+
+static void read_at_leader(struct stele_consumer *consumer)
+{
+    consumer->rack_from_ms =
+        stele_client__now_ms(consumer->client) + stele_settings_int(consumer->client->settings, "retry.backoff.max.ms");
+}
+
 /* Invariant 1. */
 static void follow_leader(struct stele_consumer *consumer, struct assigned *assigned, int64_t now_ms)
 {
@@ -90,6 +105,10 @@ static void follow_leader(struct stele_consumer *consumer, struct assigned *assi
         assigned->backoff.at_ms = 0;
     if (is_new || now_ms >= assigned->replica_until_ms)
         assigned->replica_id = -1;
+    if (assigned->replica_id >= 0 && is_at_stalled_replica(assigned, now_ms)) {
+        assigned->replica_id = -1;
+        read_at_leader(consumer); /* which may suggest that replica until it leaves the ISR */
+    }
     struct stele_client_node *node = node_to_ask(consumer, assigned);
     if (assigned->fetcher != NULL && assigned->fetcher->node == node)
         return;
@@ -195,12 +214,6 @@ static bool take_hint(struct stele_consumer *consumer, const struct stele_fetch_
     return stele_leaders__hint(&consumer->leaders, &hint);
 }
 
-static void read_at_leader(struct stele_consumer *consumer)
-{
-    consumer->rack_from_ms =
-        stele_client__now_ms(consumer->client) + stele_settings_int(consumer->client->settings, "retry.backoff.max.ms");
-}
-
 /* A replica may lag behind, or not be one any more: the leader is asked what it does not answer. The pause keeps one
  * that sends there again and again from being asked in a circle. */
 static bool leave_replica(struct stele_consumer *consumer, struct assigned *assigned,
@@ -257,6 +270,7 @@ static void take_result(struct fetcher *fetcher, const struct stele_fetch_result
         return;
     if (leave_replica(consumer, assigned, result) || is_outdated(consumer, assigned, result))
         return;
+    assigned->last_err = result->err;
     if (result->err == STELE_OK && result->diverging_epoch >= 0) {
         stele_consumer__diverged(consumer, assigned, result);
     } else if (result->err == STELE_OK) {
@@ -344,8 +358,7 @@ static void start_fetch(struct fetcher *fetcher, int64_t now_ms)
     const char *rack = now_ms >= consumer->rack_from_ms ? stele_settings_text(consumer->settings, "client.rack") : "";
     struct stele_request request = {
         .header.api = STELE_API_FETCH,
-        .body.fetch = {STELE_FETCH_OF_CONSUMER,
-                       .max_wait_ms = (int32_t)stele_settings_int(consumer->settings, "fetch.max.wait.ms"),
+        .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_wait_ms = consumer->max_wait_ms,
                        .min_bytes = (int32_t)stele_settings_int(consumer->settings, "fetch.min.bytes"),
                        .max_bytes = (int32_t)stele_settings_int(consumer->settings, "fetch.max.bytes"),
                        .isolation = consumer->isolation, .partitions = consumer->asked, .partition_count = count,
@@ -373,8 +386,7 @@ static bool is_full(const struct stele_consumer *consumer)
 /* A fetch without the partition whose first offset is about to be known would wait for records of the others alone. */
 static bool is_starting(const struct fetcher *fetcher)
 {
-    const struct assigned *resetting = fetcher->consumer->resetting;
-    return resetting != NULL && resetting->position < 0 && resetting->fetcher == fetcher;
+    return fetcher->is_resetting && fetcher->is_starting;
 }
 
 /* Fetchers that handlers or the loop make known come at the end. */

@@ -1,5 +1,5 @@
 /* The inside of a consumer: consumer.c (the calls of the public header), consumer_fetch.c (fetches), consumer_reset.c
- * (where a partition goes on) and records.c (walking what came). */
+ * (where a partition goes on), consumer_status.c (what keeps it from reading) and records.c (walking what came). */
 #ifndef STELE_CLIENT_CONSUMER_INTERNAL_H
 #define STELE_CLIENT_CONSUMER_INTERNAL_H
 
@@ -16,6 +16,9 @@ struct fetcher {
     struct stele_call call;
     bool is_calling;
     struct stele_backoff backoff;
+    struct stele_call reset_call; /* looks up the offsets of its partitions that need a reset */
+    bool is_resetting;            /* that call is pending */
+    bool is_starting;             /* and is for a partition that has no position yet */
 };
 
 struct assigned {
@@ -28,6 +31,8 @@ struct assigned {
     int64_t epoch_start;                   /* since where all that was given is of position_epoch */
     uint32_t generation, asked_generation; /* of now, and when the request under way was made */
     struct fetcher *fetcher, *asked_by;    /* of now (NULL: none), and that of this request */
+    struct fetcher *reset_by;              /* whose pending reset_call has this partition; NULL: none */
+    enum stele_err last_err;               /* of the last response; OK after a success */
     int32_t asked_epoch;                   /* of the leader that this request is for */
     int32_t replica_id;                    /* the node that the leader sent to (KIP-392); -1: it is read itself */
     int64_t replica_until_ms;
@@ -78,6 +83,7 @@ struct stele_consumer {
     int32_t active_count;
     struct stele_fetch_partition *asked; /* room for a request */
     enum stele_isolation isolation;
+    int32_t max_wait_ms; /* fetch.max.wait.ms */
     bool check_crcs;
     bool follows_coordinator;   /* which tells of new partitions, and revokes a topic that was deleted */
     struct stele_list fetchers; /* `any` is the first */
@@ -90,9 +96,6 @@ struct stele_consumer {
     int64_t reset_age_ms;
     void (*on_reset)(void *arg, const struct stele_reset *reset);
     void *reset_arg;
-    struct stele_call reset_call;
-    struct assigned *resetting; /* for which the call is; NULL: none is under way */
-    struct stele_client_node *reset_node;
 
     struct stele_record_walker walker; /* of the batch being read, the first of the first ready range */
     bool is_walking;
@@ -137,6 +140,13 @@ void stele_fetcher__init(struct fetcher *fetcher, struct stele_consumer *consume
 void stele_fetcher__close(struct fetcher *fetcher);
 void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms);
 int64_t stele_consumer__deadline(const struct stele_client_part *part);
+
+/* consumer_status.c */
+
+/** When the node counts as stalled for this consumer (stele_link_stall_ms); INT64_MAX: nothing is pending. */
+int64_t stele_fetcher__stall_ms(const struct fetcher *fetcher);
+/** The consumer's stall_ms of refresh.h. */
+int64_t stele_consumer__stall_ms(const struct stele_refresh *refresh, int64_t now_ms);
 
 /* consumer_reset.c */
 

@@ -189,19 +189,12 @@ static void finish_divergence(struct stele_consumer *consumer, struct assigned *
     stele_client__wait_before_retry(consumer->client, &assigned->backoff);
 }
 
-static void reset_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+static void take_offset(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err, int64_t offset)
 {
-    struct stele_consumer *consumer = STELE_CONTAINER_OF(call, struct stele_consumer, reset_call);
-    struct assigned *assigned = consumer->resetting;
-    int64_t offset = -1;
-    consumer->resetting = NULL;
+    assigned->reset_by = NULL;
     if (!is_due(consumer, assigned) || assigned->generation != assigned->asked_generation)
         return; /* it was assigned anew or paused meanwhile */
-    if (err == STELE_OK) {
-        const struct stele_list_offsets_response *listed = &answer->response->body.list_offsets;
-        err = listed->result_count == 1 ? listed->results[0].err : STELE_UNKNOWN_SERVER_ERROR;
-        offset = listed->result_count == 1 ? listed->results[0].offset : -1;
-    }
+    assigned->last_err = err;
     if (err != STELE_OK) {
         stele_refresh__note(&consumer->refresh, err);
         if (!stele_client__retry(consumer->client, &assigned->backoff, err))
@@ -213,6 +206,30 @@ static void reset_done(struct stele_call *call, enum stele_err err, const struct
     } else {
         stele_client__wait_before_retry(consumer->client, &assigned->backoff);
     }
+}
+
+/* Ends the request, with `err` for the partitions that got no result. */
+static void end_request(struct fetcher *fetcher, enum stele_err err)
+{
+    struct stele_consumer *consumer = fetcher->consumer;
+    fetcher->is_resetting = false;
+    for (int32_t i = 0; i < consumer->active_count; i++) {
+        if (consumer->active[i]->reset_by == fetcher)
+            take_offset(consumer, consumer->active[i], err, -1);
+    }
+}
+
+static void reset_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+{
+    struct fetcher *fetcher = STELE_CONTAINER_OF(call, struct fetcher, reset_call);
+    struct stele_consumer *consumer = fetcher->consumer;
+    for (size_t i = 0; err == STELE_OK && i < answer->response->body.list_offsets.result_count; i++) {
+        const struct stele_list_offsets_result *result = &answer->response->body.list_offsets.results[i];
+        if (result->partition >= 0 && result->partition < consumer->partitions &&
+            consumer->assigned[result->partition]->reset_by == fetcher)
+            take_offset(consumer, consumer->assigned[result->partition], result->err, result->offset);
+    }
+    end_request(fetcher, err == STELE_OK ? STELE_UNKNOWN_SERVER_ERROR : err);
 }
 
 static int64_t time_of_policy(const struct stele_consumer *consumer)
@@ -246,36 +263,58 @@ void stele_consumer__start_by_policy(struct stele_consumer *consumer, int32_t pa
                              "the group has no committed offset and auto.offset.reset is none; seek to an offset");
 }
 
-static void ask(struct stele_consumer *consumer, struct assigned *assigned)
+/* A partition whose leader has changed is looked up there too: the old leader may never respond. */
+static bool may_ask(const struct assigned *assigned)
 {
-    struct stele_list_offsets_partition wanted = {.topic_id = consumer->topic_id,
-                                                  .partition = assigned->partition,
-                                                  .current_leader_epoch =
-                                                      stele_leaders__epoch(&consumer->leaders, assigned->partition),
-                                                  .timestamp = time_wanted(consumer, assigned)};
+    return assigned->fetcher != NULL && !assigned->fetcher->is_resetting;
+}
+
+/* One request for all of the fetcher's partitions that are due. */
+static void ask(struct fetcher *fetcher, int64_t now_ms)
+{
+    struct stele_consumer *consumer = fetcher->consumer;
+    struct stele_mem *mem = consumer->client->env->mem;
+    struct stele_list_offsets_partition *wanted =
+        stele_mem_array(mem, STELE_MEM_CLIENT, (size_t)consumer->active_count, sizeof(*wanted));
+    size_t count = 0;
+    fetcher->is_starting = false;
+    for (int32_t i = 0; i < consumer->active_count; i++) {
+        struct assigned *assigned = consumer->active[i];
+        if (assigned->fetcher != fetcher || !is_due(consumer, assigned) || assigned->diverging_end >= 0 ||
+            now_ms < assigned->backoff.at_ms)
+            continue;
+        assigned->reset_by = fetcher;
+        assigned->asked_generation = assigned->generation;
+        fetcher->is_starting = fetcher->is_starting || assigned->position < 0;
+        if (wanted != NULL)
+            wanted[count++] = (struct stele_list_offsets_partition){
+                .topic_id = consumer->topic_id,
+                .partition = assigned->partition,
+                .current_leader_epoch = stele_leaders__epoch(&consumer->leaders, assigned->partition),
+                .timestamp = time_wanted(consumer, assigned)};
+    }
     struct stele_request request = {
         .header.api = STELE_API_LIST_OFFSETS,
         .body.list_offsets = {
-            .replica_id = -1, .isolation = consumer->isolation, .partitions = &wanted, .partition_count = 1}};
-    consumer->reset_call = (struct stele_call){.done = reset_done};
-    stele_list_init(&consumer->reset_call.link);
-    consumer->resetting = assigned;
-    consumer->reset_node = assigned->fetcher->node;
-    assigned->asked_generation = assigned->generation;
-    if (stele_client__call(consumer->reset_node, STELE_FOR_CONTROL, &consumer->reset_call, &request, NULL) == STELE_OK)
-        return;
-    consumer->resetting = NULL;
-    stele_client__wait_before_retry(consumer->client, &assigned->backoff);
+            .replica_id = -1, .isolation = consumer->isolation, .partitions = wanted, .partition_count = count}};
+    fetcher->reset_call = (struct stele_call){.done = reset_done};
+    stele_list_init(&fetcher->reset_call.link);
+    fetcher->is_resetting = true;
+    if (wanted == NULL ||
+        stele_client__call(fetcher->node, STELE_FOR_CONTROL, &fetcher->reset_call, &request, NULL) != STELE_OK)
+        end_request(fetcher, STELE_NO_MEMORY);
+    stele_mem_free(mem, wanted);
 }
 
 void stele_consumer__drive_resets(struct stele_consumer *consumer, int64_t now_ms)
 {
-    if (consumer->resetting != NULL &&
-        stele_client__is_unreached(consumer->reset_node, STELE_FOR_CONTROL, &consumer->reset_call)) {
-        stele_client__cancel(consumer->reset_node, STELE_FOR_CONTROL, &consumer->reset_call);
-        stele_refresh__note(&consumer->refresh, STELE_UNREACHABLE);
-        stele_client__wait_before_retry(consumer->client, &consumer->resetting->backoff);
-        consumer->resetting = NULL;
+    for (struct stele_list *at = consumer->fetchers.next; at != &consumer->fetchers; at = at->next) {
+        struct fetcher *fetcher = STELE_CONTAINER_OF(at, struct fetcher, link);
+        if (!fetcher->is_resetting ||
+            !stele_client__is_unreached(fetcher->node, STELE_FOR_CONTROL, &fetcher->reset_call))
+            continue;
+        stele_client__cancel(fetcher->node, STELE_FOR_CONTROL, &fetcher->reset_call);
+        end_request(fetcher, STELE_UNREACHABLE);
     }
     for (int32_t i = 0; i < consumer->active_count; i++) {
         struct assigned *assigned = consumer->active[i];
@@ -283,8 +322,8 @@ void stele_consumer__drive_resets(struct stele_consumer *consumer, int64_t now_m
             continue;
         if (assigned->diverging_end >= 0)
             finish_divergence(consumer, assigned);
-        else if (consumer->resetting == NULL && assigned->fetcher != NULL)
-            ask(consumer, assigned);
+        else if (may_ask(assigned))
+            ask(assigned->fetcher, now_ms);
     }
 }
 
@@ -293,8 +332,7 @@ int64_t stele_consumer__reset_deadline(const struct stele_consumer *consumer)
     int64_t deadline = INT64_MAX;
     for (int32_t i = 0; i < consumer->active_count; i++) {
         const struct assigned *assigned = consumer->active[i];
-        bool has_way = assigned->diverging_end >= 0 || (consumer->resetting == NULL && assigned->fetcher != NULL);
-        if (has_way && is_due(consumer, assigned))
+        if (is_due(consumer, assigned) && (assigned->diverging_end >= 0 || may_ask(assigned)))
             deadline = stele_min_i64(deadline, assigned->backoff.at_ms);
     }
     return deadline;

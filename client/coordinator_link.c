@@ -289,7 +289,7 @@ void stele_coordinator__init(struct coordinator_link *coordinator, const struct 
     group->set_up_timeout_ms = stele_min_i64(patience_ms, client->group.set_up_timeout_ms);
     group->backoff_ms = group->backoff_max_ms = LINK_BACKOFF_MS;
     group->in_flight_max = IN_FLIGHT_MAX;
-    group->looks_at_apis = true;
+    group->looks_at_apis = group->has_scouts = true;
     stele_link_init(&coordinator->link, group);
     coordinator->link.next_address = next_address;
     coordinator->link.changed = link_changed;

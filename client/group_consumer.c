@@ -101,6 +101,7 @@ void stele_group_consumer_free(struct stele_group_consumer *consumer)
     if (consumer == NULL)
         return;
     struct stele_mem *mem = consumer->client->env->mem;
+    stele_client__begin_free(consumer->client);
     stele_list_remove(&consumer->part.link);
     stele_group__free_requests(consumer);
     stele_member__free(consumer->member);

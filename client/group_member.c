@@ -522,6 +522,8 @@ void stele_member__free(struct group_member *member)
     if (member == NULL)
         return;
     struct group_members *all = member->all;
+    if (all != all->client->members)
+        return; /* left behind by a fork */
     if (all->thread == NULL) {
         destroy(member);
         return;

@@ -169,6 +169,15 @@ struct stele_client_node *stele_client__next_node(struct stele_client *client)
     return node_of(at);
 }
 
+/* If all are silent, the extra step keeps the turns moving. */
+struct stele_client_node *stele_client__next_responsive_node(struct stele_client *client, int64_t now_ms)
+{
+    struct stele_client_node *node = stele_client__next_node(client);
+    for (int32_t i = 0; i < client->node_count && now_ms < node->silent_until_ms; i++)
+        node = stele_client__next_node(client);
+    return node;
+}
+
 /* A node that is somewhere else now does not come back to its old place. */
 void stele_client__tick_link(const struct stele_client_node *node, struct stele_link *link, int64_t now_ms)
 {

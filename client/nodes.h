@@ -31,6 +31,8 @@ STELE_MUST_CHECK enum stele_err stele_client__take_nodes(struct stele_client *cl
 /** The one after that of the last call, so that all are asked by turns; NULL: none is known. While no known node
  * can be reached, every second turn goes to `any`: they may all have been replaced (KIP-899). */
 struct stele_client_node *stele_client__next_node(struct stele_client *client);
+/** Like next_node, but skips nodes that are marked as silent, unless all are. */
+struct stele_client_node *stele_client__next_responsive_node(struct stele_client *client, int64_t now_ms);
 /** Ticks a link of the owner's to the node, which may be elsewhere by now. */
 void stele_client__tick_link(const struct stele_client_node *node, struct stele_link *link, int64_t now_ms);
 /** Whether a call waits for a connection that could not be made. */

@@ -97,6 +97,7 @@ static void free_queue(struct part_queue *queue)
         first->is_calling = false;
         stele_producer__free_sealed(first);
     }
+    stele_list_remove(&queue->changed_link);
     stele_batch_builder_free(queue->builder);
     stele_mem_free(mem, queue->tags);
     stele_mem_free(mem, queue);
@@ -112,6 +113,7 @@ static struct part_queue *new_queue(struct stele_producer *producer, int32_t par
     queue->partition = partition;
     queue->identity = producer->identity;
     stele_list_init(&queue->sealed);
+    stele_list_init(&queue->changed_link);
     queue->builder = stele_batch_builder_new(mem, &producer->options);
     if (queue->builder != NULL)
         return queue;
@@ -140,6 +142,7 @@ static enum stele_err topic_changed(struct stele_refresh *refresh, const struct 
                                     int32_t partitions)
 {
     struct stele_producer *producer = STELE_CONTAINER_OF(refresh, struct stele_producer, refresh);
+    producer->scan_ms = 0;
     enum stele_err err = partitions > producer->queue_count ? make_queues(producer, partitions) : STELE_OK;
     if (err != STELE_OK)
         return err;
@@ -166,6 +169,25 @@ static void cut_off(struct stele_client_part *part, const struct stele_client_no
     }
 }
 
+/* Connections are shared by the client's producers. Only a stalled one is worth a search of the queues. */
+static int64_t stall_ms(const struct stele_refresh *refresh, int64_t now_ms)
+{
+    const struct stele_producer *producer =
+        (const void *)((const char *)refresh - offsetof(struct stele_producer, refresh));
+    struct stele_list *nodes = &producer->client->nodes;
+    int64_t earliest_ms = INT64_MAX;
+    for (struct stele_list *at = nodes->next; at != nodes && producer->pending > 0; at = at->next) {
+        const struct stele_client_node *node = STELE_CONTAINER_OF(at, struct stele_client_node, link);
+        int64_t at_ms = stele_link_stall_ms(&node->links[STELE_FOR_PRODUCE], 0);
+        bool counts = at_ms > now_ms;
+        for (int32_t i = 0; i < producer->queue_count && !counts; i++)
+            counts = producer->queues[i]->node == node && producer->queues[i]->calling_count > 0;
+        if (counts)
+            earliest_ms = stele_min_i64(earliest_ms, at_ms);
+    }
+    return earliest_ms;
+}
+
 static enum stele_err set_up(struct stele_producer *producer)
 {
     struct stele_env *env = producer->client->env;
@@ -175,6 +197,7 @@ static enum stele_err set_up(struct stele_producer *producer)
     producer->sticky = (int32_t)(env->ops->random(env) % (uint64_t)producer->partitions);
     stele_refresh__init(&producer->refresh, &producer->leaders, producer->settings, producer->topic);
     producer->refresh.changed = topic_changed;
+    producer->refresh.stall_ms = stall_ms;
     return make_queues(producer, producer->partitions);
 }
 
@@ -193,6 +216,7 @@ struct stele_producer *stele_producer_new(struct stele_client *client, const cha
         producer->part = (struct stele_client_part){
             .tick = stele_producer__tick, .deadline = stele_producer__deadline, .cut_off = cut_off};
         stele_list_init(&producer->part.link);
+        stele_list_init(&producer->changed);
         producer->topic = stele_mem_string(client->env->mem, STELE_MEM_CLIENT, topic);
         err = producer->topic == NULL ? STELE_NO_MEMORY
                                       : stele_client__settings(client, settings, &producer->settings, &error);
@@ -303,6 +327,7 @@ struct stele_result stele_producer_send(struct stele_producer *producer, const s
                                      bytes + STELE_BATCH_HEADER_BYTES, producer->topic, producer->record_bytes_max);
     if (producer->buffered_bytes + (int64_t)bytes > producer->buffer_bytes_max && producer->pending > 0)
         return stele_client__result(STELE_NO_MEMORY, "buffer.memory is reached; poll, then try again");
+    stele_producer__touch(queue);
     enum stele_err err = make_room(queue, bytes);
     if (err == STELE_OK)
         err = reserve_tag(queue);
@@ -330,6 +355,7 @@ struct stele_result stele_producer_flush(struct stele_producer *producer, int wa
     int64_t until = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(producer->client) + wait_ms;
     for (int32_t i = 0; i < producer->queue_count; i++)
         producer->queues[i]->linger_ms = 0;
+    producer->scan_ms = 0;
     while (producer->pending > 0) {
         int64_t left = until - stele_client__now_ms(producer->client);
         if (left <= 0)
@@ -349,6 +375,7 @@ void stele_producer_free(struct stele_producer *producer)
     if (producer == NULL)
         return;
     struct stele_mem *mem = producer->client->env->mem;
+    stele_client__begin_free(producer->client);
     stele_list_remove(&producer->part.link);
     producer->is_ending = true;
     if (producer->is_asking)

@@ -32,6 +32,7 @@ struct identity {
 /** What waits for a partition. */
 struct part_queue {
     struct stele_producer *producer;
+    struct stele_list changed_link; /* in its producer's `changed`, or empty */
     int32_t partition;
     struct stele_client_node *node; /* to which those under way went; NULL: none went yet */
     struct stele_batch_builder *builder;
@@ -59,6 +60,11 @@ struct stele_producer {
     struct part_queue **queues;
     int32_t queue_count; /* of every partition that the topic has or had */
     int32_t partitions, sticky;
+    /* A tick drives only the queues that changed, so a response costs the same with any number of partitions. */
+    struct stele_list changed;
+    int64_t scan_ms; /* when it drives all: no other queue's deadline is sooner. 0 after a change that concerns all */
+    int64_t scanned_ms;
+    bool was_cluster; /* the client's is_cluster, which decides the routes, at the last scan */
     struct stele_refresh refresh;
     void (*delivered)(void *arg, const struct stele_delivery *delivery);
     void *arg;
@@ -82,6 +88,8 @@ struct sealed *stele_producer__first(const struct part_queue *queue);
 void stele_producer__free_sealed(struct sealed *sealed);
 /** Ends the batch being built. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_producer__seal(struct part_queue *queue);
+/** Has the next tick drive the queue. */
+void stele_producer__touch(struct part_queue *queue);
 /** Starts what can be started. */
 void stele_producer__drive(struct part_queue *queue, int64_t now_ms);
 void stele_producer__tick(struct stele_client_part *part, int64_t now_ms);

@@ -24,11 +24,20 @@
 
 #include <string.h>
 
-enum { FOOTING_MS = 600000 /* well below producer.id.expiration.ms, after which a log forgets */ };
+enum {
+    FOOTING_MS = 600000, /* well below producer.id.expiration.ms, after which a log forgets */
+    SCANNED_PER_MS = 500,
+};
 
 struct sealed *stele_producer__first(const struct part_queue *queue)
 {
     return stele_list_is_empty(&queue->sealed) ? NULL : STELE_CONTAINER_OF(queue->sealed.next, struct sealed, link);
+}
+
+void stele_producer__touch(struct part_queue *queue)
+{
+    if (stele_list_is_empty(&queue->changed_link))
+        stele_list_push(&queue->producer->changed, &queue->changed_link);
 }
 
 static struct sealed *sealed_of(struct stele_list *link)
@@ -194,17 +203,21 @@ static void call_back_unsent(struct part_queue *queue, struct stele_list *from)
 }
 
 /* Another node leads: what was not sent yet goes there, and for the rest the old one has a little time. It may never
- * answer, and an idempotent producer can do without. */
+ * answer, and an idempotent producer can do without. Once the connection is stalled, any producer that may retry gives
+ * up: the request timeout would only lead to the same retry. */
 static void leave_node(struct part_queue *queue, int64_t now_ms)
 {
     struct stele_producer *producer = queue->producer;
     int64_t until_ms = now_ms + stele_settings_int(producer->client->settings, "retry.backoff.max.ms");
+    int64_t stall_ms = stele_link_stall_ms(&queue->node->links[STELE_FOR_PRODUCE], 0);
     for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next) {
         struct sealed *sealed = sealed_of(at);
         if (!sealed->is_calling)
             continue;
         if (sealed->call.is_sent && producer->is_idempotent)
             stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->call, until_ms);
+        if (sealed->call.is_sent && producer->retries_max > 0 && now_ms >= stall_ms)
+            stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->call, now_ms);
     }
     call_back_unsent(queue, &queue->sealed);
 }
@@ -261,6 +274,7 @@ static void produce_done(struct stele_call *call, enum stele_err err, const stru
     queue->calling_count--;
     if (producer->is_ending)
         return;
+    stele_producer__touch(queue);
     if (err == STELE_OK && !call->is_oneway)
         err = result == NULL ? STELE_UNKNOWN_SERVER_ERROR : result->err;
     if (err == STELE_OK) {
@@ -305,6 +319,7 @@ static void identity_done(struct stele_call *call, enum stele_err err, const str
     producer->identity = (struct identity){.producer_id = answer->response->body.init_producer_id.producer_id,
                                            .epoch = (int16_t)answer->response->body.init_producer_id.producer_epoch};
     producer->wants_identity = false;
+    producer->scan_ms = 0;
     producer->identity_backoff = (struct stele_backoff){0};
 }
 
@@ -410,7 +425,7 @@ static enum stele_err start_call(struct sealed *sealed)
                                                      .timeout_ms = producer->request_timeout_ms,
                                                      .partitions = &partition,
                                                      .partition_count = 1}};
-    sealed->call = (struct stele_call){.done = produce_done, .is_oneway = producer->acks == 0};
+    sealed->call = (struct stele_call){.done = produce_done, .is_oneway = producer->acks == 0, .may_queue = true};
     stele_list_init(&sealed->call.link);
     sealed->is_calling = true;
     queue->calling_count++;
@@ -508,18 +523,6 @@ static void expire(struct part_queue *queue, int64_t now_ms)
     }
 }
 
-void stele_producer__tick(struct stele_client_part *part, int64_t now_ms)
-{
-    struct stele_producer *producer = STELE_CONTAINER_OF(part, struct stele_producer, part);
-    for (int32_t i = 0; i < producer->queue_count; i++) {
-        expire(producer->queues[i], now_ms);
-        stele_producer__drive(producer->queues[i], now_ms);
-    }
-    stele_refresh__tick(&producer->refresh, now_ms);
-    if (producer->wants_identity && !producer->is_asking && now_ms >= producer->identity_backoff.at_ms)
-        ask_identity(producer);
-}
-
 static int64_t queue_deadline(const struct part_queue *queue)
 {
     int64_t deadline = INT64_MAX;
@@ -531,19 +534,64 @@ static int64_t queue_deadline(const struct part_queue *queue)
         deadline = queue->linger_ms;
     if (first != NULL && !first->is_calling)
         deadline = stele_min_i64(deadline, first->deadline_ms);
+    if (waits_for_node && queue->calling_count > 0 && queue->producer->retries_max > 0)
+        deadline = stele_min_i64(deadline, stele_link_stall_ms(&queue->node->links[STELE_FOR_PRODUCE], 0));
     if (next != NULL && !waits_for_node &&
         (!waits_for_identity || next->is_doubtful || !queue->producer->wants_identity))
         deadline = stele_min_i64(deadline, queue->backoff.at_ms);
     return deadline;
 }
 
+static void tick_queue(struct part_queue *queue, int64_t now_ms)
+{
+    stele_list_remove(&queue->changed_link);
+    expire(queue, now_ms);
+    stele_producer__drive(queue, now_ms);
+    queue->producer->scan_ms = stele_min_i64(queue->producer->scan_ms, queue_deadline(queue));
+}
+
+/* Those of now only: a callback may send. */
+static void tick_changed(struct stele_producer *producer, int64_t now_ms)
+{
+    struct stele_list *last = producer->changed.prev;
+    for (struct stele_list *at = &producer->changed; at != last;) {
+        at = producer->changed.next;
+        tick_queue(STELE_CONTAINER_OF(at, struct part_queue, changed_link), now_ms);
+    }
+}
+
+/* With thousands of partitions, some deadline passes every millisecond. They are then met a little late. */
+static int64_t scan_deadline(const struct stele_producer *producer)
+{
+    if (producer->scan_ms == 0)
+        return 0;
+    return stele_max_i64(producer->scan_ms, producer->scanned_ms + producer->queue_count / SCANNED_PER_MS);
+}
+
+void stele_producer__tick(struct stele_client_part *part, int64_t now_ms)
+{
+    struct stele_producer *producer = STELE_CONTAINER_OF(part, struct stele_producer, part);
+    if (now_ms >= scan_deadline(producer) || producer->was_cluster != producer->client->is_cluster) {
+        producer->scan_ms = INT64_MAX;
+        producer->scanned_ms = now_ms;
+        producer->was_cluster = producer->client->is_cluster;
+        for (int32_t i = 0; i < producer->queue_count; i++)
+            tick_queue(producer->queues[i], now_ms);
+    } else {
+        tick_changed(producer, now_ms);
+    }
+    stele_refresh__tick(&producer->refresh, now_ms);
+    if (producer->wants_identity && !producer->is_asking && now_ms >= producer->identity_backoff.at_ms)
+        ask_identity(producer);
+}
+
 int64_t stele_producer__deadline(const struct stele_client_part *part)
 {
     const struct stele_producer *producer =
         (const struct stele_producer *)(const void *)((const char *)part - offsetof(struct stele_producer, part));
-    int64_t deadline = stele_refresh__deadline(&producer->refresh);
-    for (int32_t i = 0; i < producer->queue_count; i++)
-        deadline = stele_min_i64(deadline, queue_deadline(producer->queues[i]));
+    int64_t deadline = stele_min_i64(stele_refresh__deadline(&producer->refresh), scan_deadline(producer));
+    if (!stele_list_is_empty(&producer->changed))
+        return 0;
     if (producer->wants_identity && !producer->is_asking)
         deadline = stele_min_i64(deadline, producer->identity_backoff.at_ms);
     return deadline;

@@ -2,7 +2,16 @@
 
 #include <string.h>
 
-enum { URGENT_BACKOFFS = 2 /* longest pauses for which an answer is waited for that others wait for */ };
+enum {
+    /* The time for an urgent request doubles with each timeout in a row. */
+    URGENT_FIRST_MS = 500,
+    URGENT_DOUBLINGS = 2,
+    SILENT_MS = 15000,
+    /* The interval during a stall. It grows with the size of a response. */
+    STALL_INTERVAL_MS = 250,
+    STALL_PARTITIONS_PER_MS = 10,
+    MISSING_RESPONSES = 4,
+};
 
 void stele_refresh__init(struct stele_refresh *refresh, struct stele_leaders *leaders,
                          const struct stele_settings *settings, const char *topic)
@@ -62,8 +71,21 @@ static void refresh_done(struct stele_call *call, enum stele_err err, const stru
     refresh->is_asking = false;
     if (err != STELE_OK)
         refresh->other_from = NULL;
-    if (err == STELE_OK)
+    if (err == STELE_REQUEST_TIMED_OUT) {
+        refresh->timeouts += refresh->timeouts < URGENT_DOUBLINGS;
+        if (refresh->node->node_id >= 0)
+            refresh->node->silent_until_ms = stele_client__now_ms(refresh->client) + SILENT_MS;
+    }
+    if (err == STELE_OK) {
+        refresh->timeouts = 0;
+        refresh->node->silent_until_ms = 0;
         err = take(refresh, &answer->response->body.metadata);
+        if (err != STELE_UNKNOWN_TOPIC_OR_PARTITION)
+            refresh->missing_count = 0;
+        else if (refresh->missing_count < MISSING_RESPONSES)
+            refresh->missing_count++;
+        refresh->is_urgent = refresh->is_urgent || refresh->missing_count > 0;
+    }
     if (err == STELE_OK) {
         refresh->backoff = (struct stele_backoff){0};
         refresh->next_ms = stele_client__now_ms(refresh->client) + refresh->age_ms;
@@ -99,16 +121,42 @@ static bool takes_turns(const struct stele_refresh *refresh)
     return refresh->is_urgent && refresh->client->is_cluster && refresh->client->node_count > 0;
 }
 
-static void choose_node(struct stele_refresh *refresh)
+static void choose_node(struct stele_refresh *refresh, int64_t now_ms)
 {
     struct stele_client *client = refresh->client;
-    refresh->node = takes_turns(refresh) ? stele_client__next_node(client) : &client->any;
+    refresh->node = takes_turns(refresh) ? stele_client__next_responsive_node(client, now_ms) : &client->any;
     if (takes_turns(refresh) && refresh->is_other_told && refresh->node == refresh->other_from)
         refresh->node = stele_client__next_node(client);
 }
 
+/* When a stall calls for the next request; INT64_MAX: none does, or one is arranged already. */
+static int64_t stall_deadline(const struct stele_refresh *refresh, int64_t now_ms)
+{
+    if (refresh->is_urgent || !refresh->client->is_cluster)
+        return INT64_MAX;
+    return stele_max_i64(refresh->stall_ms(refresh, now_ms),
+                         refresh->asked_ms + STALL_INTERVAL_MS + refresh->leaders->count / STALL_PARTITIONS_PER_MS);
+}
+
+/* A request that others wait for gets little time, also if it was sent before it became urgent. A timeout closes the
+ * connection, so a request that merely queues behind another keeps its time. */
+static void limit_request(struct stele_refresh *refresh, int64_t now_ms)
+{
+    const struct stele_link *link = &refresh->node->links[STELE_FOR_CONTROL];
+    bool is_first = link->calls.next == &refresh->call.link || !link->is_ready;
+    if (takes_turns(refresh) && (is_first || refresh->node->node_id >= 0))
+        stele_client__give_up_at(refresh->node, STELE_FOR_CONTROL, &refresh->call,
+                                 now_ms + (URGENT_FIRST_MS << refresh->timeouts));
+}
+
 void stele_refresh__tick(struct stele_refresh *refresh, int64_t now_ms)
 {
+    if (now_ms >= stall_deadline(refresh, now_ms)) {
+        refresh->is_urgent = true;
+        refresh->next_ms = now_ms;
+    }
+    if (refresh->is_asking)
+        limit_request(refresh, now_ms);
     if (refresh->is_asking && stele_client__is_unreached(refresh->node, STELE_FOR_CONTROL, &refresh->call)) {
         stele_client__cancel(refresh->node, STELE_FOR_CONTROL, &refresh->call);
         refresh->other_from = NULL;
@@ -122,19 +170,23 @@ void stele_refresh__tick(struct stele_refresh *refresh, int64_t now_ms)
     stele_list_init(&refresh->call.link);
     refresh->is_asking = true;
     refresh->asked_ms = now_ms;
-    choose_node(refresh);
+    choose_node(refresh, now_ms);
     if (stele_client__call(refresh->node, STELE_FOR_CONTROL, &refresh->call, &request, NULL) != STELE_OK) {
         ask_again(refresh);
         return;
     }
-    int64_t pause_ms = stele_settings_int(refresh->client->settings, "retry.backoff.max.ms");
-    if (takes_turns(refresh))
-        stele_client__give_up_at(refresh->node, STELE_FOR_CONTROL, &refresh->call, now_ms + URGENT_BACKOFFS * pause_ms);
+    limit_request(refresh, now_ms);
 }
 
 int64_t stele_refresh__deadline(const struct stele_refresh *refresh)
 {
-    return refresh->is_asking ? INT64_MAX : refresh->next_ms;
+    return stele_min_i64(refresh->is_asking ? INT64_MAX : refresh->next_ms,
+                         stall_deadline(refresh, stele_client__now_ms(refresh->client)));
+}
+
+bool stele_refresh__is_topic_missing(const struct stele_refresh *refresh)
+{
+    return refresh->missing_count == MISSING_RESPONSES;
 }
 
 void stele_refresh__stop(struct stele_refresh *refresh)

@@ -2,7 +2,8 @@
  *
  * Handles are opaque. Work is done inside stele_client_poll, and in the calls that say that they poll, from the one
  * thread that uses the client. Callbacks are called from there only; a callback may send records, but must not poll or
- * free anything. The library starts a thread only for the heartbeats of group consumers. Strings are UTF-8. Offsets
+ * free anything. The library starts threads only for the heartbeats of group consumers and to resolve host names.
+ * After fork, the child may free the handles that it inherited, without harm to the parent. Strings are UTF-8. Offsets
  * count records from 0. Times are milliseconds since 1970 in UTC. */
 #ifndef STELE_STELE_H
 #define STELE_STELE_H
@@ -44,7 +45,8 @@ STELE_EXPORT struct stele_client *stele_client_new(const char *bootstrap, const 
                                                    struct stele_result *result);
 /** Frees the client; its producers and consumers must be freed before. NULL is fine. */
 STELE_EXPORT void stele_client_free(struct stele_client *client);
-/** Does what is to do; waits up to wait_ms for something to happen. Returns the number of callbacks made. */
+/** Does what is to do; waits up to wait_ms for something to happen. A negative wait_ms does not wait, like 0. A signal
+ * handler that runs on this thread ends the wait. Returns the number of callbacks made. */
 STELE_EXPORT int stele_client_poll(struct stele_client *client, int wait_ms);
 /** For a loop of the caller's own: a descriptor that is readable (poll, select, epoll) when the client has something to
  * do, and how long to wait for it at most, in ms (-1: for ever). Before each wait ask for the time, after it call poll
@@ -662,6 +664,10 @@ STELE_EXPORT int64_t stele_consumer_position(const struct stele_consumer *consum
  * partition is assigned anew. */
 STELE_EXPORT struct stele_result stele_consumer_next(struct stele_consumer *consumer, int wait_ms,
                                                      struct stele_record_view *out_record);
+/** Why assigned partitions cannot be read now, which next does not report while it retries. Code 0: all can. A
+ * retriable result names a partition and the cause, such as a missing or unreachable leader, and is normal for a moment
+ * during a failover. A result that is not retriable has code 3: the topic was deleted. Does not poll. */
+STELE_EXPORT struct stele_result stele_consumer_status(const struct stele_consumer *consumer);
 STELE_EXPORT bool stele_record_view_header(const struct stele_record_view *record, size_t index, const char **out_key,
                                            size_t *out_key_bytes, const void **out_value, size_t *out_value_bytes);
 STELE_EXPORT void stele_consumer_free(struct stele_consumer *consumer);

@@ -9,7 +9,8 @@ target_link_libraries(stele_client_host PRIVATE stele_flags stele::host)
 set(map ${CMAKE_CURRENT_SOURCE_DIR}/libstele.map)
 add_library(stele_shared SHARED $<TARGET_OBJECTS:stele_client> $<TARGET_OBJECTS:stele_client_host>)
 target_link_libraries(stele_shared PRIVATE stele::host)
-target_link_options(stele_shared PRIVATE -Wl,--version-script=${map} -Wl,--as-needed)
+# nodelete: a thread that resolves a name can outlive its client, and so a dlclose.
+target_link_options(stele_shared PRIVATE -Wl,--version-script=${map} -Wl,--as-needed -Wl,-z,nodelete)
 if(NOT STELE_SANITIZE) # a sanitizer's symbols are the program's
     target_link_options(stele_shared PRIVATE -Wl,-z,defs)
 endif()

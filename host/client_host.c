@@ -6,7 +6,9 @@
 #include "host/loop.h"
 #include "host/tcp.h"
 
+#include <errno.h>
 #include <event2/event.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -25,16 +27,72 @@ struct host_driver {
     struct stele_mem mem;
     struct stele_loop *loop;
     struct stele_tcp *tcp;
+    pid_t pid;             /* of the process that owns the loop's epoll set */
+    bool has_thread;       /* a heartbeat thread runs in that process */
+    struct pollfd *polled; /* what host_wait waits for */
+    size_t polled_count, polled_room;
     int outer_fd;                   /* an epoll set of what the loop waits for; -1 until asked for */
     struct waits waits, last_waits; /* that are to be in it, and that were */
 };
+
+/* Nonzero: no memory. */
+static int note_polled(const struct event_base *base, const struct event *event, void *arg)
+{
+    struct host_driver *driver = arg;
+    short what = event_get_events(event);
+    (void)base;
+    if (driver->polled_count == driver->polled_room) {
+        size_t room = 2 * driver->polled_room + 8;
+        struct pollfd *polled = realloc(driver->polled, room * sizeof(*polled));
+        if (polled == NULL)
+            return 1;
+        driver->polled = polled;
+        driver->polled_room = room;
+    }
+    driver->polled[driver->polled_count++] = (struct pollfd){
+        .fd = (int)event_get_fd(event),
+        .events = (short)(((what & EV_READ) != 0 ? POLLIN : 0) | ((what & EV_WRITE) != 0 ? POLLOUT : 0))};
+    return 0;
+}
+
+/* libevent resumes its own wait after a signal, and poll(2) does not. False: the loop has to wait itself. */
+static bool wait_interruptibly(struct host_driver *driver, int64_t wait_ms)
+{
+    driver->polled_count = 0;
+    if (event_base_foreach_event(stele_loop_base(driver->loop), note_polled, driver) != 0)
+        return false;
+    return poll(driver->polled, driver->polled_count, (int)stele_min_i64(wait_ms, INT32_MAX)) >= 0 || errno == EINTR;
+}
 
 static void host_wait(struct stele_client_driver *handle, int64_t until_ms)
 {
     struct host_driver *driver = STELE_CONTAINER_OF(handle, struct host_driver, driver);
     int64_t left = until_ms - stele_clock_mono_us() / 1000;
     stele_loop_flush(driver->loop); /* the client queues between two waits */
-    stele_loop_run_once(driver->loop, left < 0 ? 0 : left);
+    stele_loop_run_once(driver->loop, left <= 0 || wait_interruptibly(driver, left) ? 0 : left);
+}
+
+static bool host_start_thread(struct stele_client_driver *handle, struct stele_client_part *part,
+                              struct stele_client_thread **out_thread)
+{
+    struct host_driver *driver = STELE_CONTAINER_OF(handle, struct host_driver, driver);
+    (void)handle->leave_parent(handle); /* so that the thread counts as this process's */
+    driver->has_thread = stele_client_thread_start(handle, part, out_thread);
+    return driver->has_thread;
+}
+
+/* An epoll set is shared across fork: removing a socket from it would remove it for the parent too. */
+static bool host_leave_parent(struct stele_client_driver *handle)
+{
+    struct host_driver *driver = STELE_CONTAINER_OF(handle, struct host_driver, driver);
+    bool had_thread = driver->has_thread;
+    if (driver->pid == getpid())
+        return false;
+    driver->pid = getpid();
+    driver->has_thread = false;
+    (void)event_reinit(stele_loop_base(driver->loop)); /* it closes the shared set before anything can fail */
+    stele_tcp_after_fork(driver->tcp);
+    return had_thread;
 }
 
 static void host_flush(struct stele_client_driver *handle)
@@ -49,6 +107,7 @@ static void host_free(struct stele_client_driver *handle)
     stele_loop_free(driver->loop);
     if (driver->outer_fd >= 0)
         close(driver->outer_fd);
+    free(driver->polled);
     free(driver->waits.at);
     free(driver->last_waits.at);
     free(driver);
@@ -64,13 +123,16 @@ static struct host_driver *new_driver(void)
     driver->driver.wait = host_wait;
     driver->driver.free = host_free;
     driver->driver.flush = host_flush;
-    driver->driver.start_thread = stele_client_thread_start;
+    driver->driver.start_thread = host_start_thread;
+    driver->driver.leave_parent = host_leave_parent;
+    driver->pid = getpid();
     driver->loop = stele_loop_new(&(struct stele_loop_options){.mem = &driver->mem});
     driver->tcp = driver->loop == NULL ? NULL : stele_tcp_new(driver->loop);
-    if (driver->tcp == NULL) {
+    if (driver->tcp == NULL || stele_tcp_look_up_aside(driver->tcp, stele_addresses_find) != STELE_OK) {
         host_free(&driver->driver);
         return NULL;
     }
+    stele_loop_run_once(driver->loop, 0); /* from now on, a task that is posted makes a descriptor readable */
     driver->driver.env = stele_loop_env(driver->loop);
     driver->driver.net = stele_tcp_net(driver->tcp);
     return driver;

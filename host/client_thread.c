@@ -108,7 +108,7 @@ bool stele_client_thread_start(struct stele_client_driver *driver, struct stele_
     thread->part = part;
     thread->loop = stele_loop_new(&(struct stele_loop_options){.mem = mem});
     thread->tcp = thread->loop == NULL ? NULL : stele_tcp_new(thread->loop);
-    if (thread->tcp != NULL) {
+    if (thread->tcp != NULL && stele_tcp_look_up_aside(thread->tcp, stele_addresses_find) == STELE_OK) {
         thread->handle = (struct stele_client_thread){.env = stele_loop_env(thread->loop),
                                                       .net = stele_tcp_net(thread->tcp),
                                                       .lock = lock,

@@ -216,6 +216,16 @@ void stele_lookups_free(struct stele_lookups *lookups)
     stele_mem_free(lookups->mem, lookups);
 }
 
+/* A thread may have held the lock. The eventfd stays shared, which at worst wakes a loop for nothing. */
+void stele_lookups_after_fork(struct stele_lookups *lookups)
+{
+    struct box *box = lookups->box;
+    pthread_mutex_init(&box->lock, NULL);
+    stele_list_init(&box->running);
+    stele_list_init(&box->finished);
+    box->refs = 1;
+}
+
 /* One whose asker went away, and whose thread still waits. */
 static struct stele_lookup *find_orphan(struct box *box, const char *address)
 {

@@ -44,6 +44,9 @@ STELE_MUST_CHECK struct stele_lookups *stele_lookups_new(struct stele_loop *loop
 /** Cancels what is under way. NULL is fine. Before the loop. */
 void stele_lookups_free(struct stele_lookups *lookups);
 
+/** In a forked child, where the threads do not exist: lookups under way never finish, and are leaked. */
+void stele_lookups_after_fork(struct stele_lookups *lookups);
+
 /** Looks HOST:PORT up; `done` gets its addresses, none when it is not known, and ends the lookup. One that was
  * cancelled while its thread waits is taken over instead of starting a second for the same name. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_lookup_start(struct stele_lookups *lookups, const char *address,

@@ -15,6 +15,10 @@ enum {
     LITTLE_BYTES = 8192,        /* file ranges up to here go along with buffers, together */
     SEND_BYTES_ROUND = 4 << 20, /* of one connection before others have their turn */
     LINGER_S = 10,              /* a closed connection whose peer does not read is dropped then */
+    /* A peer that has vanished is noticed after two minutes, and NAT gateways keep an idle connection. */
+    KEEPALIVE_IDLE_S = 60,
+    KEEPALIVE_INTERVAL_S = 10,
+    KEEPALIVE_PROBES = 6,
 };
 
 static struct stele_piece *piece_at(struct stele_conn *conn, int index)
@@ -302,6 +306,20 @@ static void run_dirty(struct stele_loop_hook *hook)
     }
 }
 
+static void set_option(int fd, int level, int name, int value)
+{
+    (void)setsockopt(fd, level, name, &value, sizeof(value)); /* the connection works without it */
+}
+
+static void set_options(int fd)
+{
+    set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1); /* answers are whole: nothing to wait for */
+    set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
+    set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S);
+    set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
+    set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+}
+
 enum stele_err stele_tcp__conn_set_fd(struct stele_conn *conn, int fd)
 {
     struct event_base *base = stele_loop_base(conn->tcp->loop);
@@ -309,9 +327,8 @@ enum stele_err stele_tcp__conn_set_fd(struct stele_conn *conn, int fd)
         event_assign(&conn->write_event, base, fd, EV_WRITE, write_ready, conn) != 0)
         return STELE_NO_MEMORY;
     conn->fd = fd;
-    int one = 1;
-    if (fd >= 0) /* answers are whole: nothing to wait for */
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+    if (fd >= 0)
+        set_options(fd);
     return STELE_OK;
 }
 

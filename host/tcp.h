@@ -26,6 +26,9 @@ STELE_MUST_CHECK enum stele_err stele_tcp_look_up_aside(struct stele_tcp *tcp,
                                                         enum stele_err (*find)(const char *address,
                                                                                struct stele_addresses *out_addresses));
 
+/** Makes a net that a child process has inherited safe to free. */
+void stele_tcp_after_fork(struct stele_tcp *tcp);
+
 /** A bound socket that does not listen yet; port 0 takes a free one, an address without a host (base/address.h) every
  * interface. Errors: UNREACHABLE (address not known or in use), INVALID_ARGUMENT; `error` names it. */
 STELE_MUST_CHECK enum stele_err stele_tcp_bind(const char *address, int *out_fd, int32_t *out_port,

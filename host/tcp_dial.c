@@ -1,11 +1,64 @@
 #include "host/tcp_struct.h"
 
 #include "base/check.h"
+#include "host/clock.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+/* A name can have several addresses, of which one may refuse connections, drop them, or accept them and never respond.
+ * A refusal moves on within the attempt. For the others, the next attempt starts at the next address, once the first
+ * has been silent for SILENT_MS. An address that has responded stays first. */
+enum { SILENT_MS = 200 };
+
+/* FNV-1a; never 0. */
+static uint64_t hash_name(const char *address)
+{
+    uint64_t hash = UINT64_C(14695981039346656037);
+    for (; *address != 0; address++)
+        hash = (hash ^ (uint8_t)*address) * UINT64_C(1099511628211);
+    return hash | 1;
+}
+
+static struct stele_name_turn *find_turn(struct stele_tcp *tcp, uint64_t name)
+{
+    for (int i = 0; i < STELE_NAME_TURNS; i++) {
+        if (tcp->turns[i].name == name)
+            return &tcp->turns[i];
+    }
+    struct stele_name_turn *turn = &tcp->turns[tcp->next_turn++ % STELE_NAME_TURNS];
+    *turn = (struct stele_name_turn){.name = name};
+    return turn;
+}
+
+/* The resolver may order the addresses differently each time, so the first one is remembered by value. */
+static void choose_first(struct stele_conn *conn)
+{
+    struct stele_dial *dial = conn->dial;
+    if (dial->to.count < 2)
+        return;
+    struct stele_name_turn *turn = find_turn(conn->tcp, dial->name);
+    int64_t now_ms = stele_clock_mono_us() / 1000;
+    bool is_silent = turn->unanswered_ms != 0 && now_ms - turn->unanswered_ms >= SILENT_MS;
+    for (int i = 0; i < dial->to.count; i++) {
+        if (memcmp(&dial->to.at[i].any, &turn->first.any, stele_sockaddr_bytes(&dial->to.at[i])) == 0)
+            dial->first = (i + is_silent) % dial->to.count;
+    }
+    if (is_silent || turn->unanswered_ms == 0)
+        turn->unanswered_ms = now_ms;
+    conn->turn_name = dial->name;
+}
+
+void stele_tcp__dial_answered(struct stele_conn *conn)
+{
+    struct stele_name_turn *turn = find_turn(conn->tcp, conn->turn_name);
+    socklen_t bytes = sizeof(turn->first);
+    conn->turn_name = 0;
+    if (getpeername(conn->fd, &turn->first.any, &bytes) == 0)
+        turn->unanswered_ms = 0;
+}
 
 /* -1: this address does not take connections. */
 static int start(const union stele_sockaddr *to)
@@ -35,7 +88,10 @@ enum stele_err stele_tcp__dial_next(struct stele_conn *conn)
         close(conn->fd);
     conn->fd = -1;
     while (dial->tried < dial->to.count) {
-        int fd = start(&dial->to.at[dial->tried++]);
+        const union stele_sockaddr *to = &dial->to.at[(dial->first + dial->tried++) % dial->to.count];
+        if (conn->turn_name != 0)
+            find_turn(conn->tcp, conn->turn_name)->first = *to;
+        int fd = start(to);
         if (fd >= 0)
             return take_up(conn, fd);
     }
@@ -58,6 +114,7 @@ static void looked_up(void *arg, const struct stele_addresses *addresses)
     STELE_ASSERT(!conn->is_dead && conn->is_connecting);
     conn->dial->lookup = NULL;
     conn->dial->to = *addresses;
+    choose_first(conn);
     enum stele_err err = stele_tcp__dial_next(conn);
     if (err != STELE_OK)
         stele_tcp__conn_lost(conn, STELE_UNREACHABLE);
@@ -69,8 +126,11 @@ static enum stele_err dial(struct stele_conn *conn, const char *address)
     struct stele_tcp *tcp = conn->tcp;
     enum stele_err err = tcp->lookups == NULL ? stele_addresses_find(address, &conn->dial->to)
                                               : stele_addresses_read(address, &conn->dial->to);
-    if (err == STELE_OK)
+    conn->dial->name = hash_name(address);
+    if (err == STELE_OK) {
+        choose_first(conn);
         return stele_tcp__dial_next(conn);
+    }
     if (err != STELE_UNREACHABLE || tcp->lookups == NULL)
         return err;
     return stele_lookup_start(tcp->lookups, address, looked_up, conn, &conn->dial->lookup);
@@ -105,4 +165,10 @@ enum stele_err stele_tcp_look_up_aside(struct stele_tcp *tcp,
     STELE_ASSERT(tcp->lookups == NULL);
     tcp->lookups = stele_lookups_new(tcp->loop, find);
     return tcp->lookups != NULL ? STELE_OK : STELE_NO_MEMORY;
+}
+
+void stele_tcp_after_fork(struct stele_tcp *tcp)
+{
+    if (tcp->lookups != NULL)
+        stele_lookups_after_fork(tcp->lookups);
 }

@@ -115,6 +115,8 @@ static bool read_once(struct stele_conn *conn)
             stele_tcp__conn_lost(conn, STELE_IO);
         return false;
     }
+    if (conn->turn_name != 0)
+        stele_tcp__dial_answered(conn);
     size_t count = (size_t)got, wanted = bytes + (message.msg_iovlen > 1 ? STELE_AHEAD_BYTES : 0);
     conn->handler->received(conn->arg, stele_min_size(count, bytes));
     if (count > bytes ? !hand_over_shared(conn, count - bytes) : is_over(conn))

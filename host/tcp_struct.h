@@ -13,6 +13,14 @@
 enum {
     STELE_PEER_BYTES = 96, /* HOST:PORT */
     STELE_AHEAD_BYTES = 8192,
+    STELE_NAME_TURNS = 32,
+};
+
+/* Which IP address of a host name is tried first (tcp_dial.c). */
+struct stele_name_turn {
+    uint64_t name; /* a hash of HOST:PORT; 0: unused */
+    union stele_sockaddr first;
+    int64_t unanswered_ms; /* since when a connection there has received nothing; 0: the last one did */
 };
 
 struct stele_tcp {
@@ -27,6 +35,8 @@ struct stele_tcp {
 
     struct stele_list acceptors;
     struct stele_lookups *lookups; /* NULL: connect waits for names */
+    struct stele_name_turn turns[STELE_NAME_TURNS];
+    unsigned next_turn; /* the entry that is replaced next */
 
     pthread_mutex_t arrivals_lock;
     struct stele_list arrivals; /* guarded: connections that other loops moved here */
@@ -49,7 +59,9 @@ struct stele_acceptor {
 struct stele_dial {
     struct stele_lookup *lookup; /* of its name, under way */
     struct stele_addresses to;
-    int tried; /* so many of them */
+    uint64_t name; /* a hash of HOST:PORT */
+    int first;     /* the index of the address that is tried first */
+    int tried;     /* so many of them */
 };
 
 struct stele_conn {
@@ -68,6 +80,7 @@ struct stele_conn {
     size_t ahead_at, ahead_bytes;
 
     struct stele_dial *dial; /* while is_connecting */
+    uint64_t turn_name;      /* of its stele_name_turn, until the first bytes have come; 0: none */
     bool is_connecting, is_reading;
     bool is_closing; /* its owner gave it up: no handler is called any more */
     bool is_dead;    /* its descriptor is closed; freed at the end of the iteration */
@@ -121,6 +134,8 @@ enum stele_err stele_tcp__connect(struct stele_net *net, const char *address, co
                                   void *arg, struct stele_conn **out_conn);
 /** Goes on to the next address that takes a connection up. Errors: UNREACHABLE (there is none), NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_tcp__dial_next(struct stele_conn *conn);
+/** The first bytes have come on a connection that has a `turn_name`. */
+void stele_tcp__dial_answered(struct stele_conn *conn);
 /** Frees what only one that connects has. */
 void stele_tcp__dial_end(struct stele_conn *conn);
 

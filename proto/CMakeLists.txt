@@ -33,6 +33,7 @@ stele_module(proto
         frame.c
         kafka/kafka_codec.c
         link.c
+        link_scout.c
         metadata_record.c
         record_batch.c
         unpack.c

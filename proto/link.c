@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "proto/frame.h"
+#include "proto/link_scout.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,6 +14,8 @@ enum {
     FRAME_BYTES_MAX = 1 << 30,
     ARENA_BYTES_MAX = 256 << 20,
     QUEUED_BYTES_MAX = 8 << 20, /* beyond it nothing more is handed to the net */
+    STALL_MS = 1000,
+    STALL_WAITS = 2,
 };
 
 /* Doubled with every attempt, 20 % more or less by chance so that many clients do not come at once. */
@@ -61,6 +64,34 @@ static void finish_oneway(struct stele_link *link)
         finish_call(link, call, STELE_OK, NULL);
 }
 
+static void note_activity(struct stele_link *link)
+{
+    link->active_ms = stele_env_mono_ms(link->group->env);
+    link->active_waits = link->group->waits;
+}
+
+static void start_timeout(struct stele_link *link, struct stele_call *call)
+{
+    int64_t deadline_ms = stele_env_mono_ms(link->group->env) + link->group->request_timeout_ms;
+    stele_link_set_deadline(link, call, stele_min_i64(call->deadline_ms, deadline_ms));
+}
+
+static void forget_connection(struct stele_link *link)
+{
+    link->conn = NULL;
+    link->is_ready = false;
+    link->failure = STELE_OK;
+    link->queued_bytes = 0;
+    stele_link_scout__end(link);
+    drop_incoming(link);
+    if (link->hello.frame != NULL) {
+        stele_list_remove(&link->hello.link);
+        stele_buf_unref(link->hello.frame);
+        link->hello.frame = NULL;
+        link->sent_count -= link->hello.is_sent;
+    }
+}
+
 /* The connection is gone: what was sent has an unknown fate, what was not waits for the next one. A call learns only
  * that, in a class that may be tried again; why is kept for the text of whoever gives up. */
 static void link_down(struct stele_link *link, enum stele_err why)
@@ -69,17 +100,11 @@ static void link_down(struct stele_link *link, enum stele_err why)
     enum stele_err err = why == STELE_REQUEST_TIMED_OUT ? why : STELE_CLOSED;
     if (why != STELE_CANCELLED)
         (void)snprintf(group->trouble, sizeof(group->trouble), "%s: %s", link->address, stele_err_text(why));
-    link->conn = NULL;
-    link->is_ready = false;
-    link->failure = STELE_OK;
-    link->queued_bytes = 0;
+    forget_connection(link);
     stele_backoff_next(&link->backoff, group->env, group->backoff_ms, group->backoff_max_ms);
-    drop_incoming(link);
-    if (link->hello.frame != NULL) {
-        stele_list_remove(&link->hello.link);
-        stele_buf_unref(link->hello.frame);
-        link->hello.frame = NULL;
-        link->sent_count -= link->hello.is_sent;
+    for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
+        if (STELE_CONTAINER_OF(at, struct stele_call, link)->may_queue)
+            start_timeout(link, STELE_CONTAINER_OF(at, struct stele_call, link));
     }
     /* Those of now only: `done` may start others. */
     for (int32_t count = link->sent_count; count > 0; count--) {
@@ -106,6 +131,8 @@ static enum stele_err send_call(struct stele_link *link, struct stele_call *call
     if (call->records != NULL)
         pieces[count++] =
             (struct stele_piece){.buf = call->records, .at = call->records->bytes, .bytes = call->records->count};
+    if (call->may_queue)
+        start_timeout(link, call);
     call->is_sent = true;
     link->sent_count++;
     link->group->has_queued = true;
@@ -170,6 +197,7 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
     const struct stele_hello_response *hello = answer->response != NULL ? &answer->response->body.hello : NULL;
     STELE_ASSERT(err == STELE_OK); /* a link that goes down forgets its hello */
     if (hello->err == STELE_OK) {
+        stele_link_scout__end(link);
         take_apis(link, hello);
         link->is_ready = true;
         link->may_refuse = link->served != UINT64_MAX;
@@ -297,6 +325,7 @@ static void on_received(void *arg, size_t count)
 {
     struct stele_link *link = arg;
     struct stele_frame_header header;
+    note_activity(link);
     if (link->incoming != NULL) {
         link->incoming->count += count;
         if (link->incoming->count == link->incoming->capacity)
@@ -321,16 +350,37 @@ static void on_received(void *arg, size_t count)
 static const struct stele_conn_handler link_handler = {
     .opened = on_opened, .space = on_space, .received = on_received, .sent = on_sent, .closed = on_closed};
 
-static void connect_when_needed(struct stele_link *link, int64_t now_ms)
+static bool is_connecting(const struct stele_link *link)
+{
+    return link->conn != NULL && !link->is_ready;
+}
+
+static void start_connection(struct stele_link *link, int64_t now_ms)
 {
     struct stele_net *net = link->group->net;
-    if (link->conn != NULL || stele_list_is_empty(&link->calls) || now_ms < link->backoff.at_ms)
-        return;
     link->set_up_ms = now_ms + link->group->set_up_timeout_ms;
-    link->next_address(link, link->address);
+    stele_link_scout__arm(link, now_ms);
     enum stele_err err = net->ops->connect(net, link->address, &link_handler, link, &link->conn);
     if (err != STELE_OK)
         link_down(link, err);
+}
+
+static void connect_when_needed(struct stele_link *link, int64_t now_ms)
+{
+    if (link->conn != NULL || stele_list_is_empty(&link->calls) || now_ms < link->backoff.at_ms)
+        return;
+    link->next_address(link, link->address);
+    start_connection(link, now_ms);
+}
+
+/* Only the hello was sent, so the owner need not know of the move. */
+static void follow_scout(struct stele_link *link, int64_t now_ms)
+{
+    if (!is_connecting(link) || !stele_link_scout__tick(link, now_ms, link->address))
+        return;
+    link->group->net->ops->close(link->conn, false);
+    forget_connection(link);
+    start_connection(link, now_ms);
 }
 
 /* One at a time: `done` may start another. */
@@ -350,7 +400,7 @@ static void refuse_call(struct stele_link *link)
 static void expire_calls(struct stele_link *link, int64_t now_ms)
 {
     int64_t due_ms = INT64_MAX;
-    if (link->conn != NULL && !link->is_ready && now_ms >= link->set_up_ms)
+    if (is_connecting(link) && now_ms >= link->set_up_ms)
         drop_link(link, STELE_REQUEST_TIMED_OUT);
     if (now_ms < link->due_ms)
         return;
@@ -373,8 +423,8 @@ int64_t stele_link_deadline(const struct stele_link *link)
 {
     const struct stele_call *first = first_call(link);
     int64_t deadline = link->failure != STELE_OK ? 0 : INT64_MAX;
-    if (link->conn != NULL && !link->is_ready)
-        deadline = stele_min_i64(deadline, link->set_up_ms);
+    if (is_connecting(link))
+        deadline = stele_min_i64(deadline, stele_min_i64(link->set_up_ms, stele_link_scout__deadline(link)));
     if (first == NULL)
         return deadline;
     /* A oneway call behind one that waits is done after that one, not sooner. */
@@ -383,6 +433,16 @@ int64_t stele_link_deadline(const struct stele_link *link)
     if (link->conn == NULL)
         deadline = stele_min_i64(deadline, link->backoff.at_ms);
     return stele_min_i64(deadline, link->due_ms);
+}
+
+int64_t stele_link_stall_ms(const struct stele_link *link, int64_t hold_ms)
+{
+    if (stele_list_is_empty(&link->calls))
+        return INT64_MAX;
+    int64_t stall_ms = link->active_ms + hold_ms + STALL_MS;
+    if (link->group->waits - link->active_waits >= STALL_WAITS)
+        return stall_ms;
+    return stele_max_i64(stall_ms, stele_env_mono_ms(link->group->env) + 1);
 }
 
 void stele_link_set_deadline(struct stele_link *link, struct stele_call *call, int64_t deadline_ms)
@@ -400,9 +460,11 @@ enum stele_err stele_link_call(struct stele_link *link, struct stele_call *call,
         return err;
     int64_t now_ms = stele_env_mono_ms(group->env);
     call->records = records == NULL ? NULL : stele_buf_ref(records);
-    if (stele_list_is_empty(&link->calls))
+    if (stele_list_is_empty(&link->calls)) {
         link->due_ms = INT64_MAX;
-    stele_link_set_deadline(link, call, now_ms + group->request_timeout_ms);
+        note_activity(link);
+    }
+    stele_link_set_deadline(link, call, call->may_queue ? INT64_MAX : now_ms + group->request_timeout_ms);
     stele_list_push(&link->calls, &call->link);
     link->may_refuse = link->may_refuse || !is_served(link, call);
     connect_when_needed(link, now_ms);
@@ -448,6 +510,7 @@ static void forget_call(struct stele_call *call)
 
 void stele_link_abandon(struct stele_link *link)
 {
+    STELE_ASSERT(link->scout == NULL);
     link->conn = NULL;
     link->sent_count = 0;
     drop_incoming(link);
@@ -467,6 +530,7 @@ void stele_link_tick(struct stele_link *link, int64_t now_ms)
         drop_link(link, link->failure);
     finish_oneway(link);
     refuse_call(link);
+    follow_scout(link, now_ms);
     expire_calls(link, now_ms);
     connect_when_needed(link, now_ms);
 }

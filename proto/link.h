@@ -35,6 +35,9 @@ struct stele_call {
     struct stele_buf *records; /* or NULL; a reference of the call's */
     bool is_sent;
     bool is_oneway; /* no answer comes (acks=0): done, without a response, once it is sent */
+    /* The request timeout starts when it is sent or a connection fails, so it can wait in a long queue. Until then
+     * only the deadline of stele_link_set_deadline applies. */
+    bool may_queue;
     stele_call_done done;
 };
 
@@ -65,6 +68,8 @@ struct stele_link_group {
     int64_t request_timeout_ms, set_up_timeout_ms;
     int64_t backoff_ms, backoff_max_ms; /* between two connections */
     int32_t in_flight_max;              /* requests without an answer, on one connection */
+    bool has_scouts;                    /* a slow connection attempt is raced (proto/link_scout.h) */
+    uint64_t waits;                     /* how often the owner has waited for the net; for stele_link_stall_ms */
     bool looks_at_apis;                 /* what the other side does not serve fails with UNSUPPORTED_VERSION */
 
     bool has_queued;                      /* sent or connected since the owner last looked */
@@ -92,6 +97,11 @@ struct stele_link {
     size_t queued_bytes;               /* handed to the net and not sent */
     struct stele_list calls;           /* sent ones first, in order; then those that wait */
     int64_t due_ms;                    /* no call's deadline is sooner */
+    int64_t active_ms;                 /* when bytes last came, or the link ceased to be idle */
+    uint64_t active_waits;             /* the group's `waits` then */
+    struct stele_link_scout *scout;    /* NULL: none */
+    int64_t scout_ms;                  /* when the next scout of this connection attempt starts */
+    int32_t scout_count;               /* how many it has had */
     struct stele_call hello;
     uint8_t head[8];
     size_t head_bytes;
@@ -107,10 +117,10 @@ void stele_link_group_deinit(struct stele_link_group *group);
 void stele_link_init(struct stele_link *link, struct stele_link_group *group);
 /** No call may be left. */
 void stele_link_close(struct stele_link *link);
-/** Forgets everything without a call: the net is gone, or goes with what it has of the link. */
+/** Forgets everything without a call: the net is gone, or goes with what it has of the link. Not with scouts. */
 void stele_link_abandon(struct stele_link *link);
 /** Queues a request; `call->done` is called exactly once unless it is cancelled. The deadline is request_timeout_ms
- * from now. Errors: NO_MEMORY, TOO_LARGE. */
+ * from now, except with `may_queue`. Errors: NO_MEMORY, TOO_LARGE. */
 STELE_MUST_CHECK enum stele_err stele_link_call(struct stele_link *link, struct stele_call *call,
                                                 struct stele_request *request, struct stele_buf *records);
 /** Gives a queued or sent call another deadline. */
@@ -123,5 +133,9 @@ void stele_link_drop(struct stele_link *link);
 void stele_link_tick(struct stele_link *link, int64_t now_ms);
 /** When tick has something to do; INT64_MAX: never. */
 int64_t stele_link_deadline(const struct stele_link *link);
+/** When the link counts as stalled: calls are pending, and nothing has come for a second plus `hold_ms`, the time for
+ * which the node may hold a response. INT64_MAX: no call is pending. The time is not reached before the owner has
+ * waited for the net twice, once to write and once to read, so an owner that rarely polls sees no false stall. */
+int64_t stele_link_stall_ms(const struct stele_link *link, int64_t hold_ms);
 
 #endif

@@ -771,6 +771,11 @@ static bool deliver(struct stele_conn *conn)
     return true;
 }
 
+static bool is_frozen(const struct stele_conn *conn)
+{
+    return conn->node != NULL && conn->node->is_frozen;
+}
+
 static bool step_conn(struct stele_conn *conn)
 {
     struct peer *peer = conn->peer;
@@ -785,6 +790,8 @@ static bool step_conn(struct stele_conn *conn)
         conn->handler->opened(conn->arg, conn->is_refused ? STELE_UNREACHABLE : STELE_OK);
         return true;
     }
+    if (is_frozen(conn))
+        return false;
     bool has_moved = conn->sent_bytes > 0;
     if (has_moved) {
         conn->sent_bytes = 0;
@@ -826,7 +833,7 @@ static void peer_wait(struct stele_client_driver *driver, int64_t until_ms)
     int64_t wake_ms = until_ms;
     for (struct stele_list *at = peer->conns.next; at != &peer->conns; at = at->next) {
         const struct stele_conn *conn = STELE_CONTAINER_OF(at, struct stele_conn, link);
-        if (conn->is_parked)
+        if (conn->is_parked && !is_frozen(conn))
             wake_ms = stele_min_i64(wake_ms, conn->parked_until_ms);
     }
     if (wake_ms > now_ms(peer))

@@ -49,6 +49,7 @@ struct peer_node {
     bool is_mute;                                      /* reads and never answers */
     bool holds_produces;                               /* reads none until it is false again, */
     int produces_let;                                  /* but so many */
+    bool is_frozen;                                    /* accepts connections, and does nothing else */
     bool holds_answers;                                /* sends none until it is false again */
     struct peer_leader leaders[PEER_PARTITIONS];       /* as it knows them */
     int connects, produces, fetches, lists, metadatas; /* requests that it answered */

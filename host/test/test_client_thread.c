@@ -1,14 +1,21 @@
-/* The heartbeat thread, against a real steled whose path is the argument. The pauses are the slow application. */
+/* libstele's threads, host names, signals and fork, against a real steled whose path is the argument. The pauses are
+ * the slow application. */
 #include "base/test/support.h"
 #include "client/stele.h"
 #include "host/clock.h"
+#include "host/tcp.h"
 
 #include <ftw.h>
+#include <netdb.h>
+#include <netinet/tcp.h>
 #include <poll.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -160,12 +167,138 @@ static void test_the_thread_wakes_an_own_loop(void **state)
     stele_client_free(other_client);
 }
 
+/* The resolver. "slow.test" waits for the test. "two.test" is first a port that never responds, then the node. */
+static sem_t slow_may_end;
+static char silent_port[16];
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+int __real_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **out_info);
+int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **out_info);
+int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **out_info)
+{
+    if (host == NULL || strstr(host, ".test") == NULL || (hints->ai_flags & AI_NUMERICHOST) != 0)
+        return __real_getaddrinfo(host, port, hints, out_info);
+    if (strcmp(host, "two.test") != 0) {
+        (void)sem_wait(&slow_may_end);
+        (void)sem_post(&slow_may_end);
+        return EAI_NONAME;
+    }
+    int status = __real_getaddrinfo("127.0.0.1", silent_port, hints, out_info);
+    return status != 0 ? status : __real_getaddrinfo("127.0.0.1", port, hints, &(*out_info)->ai_next);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+/* The setup timeout is beyond the request timeout, so it cannot be what moves the client on. */
+static void expect_node_at(const char *bootstrap)
+{
+    int64_t offset = -1;
+    struct stele_client *other =
+        stele_client_new(bootstrap, SETTINGS({"socket.connection.setup.timeout.ms", "600000"}), NULL);
+    assert_int_equal(stele_offset_at(other, "t", 0, STELE_OFFSET_EARLIEST, &offset).code, 0);
+    stele_client_free(other);
+}
+
+static void test_a_slow_name_blocks_nothing(void **state)
+{
+    char bootstrap[128];
+    (void)state;
+    assert_int_equal(sem_init(&slow_may_end, 0, 0), 0);
+    (void)snprintf(bootstrap, sizeof(bootstrap), "slow.test:1,%s", address);
+    expect_node_at(bootstrap);
+    assert_int_equal(sem_post(&slow_may_end), 0);
+}
+
+static void test_a_name_whose_first_address_is_silent(void **state)
+{
+    char bootstrap[128];
+    struct stele_error error;
+    int fd = -1;
+    int32_t port = 0;
+    (void)state;
+    assert_ok(stele_tcp_bind("127.0.0.1:0", &fd, &port, &error));
+    assert_ok(stele_tcp_listen(fd));
+    (void)snprintf(silent_port, sizeof(silent_port), "%d", (int)port);
+    (void)snprintf(bootstrap, sizeof(bootstrap), "two.test%s", strchr(address, ':'));
+    expect_node_at(bootstrap);
+    close(fd);
+}
+
+static void test_connections_have_keepalive(void **state)
+{
+    int count = 0;
+    (void)state;
+    for (int fd = 3; fd < 256; fd++) {
+        int is_on = 0, idle_s = 0;
+        socklen_t bytes = sizeof(int);
+        if (getsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, &bytes) != 0)
+            continue;
+        assert_int_equal(getsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &is_on, &bytes), 0);
+        assert_int_equal(is_on, 1);
+        assert_int_equal(idle_s, 60);
+        count++;
+    }
+    assert_true(count > 0);
+}
+
+static void test_a_child_frees_what_it_inherited(void **state)
+{
+    struct member member;
+    int status = -1;
+    (void)state;
+    struct stele_consumer *consumer = stele_consumer_new(client, "t", NULL, NULL);
+    assert_int_equal(stele_consumer_assign(consumer, 0, 0).code, 0);
+    join(&member, client, SETTINGS({"group.id", "fork"}));
+    await_share(&member, 2);
+    pid_t child = fork();
+    if (child == 0) {
+        (void)alarm(PATIENCE_MS / 1000);
+        stele_consumer_free(consumer);
+        stele_group_consumer_free(member.consumer);
+        stele_client_free(client);
+        _exit(0);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+    assert_int_equal(stele_topic_create(client, "after-fork", 1, NULL).code, 0);
+    assert_int_equal(stele_group_consumer_close(member.consumer, -1).code, 0);
+    assert_int_equal(member.events[STELE_REBALANCE_LOST], 0);
+    stele_group_consumer_free(member.consumer);
+    stele_consumer_free(consumer);
+}
+
+static void ignore_signal(int number)
+{
+    (void)number;
+}
+
+/* Either poll would otherwise never return. The signal repeats, in case one comes before the wait. */
+static void test_what_ends_a_poll(void **state)
+{
+    struct stele_client *idle = stele_client_new(address, NULL, NULL);
+    const struct sigaction action = {.sa_handler = ignore_signal, .sa_flags = SA_RESTART};
+    const struct itimerval often = {.it_interval.tv_usec = 20000, .it_value.tv_usec = 20000}, never = {{0, 0}, {0, 0}};
+    struct sigaction before;
+    (void)state;
+    assert_int_equal(stele_client_poll(idle, -1), 0);
+    assert_int_equal(sigaction(SIGALRM, &action, &before), 0);
+    assert_int_equal(setitimer(ITIMER_REAL, &often, NULL), 0);
+    assert_int_equal(stele_client_poll(idle, INT32_MAX), 0);
+    assert_int_equal(setitimer(ITIMER_REAL, &never, NULL), 0);
+    assert_int_equal(sigaction(SIGALRM, &before, NULL), 0);
+    stele_client_free(idle);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_membership_outlives_the_session_timeout),
         cmocka_unit_test(test_a_stuck_member_leaves),
         cmocka_unit_test(test_the_thread_wakes_an_own_loop),
+        cmocka_unit_test(test_a_slow_name_blocks_nothing),
+        cmocka_unit_test(test_a_name_whose_first_address_is_silent),
+        cmocka_unit_test(test_connections_have_keepalive),
+        cmocka_unit_test(test_a_child_frees_what_it_inherited),
+        cmocka_unit_test(test_what_ends_a_poll),
     };
     if (argc != 2)
         return 2;
