@@ -4,6 +4,7 @@
 #include "cli/consume.h"
 #include "cli/options.h"
 #include "cli/places.h"
+#include "host/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +13,12 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { WAIT_MS = 200 };
+enum {
+    WAIT_MS = 200,
+    CHECK_MS = 500,
+    CHECK_RECORDS = 1024, /* between two readings of the clock */
+    NOTICE_MS = 3000,     /* an ordinary failover is over sooner */
+};
 
 struct reader {
     struct stele_consume *consume;
@@ -21,41 +27,93 @@ struct reader {
     int64_t *starts; /* -1: not read */
     int64_t *ends;   /* -1: not read, or read to its end */
     int32_t open_count;
+    int64_t check_at_ms;
+    int64_t trouble_since_ms; /* -1: every partition can be read */
+    bool has_warned;          /* of that trouble */
 };
 
-/* The first and last offset of every partition; those with nothing to read are left out. */
-static struct stele_result find_all(struct reader *reader)
+/* Fills `out_offsets` for the partitions that are to be read. */
+static struct stele_result find_place(const struct reader *reader, const struct stele_cli_place *place,
+                                      int64_t *out_offsets)
+{
+    const struct stele_consume *consume = reader->consume;
+    if (consume->partition < 0)
+        return stele_places_all(consume->client, consume->topic, reader->partitions, place, out_offsets);
+    return stele_places_one(consume->client, consume->topic, (int32_t)consume->partition, place,
+                            &out_offsets[consume->partition]);
+}
+
+/* Without --to, an offset beyond the end is refused. `ends` serves as scratch space. */
+static struct stele_result check_from(struct reader *reader)
+{
+    const struct stele_cli_place end = {.value = STELE_OFFSET_LATEST};
+    struct stele_result result = find_place(reader, &end, reader->ends);
+    for (int32_t p = 0; p < reader->partitions && result.code == 0; p++) {
+        if (reader->ends[p] >= 0)
+            result = stele_consume_check_from(reader->consume, p, reader->ends[p]);
+        reader->ends[p] = -1;
+    }
+    return result;
+}
+
+/* All at once, after all were found: a fetch that was sent for some of them would wait for records of these alone.
+ * Partitions with nothing to read are left out. */
+static struct stele_result assign_all(struct reader *reader)
 {
     struct stele_consume *consume = reader->consume;
     struct stele_result result = {.code = 0};
+    if (consume->from.is_offset && !consume->to.is_there)
+        result = check_from(reader);
+    if (result.code == 0)
+        result = find_place(reader, &consume->from, reader->starts);
+    if (result.code == 0 && consume->to.is_there)
+        result = find_place(reader, &consume->to, reader->ends);
     for (int32_t p = 0; p < reader->partitions && result.code == 0; p++) {
-        int64_t from = 0, to = -1;
-        if (consume->partition >= 0 && p != consume->partition)
+        if (reader->starts[p] < 0 || (consume->to.is_there && reader->starts[p] >= reader->ends[p])) {
+            reader->ends[p] = -1;
             continue;
-        if (consume->from.is_offset && !consume->to.is_there)
-            result = stele_consume_check_from(consume, p);
-        if (result.code == 0)
-            result = stele_places_one(consume->client, consume->topic, p, &consume->from, &from);
-        if (result.code == 0 && consume->to.is_there)
-            result = stele_places_one(consume->client, consume->topic, p, &consume->to, &to);
-        if (result.code != 0 || (consume->to.is_there && from >= to))
-            continue;
-        reader->starts[p] = from;
-        reader->ends[p] = to;
+        }
+        result = stele_consumer_assign(reader->consumer, p, reader->starts[p]);
         reader->open_count++;
     }
     return result;
 }
 
-/* All at once, after all were found: a fetch that was sent for some of them would wait for records of these alone. */
-static struct stele_result assign_all(struct reader *reader)
+/* A partition that is added later is read from its beginning, and is beyond --to. */
+static struct stele_result assign_added(struct reader *reader)
 {
-    struct stele_result result = find_all(reader);
-    for (int32_t p = 0; p < reader->partitions && result.code == 0; p++) {
-        if (reader->starts[p] >= 0)
-            result = stele_consumer_assign(reader->consumer, p, reader->starts[p]);
-    }
+    struct stele_consume *consume = reader->consume;
+    struct stele_result result = {.code = 0};
+    int32_t count = stele_consumer_partitions(reader->consumer);
+    if (consume->partition >= 0 || consume->to.is_there)
+        return result;
+    for (; reader->open_count < count && result.code == 0; reader->open_count++)
+        result = stele_consumer_assign(reader->consumer, reader->open_count, 0);
     return result;
+}
+
+/* Follows the topic, and reports lasting trouble once. Fails if the topic was deleted. */
+static struct stele_result check_topic(struct reader *reader)
+{
+    int64_t now_ms = stele_clock_mono_us() / 1000;
+    if (now_ms < reader->check_at_ms)
+        return (struct stele_result){.code = 0};
+    reader->check_at_ms = now_ms + CHECK_MS;
+    struct stele_result status = stele_consumer_status(reader->consumer);
+    if (status.code != 0 && !status.is_retriable)
+        return status;
+    if (status.code == 0) {
+        if (reader->has_warned)
+            stele_consume_say(reader->consume, "reading %s again", reader->consume->topic);
+        reader->trouble_since_ms = -1;
+        reader->has_warned = false;
+    } else if (reader->trouble_since_ms < 0) {
+        reader->trouble_since_ms = now_ms;
+    } else if (!reader->has_warned && now_ms - reader->trouble_since_ms >= NOTICE_MS) {
+        stele_consume_say(reader->consume, "%s; retrying", status.text);
+        reader->has_warned = true;
+    }
+    return assign_added(reader);
 }
 
 static void close_partition(struct reader *reader, int32_t partition)
@@ -79,34 +137,43 @@ static bool has_more(const struct reader *reader)
     return reader->open_count > 0 && reader->consume->records != reader->consume->limit;
 }
 
+static void take_record(struct reader *reader, const struct stele_record_view *record)
+{
+    struct stele_consume *consume = reader->consume;
+    int64_t end = consume->to.is_there ? reader->ends[record->partition] : -1;
+    if (end < 0 || record->offset < end) {
+        stele_printer_add(&consume->printer, record);
+        stele_consume_count(consume, record);
+    }
+    if (consume->printer.bytes >= STELE_PRINTER_FULL_BYTES)
+        stele_printer_flush(&consume->printer);
+    if (end >= 0 && record->offset + 1 >= end)
+        close_partition(reader, record->partition);
+}
+
 static struct stele_result read_all(struct reader *reader)
 {
     struct stele_consume *consume = reader->consume;
-    struct stele_printer *printer = &consume->printer;
     struct stele_record_view record;
-    while (has_more(reader) && !stele_consume_is_interrupted() && printer->error == 0) {
-        struct stele_result result = stele_consumer_next(reader->consumer, 0, &record);
-        if (result.code == STELE_REQUEST_TIMED_OUT) {
-            stele_printer_flush(printer); /* nothing more right now: let out what there is */
+    int wait_ms = 0;
+    while (has_more(reader) && !stele_consume_is_interrupted() && consume->printer.error == 0) {
+        struct stele_result result = stele_consumer_next(reader->consumer, wait_ms, &record);
+        bool has_record = result.code == 0;
+        if (has_record) {
+            take_record(reader, &record);
+        } else if (result.code == STELE_REQUEST_TIMED_OUT) {
+            stele_printer_flush(&consume->printer); /* nothing more right now: let out what there is */
             if (consume->to.is_there)
                 close_passed(reader);
-            if (reader->open_count == 0 || printer->error != 0)
-                break;
-            result = stele_consumer_next(reader->consumer, WAIT_MS, &record);
+        } else {
+            return result;
         }
-        if (result.code == STELE_REQUEST_TIMED_OUT)
+        wait_ms = has_record ? 0 : WAIT_MS;
+        if (has_record && consume->records % CHECK_RECORDS != 0)
             continue;
+        result = check_topic(reader);
         if (result.code != 0)
             return result;
-        int64_t end = reader->ends[record.partition];
-        if (end < 0 || record.offset < end) {
-            stele_printer_add(printer, &record);
-            stele_consume_count(consume, &record);
-        }
-        if (printer->bytes >= STELE_PRINTER_FULL_BYTES)
-            stele_printer_flush(printer);
-        if (end >= 0 && record.offset + 1 >= end)
-            close_partition(reader, record.partition);
     }
     return (struct stele_result){.code = 0};
 }
@@ -114,7 +181,8 @@ static struct stele_result read_all(struct reader *reader)
 static struct stele_result open_all(struct reader *reader)
 {
     struct stele_consume *consume = reader->consume;
-    const struct stele_setting settings[] = {STELE_CONSUME_SETTINGS(consume), {NULL, NULL}};
+    const struct stele_setting settings[] = {
+        STELE_CONSUME_SETTINGS(consume), {"metadata.max.age.ms", "2000"}, {NULL, NULL}};
     struct stele_result result = {.code = 0};
     reader->consumer = stele_consumer_new(consume->client, consume->topic, settings, &result);
     if (reader->consumer == NULL)
@@ -138,7 +206,7 @@ static struct stele_result open_all(struct reader *reader)
 
 static int consume_alone(struct stele_consume *consume)
 {
-    struct reader reader = {.consume = consume};
+    struct reader reader = {.consume = consume, .trouble_since_ms = -1};
     struct stele_result result = open_all(&reader);
     if (result.code == 0)
         result = read_all(&reader);
@@ -293,16 +361,19 @@ const struct stele_cli_command stele_cmd_consume = {
     .words_min = 1,
     .words_max = 1,
     .summary = "print the records of a topic, or of one partition",
-    .details = "Without --to or --count it goes on until it is stopped.\n\n"
-               "With --group it resumes at the group's committed offsets. It commits only records that it has written "
-               "out: periodically, before it gives up a partition, and when it exits. With --to it exits when the "
-               "whole group has reached that place.\n\n"
-               "PLACE is an offset or a TIME. " STELE_CLI_TIME_HELP "\n\n"
-               "FORMAT: %k key, %s value, %o offset, %p partition, %t topic, %T time in ms, %h headers "
-               "(name=value,...), %K and %S length of key and value (-1: null), %% a percent sign; \\n \\t \\r \\0 "
-               "\\\\ \\xHH as in C.\n\n"
-               "With -o json each record is an object on a line of its own: topic, partition, offset, timestamp, key, "
-               "value, headers. Bytes that are no UTF-8 are written as base64 under the name with _base64 behind it.",
+    .details =
+        "Without --to or --count it goes on until it is stopped. Without -p and --to it also reads partitions that "
+        "are added meanwhile. It reports an outage on standard error and keeps trying. If the topic is deleted "
+        "it fails; with --group it waits for a new topic of that name.\n\n"
+        "With --group it resumes at the group's committed offsets. It commits only records that it has written "
+        "out: periodically, before it gives up a partition, and when it exits. With --to it exits when the "
+        "whole group has reached that place.\n\n"
+        "PLACE is an offset or a TIME. " STELE_CLI_TIME_HELP "\n\n"
+        "FORMAT: %k key, %s value, %o offset, %p partition, %t topic, %T time in ms, %h headers "
+        "(name=value,...), %K and %S length of key and value (-1: null), %% a percent sign; \\n \\t \\r \\0 "
+        "\\\\ \\xHH as in C.\n\n"
+        "With -o json each record is an object on a line of its own: topic, partition, offset, timestamp, key, "
+        "value, headers. Bytes that are no UTF-8 are written as base64 under the name with _base64 behind it.",
     .options = options,
     .line_bytes = sizeof(struct stele_consume),
     .initial = &initial,

@@ -56,11 +56,10 @@ void stele_consume_say_reset(void *arg, const struct stele_reset *reset)
     stele_consume_say(arg, "%s", reset->text);
 }
 
-struct stele_result stele_consume_check_from(struct stele_consume *consume, int32_t partition)
+struct stele_result stele_consume_check_from(const struct stele_consume *consume, int32_t partition, int64_t end)
 {
-    int64_t end = 0;
-    struct stele_result result = stele_offset_at(consume->client, consume->topic, partition, STELE_OFFSET_LATEST, &end);
-    if (result.code == 0 && consume->from.value > end) {
+    struct stele_result result = {.code = 0};
+    if (consume->from.value > end) {
         result.code = STELE_OFFSET_OUT_OF_RANGE;
         (void)snprintf(result.text, sizeof(result.text),
                        "--from %lld: %.200s/%d ends at offset %lld; --from end reads what comes",

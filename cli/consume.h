@@ -40,8 +40,8 @@ void stele_consume_count(struct stele_consume *consume, const struct stele_recor
 __attribute__((format(printf, 2, 3))) void stele_consume_say(struct stele_consume *consume, const char *format, ...);
 /** An on_reset callback; `arg` is the struct stele_consume. */
 void stele_consume_say_reset(void *arg, const struct stele_reset *reset);
-/** Fails if --from is an offset beyond the partition's end, since reading would then start elsewhere. Polls. */
-struct stele_result stele_consume_check_from(struct stele_consume *consume, int32_t partition);
+/** Fails if --from is an offset beyond the partition's `end`, since reading would then start elsewhere. */
+struct stele_result stele_consume_check_from(const struct stele_consume *consume, int32_t partition, int64_t end);
 /** Ends the progress line, reports the printer's error, an early stop or `result`, and returns the exit code. */
 int stele_consume_end(struct stele_consume *consume, const struct stele_result *result, bool is_before_to);
 

@@ -35,6 +35,7 @@ struct partition {
     int64_t position;  /* the offset to commit; -1: none */
     int64_t committed; /* the last position sent in a commit; -1: none, or that commit failed */
     int64_t undelivered;
+    bool has_from; /* at the start, the partition had reached the offset of --from */
     bool is_owned, is_at_stop, is_leaving;
 };
 
@@ -55,6 +56,7 @@ struct member {
     bool is_held;       /* all partitions are paused, for the reader or at --count */
     bool is_committing; /* a periodic commit is pending */
     bool has_warned;    /* of the present outage */
+    bool was_revoked;   /* partitions were, since the last check for a deletion */
     bool is_done;
     int64_t commit_at_ms;
 
@@ -265,13 +267,37 @@ static void check_topic(struct member *member)
                                           .text = "the topic was deleted and created again before --to was reached"});
 }
 
+/* Only a partition that ended before --from at the start is looked up again. */
+static bool check_from(struct member *member, int32_t p)
+{
+    struct stele_consume *consume = member->consume;
+    int64_t end = 0;
+    return member->partitions[p].has_from ||
+           (check(member, stele_offset_at(consume->client, consume->topic, p, STELE_OFFSET_LATEST, &end)) &&
+            check(member, stele_consume_check_from(consume, p, end)));
+}
+
+/* A deleted topic shows only as a revocation. */
+static void check_deletion(struct member *member)
+{
+    struct stele_consume *consume = member->consume;
+    struct stele_places_topic topic;
+    member->was_revoked = false;
+    for (int32_t p = 0; p < member->count; p++) {
+        if (member->partitions[p].is_owned)
+            return;
+    }
+    if (stele_places_topic(consume->client, consume->topic, &topic).code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
+        stele_consume_say(consume, "topic '%s' was deleted; waiting for a new topic of that name", consume->topic);
+}
+
 static void take_partition(struct member *member, int32_t p, int64_t committed)
 {
     struct stele_consume *consume = member->consume;
     struct partition *partition = &member->partitions[p];
     int64_t position = committed;
     if (committed < 0 && partition->start >= 0) {
-        if (consume->from.is_offset && !check(member, stele_consume_check_from(consume, p)))
+        if (consume->from.is_offset && !check_from(member, p))
             return;
         position = partition->start;
         if (!check(member, stele_group_consumer_seek(member->consumer, consume->topic, p, position)))
@@ -281,6 +307,7 @@ static void take_partition(struct member *member, int32_t p, int64_t committed)
                                     .stop = partition->stop,
                                     .position = position,
                                     .committed = committed,
+                                    .has_from = partition->has_from,
                                     .is_owned = true};
     stop_at(member, p, position);
     apply_pause(member, p);
@@ -322,6 +349,7 @@ static void on_rebalance(void *arg, const struct stele_rebalance *event)
     member->group_since_ms = -1;
     if (event->kind != STELE_REBALANCE_ASSIGNED) {
         give_up(member, event);
+        member->was_revoked = event->kind == STELE_REBALANCE_REVOKED;
         if (event->kind == STELE_REBALANCE_LOST) {
             member->has_joined = false;
             stele_consume_say(member->consume, "lost its partitions: %s", event->reason);
@@ -494,6 +522,8 @@ static void read_all(struct member *member)
         hold(member, is_at_limit(member) || stele_output_level(output) > 1);
         if (!should_stop(member))
             check_end(member);
+        if (!should_stop(member) && member->was_revoked)
+            check_deletion(member);
         if (!should_stop(member) && now_ms() >= member->commit_at_ms)
             commit_async(member);
         if (!has_record && !stele_output_is_behind(output))
@@ -534,6 +564,12 @@ static bool find_places(struct member *member)
                     check(member, stele_places_all(consume->client, consume->topic, count, &consume->from, offsets));
     for (int32_t p = 0; is_found && p < count; p++)
         member->partitions[p].start = offsets[p];
+    if (is_found && consume->from.is_offset) {
+        const struct stele_cli_place end = {.value = STELE_OFFSET_LATEST};
+        bool has_ends = stele_places_all(consume->client, consume->topic, count, &end, offsets).code == 0;
+        for (int32_t p = 0; has_ends && p < count; p++)
+            member->partitions[p].has_from = offsets[p] >= consume->from.value;
+    }
     if (is_found && consume->to.is_there) {
         is_found = check(member, stele_places_all(consume->client, consume->topic, count, &consume->to, offsets));
         for (int32_t p = 0; is_found && p < count; p++)

@@ -1,0 +1,5 @@
+#!/usr/bin/env bash
+# A running `stele consume` follows added partitions and frozen leaders, and reports an outage and a deleted topic.
+#   test_consume.sh [DIRECTORY OF THE PROGRAMS]
+here=$(dirname "${BASH_SOURCE[0]}")
+exec "$here/../chaos/python.sh" "$here/test_consume.py" "$@"
