@@ -15,6 +15,7 @@ stele_module(base
         sort.c
         timing_wheel.c
         trace.c
+        units.c
         utf8.c
         uuid.c
         vfs.c

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 enum { LINE_BYTES = 256 };
 
@@ -23,6 +24,27 @@ static int64_t number_of(const char *path, const char *key, int64_t unit)
     }
     fclose(file);
     return number;
+}
+
+/* The file's first line as a number; -1 if it is none, as "max" is. */
+static int64_t number_in(const char *path)
+{
+    char line[LINE_BYTES];
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return -1;
+    bool is_number = fgets(line, sizeof(line), file) != NULL && line[0] >= '0' && line[0] <= '9';
+    fclose(file);
+    return is_number ? strtoll(line, NULL, 10) : -1;
+}
+
+static int64_t page_cache_max(int64_t anonymous_bytes)
+{
+    int64_t available = number_of("/proc/meminfo", "MemAvailable:", 1024);
+    int64_t limit = number_in("/sys/fs/cgroup/memory.max");
+    if (limit < 0)
+        limit = number_in("/sys/fs/cgroup/memory/memory.limit_in_bytes");
+    return limit < 0 ? available : stele_min_i64(available, stele_max_i64(limit - anonymous_bytes, 0));
 }
 
 static int64_t count_descriptors(void)
@@ -54,6 +76,8 @@ void stele_process_stats(struct stele_host_stats *out_stats)
         out_stats->page_cache_bytes = number_of("/sys/fs/cgroup/memory/memory.stat", "cache", 1);
     if (out_stats->page_cache_bytes < 0)
         out_stats->page_cache_bytes = number_of("/proc/meminfo", "Cached:", 1024);
+    out_stats->page_cache_bytes_max = page_cache_max(stele_max_i64(out_stats->anonymous_bytes, 0));
+    out_stats->process_id = getpid();
     out_stats->descriptors = count_descriptors();
     out_stats->cpu_us =
         getrusage(RUSAGE_SELF, &usage) == 0 ? microseconds(&usage.ru_utime) + microseconds(&usage.ru_stime) : -1;

@@ -350,8 +350,11 @@ static void node_fatal(void *arg, int exit_code, const struct stele_error *error
 
 static void node_host_stats(void *arg, struct stele_host_stats *out_stats)
 {
-    (void)arg;
+    struct server *server = arg;
     stele_process_stats(out_stats);
+    out_stats->descriptors_max = stele_fd_limit();
+    out_stats->client_descriptors = server->slots.clients.used;
+    out_stats->client_descriptors_max = server->slots.clients.max;
 }
 
 static enum stele_err node_check_settings(void *arg, const struct stele_settings *settings, struct stele_error *error)

@@ -26,6 +26,7 @@ stele_module(node
         api/handle_quorum.c
         api/handle_reassign.c
         api/handle_replica_fetch.c
+        api/handle_replica_health.c
         api/handle_settings.c
         api/handle_status.c
         api/handle_update_level.c
@@ -66,6 +67,7 @@ stele_module(node
         core/listeners.c
         core/nodes.c
         core/peer_list.c
+        core/quorum_loss.c
         core/route.c
         core/settings.c
         core/shard.c

@@ -33,7 +33,8 @@ void stele_node_limit_files(struct stele_node *node, int shard, int descriptors)
  * when memory ran out. Errors: NO_MEMORY (done is not called). */
 STELE_MUST_CHECK enum stele_err stele_node_metrics(struct stele_node *node,
                                                    void (*done)(void *arg, struct stele_buf *text), void *arg);
-/** From the control shard's loop: true while requests are served; otherwise *out_why is a sentence. */
+/** From the control shard's loop: true while requests are served and the node has not lost the metadata quorum;
+ * otherwise *out_why is a sentence. */
 bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERROR_TEXT_BYTES]);
 /** Graceful: refuses new work, answers what waits, closes logs, marks clean. From the control shard's loop. */
 void stele_node_stop(struct stele_node *node);

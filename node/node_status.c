@@ -60,6 +60,9 @@ bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERR
 {
     const struct stele_controller *control = &node->control;
     const char *why = "";
+    if (node->context.phase <= STELE_PHASE_SERVING &&
+        stele_quorum_loss_text(&node->context.quorum_loss, node->context.node_id, out_why))
+        return false;
     switch (node->context.phase) {
     case STELE_PHASE_SERVING:
         return true;

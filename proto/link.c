@@ -196,6 +196,8 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
     struct stele_link *link = STELE_CONTAINER_OF(call, struct stele_link, hello);
     const struct stele_hello_response *hello = answer->response != NULL ? &answer->response->body.hello : NULL;
     STELE_ASSERT(err == STELE_OK); /* a link that goes down forgets its hello */
+    if (link->group->greeted != NULL)
+        link->group->greeted(link, hello);
     if (hello->err == STELE_OK) {
         stele_link_scout__end(link);
         take_apis(link, hello);

@@ -21,6 +21,7 @@ struct stele_answer {
 };
 
 struct stele_call;
+struct stele_link;
 /** The answer is all NULL unless err is OK, and for a oneway call. A connection that ends is told as CLOSED or
  * REQUEST_TIMED_OUT: whether the node did what was asked is not known then. */
 typedef void (*stele_call_done)(struct stele_call *call, enum stele_err err, const struct stele_answer *answer);
@@ -71,6 +72,9 @@ struct stele_link_group {
     bool has_scouts;                    /* a slow connection attempt is raced (proto/link_scout.h) */
     uint64_t waits;                     /* how often the owner has waited for the net; for stele_link_stall_ms */
     bool looks_at_apis;                 /* what the other side does not serve fails with UNSUPPORTED_VERSION */
+
+    /* Sees the response to every connection's hello, also a refusal. May be NULL. */
+    void (*greeted)(const struct stele_link *link, const struct stele_hello_response *hello);
 
     bool has_queued;                      /* sent or connected since the owner last looked */
     char trouble[STELE_ERROR_TEXT_BYTES]; /* why the last connection ended or was not made; "" when all is well */

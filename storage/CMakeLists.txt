@@ -23,6 +23,7 @@ stele_module(storage
         files/text_scan.c
         inspect/explain.c
         inspect/explain_text.c
+        inspect/recent_growth.c
         inspect/verify.c
         inspect/verify_compaction.c
         inspect/verify_log.c
@@ -99,6 +100,7 @@ stele_test(test/test_moved_file.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_offset_index.c DEPS stele_storage_test_support)
 stele_test(test/test_offset_map.c DEPS stele::storage)
 stele_test(test/test_producer_state.c DEPS stele::storage)
+stele_test(test/test_recent_growth.c DEPS stele_log_world)
 stele_test(test/test_recover.c DEPS stele_log_world)
 stele_test(test/test_recover_failures.c DEPS stele_log_world)
 stele_test(test/test_recover_files.c DEPS stele_log_world)

@@ -29,6 +29,16 @@ static bool is_admitted(const struct stele_server_call *call, bool is_peer)
     return ops->admit == NULL || call->session->conn == NULL || ops->admit(call->session->conn, is_peer);
 }
 
+/* NULL: there is none, or no memory for it. */
+static const char *quorum_warning(struct stele_server_call *call)
+{
+    const struct stele_node_context *node = call->shard->node;
+    char text[STELE_ERROR_TEXT_BYTES];
+    return stele_quorum_loss_text(&node->quorum_loss, node->node_id, text)
+               ? stele_arena_string(&call->arena, text, strlen(text))
+               : NULL;
+}
+
 void stele_handle_hello(struct stele_server_call *call)
 {
     static const struct stele_api_range all[] = {
@@ -47,7 +57,9 @@ void stele_handle_hello(struct stele_server_call *call)
                                               .software_version = STELE_VERSION,
                                               .apis = all,
                                               .api_count = STELE_ARRAY_LEN(all),
-                                              .wall_ms = stele_env_wall_ms(call->shard->env)};
+                                              .wall_ms = stele_env_wall_ms(call->shard->env),
+                                              .quorum_warning = quorum_warning(call),
+                                              .is_starting = !node->is_ready};
     bool is_of_node = request->role == STELE_ROLE_NODE && call->session->listener->is_peer;
     bool is_other = request->cluster_id[0] != 0 && cluster_id[0] != 0 && strcmp(request->cluster_id, cluster_id) != 0;
     if (is_other) {

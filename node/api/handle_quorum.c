@@ -494,6 +494,7 @@ static void describe_arrived(struct stele_task *task)
         for (size_t i = 0; i < observers && all != NULL; i++)
             all[(size_t)voters->count + i] = describe(asked, &quorum->observers[i].key, &quorum->observers[i]);
         response->role = roles[quorum->role];
+        response->is_observer = !stele_quorum_is_voter(quorum);
         response->leader_id = quorum->election.leader_id;
         response->leader_epoch = quorum->election.epoch;
         response->high_watermark = quorum->high_watermark;

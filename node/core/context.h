@@ -5,6 +5,7 @@
 
 #include "node/core/listeners.h"
 #include "node/core/options.h"
+#include "node/core/quorum_loss.h"
 #include "node/core/shard.h"
 #include "replication/clock_check.h"
 
@@ -134,6 +135,8 @@ struct stele_node_context {
     /* The voters' time, published by the clock monitor. The base is written first and read last. */
     _Atomic enum stele_clock_basis clock_basis;
     _Atomic int64_t clock_base_ms;
+
+    struct stele_quorum_loss quorum_loss; /* published by the leader search */
 
     _Atomic int64_t move_due_us;  /* monotonic, when moves may copy the next bytes */
     _Atomic int64_t clean_due_us; /* monotonic, when the cleaner may read or write the next bytes */

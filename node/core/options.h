@@ -13,8 +13,11 @@ enum { STELE_SHARD_CONTROL = 0, STELE_SHARD_DATA = 1 }; /* data shards are 1..n 
 struct stele_host_stats {
     int64_t resident_bytes, anonymous_bytes, peak_bytes; /* RSS; of it no file's; the largest ever */
     int64_t page_cache_bytes;                            /* of the control group, or of the machine */
-    int64_t descriptors;
+    int64_t page_cache_bytes_max;                        /* what it can grow to */
+    int64_t descriptors, descriptors_max;
+    int64_t client_descriptors, client_descriptors_max; /* the share for client connections */
     int64_t cpu_us;
+    int64_t process_id;
 };
 
 struct stele_node_options {

@@ -206,8 +206,13 @@ static void take_host(struct stele_observation *observation, const struct stele_
                                      .anonymous_bytes = -1,
                                      .peak_bytes = -1,
                                      .page_cache_bytes = -1,
+                                     .page_cache_bytes_max = -1,
                                      .descriptors = -1,
-                                     .cpu_us = -1};
+                                     .descriptors_max = -1,
+                                     .client_descriptors = -1,
+                                     .client_descriptors_max = -1,
+                                     .cpu_us = -1,
+                                     .process_id = -1};
     if (node->options.host_stats != NULL)
         node->options.host_stats(node->options.arg, &stats);
     views->process_resident = stats.resident_bytes;
@@ -216,6 +221,11 @@ static void take_host(struct stele_observation *observation, const struct stele_
     views->page_cache = stats.page_cache_bytes;
     views->process_descriptors = stats.descriptors;
     views->process_cpu = stats.cpu_us;
+    views->page_cache_max = stats.page_cache_bytes_max;
+    views->process_descriptors_max = stats.descriptors_max;
+    views->client_slots = stats.client_descriptors;
+    views->client_slots_max = stats.client_descriptors_max;
+    views->process_id = stats.process_id;
 }
 
 static void take_directories(struct stele_observation *observation, const struct stele_node_context *node)

@@ -121,6 +121,8 @@ void stele_observe__cluster(struct stele_observation *observation)
     struct stele_clock_reading clock = stele_node_clock(active->node, active->shard->env);
     views->clock_suspended = !clock.is_trusted;
     views->clock_skew = stele_min_i64(stele_max_i64(clock.skew_ms, -clock.skew_ms), INT64_MAX / 1000) * 1000;
+    views->quorum_lost = stele_quorum_loss_is_reported(&active->node->quorum_loss);
+    views->quorum_missing = views->quorum_lost ? active->node->quorum_loss.missing_count : 0;
     views->active_controller = active->is_active;
     views->quorum_leader = STELE_NO_NODE;
     if (active->mlog->is_running)

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-enum { TICK_MS = 250, WARN_MS = 10000, WARN_AGAIN_MS = 60000 };
+enum { TICK_MS = 250, WARN_AGAIN_MS = 60000 };
 
 static bool needs_leader(const struct stele_leader_search *search)
 {
@@ -80,22 +80,73 @@ static void disconnect(struct stele_leader_search *search)
     search->is_calling = false;
 }
 
+/* A voter sends pre-votes to all voters on the control connections; an observer sends only fetches. */
+static void publish_missing(const struct stele_leader_search *search, struct stele_quorum_loss *loss)
+{
+    const struct stele_quorum *quorum = &search->peers->mlog->quorum;
+    const struct stele_voters *voters = stele_quorum_voters(quorum);
+    int32_t count = 0;
+    for (int32_t i = 0; i < voters->count; i++) {
+        const struct stele_peer *peer = stele_peers_find(search->peers, voters->keys[i].node_id);
+        bool responds = peer != NULL && (stele_quorum_is_voter(quorum) ? peer->is_up : peer->fetch.is_ready);
+        if (!responds && voters->keys[i].node_id != quorum->self.node_id)
+            loss->missing[count++] = voters->keys[i].node_id;
+    }
+    loss->missing_count = count;
+    loss->voter_count = voters->count;
+}
+
+static void report_loss(struct stele_leader_search *search, int64_t now_ms)
+{
+    struct stele_shard *shard = search->peers->shard;
+    struct stele_quorum_loss *loss = &shard->node->quorum_loss;
+    char text[STELE_ERROR_TEXT_BYTES];
+    if (now_ms - search->since_ms < STELE_QUORUM_LOSS_MS)
+        return;
+    publish_missing(search, loss);
+    loss->duration_ms = now_ms - search->since_ms;
+    if (now_ms >= search->warn_at_ms && stele_quorum_loss_text(loss, shard->node->node_id, text)) {
+        search->warn_at_ms = now_ms + WARN_AGAIN_MS;
+        stele_trace(shard->env, STELE_TRACE_QUORUM_NOT_FOUND, NULL, text, 0, 0, 0);
+    }
+}
+
+static void end_loss(struct stele_leader_search *search, int64_t now_ms)
+{
+    struct stele_shard *shard = search->peers->shard;
+    const struct stele_metadata_log *mlog = search->peers->mlog;
+    if (stele_quorum_loss_is_reported(&shard->node->quorum_loss) && mlog->is_running && !mlog->quorum.is_stopping)
+        stele_trace(shard->env, STELE_TRACE_QUORUM_FOUND, NULL, NULL, mlog->quorum.election.leader_id,
+                    (now_ms - search->since_ms) / 1000, 0);
+    shard->node->quorum_loss.duration_ms = 0;
+    search->is_leaderless = false;
+}
+
+static void track_loss(struct stele_leader_search *search, int64_t now_ms)
+{
+    if (!needs_leader(search)) {
+        end_loss(search, now_ms);
+    } else if (search->is_leaderless) {
+        report_loss(search, now_ms);
+    } else {
+        search->is_leaderless = true;
+        search->since_ms = search->warn_at_ms = now_ms;
+    }
+}
+
 static void tick(struct stele_timer *timer)
 {
     struct stele_leader_search *search = STELE_CONTAINER_OF(timer, struct stele_leader_search, timer);
     struct stele_shard *shard = search->peers->shard;
     int64_t now_ms = stele_env_mono_ms(shard->env);
     search->is_searching = needs_leader(search);
+    track_loss(search, now_ms);
     if (search->link.conn != NULL)
         stele_link_tick(&search->link, now_ms);
     if (!search->is_searching || !search->is_calling || search->link.conn == NULL)
         disconnect(search);
     if (!search->is_searching)
         return;
-    if (now_ms >= search->warn_at_ms) {
-        search->warn_at_ms = now_ms + WARN_AGAIN_MS;
-        stele_trace(shard->env, STELE_TRACE_QUORUM_NOT_FOUND, NULL, NULL, 0, 0, 0);
-    }
     if (!search->is_calling && address_count(search) > 0) {
         struct stele_request request = {.header.api = STELE_API_DESCRIBE_QUORUM,
                                         .body.describe_quorum = {.is_local = true}};
@@ -119,12 +170,14 @@ void stele_leader_search_begin(struct stele_leader_search *search, struct stele_
 
 void stele_leader_search_check(struct stele_leader_search *search)
 {
-    if (search->peers == NULL || search->is_searching || !needs_leader(search))
+    if (search->peers == NULL || (!search->is_leaderless && !needs_leader(search)))
         return;
     int64_t now_ms = stele_env_mono_ms(search->peers->shard->env);
+    track_loss(search, now_ms);
+    if (search->is_searching || !needs_leader(search))
+        return;
     search->is_searching = true;
     search->next = 0;
-    search->warn_at_ms = now_ms + WARN_MS;
     stele_shard_arm(search->peers->shard, &search->timer, now_ms + TICK_MS);
 }
 

@@ -3,7 +3,9 @@
  *
  * While the node has no contact with a leader, it sends DescribeQuorum to one address after the other: those of the
  * `peers` setting, then those of the nodes it knows. A response gives the leader's id, epoch and address. The position
- * of an address in the setting has no meaning here, and the hello refuses a node of another cluster. */
+ * of an address in the setting has no meaning here, and the hello refuses a node of another cluster.
+ *
+ * A search that takes longer than an election is logged, and published in the node's `quorum_loss`. */
 #ifndef STELE_NODE_LEADER_SEARCH_H
 #define STELE_NODE_LEADER_SEARCH_H
 
@@ -17,9 +19,9 @@ struct stele_leader_search {
     struct stele_call call;
     struct stele_timer timer;
     struct stele_quorum_input found;
-    int next; /* index into the configured addresses followed by the peers */
-    int64_t warn_at_ms;
-    bool is_searching, is_calling, is_found_queued;
+    int next;                     /* index into the configured addresses followed by the peers */
+    int64_t since_ms, warn_at_ms; /* monotonic; valid while is_leaderless */
+    bool is_leaderless, is_searching, is_calling, is_found_queued;
 };
 
 /** `peers` and `configured` are borrowed until stele_leader_search_end. */

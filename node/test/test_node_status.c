@@ -495,10 +495,53 @@ static void test_memory(void **state)
     }
 }
 
+/* Every replica of every shard is listed, or none: also when the n-th allocation fails, or the node is dropped. */
+static void test_replica_health(void **state)
+{
+    (void)state;
+    bool has_failed = true;
+    for (int64_t at = 1; has_failed; at++) {
+        struct node_answer answer;
+        struct stele_uuid topic_id;
+        struct stele_request request = {.header.api = STELE_API_REPLICA_HEALTH};
+        struct node_world *world = node_world_new(9, 2);
+        node_world_set(world, "log.roll.ms", "12345678");
+        world->is_calm = true;
+        node_world_start(world);
+        struct node_conn *conn = node_world_greet(world, 1), *other = node_world_greet(world, 2);
+        assert_ok(node_conn_create_topic(conn, "t", 4, &topic_id));
+        assert_ok(node_conn_produce(conn, &topic_id, 3)->err);
+        (void)node_conn_send(other, &request, NULL, 0);
+        stele_test_mem_fail(&world->mem, at, false);
+        node_world_run(world);
+        has_failed = world->mem.has_failed;
+        stele_test_mem_fail(&world->mem, 0, false);
+        const struct stele_replica_health_response *health = &answer.response.body.replica_health;
+        bool is_ok = node_conn_poll(other, &answer) && health->err == STELE_OK;
+        assert_true(is_ok || has_failed);
+        unsigned seen = 0;
+        for (size_t i = 0; is_ok && i < health->replica_count; i++) {
+            const struct stele_replica_health *replica = &health->replicas[i];
+            seen += 1U << replica->partition;
+            assert_string_equal(replica->topic, "t");
+            assert_int_equal(replica->segment_ms, 12345678);
+            assert_int_equal(replica->log_end_offset, replica->partition == 3);
+            assert_int_equal(replica->recent_bytes, replica->bytes);
+        }
+        assert_int_equal(seen, is_ok ? 15 : 0);
+        (void)node_conn_send(conn, &request, NULL, 0);
+        for (int64_t i = at % 6; i > 0; i--)
+            (void)node_world_step(world);
+        node_world_crash(world, SIM_DISK_KILL);
+        node_world_free(world);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_status),      cmocka_unit_test(test_garbage),
-                                       cmocka_unit_test(test_slow_stages), cmocka_unit_test(test_slowlog),
-                                       cmocka_unit_test(test_text),        cmocka_unit_test(test_memory)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_status),        cmocka_unit_test(test_garbage),
+                                       cmocka_unit_test(test_slow_stages),   cmocka_unit_test(test_slowlog),
+                                       cmocka_unit_test(test_text),          cmocka_unit_test(test_memory),
+                                       cmocka_unit_test(test_replica_health)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

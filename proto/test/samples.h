@@ -175,6 +175,30 @@ static const struct stele_described_replica sample_described_replica[] = {{.topi
                                                                            .is_future = true,
                                                                            .is_offline = true}};
 
+static const struct stele_replica_health sample_replica_health[] = {{.topic = "orders",
+                                                                     .partition = 2,
+                                                                     .directory = 1,
+                                                                     .is_open = true,
+                                                                     .is_offline = true,
+                                                                     .is_damaged = true,
+                                                                     .is_uncleanable = true,
+                                                                     .min_isr = 3,
+                                                                     .log_start_offset = 5000000004,
+                                                                     .log_end_offset = 5000000005,
+                                                                     .bytes = 5000000006,
+                                                                     .segments = 7,
+                                                                     .recent_ms = 8,
+                                                                     .recent_bytes = 5000000009,
+                                                                     .recent_segments = 10,
+                                                                     .is_deleting = true,
+                                                                     .is_compacted = true,
+                                                                     .retention_ms = 11,
+                                                                     .retention_bytes = 12,
+                                                                     .segment_ms = 13,
+                                                                     .segment_bytes = 14,
+                                                                     .segment_index_bytes = 15,
+                                                                     .index_interval_bytes = 16}};
+
 static const struct stele_described_log_dir sample_described_log_dir[] = {
     {.err = STELE_KAFKA_STORAGE_ERROR,
      .path = "path 299",
@@ -447,6 +471,8 @@ static const struct sample_request sample_requests[] = {
     {"describe_log_dirs_request",
      {{STELE_API_DESCRIBE_LOG_DIRS, 1, 35, "admin"},
       {.describe_log_dirs = {.node_id = 1802, .topics = sample_topics, .topic_count = 2}}}},
+    {"replica_health_request",
+     {{STELE_API_REPLICA_HEALTH, 1, 1013, "admin"}, {.replica_health = {.recent_ms = 900000}}}},
     SAMPLE_GROUP_REQUESTS,
     SAMPLE_PEER_REQUESTS};
 
@@ -551,6 +577,13 @@ static const struct sample_response sample_responses[] = {
                              .node_id = 1803,
                              .directories = sample_described_log_dir,
                              .directory_count = STELE_ARRAY_LEN(sample_described_log_dir)}}}},
+    {"replica_health_response",
+     {{STELE_API_REPLICA_HEALTH, 1, 1013, 0, 0, false},
+      {.replica_health = {.replicas = sample_replica_health, .replica_count = 1}}}},
+    {"hello_without_quorum_response",
+     {{STELE_API_HELLO, 1, 1014, 0, 0, false}, {.hello = {.quorum_warning = "no leader", .is_starting = 1}}}},
+    {"describe_quorum_of_observer_response",
+     {{STELE_API_DESCRIBE_QUORUM, 1, 1015, 0, 0, false}, {.describe_quorum = {.node_id = 4, .is_observer = 1}}}},
     SAMPLE_GROUP_RESPONSES,
     SAMPLE_PEER_RESPONSES};
 

@@ -1,0 +1,123 @@
+/* ReplicaHealth: the call visits each data shard, which adds its replicas. */
+#include "node/api/services.h"
+#include "node/partition/partitions.h"
+#include "storage/inspect/recent_growth.h"
+
+#include <string.h>
+
+struct tour {
+    struct stele_task task;
+    struct stele_server_call *call; /* its arena is ours until the task goes home */
+    int shard;
+    struct stele_replica_health *replicas;
+    size_t count, capacity;
+    bool has_no_memory;
+};
+
+static void describe_log(const struct stele_log *log, int64_t recent_ms, struct stele_replica_health *out)
+{
+    const struct stele_log_config *config = stele_log_config(log);
+    const struct stele_log_growth growth = stele_log_recent_growth(log, recent_ms);
+    out->is_open = true;
+    out->log_start_offset = stele_log_start_offset(log);
+    out->log_end_offset = stele_log_end_offset(log);
+    out->bytes = stele_log_bytes(log);
+    out->segments = stele_log_segment_count(log);
+    out->recent_ms = growth.period_ms;
+    out->recent_bytes = growth.bytes;
+    out->recent_segments = growth.segments;
+    out->is_deleting = config->cleanup_delete;
+    out->is_compacted = config->cleanup_compact;
+    out->retention_ms = config->retention_ms;
+    out->retention_bytes = config->retention_bytes;
+    out->segment_ms = config->segment_ms;
+    out->segment_bytes = config->segment_bytes;
+    out->segment_index_bytes = config->segment_index_bytes;
+    out->index_interval_bytes = config->index_interval_bytes;
+}
+
+static void count_replica(void *arg, const struct stele_partition_status *partition)
+{
+    (void)partition;
+    ((struct tour *)arg)->capacity++;
+}
+
+static void add_replica(void *arg, const struct stele_partition_status *partition)
+{
+    struct tour *tour = arg;
+    const char *topic = tour->count > 0 ? tour->replicas[tour->count - 1].topic : "";
+    if (partition->state == STELE_PARTITION_REMOVED)
+        return;
+    if (strcmp(topic, partition->topic) != 0)
+        topic = stele_arena_string(&tour->call->arena, partition->topic, strlen(partition->topic));
+    if (topic == NULL) {
+        tour->has_no_memory = true;
+        return;
+    }
+    struct stele_replica_health *out = &tour->replicas[tour->count++];
+    *out = (struct stele_replica_health){.topic = topic,
+                                         .partition = partition->key.number,
+                                         .directory = partition->dir,
+                                         .is_offline = partition->state == STELE_PARTITION_OFFLINE,
+                                         .is_damaged = partition->is_damaged,
+                                         .is_uncleanable = partition->is_uncleanable && !partition->is_damaged,
+                                         .min_isr =
+                                             partition->leader != NULL ? stele_leader_min_isr(partition->leader) : 0,
+                                         .retention_ms = -1,
+                                         .retention_bytes = -1};
+    if (partition->state == STELE_PARTITION_OPEN && partition->log != NULL)
+        describe_log(partition->log, tour->call->request.body.replica_health.recent_ms, out);
+}
+
+static void add_shard(struct tour *tour, const struct stele_shard *shard)
+{
+    stele_partitions_visit(shard, count_replica, tour);
+    struct stele_replica_health *grown =
+        stele_mem_resize(shard->node->mem, STELE_MEM_REQUEST, tour->replicas, (tour->capacity + 1) * sizeof(*grown));
+    if (grown == NULL) {
+        tour->has_no_memory = true;
+        return;
+    }
+    tour->replicas = grown;
+    stele_partitions_visit(shard, add_replica, tour);
+}
+
+static void came_home(struct stele_task *task)
+{
+    struct tour *tour = STELE_CONTAINER_OF(task, struct tour, task);
+    tour->call->response.body.replica_health =
+        tour->has_no_memory
+            ? (struct stele_replica_health_response){.err = STELE_NO_MEMORY}
+            : (struct stele_replica_health_response){.replicas = tour->replicas, .replica_count = tour->count};
+    stele_server_call_charge(tour->call, tour->capacity * sizeof(*tour->replicas));
+    stele_server_call_done(tour->call);
+}
+
+static void visit(struct stele_task *task)
+{
+    struct tour *tour = STELE_CONTAINER_OF(task, struct tour, task);
+    struct stele_node_context *node = tour->call->shard->node;
+    struct stele_shard *shard = &node->shards[tour->shard++];
+    add_shard(tour, shard);
+    bool is_over = tour->shard == node->shard_count || tour->has_no_memory;
+    task->run = is_over ? came_home : visit;
+    stele_shard_send(shard, is_over ? tour->call->shard : &node->shards[tour->shard], task);
+}
+
+static void release(struct stele_server_call *call)
+{
+    stele_mem_free(call->shard->node->mem, ((struct tour *)call->state)->replicas);
+}
+
+void stele_handle_replica_health(struct stele_server_call *call)
+{
+    struct tour *tour = stele_arena_alloc(&call->arena, sizeof(*tour));
+    if (tour == NULL) {
+        stele_server_call_fail(call, "memory ran out");
+        return;
+    }
+    *tour = (struct tour){.task.run = visit, .call = call, .shard = STELE_SHARD_DATA};
+    call->state = tour;
+    call->release = release;
+    stele_shard_send(call->shard, &call->shard->node->shards[tour->shard], &tour->task);
+}
