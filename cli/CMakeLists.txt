@@ -7,6 +7,7 @@ stele_module(cli
         cmd_config.c
         cmd_consume.c
         cmd_describe.c
+        cmd_doctor.c
         cmd_dump.c
         cmd_group.c
         cmd_group_describe.c
@@ -24,6 +25,7 @@ stele_module(cli
         complete.c
         consume.c
         consume_group.c
+        doctor_text.c
         document.c
         format.c
         help.c
@@ -35,9 +37,10 @@ stele_module(cli
         places.c
         printer.c
         progress.c
+        quorum_warning.c
         rates.c
         shadows.c
-    DEPS stele::host PkgConfig::CJSON)
+    DEPS stele::host stele::doctor PkgConfig::CJSON)
 
 add_executable(stele stele.c)
 target_link_libraries(stele PRIVATE stele_flags stele::cli)

@@ -1,6 +1,7 @@
 #include "cli/bench.h"
 
 #include "cli/document.h"
+#include "cli/quorum_warning.h"
 #include "host/clock.h"
 
 #include <signal.h>
@@ -66,6 +67,8 @@ struct stele_client *stele_bench_client(const struct stele_bench *bench, int *ou
     }
     memcpy(settings + 2, pairs.settings, pairs.count * sizeof(settings[0]));
     struct stele_client *client = stele_client_new(bench->cli->bootstrap, settings, &result);
+    if (client != NULL)
+        stele_quorum_warning_watch(bench->cli, client);
     if (client != NULL && bench->partitions > 0) {
         result = stele_topic_create(client, bench->topic, (int32_t)bench->partitions, none);
         if (result.code != 0 && stele_cli_exit_of(result.code) != STELE_CLI_EXISTS) {

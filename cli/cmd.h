@@ -11,9 +11,11 @@ enum {
     STELE_CLI_DONE = 0,
     STELE_CLI_FAILED = 1,
     STELE_CLI_USAGE = 2,
-    STELE_CLI_MISSING = 3,    /* what the command names is not there */
-    STELE_CLI_EXISTS = 4,     /* what it should make is there already */
-    STELE_CLI_UNREACHABLE = 5 /* no node answered in time */
+    STELE_CLI_MISSING = 3,     /* what the command names is not there */
+    STELE_CLI_EXISTS = 4,      /* what it should make is there already */
+    STELE_CLI_UNREACHABLE = 5, /* no node answered in time */
+    STELE_CLI_WARNINGS = 6,    /* of doctor, like the next */
+    STELE_CLI_CRITICAL = 7
 };
 
 enum { STELE_CLI_LIST_MAX = 64 };
@@ -88,6 +90,7 @@ extern const struct stele_cli_command stele_cmd_config_history;
 extern const struct stele_cli_command stele_cmd_config_set;
 extern const struct stele_cli_command stele_cmd_config_unset;
 extern const struct stele_cli_command stele_cmd_consume;
+extern const struct stele_cli_command stele_cmd_doctor;
 extern const struct stele_cli_command stele_cmd_dump;
 extern const struct stele_cli_command stele_cmd_group_delete;
 extern const struct stele_cli_command stele_cmd_group_describe;

@@ -22,6 +22,7 @@ const struct stele_cli_command *const stele_cli_commands[] = {
     &stele_cmd_config_history,
     &stele_cmd_log_explain,
     &stele_cmd_log_stats,
+    &stele_cmd_doctor,
     &stele_cmd_cluster_status,
     &stele_cmd_cluster_level,
     &stele_cmd_quorum_status,
@@ -74,5 +75,7 @@ const struct stele_cli_exit stele_cli_exits[] = {
     {STELE_CLI_MISSING, "what the command names (a topic, a partition, a group, a node, a file to dump) is not there"},
     {STELE_CLI_EXISTS, "what it should make is there already"},
     {STELE_CLI_UNREACHABLE, "no node answered in time"},
+    {STELE_CLI_WARNINGS, "doctor has warnings"},
+    {STELE_CLI_CRITICAL, "doctor has a critical finding"},
     {0, NULL},
 };

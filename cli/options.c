@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "cli/format.h"
+#include "cli/quorum_warning.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -11,6 +12,12 @@
 #include <time.h>
 
 enum { MESSAGE_BYTES = 8192 };
+
+const char *stele_cli_default_bootstrap(void)
+{
+    const char *from_environment = getenv("STELE_BOOTSTRAP");
+    return from_environment != NULL && from_environment[0] != 0 ? from_environment : "127.0.0.1:7835";
+}
 
 static struct stele_client *new_client(const struct stele_cli *cli, const char *client_id, const char *timeout_ms,
                                        int *out_status)
@@ -23,7 +30,9 @@ static struct stele_client *new_client(const struct stele_cli *cli, const char *
         *out_status = stele_cli_report(cli, &result);
         if (result.code == STELE_INVALID_ARGUMENT) /* -b or STELE_BOOTSTRAP is no list of addresses */
             *out_status = STELE_CLI_USAGE;
+        return NULL;
     }
+    stele_quorum_warning_watch(cli, client);
     return client;
 }
 
@@ -74,6 +83,12 @@ int stele_cli_report(const struct stele_cli *cli, const struct stele_result *res
     int status = stele_cli_exit_of(result->code);
     bool has_no_way_out = status == STELE_CLI_MISSING && strstr(result->text, "no topic") != NULL &&
                           strstr(result->text, "topic list") == NULL; /* a node does not know of commands */
+    if (status == STELE_CLI_UNREACHABLE && stele_quorum_warning_applies(cli)) {
+        const char *guess = strstr(result->text, ": is steled running"); /* it is, or it waits for the quorum too */
+        return stele_cli_fail(cli, status, "%.*s; the metadata quorum has no leader",
+                              (int)(guess != NULL ? (size_t)(guess - result->text) : strlen(result->text)),
+                              result->text);
+    }
     if (result->code != 0)
         (void)stele_cli_fail(cli, status, "%s%s", result->text,
                              has_no_way_out ? "; stele topic list shows those that are" : "");
@@ -98,8 +113,10 @@ int stele_cli_report_controlled(const struct stele_cli *cli, const struct stele_
     struct stele_client *client = is_late ? stele_client_new(cli->bootstrap, settings, NULL) : NULL;
     struct stele_quorum_description *quorum = NULL;
     struct stele_result looked = {.code = -1};
-    if (client != NULL)
+    if (client != NULL) {
+        stele_quorum_warning_watch(cli, client);
         looked = stele_quorum_describe(client, true, &quorum);
+    }
     int32_t node_id = looked.code == 0 ? quorum->node_id : -1;
     stele_quorum_description_free(quorum);
     stele_client_free(client);

@@ -6,6 +6,8 @@
 #include "cli/cmd.h"
 #include "client/stele.h"
 
+/** The bootstrap list of a command without -b. */
+const char *stele_cli_default_bootstrap(void);
 /** A client, or NULL with the reason on stderr and *out_status set. */
 struct stele_client *stele_cli_client(const struct stele_cli *cli, int *out_status);
 /** The same with another client.id than "stele". */

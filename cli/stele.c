@@ -3,6 +3,7 @@
 #include "cli/help.h"
 #include "cli/line.h"
 #include "cli/options.h"
+#include "cli/quorum_warning.h"
 
 #include "host/clock.h"
 
@@ -25,6 +26,8 @@ static int run(struct stele_cli *cli, int argc, char **argv)
         } else
             status = cli->command->run(cli, line);
     }
+    if (status == STELE_CLI_FAILED || status == STELE_CLI_UNREACHABLE)
+        (void)stele_quorum_warning_applies(cli); /* for its warning */
     free(line);
     return status;
 }
@@ -69,9 +72,7 @@ static int run_special(int argc, char **argv)
 
 static int dispatch(int argc, char **argv)
 {
-    const char *from_environment = getenv("STELE_BOOTSTRAP");
-    bool is_set = from_environment != NULL && from_environment[0] != 0;
-    struct stele_cli cli = {.bootstrap = is_set ? from_environment : "127.0.0.1:7835", .output = "table"};
+    struct stele_cli cli = {.bootstrap = stele_cli_default_bootstrap(), .output = "table"};
     int special = argc < 2 ? -1 : run_special(argc, argv), words = 0;
     if (special >= 0)
         return special;

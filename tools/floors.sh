@@ -14,10 +14,10 @@ complain() { echo "floors: $*"; bad=1; }
 
 declare -A below=(
     [base]="base" [proto]="base proto" [storage]="base proto storage" [replication]="base replication"
-    [coordinator]="base proto coordinator" [client]="base proto client"
+    [coordinator]="base proto coordinator" [client]="base proto client" [doctor]="base proto doctor"
     [node]="base proto storage replication coordinator node"
-    [host]="base proto storage replication coordinator client node host"
-    [cli]="base proto storage client node host cli")
+    [host]="base proto storage replication coordinator client doctor node host"
+    [cli]="base proto storage client doctor node host cli")
 for folder in "${!below[@]}"; do
     while IFS=: read -r file _ include; do
         [[ $file == */test/* ]] && continue # tests may look at the simulated disk and the test support
@@ -31,7 +31,7 @@ allowed='^(stele_.*|_GLOBAL_OFFSET_TABLE_|__stack_chk_fail|(__)?mem(cpy|set|cmp|
 # The assertion handler prints and aborts: base/check.c alone.
 handler='^(abort|fprintf|__fprintf_chk|stderr|fwrite)$'
 core=()
-for folder in base proto storage replication coordinator client node; do
+for folder in base proto storage replication coordinator client doctor node; do
     [ -f "$build/$folder/libstele_$folder.a" ] && core+=("$build/$folder/libstele_$folder.a")
 done
 [ ${#core[@]} -gt 3 ] || complain "no archives in $build: build first"
@@ -41,6 +41,7 @@ for archive in "${core[@]}"; do
         [[ $symbol =~ $allowed ]] && continue
         [[ $name == libstele_base.a && $symbol =~ $handler ]] && continue
         [[ $name == libstele_coordinator.a && $symbol == pcre2_* ]] && continue
+        [[ $name == libstele_doctor.a && $symbol == cJSON_* ]] && continue
         complain "$name uses $symbol"
     done < <(nm -u "$archive" 2>/dev/null | awk 'NF == 2 && $1 == "U" {print $2}' | sort -u)
     while read -r symbol; do
@@ -50,7 +51,7 @@ done
 
 while read -r file; do
     case $file in proto/codec*.[ch] | proto/metadata_record.c) ;; *) complain "$file knows generated protobuf types" ;; esac
-done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication coordinator client node host cli 2>/dev/null)
+done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication coordinator client doctor node host cli 2>/dev/null)
 
 # check_order FOLDER SUB-FOLDER...: "." stands for the files directly in FOLDER.
 check_order() {

@@ -1,0 +1,27 @@
+stele_module(doctor
+    SOURCES
+        check_addresses.c
+        check_clocks.c
+        check_disks.c
+        check_groups.c
+        check_integrity.c
+        check_isr.c
+        check_limits.c
+        check_nodes.c
+        check_quorum.c
+        check_segments.c
+        facts.c
+        finding.c
+        gather.c
+        report.c
+        report_json.c
+        survey.c
+    DEPS stele::proto PkgConfig::CJSON)
+
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
+stele_test(test/test_gather.c DEPS stele::doctor stele_cluster_nodes)
+stele_test(test/test_rules.c DEPS stele::doctor)
+target_sources(doctor_rules PRIVATE test/sample_facts.c)

@@ -1,0 +1,249 @@
+/* Log directories that are offline or full, and when the others will be full.
+ *
+ * The forecast lets each replica grow at its partition's recent rate until retention holds its size. It leaves out
+ * compacted topics, and it extends no rate beyond 100 times the period over which it was measured. */
+#include "doctor/rules.h"
+
+enum { EXTRAPOLATION_MAX = 100, DELETE_DELAY_MS = 60000, CHECK_INTERVAL_MS = 300000 };
+
+static const int64_t warn_ms = 24 * STELE_HOUR_MS, critical_ms = STELE_HOUR_MS;
+
+struct disk {
+    struct stele_survey *survey;
+    const struct stele_doctor_node *node;
+    const struct stele_node_directory *directory;
+    const struct stele_survey_replica **replicas;
+    size_t replica_count;
+    int64_t room_bytes; /* until the reserve is reached */
+    int64_t check_ms;   /* log.retention.check.interval.ms */
+};
+
+/* One topic's part of a disk. */
+struct share {
+    const struct stele_survey_replica *largest;
+    double bytes, growth_bytes, bytes_per_ms;
+    size_t count;
+};
+
+static double lower(double a, double b)
+{
+    return a < b ? a : b;
+}
+
+static int64_t whole(double number)
+{
+    return number > 0 ? (int64_t)lower(number, 4e18) : 0;
+}
+
+static double growth_within(const struct disk *disk, const struct stele_survey_replica *replica, int64_t ms)
+{
+    const struct stele_replica_health *health = replica->health;
+    const double rate = replica->bytes_per_ms;
+    double growth = rate * lower((double)ms, (double)replica->measured_ms * EXTRAPOLATION_MAX);
+    if (health->is_compacted || !health->is_open)
+        return 0;
+    /* Retention deletes whole segments, at its next check and after a delay. */
+    double slack = lower((double)health->segment_bytes, rate * (double)health->segment_ms) +
+                   rate * ((double)disk->check_ms + DELETE_DELAY_MS) - (double)health->bytes;
+    if (health->is_deleting && health->retention_bytes >= 0)
+        growth = lower(growth, (double)health->retention_bytes + slack);
+    if (health->is_deleting && health->retention_ms >= 0)
+        growth = lower(growth, rate * (double)health->retention_ms + slack);
+    return growth > 0 ? growth : 0;
+}
+
+static bool is_full_within(const struct disk *disk, int64_t ms)
+{
+    double growth = 0;
+    for (size_t i = 0; i < disk->replica_count; i++)
+        growth += growth_within(disk, disk->replicas[i], ms);
+    return growth > (double)disk->room_bytes;
+}
+
+/* -1: not within a day. */
+static int64_t ms_until_full(const struct disk *disk)
+{
+    int64_t low = 0, high = warn_ms;
+    if (!is_full_within(disk, high))
+        return -1;
+    while (high - low > 1000) {
+        int64_t middle = low + (high - low) / 2;
+        *(is_full_within(disk, middle) ? &high : &low) = middle;
+    }
+    return high;
+}
+
+/* The topic that grows most within `ms`, or with 0 the largest. */
+static struct share top_share(const struct disk *disk, int64_t ms)
+{
+    struct share top = {.count = 0};
+    for (size_t i = 0; i < disk->replica_count;) {
+        const struct stele_survey_replica *replicas = disk->survey->replicas;
+        size_t end = stele_survey_topic_end(disk->survey, (size_t)(disk->replicas[i] - replicas));
+        struct share share = {.largest = disk->replicas[i]};
+        for (; i < disk->replica_count && disk->replicas[i] < replicas + end; i++) {
+            const struct stele_survey_replica *replica = disk->replicas[i];
+            if (replica->health->bytes > share.largest->health->bytes)
+                share.largest = replica;
+            share.bytes += (double)replica->health->bytes;
+            share.growth_bytes += growth_within(disk, replica, ms);
+            share.bytes_per_ms += replica->bytes_per_ms;
+            share.count++;
+        }
+        if (ms > 0 ? share.growth_bytes > top.growth_bytes : share.bytes > top.bytes)
+            top = share;
+    }
+    return top;
+}
+
+static void fix_by_moving(const struct disk *disk, struct stele_finding *finding,
+                          const struct stele_replica_health *replica)
+{
+    struct stele_survey *survey = disk->survey;
+    const struct stele_node_status_response *status = disk->node->status;
+    const struct stele_node_directory *best = disk->directory;
+    for (size_t i = 0; i < status->directory_count; i++) {
+        if (!status->directories[i].is_offline && status->directories[i].free_bytes > best->free_bytes)
+            best = &status->directories[i];
+    }
+    /* Directories with about the same free space may share a file system. */
+    if (((double)best->free_bytes - (double)disk->directory->free_bytes) / 2 <= (double)replica->bytes)
+        return;
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Move a replica to the node's disk with the most free space.",
+                   "partition move --node %d %s", (int)disk->node->id,
+                   stele_rule_argument(survey, stele_rule_text(survey, "%s/%d=%s", replica->topic,
+                                                               (int)replica->partition, best->path)));
+}
+
+static void fix_by_deleting(const struct disk *disk, struct stele_finding *finding, const struct share *share,
+                            bool is_full)
+{
+    struct stele_survey *survey = disk->survey;
+    const struct stele_replica_health *replica = share->largest->health;
+    int64_t budget = whole((share->bytes + (double)disk->room_bytes) / 2 / (double)share->count);
+    int64_t segment_bytes = stele_max_i64(budget / 4, 2 * STELE_MIB);
+    if (!replica->is_deleting || replica->is_compacted)
+        return;
+    if (is_full && replica->segments < 3) /* retention.bytes would keep the segment */
+        stele_rule_fix(
+            survey, finding, STELE_FIX_STELE_LOSSY,
+            stele_rule_text(survey, "Delete all records of the largest partition. Space returns within %s.",
+                            stele_rule_span(survey, disk->check_ms + DELETE_DELAY_MS)),
+            "topic trim --before end %s",
+            stele_rule_argument(survey, stele_rule_text(survey, "%s/%d", replica->topic, (int)replica->partition)));
+    else
+        stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
+                       stele_rule_text(survey, "Keep only %s of each partition of %s. Retention runs every %s.",
+                                       stele_rule_size(survey, budget), replica->topic,
+                                       stele_rule_span(survey, disk->check_ms)),
+                       "config set --topic %s retention.bytes=%lld%s%s", stele_rule_quote(survey, replica->topic),
+                       (long long)budget,
+                       segment_bytes < replica->segment_bytes
+                           ? stele_rule_text(survey, " segment.bytes=%lld", (long long)segment_bytes)
+                           : "",
+                       is_full ? " file.delete.delay.ms=0" : "");
+}
+
+static void add_fixes(const struct disk *disk, struct stele_finding *finding, const struct share *share, bool is_full)
+{
+    struct stele_survey *survey = disk->survey;
+    stele_rule_subject(survey, finding, disk->directory->path);
+    if (share->count > 0)
+        fix_by_moving(disk, finding, share->largest->health);
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   stele_rule_text(survey,
+                                   "Enlarge this file system of node %d, or delete other programs' files from it. The "
+                                   "node needs no restart.",
+                                   (int)disk->node->id),
+                   "df -h %s", stele_rule_argument(survey, disk->directory->path));
+    if (share->count > 0)
+        fix_by_deleting(disk, finding, share, is_full);
+}
+
+static void report_space(const struct disk *disk)
+{
+    struct stele_survey *survey = disk->survey;
+    const struct stele_node_directory *directory = disk->directory;
+    const struct share share = top_share(disk, 0);
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_DISKS, directory->is_full ? "full" : "nearly_full",
+        directory->is_full ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING, disk->node->id, "%s on node %d is %s",
+        directory->path, (int)disk->node->id, directory->is_full ? "full and refuses writes" : "nearly full");
+    stele_rule_cause(survey, finding, "%s are free, and log.dir.reserve.bytes keeps %s back.%s",
+                     stele_rule_size(survey, directory->free_bytes), stele_rule_size(survey, directory->reserve_bytes),
+                     share.count == 0
+                         ? ""
+                         : stele_rule_text(survey, " The largest topic there is %s, with %s.",
+                                           share.largest->health->topic, stele_rule_size(survey, whole(share.bytes))));
+    add_fixes(disk, finding, &share, directory->is_full);
+}
+
+static void report_filling(const struct disk *disk, int64_t ms)
+{
+    struct stele_survey *survey = disk->survey;
+    const struct share share = top_share(disk, ms);
+    if (share.count == 0)
+        return;
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_DISKS, "filling", ms <= critical_ms ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING,
+        disk->node->id, "%s on node %d will be full in %s", disk->directory->path, (int)disk->node->id,
+        stele_rule_span(survey, ms));
+    finding->weight = -ms;
+    stele_rule_cause(survey, finding,
+                     "%s are left above the reserve. Topic %s grows most there, by %s per second over the last %s, and "
+                     "retention does not stop it in time.",
+                     stele_rule_size(survey, disk->room_bytes), share.largest->health->topic,
+                     stele_rule_size(survey, whole(share.bytes_per_ms * 1000)),
+                     stele_rule_span(survey, share.largest->measured_ms));
+    add_fixes(disk, finding, &share, false);
+}
+
+static void report_offline(const struct disk *disk)
+{
+    struct stele_survey *survey = disk->survey;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_DISKS, "offline", STELE_SEVERITY_CRITICAL, disk->node->id,
+                           "%s on node %d is offline", disk->directory->path, (int)disk->node->id);
+    stele_rule_cause(survey, finding,
+                     "A disk operation failed; the node's log names it. The node serves none of the %s.",
+                     stele_rule_count(survey, (size_t)stele_max_i64(disk->directory->partition_count, 0), "replica"));
+    stele_rule_subject(survey, finding, disk->directory->path);
+    stele_rule_fix_restart(survey, finding, disk->node->id,
+                           "Repair or replace the disk and restart the node. It refills its replicas from the others.",
+                           "");
+}
+
+static void check_disk(struct disk *disk)
+{
+    const struct stele_survey *survey = disk->survey;
+    const struct stele_node_directory *directory = disk->directory;
+    for (size_t i = 0; i < survey->replica_count; i++) {
+        if (stele_survey_directory(&survey->replicas[i]) == directory)
+            disk->replicas[disk->replica_count++] = &survey->replicas[i];
+    }
+    disk->room_bytes = whole((double)directory->free_bytes - (double)directory->reserve_bytes);
+    int64_t ms = directory->is_offline || directory->is_full || directory->free_bytes < 0 ? -1 : ms_until_full(disk);
+    if (directory->is_offline)
+        report_offline(disk);
+    else if (ms >= 0)
+        report_filling(disk, ms);
+    else if (directory->is_full || (directory->free_bytes >= 0 && disk->room_bytes < directory->reserve_bytes))
+        report_space(disk);
+}
+
+void stele_check_disks(struct stele_survey *survey)
+{
+    const struct stele_survey_replica **replicas =
+        stele_survey_array(survey, survey->replica_count, sizeof(const struct stele_survey_replica *));
+    stele_rule_skip_without_replicas(survey, STELE_CHECK_DISKS, "the time until the disks are full");
+    for (size_t i = 0; replicas != NULL && i < survey->facts->node_count; i++) {
+        const struct stele_doctor_node *node = &survey->facts->nodes[i];
+        int64_t check_ms = stele_survey_number(node, "log.retention.check.interval.ms", CHECK_INTERVAL_MS);
+        for (size_t k = 0; node->status != NULL && k < node->status->directory_count; k++)
+            check_disk(&(struct disk){.survey = survey,
+                                      .node = node,
+                                      .directory = &node->status->directories[k],
+                                      .replicas = replicas,
+                                      .check_ms = stele_min_i64(check_ms, INT64_MAX / 2)});
+    }
+}

@@ -1,0 +1,207 @@
+/* Consumer groups whose unread records are about to leave the page cache or to be deleted. Lag in bytes is estimated
+ * from the partition's average record size. */
+#include "doctor/rules.h"
+
+#include <string.h>
+
+static const double near = 0.8;
+
+/* What a node can keep in its page cache, and how fast writes displace it. */
+struct cache {
+    double limit_bytes, log_bytes, bytes_per_ms;
+    double unread_bytes; /* by the group at hand */
+    int64_t lag_ms;
+};
+
+/* A group's partitions of one topic. */
+struct reading {
+    const char *group, *topic;
+    struct stele_subjects deleted, expiring;
+    double lost_records;
+    double worst; /* the highest lag, as a part of a retention limit */
+    const char *setting;
+    int64_t limit, lag; /* of that setting, and in its unit */
+};
+
+static double unread_bytes(const struct stele_group_offset *offset, const struct stele_replica_health *log)
+{
+    double records = (double)log->log_end_offset - (double)log->log_start_offset;
+    if (records <= 0 || offset->lag_records <= 0)
+        return 0;
+    return (double)log->bytes * ((double)offset->lag_records < records ? (double)offset->lag_records / records : 1);
+}
+
+static bool note_limit(struct reading *reading, const char *setting, double lag, int64_t limit)
+{
+    if (limit <= 0 || lag < near * (double)limit)
+        return false;
+    if (lag / (double)limit > reading->worst) {
+        reading->worst = lag / (double)limit;
+        reading->setting = setting;
+        reading->limit = limit;
+        reading->lag = lag < 4e18 ? (int64_t)lag : INT64_MAX / 2;
+    }
+    return true;
+}
+
+static void note_offset(struct stele_survey *survey, struct reading *reading, const struct stele_group_offset *offset,
+                        const struct stele_replica_health *log)
+{
+    if (offset->offset < log->log_start_offset) {
+        reading->lost_records += (double)log->log_start_offset - (double)offset->offset;
+        stele_subjects_add(survey, &reading->deleted, offset->topic, offset->partition);
+    } else if (log->is_deleting && offset->lag_records > 0) {
+        bool by_time = note_limit(reading, "retention.ms", (double)offset->lag_ms, log->retention_ms);
+        bool by_size = note_limit(reading, "retention.bytes", unread_bytes(offset, log), log->retention_bytes);
+        if (by_time || by_size)
+            stele_subjects_add(survey, &reading->expiring, offset->topic, offset->partition);
+    }
+}
+
+static void report_deleted(struct stele_survey *survey, const struct reading *reading)
+{
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_GROUPS, "records_deleted", STELE_SEVERITY_WARNING, -1,
+        "Group %s has missed %.0f records of %s", reading->group, reading->lost_records, reading->topic);
+    finding->weight = (int64_t)reading->deleted.count;
+    stele_rule_cause(survey, finding,
+                     "They were deleted before it read them. With auto.offset.reset=latest, its consumers would also "
+                     "skip the records that remain.");
+    stele_rule_subjects(survey, finding, &reading->deleted);
+    /* Clamping raises only the offsets that are below the log start. */
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "Stop its consumers, and move those offsets to the oldest record that remains.",
+                   "group reset-offsets --shift-by 0 %s%s %s",
+                   reading->group[0] == '-' || reading->topic[0] == '-' ? "-- " : "",
+                   stele_rule_quote(survey, reading->group), stele_rule_quote(survey, reading->topic));
+    stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY, "If nobody uses the group, delete it with its offsets.",
+                   "group delete %s", stele_rule_argument(survey, reading->group));
+}
+
+static void report_expiring(struct stele_survey *survey, const struct reading *reading, size_t members)
+{
+    const char *(*unit)(struct stele_survey *, int64_t) =
+        strcmp(reading->setting, "retention.ms") == 0 ? stele_rule_span : stele_rule_size;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_GROUPS, "near_retention", STELE_SEVERITY_WARNING, -1,
+                           "Group %s is about to lose unread records of %s", reading->group, reading->topic);
+    finding->weight = reading->worst < 1e6 ? (int64_t)(reading->worst * 1000) : INT64_MAX;
+    stele_rule_cause(survey, finding, "It is %s behind, and %s is %s. It has %s.", unit(survey, reading->lag),
+                     reading->setting, unit(survey, reading->limit), stele_rule_count(survey, members, "member"));
+    stele_rule_subjects(survey, finding, &reading->expiring);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "Keep the records longer if the disks have room, then start or add consumers.",
+                   "config set --topic %s %s=%lld", stele_rule_quote(survey, reading->topic), reading->setting,
+                   2 * (long long)stele_min_i64(stele_max_i64(reading->limit, reading->lag), INT64_MAX / 2));
+}
+
+/* The group's next record has been pushed this far through the cache by everything that was written after it. */
+static double cache_distance(const struct cache *cache)
+{
+    double written = cache->bytes_per_ms * (double)cache->lag_ms;
+    written = written < cache->log_bytes ? written : cache->log_bytes;
+    return written > cache->unread_bytes ? written : cache->unread_bytes;
+}
+
+static void check_cache(struct stele_survey *survey, const char *group, const struct cache *caches)
+{
+    size_t worst = 0;
+    double part = 0;
+    for (size_t i = 0; i < survey->facts->node_count; i++) {
+        if (caches[i].limit_bytes > 0 && cache_distance(&caches[i]) / caches[i].limit_bytes > part) {
+            part = cache_distance(&caches[i]) / caches[i].limit_bytes;
+            worst = i;
+        }
+    }
+    if (part < near)
+        return;
+    int32_t id = survey->facts->nodes[worst].id;
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_GROUPS, "page_cache", STELE_SEVERITY_WARNING, id, "Group %s %s the page cache of node %d",
+        group, part < 1 ? "is about to fall out of" : "has fallen out of", (int)id);
+    finding->weight = part < 1e6 ? (int64_t)(part * 1000) : INT64_MAX;
+    stele_rule_cause(survey, finding,
+                     "It is %s behind. Since then the node has written about %.0f%% of the %s that it can cache. Older "
+                     "records are read from disk, which is slower.",
+                     stele_rule_span(survey, caches[worst].lag_ms), part * 100,
+                     stele_rule_size(survey, (int64_t)caches[worst].limit_bytes));
+    stele_rule_subject(survey, finding, group);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "Add consumers, up to one for each partition. This shows which members lag.", "group describe %s",
+                   stele_rule_argument(survey, group));
+    stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY, "Stop its consumers and skip the backlog.",
+                   "group reset-offsets --all-topics --to latest %s", stele_rule_argument(survey, group));
+}
+
+static const struct stele_survey_replica *leader_of(const struct stele_survey *survey,
+                                                    const struct stele_described_topic *topic, int32_t partition)
+{
+    if (topic == NULL || partition < 0 || (size_t)partition >= topic->partition_count)
+        return NULL;
+    const struct stele_survey_replica *leader =
+        stele_survey_replica(survey, topic->name, partition, topic->partitions[partition].leader_id);
+    return leader != NULL && leader->health->is_open ? leader : NULL;
+}
+
+/* False: the lag or the leader of one of its partitions is not known. */
+static bool check_group(struct stele_survey *survey, const struct stele_doctor_group *group, struct cache *caches)
+{
+    const struct stele_describe_group_response *description = group->description;
+    bool is_complete = true;
+    for (size_t i = 0; i < survey->facts->node_count; i++) {
+        caches[i].unread_bytes = 0;
+        caches[i].lag_ms = 0;
+    }
+    for (size_t i = 0; i < description->offset_count;) {
+        struct reading reading = {.group = group->id, .topic = description->offsets[i].topic};
+        const struct stele_described_topic *topic = stele_survey_topic(survey, reading.topic);
+        for (; i < description->offset_count && strcmp(description->offsets[i].topic, reading.topic) == 0; i++) {
+            const struct stele_group_offset *offset = &description->offsets[i];
+            const struct stele_survey_replica *leader = leader_of(survey, topic, offset->partition);
+            is_complete = is_complete && (offset->offset < 0 || (leader != NULL && offset->lag_records >= 0));
+            if (offset->offset < 0 || leader == NULL)
+                continue;
+            struct cache *cache = &caches[leader->node - survey->facts->nodes];
+            note_offset(survey, &reading, offset, leader->health);
+            cache->unread_bytes += unread_bytes(offset, leader->health);
+            cache->lag_ms = stele_max_i64(cache->lag_ms, offset->lag_ms);
+        }
+        if (reading.deleted.count > 0)
+            report_deleted(survey, &reading);
+        if (reading.setting != NULL)
+            report_expiring(survey, &reading, description->member_count);
+    }
+    if (description->member_count > 0) /* a group that does not read needs no cache */
+        check_cache(survey, group->id, caches);
+    return is_complete;
+}
+
+void stele_check_groups(struct stele_survey *survey)
+{
+    const struct stele_doctor_facts *facts = survey->facts;
+    size_t incomplete = 0, coordinated = 0, total = 0;
+    struct cache *caches = stele_survey_array(survey, facts->node_count, sizeof(*caches));
+    if (caches == NULL)
+        return;
+    for (size_t i = 0; i < facts->node_count; i++) {
+        const struct stele_list_groups_response *list = facts->nodes[i].groups;
+        caches[i].limit_bytes = (double)stele_survey_metric(&facts->nodes[i], "stele_page_cache_limit_bytes");
+        coordinated += list != NULL ? list->partition_count : 0;
+        total = list != NULL && list->total_partitions > 0 ? (size_t)list->total_partitions : total;
+    }
+    for (size_t i = 0; i < survey->replica_count; i++) {
+        struct cache *cache = &caches[survey->replicas[i].node - facts->nodes];
+        cache->bytes_per_ms += survey->replicas[i].bytes_per_ms;
+        cache->log_bytes += (double)survey->replicas[i].health->bytes;
+    }
+    for (size_t i = 0; i < facts->group_count; i++)
+        incomplete += facts->groups[i].description == NULL || !check_group(survey, &facts->groups[i], caches);
+    if (incomplete > 0)
+        stele_rule_skip(survey, STELE_CHECK_GROUPS, "%s, whose lag was not reported completely",
+                        stele_rule_count(survey, incomplete, "group"));
+    if (coordinated < total)
+        stele_rule_skip(survey, STELE_CHECK_GROUPS,
+                        "the groups in %zu of %zu partitions of " STELE_OFFSETS_TOPIC_NAME
+                        ", whose coordinators did not respond",
+                        total - coordinated, total);
+}

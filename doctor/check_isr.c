@@ -1,0 +1,189 @@
+/* Partitions without a leader, and replicas that are not in the ISR. Findings are grouped by the node at fault. */
+#include "doctor/rules.h"
+
+/* The partitions whose ISR lacks one node; the first of them explains why. */
+struct absence {
+    struct stele_subjects partitions, under_min_isr;
+    const struct stele_described_topic *topic;
+    int32_t partition;
+};
+
+struct offline {
+    struct stele_subjects partitions;
+    const struct stele_described_topic *topic; /* of the first */
+    const struct stele_described_partition *partition;
+};
+
+static bool contains(const int32_t *ids, size_t count, int32_t id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (ids[i] == id)
+            return true;
+    }
+    return false;
+}
+
+/* Without the leader's word, this is the rule of release 0.3. */
+static int64_t min_isr(const struct stele_survey *survey, const struct stele_described_topic *topic,
+                       const struct stele_described_partition *partition)
+{
+    const struct stele_survey_replica *leader =
+        stele_survey_replica(survey, topic->name, partition->partition, partition->leader_id);
+    if (leader != NULL && leader->health->min_isr > 0)
+        return leader->health->min_isr;
+    return stele_survey_parse(stele_survey_override(topic, "min.insync.replicas"), 1);
+}
+
+static void note_absences(struct stele_survey *survey, const struct stele_described_topic *topic,
+                          const struct stele_described_partition *partition, struct absence *absences)
+{
+    for (size_t i = 0; i < partition->replica_count; i++) {
+        int32_t id = partition->replicas[i];
+        if (contains(partition->isr, partition->isr_count, id) ||
+            contains(partition->adding, partition->adding_count, id))
+            continue;
+        const struct stele_member *member = stele_survey_member(survey, id);
+        struct absence *absence = &absences[member != NULL ? (size_t)(member - survey->members) : survey->member_count];
+        if (absence->partitions.count == 0) {
+            absence->topic = topic;
+            absence->partition = partition->partition;
+        }
+        stele_subjects_add(survey, &absence->partitions, topic->name, partition->partition);
+        if ((int64_t)partition->isr_count < min_isr(survey, topic, partition))
+            stele_subjects_add(survey, &absence->under_min_isr, topic->name, partition->partition);
+    }
+}
+
+static const char *partition_argument(struct stele_survey *survey, const char *topic, int32_t partition,
+                                      const char *suffix)
+{
+    return stele_rule_argument(survey, stele_rule_text(survey, "%s/%d%s", topic, (int)partition, suffix));
+}
+
+static void explain_running(struct stele_survey *survey, struct stele_finding *finding,
+                            const struct stele_member *member, const struct absence *absence)
+{
+    const char *topic = absence->topic->name;
+    const struct stele_survey_replica *replica = stele_survey_replica(survey, topic, absence->partition, member->id);
+    const struct stele_node_directory *directory = replica != NULL ? stele_survey_directory(replica) : NULL;
+    const char *throttled = stele_survey_override(absence->topic, "follower.replication.throttled.replicas");
+    if (directory != NULL && directory->is_full) {
+        stele_rule_cause(survey, finding, "Its log directory %s is full.", directory->path);
+        stele_rule_fix(
+            survey, finding, STELE_FIX_ON_NODE,
+            stele_rule_text(survey, "Free space on node %d, as the finding about its disk says.", (int)member->id),
+            "df -h %s", stele_rule_argument(survey, directory->path));
+    } else if (replica != NULL && replica->health->is_offline) {
+        stele_rule_cause(survey, finding, "Its replica is offline after a disk error.");
+        stele_rule_fix_restart(survey, finding, member->id, "Repair or replace the disk, and restart the node.", "");
+    } else if (throttled != NULL && throttled[0] != 0) {
+        stele_rule_cause(survey, finding, "Replication of %s is throttled, perhaps below its write rate.", topic);
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "Remove the throttle.",
+                       "config unset --topic %s leader.replication.throttled.replicas "
+                       "follower.replication.throttled.replicas",
+                       stele_rule_quote(survey, topic));
+    } else {
+        stele_rule_cause(survey, finding,
+                         "The node runs. It is catching up, repairs a replica, or cannot reach the leaders.");
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "Watch the lag. If it does not shrink, check the node's log, disk and network.",
+                       "topic describe --ailing");
+    }
+}
+
+/* `member` is NULL for the nodes that are not registered any more. */
+static void report_absence(struct stele_survey *survey, const struct stele_member *member,
+                           const struct absence *absence)
+{
+    bool is_refusing = absence->under_min_isr.count > 0;
+    const char *who = member != NULL ? stele_rule_text(survey, "Node %d", (int)member->id) : "An unregistered node";
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_ISR, is_refusing ? "under_min_isr" : "under_replicated",
+        is_refusing ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING, member != NULL ? member->id : -1,
+        "%s is missing from the ISR of %s%s", who, stele_rule_count(survey, absence->partitions.count, "partition"),
+        is_refusing ? stele_rule_text(survey, "; acks=all writes fail on %zu", absence->under_min_isr.count) : "");
+    finding->weight = (int64_t)absence->partitions.count;
+    stele_rule_subjects(survey, finding, is_refusing ? &absence->under_min_isr : &absence->partitions);
+    if (stele_member_is_up(member)) {
+        explain_running(survey, finding, member, absence);
+        return;
+    }
+    stele_rule_cause(survey, finding,
+                     member != NULL ? "The node does not respond." : "It was removed before its replicas were moved.");
+    if (member != NULL)
+        stele_rule_fix_start(survey, finding, member->id);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Move each of the replicas to another node.",
+                   "partition reassign %s",
+                   partition_argument(survey, absence->topic->name, absence->partition, "=NODES"));
+}
+
+static void report_offline(struct stele_survey *survey, const struct offline *offline)
+{
+    const struct stele_described_partition *partition = offline->partition;
+    const char *down = "", *name = partition_argument(survey, offline->topic->name, partition->partition, "");
+    bool has_running = false;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_ISR, "offline", STELE_SEVERITY_CRITICAL, -1, "There is no leader for %s",
+                           stele_rule_count(survey, offline->partitions.count, "partition"));
+    stele_rule_subjects(survey, finding, &offline->partitions);
+    for (size_t i = 0; i < partition->replica_count; i++) {
+        int32_t id = partition->replicas[i];
+        bool is_failed = contains(partition->offline, partition->offline_count, id);
+        if (stele_member_is_up(stele_survey_member(survey, id)) && !is_failed) {
+            has_running = true;
+            continue;
+        }
+        down = stele_rule_join(
+            survey, down, stele_rule_text(survey, "node %d %s", (int)id, is_failed ? "has a disk error" : "is down"));
+        if (finding->fix_count == STELE_FIXES_MAX - 1)
+            continue;
+        if (is_failed)
+            stele_rule_fix_restart(survey, finding, id,
+                                   stele_rule_text(survey, "Repair the disk of node %d and restart it.", (int)id), "");
+        else
+            stele_rule_fix_start(survey, finding, id);
+    }
+    stele_rule_cause(survey, finding, "No available replica of %s/%d is known to have every acknowledged record%s%s.",
+                     offline->topic->name, (int)partition->partition, down[0] != 0 ? ": " : "", down);
+    if (down[0] == 0)
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "All replicas run, so the controller should elect one soon. Watch the partitions.",
+                       "topic describe --ailing");
+    if (has_running)
+        stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
+                       "As a last resort, elect a replica that may lack acknowledged records.",
+                       "partition elect --unclean %s", name);
+}
+
+void stele_check_isr(struct stele_survey *survey)
+{
+    if (survey->facts->topics == NULL || survey->facts->quorum == NULL) {
+        stele_rule_skip(survey, STELE_CHECK_ISR, "leaders and ISRs, because %s",
+                        survey->facts->topics == NULL ? "no node listed the topics"
+                                                      : "the metadata is stale without a quorum");
+        return;
+    }
+    struct offline offline = {.topic = NULL};
+    struct absence *absences = stele_survey_array(survey, survey->member_count + 1, sizeof(*absences));
+    if (absences == NULL)
+        return;
+    for (size_t i = 0; i < survey->topic_count; i++) {
+        const struct stele_described_topic *topic = survey->topics[i];
+        for (size_t k = 0; k < topic->partition_count; k++) {
+            const struct stele_described_partition *partition = &topic->partitions[k];
+            if (partition->leader_id >= 0) {
+                note_absences(survey, topic, partition, absences);
+                continue;
+            }
+            if (offline.topic == NULL)
+                offline = (struct offline){.topic = topic, .partition = partition};
+            stele_subjects_add(survey, &offline.partitions, topic->name, partition->partition);
+        }
+    }
+    if (offline.topic != NULL)
+        report_offline(survey, &offline);
+    for (size_t i = 0; i <= survey->member_count; i++) {
+        if (absences[i].topic != NULL)
+            report_absence(survey, i < survey->member_count ? &survey->members[i] : NULL, &absences[i]);
+    }
+}

@@ -1,0 +1,112 @@
+/* Descriptors, connections and memory that are nearly used up. */
+#include "doctor/rules.h"
+
+enum {
+    NEAR_PERCENT = 80,
+    MEMORY_NEAR_PERCENT = 70,
+    MEMORY_PAUSE_PERCENT = 80 /* a node stops reading from clients */
+};
+
+static bool reaches(int64_t used, int64_t limit, int percent)
+{
+    return used >= 0 && limit > 0 && (double)used * 100 >= (double)limit * percent;
+}
+
+static enum stele_severity severity_of(int64_t used, int64_t limit, int percent)
+{
+    return reaches(used, limit, percent) ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING;
+}
+
+static long long doubled(int64_t limit)
+{
+    return 2 * stele_min_i64(limit, INT64_MAX / 2);
+}
+
+static void check_descriptors(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    int64_t used = stele_survey_metric(node, "stele_client_descriptors");
+    int64_t share = stele_survey_metric(node, "stele_client_descriptors_limit");
+    int64_t limit = stele_survey_metric(node, "stele_process_descriptors_limit");
+    if (node->status != NULL && !stele_doctor_serves(node, STELE_API_REPLICA_HEALTH))
+        stele_rule_skip(survey, STELE_CHECK_LIMITS,
+                        "the descriptor limit of node %d, which runs release %s; upgrade it", (int)node->id,
+                        node->hello->software_version);
+    if (!reaches(used, share, NEAR_PERCENT))
+        return;
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_LIMITS, "descriptors", severity_of(used, share, 100), node->id,
+        "Node %d uses %lld of its %lld descriptors for clients", (int)node->id, (long long)used, (long long)share);
+    stele_rule_cause(survey, finding,
+                     "That is their share of the limit of %lld open files. Further clients are refused.",
+                     (long long)limit);
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   stele_rule_text(survey,
+                                   "Raise the limit of node %d; it applies within a second. Set LimitNOFILE too, for "
+                                   "the next start.",
+                                   (int)node->id),
+                   "prlimit --pid %lld --nofile=%lld", (long long)stele_survey_metric(node, "stele_process_id"),
+                   doubled(limit));
+}
+
+static void check_connections(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    int64_t used = node->status->connection_count, limit = stele_survey_number(node, "max.connections", 0);
+    if (!reaches(used, limit, NEAR_PERCENT))
+        return;
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_LIMITS, "connections", severity_of(used, limit, 100), node->id,
+        "Node %d has %lld of at most %lld connections", (int)node->id, (long long)used, (long long)limit);
+    stele_rule_cause(survey, finding, "It closes new connections at max.connections.");
+    stele_rule_fix_at(survey, finding, node, "Raise the limit.",
+                      stele_rule_text(survey, "config set --node max.connections=%lld", doubled(limit)));
+}
+
+static void check_memory(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    int64_t used = node->status->memory_bytes, limit = node->status->memory_limit_bytes;
+    if (!reaches(used, limit, MEMORY_NEAR_PERCENT))
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_LIMITS, "memory", severity_of(used, limit, MEMORY_PAUSE_PERCENT),
+                           node->id, "Node %d uses %s of the %s that its memory limit allows", (int)node->id,
+                           stele_rule_size(survey, used), stele_rule_size(survey, limit));
+    stele_rule_cause(survey, finding, "At %d%% of that limit it stops reading from clients.", MEMORY_PAUSE_PERCENT);
+    stele_rule_fix_at(survey, finding, node, "Raise the limit, if the machine or container has the memory.",
+                      stele_rule_text(survey, "config set --node memory.limit=%lld",
+                                      doubled(stele_max_i64(stele_survey_number(node, "memory.limit", 0), limit))));
+}
+
+/* A node at its limit refuses the doctor too. */
+static void check_refusal(struct stele_survey *survey, const struct stele_member *member)
+{
+    const struct stele_doctor_endpoint *endpoint = member->endpoint;
+    if (endpoint == NULL || !stele_member_is_up(member) || (endpoint->refusal == NULL && endpoint->err != STELE_CLOSED))
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_LIMITS, "refuses_clients", STELE_SEVERITY_CRITICAL, member->id,
+                           "Node %d runs but takes no new clients", (int)member->id);
+    stele_rule_cause(survey, finding, "%s %s.%s", member->address, stele_rule_failure(survey, endpoint),
+                     endpoint->refusal != NULL ? ""
+                                               : " The node is at max.connections or max.connections.per.ip (its log "
+                                                 "says which), or a proxy at that address does not reach it.");
+    if (endpoint->refusal != NULL)
+        stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                       stele_rule_text(survey, "Raise the descriptor limit of node %d.", (int)member->id),
+                       "prlimit --pid PID --nofile=LIMIT");
+    else
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "Raise the limit through another node.",
+                       "config set --cluster max.connections=LIMIT max.connections.per.ip=LIMIT");
+}
+
+void stele_check_limits(struct stele_survey *survey)
+{
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_doctor_node *node = survey->members[i].node;
+        check_refusal(survey, &survey->members[i]);
+        if (node == NULL || node->status == NULL)
+            continue;
+        check_descriptors(survey, node);
+        check_connections(survey, node);
+        check_memory(survey, node);
+    }
+}

@@ -1,0 +1,129 @@
+/* Nodes that are down, hang, start or are fenced. */
+#include "doctor/rules.h"
+
+#include <string.h>
+
+void stele_check_no_response(struct stele_survey *survey)
+{
+    const struct stele_doctor_facts *facts = survey->facts;
+    const char *failures = "";
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_NODES, "none_responds", STELE_SEVERITY_CRITICAL, -1, "No node responds");
+    for (size_t i = 0; i < facts->endpoint_count; i++)
+        failures = stele_rule_text(survey, "%s%s%s %s.", failures, i > 0 ? " " : "", facts->endpoints[i].address,
+                                   stele_rule_failure(survey, &facts->endpoints[i]));
+    stele_rule_cause(survey, finding, "%s", failures);
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE, "Start the nodes, or read their logs if they run.",
+                   "steled USUAL_OPTIONS");
+    finding->fixes[finding->fix_count++] =
+        (struct stele_fix){.text = "Name the address of a node that runs.", .command = "stele -b HOST:PORT doctor"};
+}
+
+static void report_down(struct stele_survey *survey, const struct stele_member *member)
+{
+    if (member->endpoint == NULL && survey->facts->quorum == NULL) {
+        stele_rule_skip(survey, STELE_CHECK_NODES, "node %d, because no address of it was tried", (int)member->id);
+        return;
+    }
+    struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_NODES, "down", STELE_SEVERITY_WARNING,
+                                                       member->id, "Node %d does not respond", (int)member->id);
+    stele_rule_cause(survey, finding, "%s%s%s",
+                     member->endpoint != NULL ? stele_rule_text(survey, "%s %s.", member->address,
+                                                                stele_rule_failure(survey, member->endpoint))
+                                              : "No address of it was tried.",
+                     survey->facts->quorum != NULL ? " The quorum's leader does not hear from it either." : "",
+                     member->registration != NULL && member->registration->is_fenced ? " It is fenced." : "");
+    stele_rule_fix_start(survey, finding, member->id);
+    if (survey->facts->quorum != NULL && member->registration != NULL)
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "If it is gone for good, reassign its partitions to other nodes, then unregister it.",
+                       "node unregister %d", (int)member->id);
+}
+
+static void report_unresponsive(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_NODES, "stopped_responding", STELE_SEVERITY_WARNING, node->id,
+                           "Node %d responded to Hello but not to a later request", (int)node->id);
+    stele_rule_cause(survey, finding,
+                     node->err == STELE_REQUEST_TIMED_OUT
+                         ? "One of its event loops is blocked, typically by a disk that hangs, or it is overloaded."
+                         : "It closed the connection: it is starting, stopping or short of memory.");
+    stele_rule_fix_at(survey, finding, node, "Look at its slowest requests, and at its log.", "node slowlog");
+    stele_rule_fix_restart(survey, finding, node->id, "If it stays blocked, kill it, check its disks and start it.",
+                           "");
+}
+
+static void report_starting(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_NODES, "starting", STELE_SEVERITY_WARNING,
+                                                       node->id, "Node %d does not serve clients yet", (int)node->id);
+    if (node->quorum == NULL) {
+        stele_rule_cause(survey, finding, "It has not joined a cluster. The first start needs every node of --peers.");
+        stele_rule_fix(survey, finding, STELE_FIX_ON_NODE, "Start each other node with the same list.",
+                       "steled --node ID --peers SAME_LIST USUAL_OPTIONS");
+        return;
+    }
+    stele_rule_cause(survey, finding,
+                     survey->facts->quorum == NULL ? "It waits for a leader of the metadata quorum."
+                                                   : "It is reading the metadata log or recovering its partitions.");
+    stele_rule_fix_at(survey, finding, node, "Wait for it. This shows what it knows of the quorum.",
+                      "quorum status --local");
+}
+
+static void report_fenced(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_NODES, "fenced", STELE_SEVERITY_WARNING, node->id,
+                           "Node %d runs but is fenced, so it leads no partition", (int)node->id);
+    stele_rule_cause(survey, finding,
+                     "It has just started or is stopping, or its heartbeats do not reach the controller.");
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "If this lasts, see when the controller last heard from it, and check the network between them.",
+                   "cluster status");
+}
+
+static void check_versions(struct stele_survey *survey)
+{
+    const char *first = survey->facts->nodes[0].hello->software_version, *list = "";
+    bool is_mixed = false;
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_doctor_node *node = survey->members[i].node;
+        if (node == NULL)
+            continue;
+        is_mixed = is_mixed || strcmp(node->hello->software_version, first) != 0;
+        list = stele_rule_join(survey, list,
+                               stele_rule_text(survey, "%s on node %d", node->hello->software_version, (int)node->id));
+    }
+    if (!is_mixed)
+        return;
+    struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_NODES, "mixed_releases", STELE_SEVERITY_INFO,
+                                                       -1, "The nodes run different releases");
+    stele_rule_cause(survey, finding, "A rolling upgrade is not finished: %s.", list);
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE, "Restart the older nodes with the new release, one at a time.",
+                   "steled --node ID USUAL_OPTIONS");
+}
+
+void stele_check_nodes(struct stele_survey *survey)
+{
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_member *member = &survey->members[i];
+        const struct stele_doctor_node *node = member->node;
+        if (!stele_member_is_up(member))
+            report_down(survey, member);
+        else if (node == NULL)
+            stele_rule_skip(survey, STELE_CHECK_NODES,
+                            "the disks, limits, clock, groups and segments of node %d, which runs but was not reached",
+                            (int)member->id);
+        else if (node->err != STELE_OK)
+            report_unresponsive(survey, node);
+        else if (node->hello->is_starting)
+            report_starting(survey, node);
+        else if (survey->facts->quorum != NULL && member->registration != NULL && member->registration->is_fenced)
+            report_fenced(survey, node);
+        if (node != NULL && node->err == STELE_OK && !node->hello->is_starting && node->status == NULL)
+            stele_rule_skip(survey, STELE_CHECK_NODES, "the disks and limits of node %d, which reported no status",
+                            (int)member->id);
+    }
+    check_versions(survey);
+}

@@ -1,0 +1,131 @@
+/* Whether the metadata quorum has a leader, and how many failures it can still bear. */
+#include "doctor/rules.h"
+
+struct voters {
+    const char *missing, *wiped; /* lists for a sentence */
+    size_t count, missing_count, wiped_count;
+    int32_t first_missing;
+};
+
+/* The quorum counts a node with an empty disk as another replica than the voter with its id. */
+static bool has_lost_disk(const struct stele_member *member)
+{
+    return member->is_voter && member->node != NULL && member->node->quorum != NULL &&
+           member->node->quorum->is_observer;
+}
+
+static struct voters count_voters(struct stele_survey *survey)
+{
+    struct voters voters = {.missing = "", .wiped = ""};
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_member *member = &survey->members[i];
+        voters.count += member->is_voter;
+        if (has_lost_disk(member)) {
+            voters.wiped = stele_rule_join(survey, voters.wiped, stele_rule_text(survey, "%d", (int)member->id));
+            voters.wiped_count++;
+        } else if (member->is_voter && !stele_member_is_up(member)) {
+            const char *name =
+                stele_rule_text(survey, "%d (%s)", (int)member->id, member->address != NULL ? member->address : "?");
+            voters.missing = stele_rule_join(survey, voters.missing, name);
+            if (voters.missing_count++ == 0)
+                voters.first_missing = member->id;
+        }
+    }
+    return voters;
+}
+
+static const char *describe_voters(struct stele_survey *survey, const struct voters *voters)
+{
+    return stele_rule_text(
+        survey, "A majority is %zu of %zu voters.%s%s", voters->count / 2 + 1, voters->count,
+        voters->missing_count > 0 ? stele_rule_text(survey, " Not responding: %s.", voters->missing) : "",
+        voters->wiped_count > 0 ? stele_rule_text(survey, " Running on a new disk, without a vote: %s.", voters->wiped)
+                                : "");
+}
+
+static void report_lost(struct stele_survey *survey, const struct voters *voters)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_QUORUM, "lost", STELE_SEVERITY_CRITICAL, -1,
+                           "The metadata quorum has no leader: metadata cannot change, and no partition fails over");
+    size_t majority = voters->count / 2 + 1, available = voters->count - voters->missing_count - voters->wiped_count;
+    stele_rule_cause(survey, finding, "%s%s", describe_voters(survey, voters),
+                     available >= majority ? " Enough voters respond here, so they cannot reach each other, or an "
+                                             "election is under way."
+                                           : "");
+    if (available >= majority)
+        stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                       "Make each voter reachable from the others at the address that this command lists.",
+                       "quorum status --local");
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_member *member = &survey->members[i];
+        if (member->is_voter && !stele_member_is_up(member))
+            stele_rule_fix_start(survey, finding, member->id);
+        else if (has_lost_disk(member) && voters->count - voters->wiped_count < majority)
+            stele_rule_fix_restart(survey, finding, member->id,
+                                   stele_rule_text(survey,
+                                                   "Stop node %d and start it on its original disk. Keep the other "
+                                                   "nodes' disks unchanged.",
+                                                   (int)member->id),
+                                   "");
+    }
+}
+
+static void report_no_margin(struct stele_survey *survey, const struct voters *voters)
+{
+    struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_QUORUM, "no_margin", STELE_SEVERITY_WARNING,
+                                                       -1, "The metadata quorum is lost if one more voter fails");
+    stele_rule_cause(survey, finding, "%s", describe_voters(survey, voters));
+    stele_rule_fix_start(survey, finding, voters->first_missing);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "If the node is gone for good, remove it and add another voter.",
+                   "quorum remove %d", (int)voters->first_missing);
+}
+
+static void report_lost_disk(struct stele_survey *survey, const struct stele_member *member)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_QUORUM, "not_readmitted", STELE_SEVERITY_WARNING, member->id,
+                           "Node %d is listed as a voter but cannot vote", (int)member->id);
+    stele_rule_cause(survey, finding, "It runs on a new disk, which has no record of its earlier votes.");
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Make the new disk a voter.", "quorum readmit %d",
+                   (int)member->id);
+}
+
+static void report_isolated(struct stele_survey *survey, const struct stele_member *member)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_QUORUM, "isolated", STELE_SEVERITY_CRITICAL, member->id,
+                           "Node %d runs but cannot reach the quorum's leader", (int)member->id);
+    stele_rule_cause(survey, finding,
+                     "Node %d leads the quorum. The network between the two is cut, or node %d knows none of the "
+                     "current voters. It serves stale metadata.",
+                     (int)survey->quorum->leader_id, (int)member->id);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Let the node reach the addresses that this command lists.",
+                   "quorum status");
+    stele_rule_fix_restart(survey, finding, member->id,
+                           "If the voters were replaced, restart the node with the current ones.",
+                           "--peers CURRENT_VOTERS");
+}
+
+void stele_check_quorum(struct stele_survey *survey)
+{
+    if (survey->quorum == NULL) {
+        stele_rule_skip(survey, STELE_CHECK_QUORUM, "the quorum, because no node reported one");
+        return;
+    }
+    struct voters voters = count_voters(survey);
+    /* A leader takes some seconds to notice that it has lost its majority. */
+    if (survey->facts->quorum == NULL || voters.missing_count > (voters.count - 1) / 2) {
+        report_lost(survey, &voters);
+        return;
+    }
+    if (voters.missing_count > 0 && voters.count - voters.missing_count - voters.wiped_count <= voters.count / 2 + 1)
+        report_no_margin(survey, &voters);
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_member *member = &survey->members[i];
+        if (member->node != NULL && member->node->hello->quorum_warning != NULL && !member->is_fetching)
+            report_isolated(survey, member);
+        else if (has_lost_disk(member))
+            report_lost_disk(survey, member);
+    }
+}

@@ -1,0 +1,41 @@
+#include "doctor/facts.h"
+
+#include <string.h>
+
+struct stele_doctor_node *stele_doctor_node_of(const struct stele_doctor_facts *facts, int32_t id)
+{
+    for (size_t i = 0; i < facts->node_count; i++) {
+        if (facts->nodes[i].id == id)
+            return &facts->nodes[i];
+    }
+    return NULL;
+}
+
+const struct stele_doctor_endpoint *stele_doctor_endpoint_of(const struct stele_doctor_facts *facts,
+                                                             const char *address)
+{
+    for (size_t i = 0; i < facts->endpoint_count; i++) {
+        if (strcmp(facts->endpoints[i].address, address) == 0)
+            return &facts->endpoints[i];
+    }
+    return NULL;
+}
+
+const struct stele_listener_address *stele_doctor_advertised(const struct stele_doctor_facts *facts,
+                                                             const struct stele_described_node *member)
+{
+    for (size_t i = 0; facts->listener != NULL && i < member->listener_count; i++) {
+        if (strcmp(member->listeners[i].name, facts->listener) == 0)
+            return &member->listeners[i];
+    }
+    return NULL;
+}
+
+bool stele_doctor_serves(const struct stele_doctor_node *node, enum stele_api api)
+{
+    for (size_t i = 0; i < node->hello->api_count; i++) {
+        if (node->hello->apis[i].api == (int32_t)api)
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,63 @@
+/* What the doctor knows about a cluster: the nodes' responses, unchanged. doctor/gather.h collects them, and
+ * doctor/report.h turns them into findings. A response is NULL if it was not requested, did not arrive, or is an
+ * error. */
+#ifndef STELE_DOCTOR_FACTS_H
+#define STELE_DOCTOR_FACTS_H
+
+#include "proto/api.h"
+
+/** An address to which the doctor connected. */
+struct stele_doctor_endpoint {
+    const char *address;
+    bool is_bootstrap;
+    enum stele_err err;     /* OK: it responded to Hello. UNREACHABLE: no connection. REQUEST_TIMED_OUT: silence. */
+    const char *refusal;    /* the message of a refused Hello; otherwise NULL */
+    int32_t node_id;        /* who responded or refused; -1: nobody */
+    const char *cluster_id; /* theirs; NULL: nobody responded */
+};
+
+/** A node of the cluster that responded. */
+struct stele_doctor_node {
+    int32_t id;
+    const char *address; /* at which it was queried */
+    enum stele_err err;  /* why it stopped responding after Hello; OK: it did not */
+    bool has_clock;
+    int64_t clock_offset_ms; /* its wall clock minus the doctor's */
+    int64_t clock_error_ms;  /* half of the round trip */
+    const struct stele_hello_response *hello;
+    const struct stele_describe_quorum_response *quorum; /* its own view */
+    const struct stele_describe_cluster_response *cluster;
+    const struct stele_describe_settings_response *settings;
+    const struct stele_node_status_response *status;
+    const struct stele_replica_health_response *replicas; /* release 0.3 has none */
+    const struct stele_list_groups_response *groups;
+};
+
+struct stele_doctor_group {
+    const char *id;
+    const struct stele_describe_group_response *description; /* with lag */
+};
+
+struct stele_doctor_facts {
+    struct stele_doctor_endpoint *endpoints;
+    struct stele_doctor_node *nodes;
+    struct stele_doctor_group *groups; /* those that have committed offsets */
+    size_t endpoint_count, node_count, group_count;
+    const char *cluster_id; /* of the first node that named one; NULL: none did */
+    const char *listener;   /* the name of the listener that the bootstrap addresses lead to; NULL: not known */
+    const struct stele_describe_quorum_response *quorum;   /* the leader's view; NULL: no leader was found */
+    const struct stele_describe_cluster_response *cluster; /* the most recent of the nodes' views */
+    const struct stele_describe_topic_response *topics;    /* from the same node */
+};
+
+/** NULL: that node did not respond. */
+struct stele_doctor_node *stele_doctor_node_of(const struct stele_doctor_facts *facts, int32_t id);
+/** NULL: the address was not tried. */
+const struct stele_doctor_endpoint *stele_doctor_endpoint_of(const struct stele_doctor_facts *facts,
+                                                             const char *address);
+/** What `member` advertises on the facts' listener. NULL: it has no such listener, or the listener is not known. */
+const struct stele_listener_address *stele_doctor_advertised(const struct stele_doctor_facts *facts,
+                                                             const struct stele_described_node *member);
+bool stele_doctor_serves(const struct stele_doctor_node *node, enum stele_api api);
+
+#endif

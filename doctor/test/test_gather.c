@@ -1,0 +1,163 @@
+/* The gathering against a simulated cluster, on virtual time. */
+#include "base/test/support.h"
+#include "cluster-tests/test/cluster_nodes.h"
+#include "doctor/gather.h"
+#include "doctor/report.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { SECOND_US = 1000000, TIMEOUT_MS = 3000, BOUND_MS = 4 * TIMEOUT_MS + 2000 };
+
+static struct cluster_nodes nodes;
+
+static struct {
+    const char *bootstrap;
+    struct stele_doctor_gather *gather;
+    struct sim_event step;
+    bool has_begun, has_ended;
+    int64_t took_ms;
+    char findings[512]; /* "check.rule ..."; "no memory" */
+} run;
+
+static void step(struct sim_event *event)
+{
+    if (!run.has_begun)
+        run.has_ended =
+            stele_doctor_gather_new(&nodes.env.env, &nodes.net.net, run.bootstrap, TIMEOUT_MS, &run.gather) != STELE_OK;
+    run.has_begun = true;
+    run.has_ended = run.has_ended || stele_doctor_gather_tick(run.gather) == INT64_MAX;
+    if (!run.has_ended)
+        sim_event_after(&nodes.world, event, 1000);
+}
+
+static void name_findings(const struct stele_doctor_facts *facts)
+{
+    struct stele_report report;
+    size_t at = 0;
+    (void)snprintf(run.findings, sizeof(run.findings), "%s", facts == NULL ? "no memory" : "");
+    if (facts == NULL)
+        return;
+    assert_ok(stele_report_init(&report, &nodes.process.mem, facts, NULL));
+    for (size_t i = 0; i < report.finding_count; i++)
+        at += (size_t)snprintf(run.findings + at, sizeof(run.findings) - at, "%s%s.%s", i > 0 ? " " : "",
+                               stele_check_name(report.findings[i]->check), report.findings[i]->rule);
+    stele_report_deinit(&report);
+}
+
+static void examine(const char *bootstrap)
+{
+    const int64_t began_us = nodes.world.now_us;
+    memset(&run, 0, sizeof(run));
+    run.bootstrap = bootstrap;
+    sim_event_init(&run.step, "doctor", &nodes.env, step);
+    sim_event_after(&nodes.world, &run.step, 1);
+    while (!run.has_ended && run.took_ms <= BOUND_MS) {
+        cluster_nodes_run(&nodes, 1000);
+        run.took_ms = (nodes.world.now_us - began_us) / 1000;
+    }
+    assert_true(run.has_ended);
+    nodes.process.no_memory = 0;
+    nodes.world.running = &nodes.env;
+    name_findings(run.gather != NULL ? stele_doctor_gather_facts(run.gather) : NULL);
+    stele_doctor_gather_free(run.gather);
+    nodes.world.running = NULL;
+}
+
+static void begin(uint64_t seed)
+{
+    cluster_nodes_init(&nodes, seed);
+    cluster_nodes_set(&nodes, "log.dir.reserve.bytes", "0");
+    cluster_nodes_start(&nodes);
+    cluster_nodes_run(&nodes, 5 * SECOND_US);
+}
+
+static void test_one_address_finds_a_healthy_cluster_without_waiting(void **state)
+{
+    (void)state;
+    begin(1);
+    examine("n2:7835");
+    assert_string_equal(run.findings, "");
+    assert_true(run.took_ms < 100);
+    cluster_nodes_deinit(&nodes);
+}
+
+/* At first the leader's fetch times are fresh, or there is no leader. Neither may mislead the doctor. */
+static void test_a_node_that_has_just_frozen_is_down(void **state)
+{
+    (void)state;
+    for (int32_t after_leader = 0; after_leader < 2; after_leader++) {
+        begin(2);
+        sim_process_pause(&nodes.nodes[(cluster_nodes_leader(&nodes) - 1 + after_leader) % CLUSTER_NODES].process,
+                          20 * SECOND_US);
+        examine("n1:7835,n2:7835,n3:7835");
+        assert_string_equal(run.findings, "quorum.no_margin nodes.down");
+        cluster_nodes_deinit(&nodes);
+    }
+}
+
+static void test_a_majority_that_has_just_frozen_loses_the_quorum(void **state)
+{
+    (void)state;
+    for (int32_t after_leader = 0; after_leader < 2; after_leader++) {
+        begin(3);
+        int32_t survivor = (cluster_nodes_leader(&nodes) - 1 + after_leader) % CLUSTER_NODES;
+        for (int32_t i = 1; i < CLUSTER_NODES; i++)
+            sim_process_pause(&nodes.nodes[(survivor + i) % CLUSTER_NODES].process, 20 * SECOND_US);
+        examine(nodes.nodes[survivor].address);
+        assert_string_equal(run.findings, "quorum.lost nodes.down nodes.down");
+        cluster_nodes_run(&nodes, 20 * SECOND_US);
+        cluster_nodes_deinit(&nodes);
+    }
+}
+
+static void test_a_majority_that_has_just_died_loses_the_quorum(void **state)
+{
+    (void)state;
+    begin(4);
+    int32_t leader = cluster_nodes_leader(&nodes) - 1;
+    for (int32_t i = 1; i < CLUSTER_NODES; i++)
+        sim_server_die(&nodes.nodes[(leader + i) % CLUSTER_NODES], SIM_DEATH_KILL);
+    examine(nodes.nodes[leader].address);
+    assert_string_equal(run.findings, "quorum.lost nodes.down nodes.down");
+    cluster_nodes_deinit(&nodes);
+}
+
+static void test_a_leader_that_only_the_doctor_cannot_reach_still_leads(void **state)
+{
+    (void)state;
+    begin(5);
+    int32_t leader = cluster_nodes_leader(&nodes) - 1;
+    sim_net_block(&nodes.world, nodes.process.number, nodes.nodes[leader].process.number);
+    examine(nodes.nodes[(leader + 1) % CLUSTER_NODES].address);
+    assert_string_equal(run.findings, "addresses.unreachable");
+    cluster_nodes_deinit(&nodes);
+}
+
+static void test_a_lack_of_memory_is_never_a_finding(void **state)
+{
+    int failures = 0;
+    (void)state;
+    begin(6);
+    for (int i = 0; i < 200; i++) {
+        nodes.process.no_memory = 10000;
+        examine("n1:7835");
+        failures += run.findings[0] != 0;
+        assert_string_equal(run.findings, run.findings[0] != 0 ? "no memory" : "");
+    }
+    assert_in_range(failures, 20, 199);
+    cluster_nodes_deinit(&nodes);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_one_address_finds_a_healthy_cluster_without_waiting),
+        cmocka_unit_test(test_a_node_that_has_just_frozen_is_down),
+        cmocka_unit_test(test_a_majority_that_has_just_frozen_loses_the_quorum),
+        cmocka_unit_test(test_a_majority_that_has_just_died_loses_the_quorum),
+        cmocka_unit_test(test_a_leader_that_only_the_doctor_cannot_reach_still_leads),
+        cmocka_unit_test(test_a_lack_of_memory_is_never_a_finding),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

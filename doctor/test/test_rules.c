@@ -1,0 +1,558 @@
+/* Each rule: which facts raise it, which nearly equal facts do not, and the command that it prints. */
+#include "base/test/support.h"
+#include "doctor/report_json.h"
+#include "doctor/test/sample_facts.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static struct stele_test_mem mem;
+static struct sample sample;
+static struct stele_report report;
+static const char *bootstrap;
+
+static int set_up(void **state)
+{
+    (void)state;
+    stele_test_mem_init(&mem);
+    sample_init(&sample);
+    bootstrap = NULL;
+    return stele_report_init(&report, &mem.mem, &sample.facts, NULL) != STELE_OK;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    stele_report_deinit(&report);
+    stele_test_mem_check_empty(&mem);
+    return 0;
+}
+
+/* Applies the rules, and compares the findings in order: "SEVERITY'S FIRST LETTER:check.rule[@node] ...". */
+static void expect(const char *expected)
+{
+    char found[1024] = "";
+    size_t at = 0;
+    stele_report_deinit(&report);
+    assert_ok(stele_report_init(&report, &mem.mem, &sample.facts, bootstrap));
+    for (size_t i = 0; i < report.finding_count; i++) {
+        const struct stele_finding *finding = report.findings[i];
+        assert_true(finding->summary[0] != 0 && finding->cause[0] != 0 && finding->fix_count > 0);
+        at += (size_t)snprintf(found + at, sizeof(found) - at, "%s%c:%s.%s", i > 0 ? " " : "",
+                               stele_severity_name(finding->severity)[0], stele_check_name(finding->check),
+                               finding->rule);
+        if (finding->node_id >= 0)
+            at += (size_t)snprintf(found + at, sizeof(found) - at, "@%d", (int)finding->node_id);
+    }
+    assert_string_equal(found, expected);
+}
+
+#define assert_fix(finding, fix, expected) assert_string_equal(report.findings[finding]->fixes[fix].command, expected)
+
+static void assert_contains(const char *text, const char *part)
+{
+    if (strstr(text, part) == NULL)
+        fail_msg("'%s' lacks '%s'", text, part);
+}
+
+static void assert_skipped(enum stele_check check, const char *part)
+{
+    for (const struct stele_skipped *at = report.skipped; at != NULL; at = at->next) {
+        if (at->check == check && strstr(at->reason, part) != NULL)
+            return;
+    }
+    fail_msg("%s is not skipped for '%s'", stele_check_name(check), part);
+}
+
+static void set_isr(size_t count)
+{
+    for (int i = 0; i < SAMPLE_TOPICS * SAMPLE_PARTITIONS; i++)
+        sample.partitions[i / SAMPLE_PARTITIONS][i % SAMPLE_PARTITIONS].isr_count = count;
+}
+
+static void test_a_healthy_cluster_is_quiet(void **state)
+{
+    (void)state;
+    expect("");
+    assert_null(report.skipped);
+    assert_int_equal(report.nodes, 3);
+    assert_int_equal(report.partitions, 4);
+}
+
+static void test_no_node_responds(void **state)
+{
+    (void)state;
+    sample_kill(&sample, STELE_UNREACHABLE);
+    sample_kill(&sample, STELE_REQUEST_TIMED_OUT);
+    sample_kill(&sample, STELE_MALFORMED);
+    sample.facts = (struct stele_doctor_facts){.endpoints = sample.endpoints, .endpoint_count = 3};
+    expect("c:nodes.none_responds");
+    assert_contains(report.findings[0]->cause, "n1:7835 does not speak Stele's protocol. n2:7835 does not respond");
+}
+
+static void test_nodes_go_down(void **state)
+{
+    (void)state;
+    sample_kill(&sample, STELE_UNREACHABLE);
+    set_isr(2);
+    expect("w:quorum.no_margin w:nodes.down@3 w:isr.under_replicated@3");
+    assert_fix(1, 0, "steled --node 3 USUAL_OPTIONS");
+    assert_int_equal(report.findings[2]->subject_count, 4);
+
+    sample_kill(&sample, STELE_REQUEST_TIMED_OUT);
+    sample.facts.quorum = NULL;
+    expect("c:quorum.lost w:nodes.down@2 w:nodes.down@3");
+    assert_contains(report.findings[0]->cause, "2 of 3 voters. Not responding: 2 (n2:7835), 3 (n3:7835).");
+    assert_contains(report.findings[0]->fixes[0].text, "paused");
+    assert_fix(0, 1, "steled --node 3 USUAL_OPTIONS");
+    assert_skipped(STELE_CHECK_ISR, "stale");
+}
+
+static void test_voters_that_run_but_do_not_vote(void **state)
+{
+    (void)state;
+    sample.of[2].quorum.is_observer = 1;
+    expect("w:quorum.not_readmitted@3");
+    assert_fix(0, 0, "stele quorum readmit 3");
+
+    sample.of[1].quorum.is_observer = 1;
+    sample.facts.quorum = NULL;
+    expect("c:quorum.lost");
+    assert_contains(report.findings[0]->cause, "new disk, without a vote: 2, 3");
+    assert_contains(report.findings[0]->fixes[0].text, "original disk");
+
+    sample.of[1].quorum.is_observer = sample.of[2].quorum.is_observer = 0;
+    expect("c:quorum.lost");
+    assert_contains(report.findings[0]->cause, "cannot reach each other");
+
+    sample.facts.quorum = &sample.quorum;
+    sample.of[2].hello.quorum_warning = "no leader";
+    expect(""); /* it has found the leader since its Hello */
+    sample.voters[2].last_fetch_ms = 9000;
+    expect("c:quorum.isolated@3");
+}
+
+static void test_node_states(void **state)
+{
+    (void)state;
+    sample.nodes[0].err = STELE_REQUEST_TIMED_OUT;
+    sample.of[1].hello.is_starting = 1;
+    sample.members[2].is_fenced = true;
+    expect("w:nodes.fenced@3 w:nodes.starting@2 w:nodes.stopped_responding@1");
+    assert_fix(2, 0, "stele -b n1:7835 node slowlog");
+}
+
+static void test_release_0_3_is_checked_in_part(void **state)
+{
+    (void)state;
+    sample.of[2].hello = (struct stele_hello_response){.software_version = "0.3.0"};
+    sample.of[2].status.metric_count = 0;
+    sample.nodes[2].replicas = NULL;
+    sample.nodes[2].has_clock = false;
+    expect("i:nodes.mixed_releases");
+    assert_int_equal(stele_report_severity(&report), STELE_SEVERITY_INFO);
+    const enum stele_check skipped[] = {STELE_CHECK_DISKS, STELE_CHECK_LIMITS, STELE_CHECK_CLOCKS,
+                                        STELE_CHECK_SEGMENTS};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(skipped); i++)
+        assert_skipped(skipped[i], "node 3, which runs release 0.3.0");
+    sample.of[2].directories[0].is_full = true;
+    expect("c:disks.full@3 i:nodes.mixed_releases");
+}
+
+static void test_advertised_addresses(void **state)
+{
+    (void)state;
+    sample.of[2].listeners[1] = (struct stele_listener_address){.name = "PEERS", .host = "::1", .port = 9};
+    sample.members[2].listener_count = 2;
+    sample.of[2].listeners[0].host = "n2"; /* the configuration of node 2 was copied */
+    expect("c:addresses.unreachable@3");
+    assert_contains(report.findings[0]->cause, "leads to node 2");
+    assert_fix(0, 0, "steled --node 3 USUAL_OPTIONS --set 'advertised.listeners=PLAINTEXT://n3:7835,PEERS://[::1]:9'");
+
+    sample.of[2].listeners[0].host = "127.0.0.1";
+    sample.endpoints[sample.facts.endpoint_count++] =
+        (struct stele_doctor_endpoint){.address = "127.0.0.1:7835", .node_id = 3, .cluster_id = "ours"};
+    expect("w:addresses.loopback@3");
+    sample.endpoints[3].cluster_id = "theirs";
+    expect("c:addresses.unreachable@3");
+    assert_contains(report.findings[0]->cause, "another cluster");
+
+    sample.of[2].listeners[0].name = "OTHER";
+    expect("c:addresses.no_listener@3");
+}
+
+static void test_a_running_node_behind_a_wrong_address_is_not_down(void **state)
+{
+    (void)state;
+    sample_unreach(&sample, STELE_UNREACHABLE);
+    expect("c:addresses.unreachable@3");
+    assert_skipped(STELE_CHECK_NODES, "node 3");
+    sample.endpoints[2].err = STELE_CLOSED;
+    expect("c:limits.refuses_clients@3");
+}
+
+static void test_a_stale_bootstrap_address(void **state)
+{
+    (void)state;
+    sample.endpoints[sample.facts.endpoint_count++] =
+        (struct stele_doctor_endpoint){.address = "old:7835", .is_bootstrap = true, .err = STELE_UNREACHABLE};
+    expect("w:addresses.bootstrap");
+    assert_fix(0, 0, "export STELE_BOOTSTRAP=n1:7835,n2:7835,n3:7835");
+}
+
+static void test_isr(void **state)
+{
+    static const int32_t third[] = {3};
+    static const struct stele_setting_pair throttle = {"follower.replication.throttled.replicas", "*"};
+    struct stele_described_partition *partition = &sample.partitions[SAMPLE_ORDERS][0];
+    (void)state;
+    partition->isr_count = 2;
+    partition->adding = third;
+    partition->adding_count = 1;
+    expect(""); /* a reassignment */
+    partition->adding_count = 0;
+    expect("w:isr.under_replicated@3");
+    assert_contains(report.findings[0]->cause, "catching up");
+    sample.topics[SAMPLE_ORDERS].settings = &throttle;
+    sample.topics[SAMPLE_ORDERS].setting_count = 1;
+    expect("w:isr.under_replicated@3");
+    assert_contains(report.findings[0]->fixes[0].command, "stele config unset --topic orders leader.replication");
+    sample.of[2].directories[0].is_full = true;
+    expect("c:disks.full@3 w:isr.under_replicated@3");
+    assert_contains(report.findings[1]->cause, "/data is full");
+
+    sample.of[2].directories[0].is_full = false;
+    partition->isr_count = 1;
+    expect("c:isr.under_min_isr@2 c:isr.under_min_isr@3");
+
+    sample_kill(&sample, STELE_UNREACHABLE);
+    partition->leader_id = -1;
+    expect("c:isr.offline w:quorum.no_margin w:nodes.down@3");
+    assert_fix(0, 0, "steled --node 3 USUAL_OPTIONS");
+    assert_fix(0, 1, "stele partition elect --unclean orders/0");
+    assert_true(report.findings[0]->fixes[1].loses_data && !report.findings[0]->fixes[0].loses_data);
+    assert_skipped(STELE_CHECK_GROUPS, "1 group");
+}
+
+static void test_full_and_offline_disks(void **state)
+{
+    struct sample_node *node = &sample.of[0];
+    (void)state;
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->recent_bytes = 0);
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->recent_bytes = 0; replica->bytes = 12 * SAMPLE_GIB);
+    node->directories[0].free_bytes = 100 << 20;
+    expect("w:disks.nearly_full@1");
+    node->directories[0].free_bytes = 0;
+    node->directories[0].is_full = true;
+    node->directories[1] = (struct stele_node_directory){.path = "/big disk", .free_bytes = 100 * SAMPLE_GIB};
+    node->status.directory_count = 2;
+    expect("c:disks.full@1");
+    assert_fix(0, 0, "stele partition move --node 1 'orders/0=/big disk'");
+    assert_fix(0, 2, "stele config set --topic orders retention.bytes=6442450944 file.delete.delay.ms=0");
+    assert_true(report.findings[0]->fixes[2].loses_data);
+    node->directories[1].is_offline = true;
+    expect("c:disks.full@1 c:disks.offline@1");
+    assert_fix(0, 0, "df -h /data");
+}
+
+static void test_time_until_full(void **state)
+{
+    (void)state;
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->recent_bytes = 0);
+    sample.of[0].replicas[2].recent_bytes = 1000 * SAMPLE_GIB;
+    expect(""); /* one replica has just caught up */
+
+    /* Two partitions of 5 GiB an hour fill 100 GiB in ten hours. */
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->recent_bytes = 5 * SAMPLE_GIB);
+    sample.of[1].directories[0].free_bytes = 5 * SAMPLE_GIB + (64 << 20);
+    sample.of[2].directories[0].free_bytes = 250 * SAMPLE_GIB;
+    expect("c:disks.filling@2 w:disks.filling@1");
+    assert_contains(report.findings[0]->summary, "full in 30 min");
+    assert_contains(report.findings[1]->summary, "full in 9 h 59 min");
+    assert_contains(report.findings[1]->cause, "orders");
+
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->retention_bytes = 40 * SAMPLE_GIB);
+    expect("c:disks.filling@2");
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->retention_ms = 2 * SAMPLE_HOUR_MS);
+    expect(""); /* retention holds the present size */
+
+    /* The same rate for 12 seconds says nothing about the next hours. */
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->is_deleting = false; replica->recent_ms /= 300;
+                        replica->recent_bytes /= 300);
+    expect("");
+}
+
+static void test_limits(void **state)
+{
+    (void)state;
+    sample_set_metric(&sample.of[0], "stele_client_descriptors", 319);
+    sample_set_setting(&sample.of[1], "max.connections", "26", STELE_SETTING_OF_START);
+    sample.of[2].status.memory_limit_bytes = 2 * SAMPLE_GIB;
+    expect("");
+    sample_set_metric(&sample.of[0], "stele_client_descriptors", 320);
+    sample.of[1].status.connection_count = 26;
+    sample.of[2].status.memory_bytes = 3 * SAMPLE_GIB / 2;
+    sample_set_setting(&sample.of[2], "memory.limit", "3000000000", STELE_SETTING_OF_START);
+    expect("c:limits.connections@2 w:limits.descriptors@1 w:limits.memory@3");
+    assert_fix(0, 0, "stele -b n2:7835 config set --node max.connections=52");
+    assert_fix(1, 0, "prlimit --pid 71 --nofile=2048");
+    assert_fix(2, 0, "stele -b n3:7835 config set --node memory.limit=6000000000");
+}
+
+static void test_clocks(void **state)
+{
+    (void)state;
+    for (int i = 0; i < SAMPLE_NODES; i++)
+        sample.nodes[i].clock_offset_ms = SAMPLE_HOUR_MS; /* the doctor's own clock is wrong */
+    expect("");
+    sample.nodes[1].clock_offset_ms -= 3000;
+    expect("w:clocks.skew@2");
+    assert_contains(report.findings[0]->summary, "3.00 s behind");
+    sample.nodes[1].clock_error_ms = 800;
+    expect(""); /* a slow response explains it */
+    sample_set_metric(&sample.of[0], "stele_time_retention_suspended", 1);
+    expect("w:clocks.retention_suspended@1");
+    sample.of[0].status.uptime_ms = 1000;
+    expect("");
+
+    /* Of two nodes, the one that disagrees with the doctor is wrong. */
+    sample.nodes[2].has_clock = false;
+    sample.nodes[1].clock_offset_ms = 0;
+    expect("w:clocks.skew@1");
+}
+
+static void test_groups_and_retention(void **state)
+{
+    struct stele_group_offset *offset = &sample.offsets[1];
+    (void)state;
+    sample.description.member_count = 0;
+    *offset = (struct stele_group_offset){
+        .topic = "orders", .partition = 1, .offset = 3000, .lag_records = 8000, .lag_ms = 130 * SAMPLE_HOUR_MS};
+    expect("");
+    offset->lag_ms = 140 * SAMPLE_HOUR_MS;
+    expect("w:groups.near_retention");
+    assert_fix(0, 0, "stele config set --topic orders retention.ms=1209600000");
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->retention_ms = -1; replica->retention_bytes = 9 * SAMPLE_GIB);
+    expect("w:groups.near_retention");
+    assert_fix(0, 0, "stele config set --topic orders retention.bytes=19327352832");
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->is_deleting = false);
+    expect("");
+    offset->offset = 400;
+    expect("w:groups.records_deleted");
+    assert_contains(report.findings[0]->summary, "missed 600 records");
+    assert_string_equal(report.findings[0]->subjects[0], "orders/1");
+}
+
+static void test_groups_and_the_page_cache(void **state)
+{
+    struct stele_group_offset *offset = &sample.offsets[1];
+    (void)state;
+    /* The node writes 256 MiB an hour and caches 4 GiB. The group's own backlog is small. */
+    offset->lag_records = 10;
+    offset->lag_ms = 12 * SAMPLE_HOUR_MS;
+    expect("");
+    offset->lag_ms = 14 * SAMPLE_HOUR_MS;
+    expect("w:groups.page_cache@2");
+    assert_contains(report.findings[0]->summary, "about to fall out");
+    offset->lag_ms = 0;
+    offset->lag_records = 5000;
+    expect("w:groups.page_cache@2");
+    assert_contains(report.findings[0]->summary, "has fallen out");
+    sample.description.member_count = 0;
+    expect("");
+}
+
+static void test_names_stay_text(void **state)
+{
+    (void)state;
+    sample.offsets[0].offset = 0;
+    bootstrap = "[::1]:1";
+    sample.group.id = "a b;$(c)";
+    expect("w:groups.records_deleted");
+    assert_fix(0, 1, "stele -b '[::1]:1' group delete 'a b;$(c)'");
+    bootstrap = NULL;
+    sample.group.id = "-it's\\\x1b\xff";
+    expect("w:groups.records_deleted");
+    assert_fix(0, 0, "stele group reset-offsets --shift-by 0 -- $'-it\\x27s\\x5c\\x1b\\xff' orders");
+    assert_contains(report.findings[0]->summary, "Group -it's\\x5c\\x1b\\xff has");
+}
+
+static void shred(int topic)
+{
+    SAMPLE_EACH_REPLICA(&sample, topic, replica->segments = 2000; replica->segment_ms = 1000;
+                        replica->segment_bytes = 1 << 20; replica->segment_index_bytes = 1200);
+}
+
+static void test_every_cause_of_small_segments_is_named(void **state)
+{
+    static const struct stele_setting_pair own = {"segment.bytes", "1048576"};
+    (void)state;
+    shred(SAMPLE_LOGS);
+    shred(SAMPLE_ORDERS);
+    sample.topics[SAMPLE_LOGS].settings = &own;
+    sample.topics[SAMPLE_LOGS].setting_count = 1;
+    sample_set_setting(&sample.of[0], "log.index.size.max.bytes", "1200", STELE_SETTING_OF_NODE);
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->retention_bytes = 1000 << 20;
+                        replica->retention_ms = 100 * SAMPLE_HOUR_MS);
+    expect("w:segments.low_index_limit@1 w:segments.short_roll_time w:segments.small_segment_size "
+           "w:segments.small_segment_size");
+    assert_fix(0, 0, "stele -b n1:7835 config set --node log.index.size.max.bytes=10485760");
+    assert_fix(1, 0, "stele config set --cluster log.roll.ms=36000000"); /* a tenth of the shorter retention */
+    assert_int_equal(report.findings[1]->subject_count, 2);
+    assert_fix(2, 0, "stele config set --cluster log.segment.bytes=1073741824");
+    assert_fix(3, 0, "stele config set --topic logs segment.bytes=104857600");
+}
+
+static void test_segments_without_a_cause(void **state)
+{
+    (void)state;
+    shred(SAMPLE_LOGS);
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->segments = 30; replica->bytes = 30 << 20);
+    expect(""); /* few segments */
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->recent_segments = 29; replica->recent_ms = 60000;
+                        replica->recent_bytes = 0; replica->segment_index_bytes = 10 << 20;
+                        replica->segment_bytes = SAMPLE_GIB);
+    expect("w:segments.short_roll_time"); /* but it has begun */
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->retention_ms = 15000);
+    expect(""); /* a short retention needs short segments */
+
+    sample_init(&sample);
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->segments = 2000);
+    expect("i:segments.many_segments");
+    SAMPLE_EACH_REPLICA(&sample, SAMPLE_LOGS, replica->bytes = 2000 * SAMPLE_GIB);
+    expect(""); /* a large log */
+}
+
+static void test_segment_integrity(void **state)
+{
+    (void)state;
+    sample.of[0].replicas[0].is_damaged = sample.of[1].replicas[0].is_damaged = true;
+    sample.of[1].replicas[1].is_offline = true;
+    sample.of[2].replicas[3].is_uncleanable = true;
+    expect("w:segments.compaction_fails@3 w:segments.corrupt@1 w:segments.corrupt@2 w:segments.offline@2");
+    assert_fix(0, 0, "stele log explain orders/1");
+    sample.of[2].replicas[0].is_damaged = true;
+    sample.of[1].replicas[1].is_offline = sample.of[2].replicas[3].is_uncleanable = false;
+    expect("c:segments.corrupt_everywhere@1 c:segments.corrupt_everywhere@2 c:segments.corrupt_everywhere@3");
+}
+
+static void test_many_partitions_give_one_finding(void **state)
+{
+    enum { COUNT = 10000 };
+    struct stele_described_partition *partitions = calloc(COUNT, sizeof(*partitions));
+    (void)state;
+    assert_non_null(partitions);
+    set_isr(2);
+    for (int32_t i = 0; i < COUNT; i++) {
+        partitions[i] = sample.partitions[SAMPLE_LOGS][0];
+        partitions[i].partition = i;
+    }
+    sample.topics[SAMPLE_LOGS].partitions = partitions;
+    sample.topics[SAMPLE_LOGS].partition_count = COUNT;
+    expect("w:isr.under_replicated@3");
+    free(partitions);
+    assert_int_equal(report.findings[0]->subject_count, COUNT + 2);
+    assert_true(report.arena.total_bytes < 100000);
+}
+
+static void make_sick(void)
+{
+    sample_kill(&sample, STELE_UNREACHABLE);
+    set_isr(2);
+    shred(SAMPLE_LOGS);
+    sample.offsets[0].offset = 0;
+    sample.of[0].directories[0].is_full = true;
+    sample.of[1].replicas[0].is_damaged = true;
+    sample.nodes[1].has_clock = false;
+}
+
+static void test_each_allocation_may_fail(void **state)
+{
+    (void)state;
+    make_sick();
+    for (int64_t at = 1;; at++) {
+        stele_report_deinit(&report);
+        stele_test_mem_fail(&mem, at, true);
+        enum stele_err err = stele_report_init(&report, &mem.mem, &sample.facts, "n1:7835");
+        assert_int_equal(err, mem.has_failed ? STELE_NO_MEMORY : STELE_OK);
+        if (err == STELE_OK) {
+            assert_true(at > 2);
+            break;
+        }
+    }
+}
+
+static int json_allocations_left;
+
+static void *failing_malloc(size_t bytes)
+{
+    return json_allocations_left-- == 0 ? NULL : malloc(bytes);
+}
+
+static void test_json(void **state)
+{
+    (void)state;
+    sample.offsets[0].offset = 0;
+    sample.nodes[1].has_clock = false;
+    expect("w:groups.records_deleted");
+    *report.findings[0] = (struct stele_finding){.check = STELE_CHECK_DISKS,
+                                                 .rule = "r",
+                                                 .severity = STELE_SEVERITY_WARNING,
+                                                 .node_id = -1,
+                                                 .summary = "s",
+                                                 .cause = "\"",
+                                                 .fixes = {{.text = "t", .command = "c", .loses_data = true}},
+                                                 .fix_count = 1,
+                                                 .subjects = {"x"},
+                                                 .subject_count = 1};
+    report.skipped->reason = "why";
+    cJSON *json = NULL;
+    cJSON_InitHooks(&(cJSON_Hooks){.malloc_fn = failing_malloc, .free_fn = free});
+    for (int at = 0; json == NULL; at++) {
+        json_allocations_left = at;
+        json = stele_report_json(&report);
+    }
+    cJSON_InitHooks(NULL);
+    char *text = cJSON_PrintUnformatted(json);
+    assert_string_equal(
+        text,
+        "{\"status\":\"warning\",\"cluster_id\":\"ours\",\"nodes\":3,\"nodes_responding\":3,\"topics\":2,"
+        "\"partitions\":4,\"groups\":1,\"findings\":[{\"check\":\"disks\",\"rule\":\"r\",\"severity\":\"warning\","
+        "\"node\":null,\"summary\":\"s\",\"cause\":\"\\\"\",\"subject_count\":1,\"subjects\":[\"x\"],\"fixes\":[{"
+        "\"text\":\"t\",\"command\":\"c\",\"on_node\":false,\"loses_data\":true}]}],\"not_checked\":[{\"check\":"
+        "\"clocks\",\"reason\":\"why\"}]}");
+    cJSON_free(text);
+    cJSON_Delete(json);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_healthy_cluster_is_quiet),
+        TEST(test_no_node_responds),
+        TEST(test_nodes_go_down),
+        TEST(test_voters_that_run_but_do_not_vote),
+        TEST(test_node_states),
+        TEST(test_release_0_3_is_checked_in_part),
+        TEST(test_advertised_addresses),
+        TEST(test_a_running_node_behind_a_wrong_address_is_not_down),
+        TEST(test_a_stale_bootstrap_address),
+        TEST(test_isr),
+        TEST(test_full_and_offline_disks),
+        TEST(test_time_until_full),
+        TEST(test_limits),
+        TEST(test_clocks),
+        TEST(test_groups_and_retention),
+        TEST(test_groups_and_the_page_cache),
+        TEST(test_names_stay_text),
+        TEST(test_every_cause_of_small_segments_is_named),
+        TEST(test_segments_without_a_cause),
+        TEST(test_segment_integrity),
+        TEST(test_many_partitions_give_one_finding),
+        TEST(test_each_allocation_may_fail),
+        TEST(test_json),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
