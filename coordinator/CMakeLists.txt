@@ -37,7 +37,8 @@ set_tests_properties(coordinator_records PROPERTIES FIXTURES_REQUIRED samples)
 stele_fuzz(test/fuzz_replay.c DEPS stele_group_machine CORPUS test/corpus/replay)
 
 # These tests have their own copies of the files with guards, which their argument can switch off.
-add_library(stele_group_guards OBJECT classic_join.c classic_rebalance.c classic_requests.c members.c offsets.c ownership.c)
+add_library(stele_group_guards OBJECT
+    classic_join.c classic_members.c classic_rebalance.c classic_requests.c members.c offsets.c ownership.c)
 target_compile_definitions(stele_group_guards PUBLIC STELE_MUTATIONS)
 target_link_libraries(stele_group_guards PRIVATE stele_flags stele::proto)
 stele_test(test/test_classic.c DEPS stele_group_guards stele_group_machine)

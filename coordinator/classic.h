@@ -6,9 +6,10 @@
  *
  * Invariants
  *  1. A generation begins when every member has rejoined, or the rebalance timeout has expired.
- *  2. A member gets only the assignment of its own generation, and only when that generation's record is committed.
+ *  2. A generation is stored when it begins, and again with its assignment. A member learns of either only when that
+ *     record is committed, and gets only the assignment of its own generation.
  *  3. A commit needs the current generation, and is refused between its start and its assignment.
- *  4. A load restores the last generation that was stable or empty. Members of a later one have to rejoin.
+ *  4. A load restores the last generation that has begun. Members that were waiting for the next one have to rejoin.
  *  5. A group has members of one protocol only. An empty group takes that of the next member, and keeps its offsets. */
 #ifndef STELE_COORDINATOR_CLASSIC_H
 #define STELE_COORDINATOR_CLASSIC_H

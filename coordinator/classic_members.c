@@ -1,4 +1,5 @@
 /* The members of classic groups, and the protocols that they support. */
+#include "base/guard.h"
 #include "coordinator/classic_state.h"
 
 #include <stdio.h>
@@ -49,7 +50,7 @@ enum stele_err stele_classic_require(const struct coord_group *group, const char
 {
     struct classic_member *holder = stele_classic_find_instance(group, instance_id);
     *out_member = stele_classic_find(group, id);
-    if (holder != NULL && holder != *out_member)
+    if (holder != NULL && holder != *out_member && STELE_GUARD(72))
         return STELE_FENCED_INSTANCE_ID;
     return *out_member == NULL || (instance_id != NULL && holder == NULL) ? STELE_UNKNOWN_MEMBER_ID : STELE_OK;
 }

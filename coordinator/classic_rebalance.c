@@ -165,8 +165,17 @@ static void become_empty(struct stele_groups *groups, struct coord_classic *clas
 {
     raise_generation(groups, classic, STELE_GROUP_EMPTY);
     stele_coord_timer_set(&classic->timer, INT64_MAX);
-    stele_classic_emit(groups, classic);
+    if (STELE_GUARD(75))
+        stele_classic_emit(groups, classic);
     stele_coord_note_progress(groups, classic->group);
+}
+
+void stele_classic_await_syncs(struct stele_groups *groups, struct coord_classic *classic)
+{
+    for (struct classic_member *member = classic->members; member != NULL; member = member->hh.next)
+        member->owes_sync = true;
+    classic->owed_sync_count = HASH_COUNT(classic->members);
+    stele_coord_timer_set(&classic->timer, rebalance_deadline(groups, classic));
 }
 
 /** Some member has rejoined. */
@@ -176,14 +185,16 @@ static void begin_generation(struct stele_groups *groups, struct coord_classic *
          at != NULL && (classic->leader == NULL || !classic->leader->is_joining); at = at->hh.next)
         classic->leader = at;
     raise_generation(groups, classic, STELE_GROUP_COMPLETING_REBALANCE);
+    /* Kafka stores only stable generations. Its next coordinator can then use this number again, and fences a static
+     * member that got its id in this rebalance, which is fatal to the consumer. */
+    if (STELE_GUARD(73))
+        stele_classic_emit(groups, classic);
     for (struct classic_member *member = classic->members; member != NULL; member = member->hh.next) {
         member->is_new = false;
-        member->owes_sync = true;
         stele_classic_respond(groups, member, STELE_OK);
     }
     groups->step_work += classic->member_bytes;
-    classic->owed_sync_count = HASH_COUNT(classic->members);
-    stele_coord_timer_set(&classic->timer, rebalance_deadline(groups, classic));
+    stele_classic_await_syncs(groups, classic);
 }
 
 void stele_classic_advance(struct stele_groups *groups, struct coord_classic *classic)
@@ -201,7 +212,8 @@ void stele_classic_advance(struct stele_groups *groups, struct coord_classic *cl
 void stele_classic_stabilize(struct stele_groups *groups, struct coord_classic *classic)
 {
     classic->state = STELE_GROUP_STABLE;
-    stele_classic_emit(groups, classic);
+    if (STELE_GUARD(74))
+        stele_classic_emit(groups, classic);
     stele_coord_note_progress(groups, classic->group);
     for (struct classic_member *member = classic->members; member != NULL; member = member->hh.next)
         if (member->is_syncing)

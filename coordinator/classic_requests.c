@@ -43,7 +43,7 @@ static void sync_member(struct stele_groups *groups, struct classic_member *memb
     member->owes_sync = false;
     if (classic->owed_sync_count == 0)
         stele_coord_timer_set(&classic->timer, INT64_MAX);
-    if (classic->state == STELE_GROUP_COMPLETING_REBALANCE && member == classic->leader) {
+    if (classic->state == STELE_GROUP_COMPLETING_REBALANCE && (member == classic->leader || !STELE_GUARD(76))) {
         take_assignments(groups, classic, request);
         stele_classic_stabilize(groups, classic);
     }
@@ -83,7 +83,7 @@ enum stele_err stele_groups_classic_heartbeat(struct stele_groups *groups, struc
     const struct coord_group *group = stele_coord_group_find(groups, request->group_id);
     struct classic_member *member;
     enum stele_err err = stele_classic_require(group, request->member_id, request->group_instance_id, &member);
-    if (err == STELE_OK && request->generation_id != group->classic->generation) {
+    if (err == STELE_OK && request->generation_id != group->classic->generation && STELE_GUARD(71)) {
         err = STELE_ILLEGAL_GENERATION;
     } else if (err == STELE_OK) {
         stele_classic_touch(groups, member);
@@ -153,7 +153,7 @@ enum stele_err stele_classic_admit_commit(struct stele_groups *groups, const str
     enum stele_err err = stele_classic_require(group, request->member_id, request->instance_id, &member);
     if (err == STELE_OK && request->member_epoch != classic->generation && STELE_GUARD(61))
         err = STELE_ILLEGAL_GENERATION;
-    if (err == STELE_OK && classic->state == STELE_GROUP_COMPLETING_REBALANCE)
+    if (err == STELE_OK && classic->state == STELE_GROUP_COMPLETING_REBALANCE && STELE_GUARD(70))
         err = STELE_REBALANCE_IN_PROGRESS;
     if (err != STELE_OK)
         return stele_error_set(error, err, "member %.255s cannot commit for group %s: %s; rejoin the group",

@@ -103,6 +103,8 @@ void stele_classic_prepare(struct stele_groups *groups, struct coord_classic *cl
                            const struct classic_member *member);
 /** Begins the next generation if nobody is missing. Call it after every change of the members. */
 void stele_classic_advance(struct stele_groups *groups, struct coord_classic *classic);
+/** Gives every member the rebalance timeout to send its SyncGroup. */
+void stele_classic_await_syncs(struct stele_groups *groups, struct coord_classic *classic);
 /** Stores the generation, whose members have their assignments now, and responds to those that wait. */
 void stele_classic_stabilize(struct stele_groups *groups, struct coord_classic *classic);
 /** Starts a rebalance and frees a member, which may be pending. The caller then calls stele_classic_advance. */

@@ -59,6 +59,7 @@ void stele_classic_emit(struct stele_groups *groups, struct coord_classic *class
         return;
     group->idle_since_ms = groups->step->wall_ms;
     group->is_time_untrusted = !groups->step->is_wall_trusted;
+    bool is_unassigned = classic->state == STELE_GROUP_COMPLETING_REBALANCE;
     struct stele_group_record record = {.type = STELE_GROUP_RECORD_CLASSIC,
                                         .classic = {.protocol_type = coord_text(classic->protocol_type),
                                                     .generation = classic->generation,
@@ -66,6 +67,7 @@ void stele_classic_emit(struct stele_groups *groups, struct coord_classic *class
                                                     .leader = classic->leader != NULL ? classic->leader->id : NULL,
                                                     .time_ms = group->idle_since_ms,
                                                     .is_time_untrusted = group->is_time_untrusted,
+                                                    .is_unassigned = is_unassigned,
                                                     .members = members}};
     if (group->history_count > 0) {
         const struct coord_rebalance *last = STELE_CONTAINER_OF(group->history.prev, struct coord_rebalance, link);
@@ -74,15 +76,15 @@ void stele_classic_emit(struct stele_groups *groups, struct coord_classic *class
         record.classic.detail = last->entry.detail;
     }
     for (const struct classic_member *member = classic->members; member != NULL; member = member->hh.next)
-        members[record.classic.member_count++] =
-            (struct stele_classic_member_value){.id = member->id,
-                                                .instance_id = member->instance_id,
-                                                .client_id = member->client_id,
-                                                .client_host = member->client_host,
-                                                .rebalance_timeout_ms = member->rebalance_timeout_ms,
-                                                .session_timeout_ms = member->session_timeout_ms,
-                                                .metadata = stele_classic_metadata(member),
-                                                .assignment = {member->assignment, member->assignment_bytes}};
+        members[record.classic.member_count++] = (struct stele_classic_member_value){
+            .id = member->id,
+            .instance_id = member->instance_id,
+            .client_id = member->client_id,
+            .client_host = member->client_host,
+            .rebalance_timeout_ms = member->rebalance_timeout_ms,
+            .session_timeout_ms = member->session_timeout_ms,
+            .metadata = stele_classic_metadata(member),
+            .assignment = {member->assignment, is_unassigned ? 0 : member->assignment_bytes}};
     stele_coord_emit(groups, group, &record);
 }
 
@@ -122,7 +124,9 @@ void stele_classic_replay(struct stele_groups *groups, struct coord_group *group
     for (size_t i = 0; i < value->member_count; i++)
         replay_member(groups, group, protocol, &value->members[i]);
     classic->leader = stele_classic_find(group, value->leader);
-    classic->state = classic->members != NULL ? STELE_GROUP_STABLE : STELE_GROUP_EMPTY;
+    classic->state = value->is_unassigned ? STELE_GROUP_COMPLETING_REBALANCE : STELE_GROUP_STABLE;
+    if (classic->members == NULL)
+        classic->state = STELE_GROUP_EMPTY;
     group->idle_since_ms = value->time_ms > 0 ? value->time_ms : timestamp_ms;
     group->is_time_untrusted = value->is_time_untrusted;
     if (value->generation > 0 && value->generation != previous)
@@ -141,7 +145,10 @@ void stele_classic_restore(struct stele_groups *groups, struct coord_group *grou
     /* Only a log that lost records has both protocols. */
     if (group->members != NULL || group->records != COORD_HAS(CLASSIC))
         stele_classic_delete(groups, group);
-    for (struct classic_member *member = group->classic != NULL ? group->classic->members : NULL; member != NULL;
-         member = member->hh.next)
+    if (group->classic == NULL)
+        return;
+    for (struct classic_member *member = group->classic->members; member != NULL; member = member->hh.next)
         stele_classic_touch(groups, member);
+    if (group->classic->state == STELE_GROUP_COMPLETING_REBALANCE)
+        stele_classic_await_syncs(groups, group->classic);
 }

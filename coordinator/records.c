@@ -14,6 +14,7 @@ enum {
     TAG_MEMBER_COUNT,
     TAG_SESSION_TIMEOUT,
     TAG_TIME_UNTRUSTED,
+    TAG_UNASSIGNED,
 };
 
 /** A tagged field that a struct may have. It is of exactly one kind. Zero and NULL values are not written. */
@@ -116,10 +117,11 @@ static void write_set(struct stele_writer *writer, const struct stele_partition_
             {TAG_CAUSE, .text = &(value)->cause}, {TAG_DETAIL, .text = &(value)->detail},                              \
             {TAG_MEMBER_COUNT, .integer = (members)}, {TAG_TIME_UNTRUSTED, .integer = (untrusted)},                    \
     }
-#define CLASSIC_TAGS(value, untrusted)                                                                                 \
+#define CLASSIC_TAGS(value, untrusted, unassigned)                                                                     \
     {                                                                                                                  \
         {TAG_TIME, .integer = &(value)->rebalance_time_ms}, {TAG_CAUSE, .text = &(value)->cause},                      \
             {TAG_DETAIL, .text = &(value)->detail}, {TAG_TIME_UNTRUSTED, .integer = (untrusted)},                      \
+            {TAG_UNASSIGNED, .integer = (unassigned)},                                                                 \
     }
 
 static void write_blob(struct stele_writer *writer, struct kafka_bytes bytes)
@@ -131,8 +133,8 @@ static void write_blob(struct stele_writer *writer, struct kafka_bytes bytes)
 
 static void write_classic(struct stele_writer *writer, struct stele_classic_value value)
 {
-    int64_t untrusted = value.is_time_untrusted;
-    const struct tag tags[] = CLASSIC_TAGS(&value, &untrusted);
+    int64_t untrusted = value.is_time_untrusted, unassigned = value.is_unassigned;
+    const struct tag tags[] = CLASSIC_TAGS(&value, &untrusted, &unassigned);
     write_string(writer, value.protocol_type);
     stele_write_i32(writer, value.generation);
     write_string(writer, value.protocol);
@@ -417,8 +419,8 @@ static void read_classic_member(struct decoder *decoder, int16_t version, struct
 static void read_classic(struct decoder *decoder, int16_t version, struct stele_classic_value *value)
 {
     enum { MEMBER_BYTES_MIN = 15 };
-    int64_t untrusted = 0;
-    const struct tag tags[] = CLASSIC_TAGS(value, &untrusted);
+    int64_t untrusted = 0, unassigned = 0;
+    const struct tag tags[] = CLASSIC_TAGS(value, &untrusted, &unassigned);
     value->protocol_type = read_classic_string(decoder, version, false);
     value->generation = stele_read_i32(&decoder->reader);
     value->protocol = read_classic_string(decoder, version, true);
@@ -432,6 +434,7 @@ static void read_classic(struct decoder *decoder, int16_t version, struct stele_
     if (version >= FLEXIBLE_VERSION)
         read_tags(decoder, tags, STELE_ARRAY_LEN(tags));
     require(decoder, value->generation >= 0);
+    value->is_unassigned = unassigned != 0;
     value->is_time_untrusted = untrusted != 0;
 }
 

@@ -22,6 +22,7 @@
  * type  tag
  *   1   10000  the metadata version in which the coordinator saw the topic id
  *   2   10001  Unix time at which the rebalance began; 10002 cause; 10003 detail
+ *   2   10007  1: the leader has not sent the generation's assignment yet
  *   3   10001  Unix time; 10002 cause; 10003 detail; 10004 member count
  *   5   10005  session timeout
  *  1-3  10006  1: the coordinator's wall clock was not trusted */
@@ -95,7 +96,7 @@ struct stele_classic_value {
     size_t member_count;
     int64_t rebalance_time_ms;  /* 0: not recorded */
     const char *cause, *detail; /* NULL: not recorded */
-    bool is_time_untrusted;
+    bool is_time_untrusted, is_unassigned;
 };
 
 struct stele_group_record {

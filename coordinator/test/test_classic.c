@@ -302,6 +302,7 @@ static void test_a_rebalance_goes_through_its_phases(void **state)
     b->generation = 1;
     send_sync(b);
     assert_int_equal(b->err, STELE_ILLEGAL_GENERATION);
+    assert_int_equal(heartbeat(b), STELE_ILLEGAL_GENERATION);
 
     struct stele_describe_group_response group = machine_describe(machine, "g");
     assert_string_equal(group.protocol_type, "consumer");
@@ -371,6 +372,38 @@ static void test_a_static_member_returns_without_a_rebalance(void **state)
     assert_int_equal(leave("", "two"), STELE_UNKNOWN_MEMBER_ID);
     assert_ok(leave("", "one"));
     assert_int_equal(heartbeat(b), STELE_REBALANCE_IN_PROGRESS);
+}
+
+static void test_a_generation_without_an_assignment_survives_a_load(void **state)
+{
+    (void)state;
+    a->instance_id = "one";
+    settle(2);
+    int32_t generation = a->generation + 1;
+    join(c);
+    restart(a); /* it gets a new id during the rebalance */
+    join(a);
+    join(b);
+    assert_int_equal(a->generation, generation);
+    assert_int_equal(a->waiter.waiter.wait_offset, machine->end_offset);
+    assert_ok(machine_load(machine));
+    assert_ok(heartbeat(a));
+    assert_int_equal(commit(b, generation), STELE_REBALANCE_IN_PROGRESS);
+    settle(3);
+    assert_int_equal(a->generation, generation);
+
+    join(a);
+    join(b);
+    join(c);
+    assert_ok(machine_load(machine));
+    for (int i = 0; i < 4; i++) { /* the leader never assigns */
+        assert_ok(heartbeat(a));
+        advance(REBALANCE_MS / 8);
+        assert_ok(heartbeat(b));
+        assert_ok(heartbeat(c));
+        advance(REBALANCE_MS / 8);
+    }
+    assert_int_equal(group_state(), STELE_GROUP_EMPTY);
 }
 
 static void test_members_vote_and_must_be_compatible(void **state)
@@ -560,10 +593,15 @@ int main(int argc, char **argv)
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_a_rebalance_goes_through_its_phases),        TEST(test_late_members_are_removed),
-        TEST(test_the_first_rebalance_waits_for_more_members), TEST(test_a_static_member_returns_without_a_rebalance),
-        TEST(test_members_vote_and_must_be_compatible),        TEST(test_only_an_empty_group_changes_protocol),
-        TEST(test_offsets_stay_while_there_are_members),       cmocka_unit_test(test_seeds),
+        TEST(test_a_rebalance_goes_through_its_phases),
+        TEST(test_late_members_are_removed),
+        TEST(test_the_first_rebalance_waits_for_more_members),
+        TEST(test_a_static_member_returns_without_a_rebalance),
+        TEST(test_members_vote_and_must_be_compatible),
+        TEST(test_only_an_empty_group_changes_protocol),
+        TEST(test_offsets_stay_while_there_are_members),
+        cmocka_unit_test(test_seeds),
+        TEST(test_a_generation_without_an_assignment_survives_a_load),
         cmocka_unit_test(test_every_allocation_can_fail),
     };
     return cmocka_run_group_tests_name("classic", tests, NULL, NULL);
