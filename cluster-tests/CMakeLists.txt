@@ -38,6 +38,8 @@ set_tests_properties(sim_log_crash PROPERTIES LABELS sim TIMEOUT 600)
 
 add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_book.c
+    sim/cluster/cluster_classic.c
+    sim/cluster/cluster_classic_check.c
     sim/cluster/cluster_client.c
     sim/cluster/cluster_compaction.c
     sim/cluster/cluster_config.c
@@ -45,6 +47,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_file_loss.c
     sim/cluster/cluster_groups.c
     sim/cluster/cluster_groups_check.c
+    sim/cluster/cluster_kafka.c
     sim/cluster/cluster_keys.c
     sim/cluster/cluster_operator.c
     sim/cluster/cluster_plan.c

@@ -95,10 +95,29 @@ table='
 59  group_offsets     1    quick
 60  group_sim         5    long
 61  group_classic     1    quick
+61  group_sim         10   long
 62  group_classic     1    quick
+62  group_sim         10   long
 63  group_classic     1    quick
+63  group_sim         10   long
 64  group_classic     1    quick
+64  group_sim         10   long
 65  group_classic     1    quick
+65  group_sim         20   long
+70  group_classic     1    quick
+70  group_sim         10   long
+71  group_classic     1    quick
+71  group_sim         10   long
+72  group_classic     1    quick
+72  group_sim         10   long
+73  group_classic     1    quick
+73  group_sim         20   long
+74  group_classic     1    quick
+74  group_sim         10   long
+75  group_classic     1    quick
+75  group_sim         20   long
+76  group_classic     1    quick
+76  group_sim         10   long
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -185,7 +204,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 65); do
+    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 76); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

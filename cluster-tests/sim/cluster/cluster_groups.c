@@ -2,6 +2,7 @@
  * the faults are over, all of them read every topic until the checker is satisfied. */
 #include "cluster-tests/sim/cluster/cluster_groups.h"
 
+#include "cluster-tests/sim/cluster/cluster_classic.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <stdio.h>
@@ -45,6 +46,7 @@ int cluster_groups_draw_node(const struct cluster *run, struct cluster_setting *
         {"group.consumer.disconnect.grace.ms", "200", "1000"},
         {"group.consumer.assignment.interval.ms", "0", "500"},
         {"group.lag.interval.ms", "20000", "60000"},
+        {"group.initial.rebalance.delay.ms", "0", "3000"},
     };
     if (!cluster_plan_has_groups(&run->plan))
         return 0;
@@ -336,6 +338,7 @@ void cluster_groups_start(struct cluster *run)
         sim_client_start(&member->sim, &run->world, name, stele_prng_range(&prng, 1, 10000000));
         member->sim.net.host = run->clients[i % run->client_count].sim.net.host; /* to share its network faults */
     }
+    cluster_classic_start(run);
 }
 
 bool cluster_groups_have_stopped(const struct cluster *run)
@@ -344,7 +347,7 @@ bool cluster_groups_have_stopped(const struct cluster *run)
         if (!run->groups->members[i].sim.is_done)
             return false;
     }
-    return true;
+    return cluster_classic_has_stopped(run);
 }
 
 void cluster_groups_free(struct cluster *run)
@@ -355,7 +358,8 @@ void cluster_groups_free(struct cluster *run)
     for (int i = 0; i < CLUSTER_MEMBERS; i++)
         sim_client_deinit(&groups->members[i].sim);
     for (int i = 0; i < CLUSTER_LIVES_MAX * CLUSTER_PARTITIONS_MAX; i++)
-        free(groups->offsets[i / CLUSTER_PARTITIONS_MAX][i % CLUSTER_PARTITIONS_MAX].processed);
+        free(groups->offsets[CLUSTER_NATIVE][i / CLUSTER_PARTITIONS_MAX][i % CLUSTER_PARTITIONS_MAX].processed);
+    cluster_classic_free(run);
     free(groups->commits);
     free(groups->appended_at);
     free(groups);

@@ -8,7 +8,10 @@
 
 #define CLUSTER_GROUP_ID "group"
 
-enum { CLUSTER_MEMBERS = 3 };
+enum { CLUSTER_MEMBERS = 3, CLUSTER_MEMBER_ID_BYTES = 48 };
+
+/** A run with groups has one of each. */
+enum cluster_protocol { CLUSTER_NATIVE, CLUSTER_CLASSIC, CLUSTER_PROTOCOLS };
 
 struct cluster_member {
     struct cluster *run;
@@ -22,7 +25,10 @@ struct cluster_member {
 
 /** One partition of a commit. Its index is its serial number, which is sent as the metadata. */
 struct cluster_group_commit {
-    char member_id[STELE_UUID_TEXT_BYTES]; /* "": without membership */
+    enum cluster_protocol protocol;
+    char member_id[CLUSTER_MEMBER_ID_BYTES]; /* "": without membership */
+    int32_t generation;                      /* classic: that it was sent with */
+    int64_t assigned_us;                     /* classic: since when the member owns the partition; -1: it may not */
     int32_t partition;
     int64_t offset, sent_us;
     int life;        /* of the topic; -1: no coordinator was seen to apply it */
@@ -41,17 +47,18 @@ struct cluster_group_offset {
 
 struct cluster_groups {
     struct cluster_member members[CLUSTER_MEMBERS];
+    struct cluster_classic *classic;
     bool auto_commits, flushes_before_ack, is_topic_tuned, is_done;
 
     struct cluster_group_commit *commits; /* from 1 on */
     int64_t commit_count, commit_capacity;
-    struct cluster_group_offset offsets[CLUSTER_LIVES_MAX][CLUSTER_PARTITIONS_MAX];
+    struct cluster_group_offset offsets[CLUSTER_PROTOCOLS][CLUSTER_LIVES_MAX][CLUSTER_PARTITIONS_MAX];
 
     /* The newest coordinator: the last one that was active in the highest leader epoch. */
     int node;
     int32_t leader_epoch;
     int64_t load_began_ms, first_offset, end_offset; /* first_offset: the log end at the epoch's first load */
-    bool had_members;
+    bool had_members[CLUSTER_PROTOCOLS];
 
     /* Its partition of __consumer_offsets. */
     int64_t committed_offset;
@@ -76,6 +83,12 @@ void cluster_groups_free(struct cluster *run);
 
 /* cluster_groups_check.c */
 
+struct stele_groups;
+
+/** Committed records were lost lately, so the members and the coordinator may disagree. */
+bool cluster_groups_are_confused(const struct cluster *run);
+/** NULL: the newest coordinator is gone. */
+const struct stele_groups *cluster_groups_newest_machine(const struct cluster *run);
 /** After an event of the node. */
 void cluster_groups_check(struct cluster_node *node);
 /** After a member was assigned partitions. */
@@ -83,6 +96,9 @@ void cluster_groups_check_member(const struct cluster_member *member);
 /** Returns the serial number of a commit that is about to be sent. */
 int64_t cluster_groups_note_commit(struct cluster *run, const char *member_id, const struct stele_topic_offset *offset);
 void cluster_groups_note_acknowledged(struct cluster *run, int64_t serial);
+/** The newest coordinator has given a classic member `offset` with `serial`. `acknowledged` is as of the request. */
+void cluster_groups_check_fetched(struct cluster *run, int life, int32_t partition, int64_t acknowledged,
+                                  int64_t serial, int64_t offset);
 void cluster_groups_note_processed(struct cluster *run, int life, int32_t partition, int64_t offset);
 /** G4 and G6. If they do not hold yet, says why. */
 bool cluster_groups_are_settled(struct cluster *run, char *out_why, size_t bytes);

@@ -2,6 +2,7 @@
  * emitted a record or has loaded, so a load that brings back another state than was acknowledged is seen at once. */
 #include "cluster-tests/sim/cluster/cluster_groups.h"
 
+#include "cluster-tests/sim/cluster/cluster_classic.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "node/coordinator/group_service.h"
 #include "node/partition/partition_struct.h"
@@ -31,7 +32,7 @@ static void *grow(void *items, int64_t *inout_capacity, int64_t index, size_t it
     return grown;
 }
 
-static bool is_confused(const struct cluster *run)
+bool cluster_groups_are_confused(const struct cluster *run)
 {
     return run->world.now_us < run->groups->confused_until_us;
 }
@@ -60,11 +61,22 @@ static bool is_newest(const struct cluster_groups *groups, const struct stele_co
            coordinator->load_began_ms == groups->load_began_ms;
 }
 
+const struct stele_groups *cluster_groups_newest_machine(const struct cluster *run)
+{
+    const struct stele_coordinator *coordinator = coordinator_of(&run->nodes[run->groups->node]);
+    return is_newest(run->groups, coordinator) ? coordinator->machine : NULL;
+}
+
 /** NULL: the newest coordinator is gone, or does not have the group. */
 static const struct coord_group *newest_group(const struct cluster *run)
 {
-    const struct stele_coordinator *coordinator = coordinator_of(&run->nodes[run->groups->node]);
-    return is_newest(run->groups, coordinator) ? stele_coord_group_find(coordinator->machine, CLUSTER_GROUP_ID) : NULL;
+    const struct stele_groups *machine = cluster_groups_newest_machine(run);
+    return machine != NULL ? stele_coord_group_find(machine, CLUSTER_GROUP_ID) : NULL;
+}
+
+static bool has_members(const struct coord_group *group)
+{
+    return group != NULL && stele_coord_member_count(group) > 0;
 }
 
 static bool owns(const struct coord_member *member, const struct cluster_topic *topic, int32_t partition)
@@ -83,7 +95,7 @@ static void check_holder(const struct coord_group *group, const struct cluster_m
     const struct coord_member *member =
         holder->consumer != NULL ? stele_coord_member_find(group, stele_group_consumer_member_id(holder->consumer))
                                  : NULL;
-    if (member == NULL || is_confused(run))
+    if (member == NULL || cluster_groups_are_confused(run))
         return;
     int32_t epoch = sim_client_member_epoch(holder->consumer);
     if (epoch <= 0 || (epoch != member->epoch && epoch != member->previous_epoch) || member->epoch < 0)
@@ -134,12 +146,18 @@ int64_t cluster_groups_note_commit(struct cluster *run, const char *member_id, c
     return serial;
 }
 
-static void check_kept(struct cluster *run, int life, int32_t partition)
+/** Whether commit `serial` may be the current one of the partition after commit `acknowledged`. */
+static bool may_follow(const struct cluster *run, const struct cluster_group_offset *offset, int life, int64_t serial,
+                       int64_t acknowledged)
 {
-    const struct cluster_groups *groups = run->groups;
-    const struct cluster_group_offset *offset = &groups->offsets[life][partition];
-    if (offset->serial >= offset->acknowledged || offset->acknowledged <= offset->expired ||
-        run->book.topics[life].is_gone || groups->commits[offset->serial].is_late)
+    return serial >= acknowledged || acknowledged <= offset->expired || run->book.topics[life].is_gone ||
+           run->groups->commits[serial].is_late;
+}
+
+static void check_kept(struct cluster *run, enum cluster_protocol protocol, int life, int32_t partition)
+{
+    const struct cluster_group_offset *offset = &run->groups->offsets[protocol][life][partition];
+    if (may_follow(run, offset, life, offset->serial, offset->acknowledged))
         return;
     sim_world_fail(&run->world, "G1: commit %lld of %s-%d was acknowledged, but the coordinator has commit %lld",
                    (long long)offset->acknowledged, run->book.topics[life].name, partition, (long long)offset->serial);
@@ -153,9 +171,25 @@ void cluster_groups_note_acknowledged(struct cluster *run, int64_t serial)
         return;
     if (commit->log_end > stele_max_i64(groups->committed_offset, groups->high_watermark))
         sim_world_fail(&run->world, "G1: commit %lld is acknowledged before it is replicated", (long long)serial);
-    struct cluster_group_offset *offset = &groups->offsets[commit->life][commit->partition];
+    struct cluster_group_offset *offset = &groups->offsets[commit->protocol][commit->life][commit->partition];
     offset->acknowledged = stele_max_i64(offset->acknowledged, serial);
-    check_kept(run, commit->life, commit->partition);
+    check_kept(run, commit->protocol, commit->life, commit->partition);
+}
+
+void cluster_groups_check_fetched(struct cluster *run, int life, int32_t partition, int64_t acknowledged,
+                                  int64_t serial, int64_t offset)
+{
+    const struct cluster_groups *groups = run->groups;
+    const char *name = run->book.topics[life].name;
+    if (serial > groups->commit_count || offset != (serial > 0 ? groups->commits[serial].offset : -1))
+        sim_world_fail(&run->world, "G1: OffsetFetch returns an offset of %s-%d that nobody committed", name,
+                       partition);
+    if (!may_follow(run, &groups->offsets[CLUSTER_CLASSIC][life][partition], life, serial, acknowledged))
+        sim_world_fail(&run->world, "G1: commit %lld of %s-%d was acknowledged, but OffsetFetch returns commit %lld",
+                       (long long)acknowledged, name, partition, (long long)serial);
+    if (serial > 0 && groups->commits[serial].life >= 0 &&
+        groups->commits[serial].log_end > stele_max_i64(groups->committed_offset, groups->high_watermark))
+        sim_world_fail(&run->world, "G1: OffsetFetch returns commit %lld before it is replicated", (long long)serial);
 }
 
 /** The running coordinator has applied a commit in the last event. */
@@ -166,21 +200,24 @@ static void check_applied(struct cluster *run, const struct coord_group *group, 
     const struct cluster_topic *topic = &run->book.topics[life];
     commit->life = life;
     commit->log_end = stele_min_i64(commit->log_end, groups->end_offset + 1);
-    commit->is_late |= serial < groups->offsets[life][commit->partition].serial;
-    if (commit->member_id[0] == 0 && groups->had_members && group->members != NULL)
+    commit->is_late |= serial < groups->offsets[commit->protocol][life][commit->partition].serial;
+    if (commit->member_id[0] == 0 && groups->had_members[commit->protocol] && has_members(group))
         sim_world_fail(&run->world, "G2: commit %lld has no membership, and the group has members", (long long)serial);
-    if (commit->member_id[0] != 0 && !is_confused(run) &&
-        !owns(stele_coord_member_find(group, commit->member_id), topic, commit->partition))
+    if (commit->member_id[0] == 0 || cluster_groups_are_confused(run))
+        return;
+    if (commit->protocol == CLUSTER_CLASSIC)
+        cluster_classic_check_commit(run, group, life, serial);
+    else if (!owns(stele_coord_member_find(group, commit->member_id), topic, commit->partition))
         sim_world_fail(&run->world, "G2: %s does not own %s-%d, and its commit %lld is accepted", commit->member_id,
                        topic->name, commit->partition, (long long)serial);
 }
 
 static void check_offset(struct cluster *run, const struct stele_groups *machine, const struct coord_group *group,
-                         int life, int32_t partition, bool is_load)
+                         enum cluster_protocol protocol, int life, int32_t partition, bool is_load)
 {
     struct cluster_groups *groups = run->groups;
     const struct cluster_topic *topic = &run->book.topics[life];
-    struct cluster_group_offset *offset = &groups->offsets[life][partition];
+    struct cluster_group_offset *offset = &groups->offsets[protocol][life][partition];
     const struct coord_offset *stored = stele_coord_offset_find(machine, group, topic->name, partition);
     bool is_stored = stored != NULL && stele_uuid_equal(&stored->value.topic_id, &topic->id);
     int64_t serial = is_stored ? strtoll(stored->value.metadata, NULL, 10) : 0;
@@ -190,10 +227,22 @@ static void check_offset(struct cluster *run, const struct stele_groups *machine
                        partition);
     if (!is_load && serial != offset->serial && serial > 0)
         check_applied(run, group, life, serial);
-    if (!is_load && !is_stored && offset->serial > 0 && (group == NULL || group->members == NULL))
+    if (!is_load && !is_stored && offset->serial > 0 && !has_members(group))
         offset->expired = groups->commit_count;
     offset->serial = serial;
-    check_kept(run, life, partition);
+    check_kept(run, protocol, life, partition);
+}
+
+static void check_offsets(struct cluster *run, const struct stele_groups *machine, enum cluster_protocol protocol,
+                          bool is_load)
+{
+    const struct coord_group *group =
+        stele_coord_group_find(machine, protocol == CLUSTER_CLASSIC ? CLUSTER_CLASSIC_ID : CLUSTER_GROUP_ID);
+    for (int life = 0; life < run->book.life_count; life++) {
+        for (int32_t p = 0; p < run->book.topics[life].partition_count; p++)
+            check_offset(run, machine, group, protocol, life, p, is_load);
+    }
+    run->groups->had_members[protocol] = has_members(group);
 }
 
 /* The log. */
@@ -210,11 +259,13 @@ static void note_loss(struct cluster *run, int64_t offset)
     if (losses < (cluster_plan_founders(&run->plan) < 3 ? 1 : 2) && !groups->was_overruled)
         sim_world_fail(&run->world, "G1: %s loses committed offset %lld, though only %d nodes lost data since",
                        STELE_OFFSETS_TOPIC_NAME, (long long)offset, losses);
-    if (!is_confused(run))
+    if (!cluster_groups_are_confused(run))
         cluster_reach(run, CLUSTER_POINT_GROUP_REWOUND);
     groups->confused_until_us = run->world.now_us + CONFUSION_US;
-    for (int i = 0; i < CLUSTER_LIVES_MAX * CLUSTER_PARTITIONS_MAX; i++)
-        groups->offsets[i / CLUSTER_PARTITIONS_MAX][i % CLUSTER_PARTITIONS_MAX].acknowledged = 0;
+    for (int protocol = 0; protocol < CLUSTER_PROTOCOLS; protocol++) {
+        for (int i = 0; i < CLUSTER_LIVES_MAX * CLUSTER_PARTITIONS_MAX; i++)
+            groups->offsets[protocol][i / CLUSTER_PARTITIONS_MAX][i % CLUSTER_PARTITIONS_MAX].acknowledged = 0;
+    }
 }
 
 static void note_load(struct cluster_node *node, const struct stele_coordinator *coordinator)
@@ -240,7 +291,7 @@ static void note_load(struct cluster_node *node, const struct stele_coordinator 
     groups->load_began_ms = coordinator->load_began_ms;
     groups->end_offset = stele_min_i64(groups->end_offset, coordinator->loaded_offset);
     const struct stele_groups *machine = coordinator->machine;
-    if (machine->end_offset > coordinator->loaded_offset && !is_confused(run))
+    if (machine->end_offset > coordinator->loaded_offset && !cluster_groups_are_confused(run))
         sim_world_fail(&run->world, "G5: %s loads a group whose records contradict each other",
                        node->server.process.name);
 }
@@ -271,6 +322,7 @@ void cluster_groups_check(struct cluster_node *node)
             note_loss(run, groups->first_offset);
         else
             groups->committed_offset = stele_max_i64(groups->committed_offset, coordinator->committed_offset);
+        cluster_classic_observe(node, coordinator, false);
         return;
     }
     const struct stele_groups *machine = coordinator->machine;
@@ -281,6 +333,7 @@ void cluster_groups_check(struct cluster_node *node)
     const struct stele_partition *partition = stele_partition_find(coordinator->all->shard, &coordinator->key);
     if (partition != NULL && partition->log != NULL)
         groups->high_watermark = stele_log_high_watermark(partition->log);
+    cluster_classic_observe(node, coordinator, true);
     if (!is_load && machine->end_offset == groups->end_offset)
         return;
 
@@ -291,19 +344,16 @@ void cluster_groups_check(struct cluster_node *node)
     const struct coord_group *group = stele_coord_group_find(machine, CLUSTER_GROUP_ID);
     if (group != NULL)
         check_owners(run, group);
-    for (int life = 0; life < run->book.life_count; life++) {
-        for (int32_t p = 0; p < run->book.topics[life].partition_count; p++)
-            check_offset(run, machine, group, life, p, is_load);
-    }
+    check_offsets(run, machine, CLUSTER_NATIVE, is_load);
+    check_offsets(run, machine, CLUSTER_CLASSIC, is_load);
     groups->end_offset = machine->end_offset;
-    groups->had_members = group != NULL && group->members != NULL;
 }
 
 /* At the end. */
 
 void cluster_groups_note_processed(struct cluster *run, int life, int32_t partition, int64_t offset)
 {
-    struct cluster_group_offset *it = &run->groups->offsets[life][partition];
+    struct cluster_group_offset *it = &run->groups->offsets[CLUSTER_NATIVE][life][partition];
     it->processed = grow(it->processed, &it->capacity, offset, 1);
     it->processed[offset] = true;
 }
@@ -312,7 +362,7 @@ void cluster_groups_note_processed(struct cluster *run, int life, int32_t partit
 static int64_t first_unprocessed(const struct cluster *run, int life, int32_t number)
 {
     const struct cluster_partition *partition = &run->book.topics[life].partitions[number];
-    const struct cluster_group_offset *it = &run->groups->offsets[life][number];
+    const struct cluster_group_offset *it = &run->groups->offsets[CLUSTER_NATIVE][life][number];
     for (int64_t offset = partition->start_offset; offset < partition->end_offset && !partition->was_forced; offset++) {
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
         if ((offset >= it->capacity || !it->processed[offset]) &&
@@ -347,5 +397,5 @@ bool cluster_groups_are_settled(struct cluster *run, char *out_why, size_t bytes
                 return false;
         }
     }
-    return true;
+    return cluster_classic_is_settled(run, out_why, bytes);
 }

@@ -92,6 +92,11 @@ enum {
     P(GROUP_LOST, "group members that lost their partitions")                                                          \
     P(GROUP_REWOUND, "permitted losses of group records")                                                              \
     P(GROUP_CLEANED, "compaction passes over group records")                                                           \
+    P(CLASSIC_ASSIGNED, "assignments of classic members")                                                              \
+    P(CLASSIC_COMMIT, "classic commits acknowledged")                                                                  \
+    P(CLASSIC_FENCED, "requests of a stale generation refused")                                                        \
+    P(CLASSIC_REPLACED, "static members fenced")                                                                       \
+    P(CLASSIC_RESTORED, "stable generations loaded")                                                                   \
     P(CLEANED, "compaction passes")                                                                                    \
     P(CLEAN_FAILED, "compaction passes that failed")                                                                   \
     P(PURGED, "expired tombstones removed")                                                                            \

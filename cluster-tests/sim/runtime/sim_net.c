@@ -245,7 +245,7 @@ static void tell_tap(struct stele_conn *conn, const struct stele_piece *pieces, 
     struct sim_world *world = conn->link->world;
     struct stele_frame_header header;
     const struct sim_net_tap *tap = &world->net->tap;
-    for (int i = 0; i < count && tap->sent != NULL; i++) {
+    for (int i = 0; i < count && tap->sent != NULL && !conn->link->is_kafka; i++) {
         if (conn->frame_left == 0) {
             STELE_ASSERT(pieces[i].buf != NULL);
             STELE_ASSERT(stele_frame_header_read(pieces[i].at, UINT32_MAX, &header) == STELE_OK);
@@ -502,6 +502,7 @@ static enum stele_err net_connect(struct stele_net *base, const char *address, c
     (void)snprintf(link->address, sizeof(link->address), "%s", address);
     char host[32];
     (void)snprintf(host, sizeof(host), "%.*s", (int)stele_min_size(strcspn(address, ":"), sizeof(host) - 1), address);
+    link->is_kafka = net->is_kafka;
     link->hosts[0] = net->host;
     link->hosts[1] = sim_net_host(world, host);
     size_t pipe_bytes = (size_t)stele_prng_range(prng, (int64_t)rates->pipe_bytes_min, (int64_t)rates->pipe_bytes_max);

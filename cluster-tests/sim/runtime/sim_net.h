@@ -25,6 +25,7 @@ enum { SIM_HOSTS_MAX = 32 };
 /** The net of one env. */
 struct sim_net {
     int host;
+    bool is_kafka; /* the connections that it opens speak Kafka's protocol, which the tap does not see */
     struct stele_net net;
     struct sim_env *env;
     struct stele_list conns; /* its ends that are not dead */

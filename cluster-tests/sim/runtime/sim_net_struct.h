@@ -42,7 +42,7 @@ struct sim_link {
     int number, loop;    /* which of the listener's */
     bool is_silent;      /* bytes vanish */
     bool is_machine_off; /* silent because the peer's machine lost its power */
-    bool is_buried;
+    bool is_buried, is_kafka;
 };
 
 struct sim_net_world {
