@@ -87,7 +87,7 @@ static enum stele_err read_owned(struct heartbeat *heartbeat)
     for (size_t t = 0; t < request->owned_count; t++)
         for (size_t i = 0; i < request->owned[t].partition_count; i++)
             owned->items[owned->count++] =
-                (struct stele_set_item){request->owned[t].topic_id, request->owned[t].partitions[i]};
+                (struct stele_set_item){request->owned[t].topic_id, request->owned[t].partitions[i], 0};
     stele_partition_set_normalize(owned);
     return STELE_OK;
 }

@@ -146,6 +146,40 @@ enum stele_err stele_coord_check_member(const struct coord_group *group, const c
                            member->id, group_id, epoch, member->epoch);
 }
 
+/** KIP-1251: an earlier epoch is enough if the member has owned all of the partitions since then. A partition that does
+ * not exist gets an error of its own. */
+static bool has_owned_since(const struct stele_groups *groups, const struct coord_member *member,
+                            const struct stele_offset_commit_request *request)
+{
+    const struct stele_group_topics *topics = &groups->step->topics;
+    if (request->member_epoch <= 0 || request->member_epoch > member->epoch)
+        return false;
+    for (size_t i = 0; i < request->partition_count; i++) {
+        const struct stele_commit_partition *commit = &request->partitions[i];
+        const struct stele_metadata_topic *topic = topics->find(topics->arg, coord_text(commit->topic));
+        if (topic == NULL || commit->partition < 0 || (size_t)commit->partition >= topic->partition_count)
+            continue;
+        const struct stele_set_item item = {topic->topic_id, commit->partition, 0};
+        const struct stele_set_item *owned = stele_partition_set_find(&member->assigned, &item);
+        if (owned == NULL)
+            owned = stele_partition_set_find(&member->revoking, &item);
+        if (owned == NULL || (owned->epoch > request->member_epoch && STELE_GUARD(77)))
+            return false;
+    }
+    return true;
+}
+
+static enum stele_err admit_member(const struct stele_groups *groups, const struct coord_group *group,
+                                   const struct stele_offset_commit_request *request, struct stele_error *error)
+{
+    enum stele_err err = stele_coord_check_member(group, request->group_id, request->member_id, request->instance_id,
+                                                  request->member_epoch, error);
+    if (err == STELE_STALE_MEMBER_EPOCH &&
+        has_owned_since(groups, stele_coord_member_find(group, request->member_id), request))
+        return error->err = STELE_OK;
+    return err;
+}
+
 static enum stele_err admit_commit(struct stele_groups *groups, const struct coord_group *group,
                                    const struct stele_offset_commit_request *request, struct stele_error *error)
 {
@@ -160,8 +194,7 @@ static enum stele_err admit_commit(struct stele_groups *groups, const struct coo
     if (has_member && group != NULL && group->classic != NULL)
         return stele_classic_admit_commit(groups, group, request, error);
     if (has_member)
-        return stele_coord_check_member(group, request->group_id, request->member_id, request->instance_id,
-                                        request->member_epoch, error);
+        return admit_member(groups, group, request, error);
     if (group == NULL)
         return stele_coord_check_room(groups, request->group_id, error);
     if (is_empty || !STELE_GUARD(56))

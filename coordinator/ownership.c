@@ -4,12 +4,14 @@
 
 static const struct stele_partition_set none;
 
+enum { SLOT_KEY_BYTES = offsetof(struct stele_set_item, epoch) };
+
 enum role { OWNER, HEIR };
 
 static struct coord_slot *find_slot(const struct coord_group *group, const struct stele_set_item *item)
 {
     struct coord_slot *slot;
-    HASH_FIND(hh, group->slots, item, sizeof *item, slot);
+    HASH_FIND(hh, group->slots, item, SLOT_KEY_BYTES, slot);
     return slot;
 }
 
@@ -34,7 +36,7 @@ static void claim(struct stele_groups *groups, struct coord_member *member, cons
             if (slot == NULL)
                 return;
             slot->key = set->items[i];
-            HASH_ADD(hh, member->group->slots, key, sizeof slot->key, slot);
+            HASH_ADD(hh, member->group->slots, key, SLOT_KEY_BYTES, slot);
             if (slot->hh.tbl == NULL) {
                 stele_mem_free(groups->mem, slot);
                 return;
@@ -138,15 +140,18 @@ void stele_coord_shed(struct stele_groups *groups, struct coord_member *member)
     update_settled(member);
 }
 
-/** Gives the member the free partitions of its target. Returns whether there were any. */
-static bool grant(struct stele_groups *groups, struct coord_member *member)
+/** Gives the member the free partitions of its target, in `epoch`. Returns whether there were any. */
+static bool grant(struct stele_groups *groups, struct coord_member *member, int32_t epoch)
 {
     struct stele_partition_set granted = {0};
     granted.items = stele_coord_arena_alloc(groups, &groups->scratch, member->target.count, sizeof *granted.items);
     for (size_t i = 0; granted.items != NULL && i < member->target.count; i++) {
         const struct stele_set_item *item = &member->target.items[i];
-        if (stele_partition_set_has(&member->assigned, item) || !STELE_GUARD(53) || is_free(member->group, item, OWNER))
-            granted.items[granted.count++] = *item;
+        const struct stele_set_item *owned = stele_partition_set_find(&member->assigned, item);
+        if (owned != NULL)
+            granted.items[granted.count++] = *owned;
+        else if (!STELE_GUARD(53) || is_free(member->group, item, OWNER))
+            granted.items[granted.count++] = (struct stele_set_item){item->topic_id, item->partition, epoch};
     }
     if (granted.count <= member->assigned.count)
         return false;
@@ -179,7 +184,7 @@ bool stele_coord_reconcile(struct stele_groups *groups, struct coord_member *mem
         has_changed = true;
     } else {
         epoch = (int32_t)stele_max_i64(epoch, group->assignment_epoch);
-        has_changed |= !member->is_settled && grant(groups, member);
+        has_changed |= !member->is_settled && grant(groups, member, epoch);
     }
     if (epoch != member->epoch) {
         /* If several responses in a row are lost, the member still has the epoch that it sent. */

@@ -26,25 +26,31 @@ void stele_partition_set_normalize(struct stele_partition_set *set)
     set->count = kept;
 }
 
-bool stele_partition_set_has(const struct stele_partition_set *set, const struct stele_set_item *item)
+const struct stele_set_item *stele_partition_set_find(const struct stele_partition_set *set,
+                                                      const struct stele_set_item *item)
 {
     size_t low = 0, high = set->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         int order = compare_items(&set->items[middle], item);
         if (order == 0)
-            return true;
+            return &set->items[middle];
         if (order < 0)
             low = middle + 1;
         else
             high = middle;
     }
-    return false;
+    return NULL;
+}
+
+bool stele_partition_set_has(const struct stele_partition_set *set, const struct stele_set_item *item)
+{
+    return stele_partition_set_find(set, item) != NULL;
 }
 
 bool stele_partition_set_equal(const struct stele_partition_set *a, const struct stele_partition_set *b)
 {
-    return a->count == b->count && (a->count == 0 || memcmp(a->items, b->items, a->count * sizeof *a->items) == 0);
+    return a->count == b->count && stele_partition_set_common(a, b) == a->count;
 }
 
 size_t stele_partition_set_common(const struct stele_partition_set *a, const struct stele_partition_set *b)

@@ -4,10 +4,11 @@
 
 #include "base/uuid.h"
 
-/** Has no padding, so it can be a hash key. */
+/** Has no padding, so the part before `epoch` can be a hash key. */
 struct stele_set_item {
     struct stele_uuid topic_id;
     int32_t partition;
+    int32_t epoch; /* if a member owns it: the member epoch in which it got it. No comparison looks at this. */
 };
 
 /** Sorted by topic id and partition, without duplicates. */
@@ -18,6 +19,9 @@ struct stele_partition_set {
 
 /** Sorts the items and removes duplicates. */
 void stele_partition_set_normalize(struct stele_partition_set *set);
+/** NULL: the set does not have it. */
+const struct stele_set_item *stele_partition_set_find(const struct stele_partition_set *set,
+                                                      const struct stele_set_item *item);
 bool stele_partition_set_has(const struct stele_partition_set *set, const struct stele_set_item *item);
 bool stele_partition_set_equal(const struct stele_partition_set *a, const struct stele_partition_set *b);
 /** The number of items that are in both sets. */

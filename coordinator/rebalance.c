@@ -269,7 +269,7 @@ static void apply_targets(struct stele_groups *groups, const struct assignment *
         for (size_t i = problem->starts[t]; i < problem->starts[t + 1]; i++) {
             struct stele_partition_set *target = &targets[problem->owners[i]];
             target->items[target->count++] =
-                (struct stele_set_item){assignment->topics[t]->id, (int32_t)(i - problem->starts[t])};
+                (struct stele_set_item){assignment->topics[t]->id, (int32_t)(i - problem->starts[t]), 0};
         }
     }
     for (size_t m = 0; m < problem->member_count && !coord_has_failed(groups); m++) {

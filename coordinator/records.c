@@ -7,6 +7,7 @@ enum {
     TAG_TOPIC_ID = 0,
     TAG_TOPICS_HASH = 0,
     TAG_CLASSIC_MEMBER = 0,
+    TAG_ASSIGNMENT_EPOCHS = 0,
     TAG_TOPICS_VERSION = 10000,
     TAG_TIME,
     TAG_CAUSE,
@@ -24,6 +25,7 @@ struct tag {
     int64_t *integer;
     const char **text;
     struct stele_uuid *uuid;
+    struct kafka_bytes *bytes; /* only for reading */
 };
 
 static bool has_member_key(enum stele_group_record_type type)
@@ -93,16 +95,32 @@ static void write_tags(struct stele_writer *writer, const struct tag *tags, size
     }
 }
 
-static void write_set(struct stele_writer *writer, const struct stele_partition_set *set)
+static void write_epochs(struct stele_writer *writer, const struct stele_set_item *items, size_t count)
+{
+    size_t bytes = count * sizeof items->epoch;
+    for (size_t length = count + 1; length > 0; length >>= 7)
+        bytes++;
+    write_uvarint(writer, 1);
+    write_uvarint(writer, TAG_ASSIGNMENT_EPOCHS);
+    write_uvarint(writer, bytes);
+    write_uvarint(writer, count + 1);
+    for (size_t i = 0; i < count; i++)
+        stele_write_i32(writer, items[i].epoch);
+}
+
+static void write_set(struct stele_writer *writer, const struct stele_partition_set *set, bool with_epochs)
 {
     write_uvarint(writer, stele_partition_set_topic_count(set) + 1);
-    for (size_t i = 0; i < set->count;) {
-        size_t end = stele_partition_set_topic_end(set, i);
-        stele_write_bytes(writer, &set->items[i].topic_id, sizeof(struct stele_uuid));
-        write_uvarint(writer, end - i + 1);
-        for (; i < end; i++)
+    for (size_t start = 0, end; start < set->count; start = end) {
+        end = stele_partition_set_topic_end(set, start);
+        stele_write_bytes(writer, &set->items[start].topic_id, sizeof(struct stele_uuid));
+        write_uvarint(writer, end - start + 1);
+        for (size_t i = start; i < end; i++)
             stele_write_i32(writer, set->items[i].partition);
-        write_tags(writer, NULL, 0);
+        if (with_epochs)
+            write_epochs(writer, &set->items[start], end - start);
+        else
+            write_tags(writer, NULL, 0);
     }
 }
 
@@ -228,15 +246,15 @@ size_t stele_group_record_write(const struct stele_group_record *record, struct 
         write_tags(writer, NULL, 0);
         break;
     case STELE_GROUP_RECORD_TARGET:
-        write_set(writer, &record->target);
+        write_set(writer, &record->target, false);
         write_tags(writer, NULL, 0);
         break;
     case STELE_GROUP_RECORD_CURRENT:
         stele_write_i32(writer, record->current.epoch);
         stele_write_i32(writer, record->current.previous_epoch);
         stele_write_i8(writer, record->current.state);
-        write_set(writer, &record->current.assigned);
-        write_set(writer, &record->current.revoking);
+        write_set(writer, &record->current.assigned, true);
+        write_set(writer, &record->current.revoking, true);
         write_tags(writer, NULL, 0);
         break;
     case STELE_GROUP_RECORD_UNKNOWN:
@@ -325,6 +343,8 @@ static void read_tags(struct decoder *decoder, const struct tag *tags, size_t co
             *tags[i].integer = stele_read_i64(reader);
         } else if (tags[i].text != NULL) {
             *tags[i].text = read_text(decoder, bytes);
+        } else if (tags[i].bytes != NULL) {
+            *tags[i].bytes = (struct kafka_bytes){stele_read_bytes(reader, bytes), bytes};
         } else {
             require(decoder, bytes == sizeof(struct stele_uuid));
             *tags[i].uuid = read_uuid(decoder);
@@ -332,33 +352,61 @@ static void read_tags(struct decoder *decoder, const struct tag *tags, size_t co
     }
 }
 
+/** Reads the tagged fields of a topic with `count` partitions. `items` may be NULL. */
+static void read_epochs(struct decoder *decoder, struct stele_set_item *items, size_t count)
+{
+    struct kafka_bytes bytes = {0};
+    read_tags(decoder, &(struct tag){TAG_ASSIGNMENT_EPOCHS, .bytes = &bytes}, 1);
+    if (bytes.count == 0 || decoder->reader.failed)
+        return;
+    struct stele_reader reader = stele_reader_of(bytes.at, bytes.count);
+    size_t length = stele_read_uvarint(&reader);
+    if (length <= 1) /* null or empty */
+        return;
+    require(decoder, length - 1 == count && stele_reader_left(&reader) == count * sizeof items->epoch);
+    for (size_t i = 0; items != NULL && i < count; i++)
+        items[i].epoch = stele_read_i32(&reader);
+}
+
 /** Returns the number of partitions, and stores them if `out_items` is not NULL. */
-static size_t read_items(struct decoder *decoder, struct stele_set_item *out_items)
+static size_t read_items(struct decoder *decoder, int32_t default_epoch, struct stele_set_item *out_items)
 {
     size_t count = 0;
     for (size_t topics = read_count(decoder, sizeof(struct stele_uuid)); topics > 0; topics--) {
         struct stele_uuid topic_id = read_uuid(decoder);
+        size_t start = count;
         for (size_t left = read_count(decoder, sizeof(int32_t)); left > 0; left--, count++) {
             int32_t partition = stele_read_i32(&decoder->reader);
             if (out_items != NULL)
-                out_items[count] = (struct stele_set_item){topic_id, partition};
+                out_items[count] = (struct stele_set_item){topic_id, partition, default_epoch};
         }
-        read_tags(decoder, NULL, 0);
+        read_epochs(decoder, out_items != NULL ? out_items + start : NULL, count - start);
     }
     return count;
 }
 
-static struct stele_partition_set read_set(struct decoder *decoder)
+static struct stele_partition_set read_set(struct decoder *decoder, int32_t default_epoch)
 {
     struct stele_reader start = decoder->reader;
-    struct stele_partition_set set = {.count = read_items(decoder, NULL)};
+    struct stele_partition_set set = {.count = read_items(decoder, default_epoch, NULL)};
     set.items = allocate(decoder, set.count, sizeof *set.items);
     if (set.items == NULL)
         return (struct stele_partition_set){0};
     decoder->reader = start;
-    read_items(decoder, set.items);
+    read_items(decoder, default_epoch, set.items);
     stele_partition_set_normalize(&set);
     return set;
+}
+
+static void read_current(struct decoder *decoder, struct stele_current_value *value)
+{
+    value->epoch = stele_read_i32(&decoder->reader);
+    value->previous_epoch = stele_read_i32(&decoder->reader);
+    value->state = stele_read_i8(&decoder->reader);
+    int32_t last_epoch = value->epoch > 0 ? value->epoch : value->previous_epoch; /* a static member may be away */
+    value->assigned = read_set(decoder, last_epoch);
+    value->revoking = read_set(decoder, last_epoch);
+    read_tags(decoder, NULL, 0);
 }
 
 static void read_offset(struct decoder *decoder, int16_t version, struct stele_offset_value *value)
@@ -493,16 +541,11 @@ static void read_value(struct decoder *decoder, struct stele_group_record *recor
         read_tags(decoder, NULL, 0);
         break;
     case STELE_GROUP_RECORD_TARGET:
-        record->target = read_set(decoder);
+        record->target = read_set(decoder, 0);
         read_tags(decoder, NULL, 0);
         break;
     case STELE_GROUP_RECORD_CURRENT:
-        record->current.epoch = stele_read_i32(reader);
-        record->current.previous_epoch = stele_read_i32(reader);
-        record->current.state = stele_read_i8(reader);
-        record->current.assigned = read_set(decoder);
-        record->current.revoking = read_set(decoder);
-        read_tags(decoder, NULL, 0);
+        read_current(decoder, &record->current);
         break;
     case STELE_GROUP_RECORD_UNKNOWN:
         break;

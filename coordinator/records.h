@@ -15,7 +15,8 @@
  *                                rebalance timeout i32, assignor?; tag 0: classic protocol metadata, always null
  *   6   group                    assignment epoch i32
  *   7   group, member            target: [topic id, [partition i32]]
- *   8   group, member            epoch i32, previous epoch i32, state i8, assigned and revoking as in type 7
+ *   8   group, member            epoch i32, previous epoch i32, state i8, assigned and revoking as in type 7;
+ *                                tag 0 of each topic: [assignment epoch i32], by default the member's epoch
  *
  * Our own tagged fields, which Kafka's tools skip. Numbers are i64, texts have no length of their own.
  *

@@ -4,7 +4,8 @@
  *  1. A partition is in the `assigned` or `revoking` set of at most one member of a group, its slot's owner, and in
  *     the `target` of at most one, its slot's heir.
  *  2. No member epoch and no assignment epoch is above the group epoch.
- *  3. A member's epoch grows whenever it gives up a partition, so its earlier commits are refused from then on.
+ *  3. A member's epoch grows whenever it gives up a partition, so its earlier commits for that partition are
+ *     refused from then on, even if it gets the partition back.
  *
  * The first failure of a step is kept in `failure`. After it the state only has to be safe to free. */
 #ifndef STELE_COORDINATOR_STATE_H
@@ -358,7 +359,7 @@ void stele_coord_offset_free(struct stele_groups *groups, struct coord_group *gr
 void stele_coord_offset_delete(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset);
 /** Whether its topic is known to have been deleted. */
 bool stele_coord_offset_is_orphan(const struct stele_groups *groups, const struct coord_offset *offset);
-/** Checks that a commit or fetch comes from a member, with its current epoch. `group` and `instance_id` may be NULL. */
+/** Checks that a request comes from a member, with its current epoch. `group` and `instance_id` may be NULL. */
 enum stele_err stele_coord_check_member(const struct coord_group *group, const char *group_id, const char *member_id,
                                         const char *instance_id, int32_t epoch, struct stele_error *error);
 /** Borrows the strings. */

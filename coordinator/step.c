@@ -64,7 +64,8 @@ bool stele_coord_set_label(struct stele_groups *groups, char **inout_label, cons
 void stele_coord_set_partitions(struct stele_groups *groups, struct stele_partition_set *set,
                                 const struct stele_partition_set *from)
 {
-    if (stele_partition_set_equal(set, from))
+    if (set->count == from->count &&
+        (set->count == 0 || memcmp(set->items, from->items, set->count * sizeof *set->items) == 0))
         return;
     struct stele_partition_set copy = {0};
     if (from->count > 0 && (copy.items = stele_coord_alloc(groups, from->count, sizeof *copy.items)) != NULL) {

@@ -118,6 +118,7 @@ table='
 75  group_sim         20   long
 76  group_classic     1    quick
 76  group_sim         10   long
+77  group_offsets     1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -204,7 +205,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 76); do
+    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 77); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -57,7 +57,7 @@ void consumer_receive(struct consumer *consumer, const struct stele_group_heartb
         assert_true(consumer->assigned_count + topic->partition_count <= CONSUMER_OWNED_MAX);
         for (size_t i = 0; i < topic->partition_count; i++)
             consumer->assigned[consumer->assigned_count++] =
-                (struct stele_set_item){topic->topic_id, topic->partitions[i]};
+                (struct stele_set_item){topic->topic_id, topic->partitions[i], 0};
     }
 }
 

@@ -167,6 +167,8 @@ static void deliver(struct request *request)
     if (strcmp(world.partitions[t][p].id, request->sender.id) != 0)
         fail_msg("G2: %s commits to %s-%d, which %s has taken", request->sender.id, topic_names[t], p,
                  world.partitions[t][p].id);
+    if (world.partitions[t][p].taken_at > request->sent_at)
+        fail_msg("G2: %s has lost and regained %s-%d since it sent the commit", request->sender.id, topic_names[t], p);
     world.partitions[t][p].offset = request->sent_at;
 }
 

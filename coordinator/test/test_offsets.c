@@ -123,8 +123,8 @@ static void test_only_a_current_member_commits_to_an_active_group(void **state)
     consumers_settle(machine, all, 2);
     assert_ok(machine_commit(machine, "g", "a", 2, at("t", 0, 5)).err);
 
-    struct stele_offset_commit_response response = machine_commit(machine, "g", "a", 1, at("t", 0, 6));
-    expect_error(response.err, response.message, STELE_STALE_MEMBER_EPOCH, "sent epoch 1 but has epoch 2");
+    struct stele_offset_commit_response response = machine_commit(machine, "g", "a", 3, at("t", 0, 6));
+    expect_error(response.err, response.message, STELE_STALE_MEMBER_EPOCH, "sent epoch 3 but has epoch 2");
     response = machine_commit(machine, "g", "gone", 2, at("t", 0, 6));
     expect_error(response.err, response.message, STELE_UNKNOWN_MEMBER_ID, "rejoin");
     response = machine_commit(machine, "g", "", -1, at("t", 0, 6));
@@ -141,6 +141,42 @@ static void test_only_a_current_member_commits_to_an_active_group(void **state)
         machine->groups, machine_step(machine),
         &(struct stele_offset_fetch_request){.group_id = "g", .member_id = "a", .member_epoch = 1}, &fetched));
     assert_int_equal(fetched.err, STELE_STALE_MEMBER_EPOCH);
+}
+
+static void test_an_older_epoch_commits_the_partitions_owned_since(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 2);
+    struct consumer all[] = {consumer_of("a", "t"), consumer_of("b", "t")};
+    consumers_settle(machine, all, 1);
+    consumers_settle(machine, all, 2);
+    int32_t kept = all[0].owned[0].partition, moved = 1 - kept;
+    assert_ok(machine_commit(machine, "g", "a", 1, at("t", kept, 5)).err);
+    assert_int_equal(machine_commit(machine, "g", "a", 1, at("t", moved, 5)).err, STELE_STALE_MEMBER_EPOCH);
+    assert_int_equal(machine_commit(machine, "g", "b", 1, at("t", moved, 5)).err, STELE_STALE_MEMBER_EPOCH);
+    assert_int_equal(machine_commit(machine, "g", "a", 0, at("t", kept, 5)).err, STELE_STALE_MEMBER_EPOCH);
+    assert_int_equal(machine_commit(machine, "g", "a", 1, at("t", 2, 5)).results[0].err,
+                     STELE_UNKNOWN_TOPIC_OR_PARTITION);
+
+    all[1].epoch = STELE_EPOCH_LEAVE;
+    consumer_heartbeat(machine, &all[1]);
+    consumers_settle(machine, all, 1);
+    machine_reload(machine, NULL);
+    struct stele_commit_partition both[] = {at("t", kept, 6), at("t", moved, 6)};
+    struct stele_offset_commit_response response;
+    assert_ok(stele_groups_commit(machine->groups, machine_step(machine),
+                                  &(struct stele_offset_commit_request){"g", "a", 1, NULL, both, 2}, &response));
+    assert_int_equal(response.err, STELE_STALE_MEMBER_EPOCH); /* it got one of them back later */
+    assert_int_equal(machine_offset(machine, "g", "t", kept), 5);
+
+    all[0].topic_count = 0;
+    all[0].is_full = true;
+    consumer_heartbeat(machine, &all[0]);
+    machine_advance(machine, machine->config.assignment_interval_ms);
+    consumer_heartbeat(machine, &all[0]);
+    assert_int_equal(all[0].assigned_count, 0);
+    machine_reload(machine, NULL);
+    assert_ok(machine_commit(machine, "g", "a", 1, at("t", kept, 7)).err); /* it is still revoking it */
 }
 
 static void test_offsets_go_with_their_topic(void **state)
@@ -333,6 +369,7 @@ int main(int argc, char **argv)
         TEST(test_each_partition_of_a_commit_has_its_own_result),
         TEST(test_an_oversized_description_is_refused),
         TEST(test_only_a_current_member_commits_to_an_active_group),
+        TEST(test_an_older_epoch_commits_the_partitions_owned_since),
         TEST(test_offsets_go_with_their_topic),
         TEST(test_a_coordinator_that_lags_keeps_the_offsets_of_a_new_topic),
         TEST(test_offsets_expire_only_after_the_group_has_been_empty),

@@ -97,9 +97,9 @@ static void test_we_write_kafkas_bytes(void **state)
                 stele_group_record_read(&machine->arena, stored->key, stored->key_bytes, stored->value, cut, &record),
                 STELE_CORRUPT);
     }
-    /* Kafka writes classic groups in version 3. Of the other 23, offsets 11 and 12 have optional tags that we do not
+    /* Kafka writes classic groups in version 3. Of the other 23, offset 11 has an optional tag that we do not
      * write, and 10 has its topics in another order. */
-    assert_int_equal(same_values, 20);
+    assert_int_equal(same_values, 21);
 }
 
 static enum stele_err read_hex(struct machine *machine, const char *key_hex, const char *value_hex,
@@ -142,6 +142,36 @@ static void test_every_version_of_an_offset_is_read(void **state)
     assert_int_equal(record.type, STELE_GROUP_RECORD_UNKNOWN);
 }
 
+#define CURRENT_KEY "000800016700016d"
+#define CURRENT_HEAD                                                                                                   \
+    "0000000000050000000400"                                                                                           \
+    "02" TIME TIME "030000000000000001"
+
+static void test_assignment_epochs_are_optional(void **state)
+{
+    struct stele_group_record record;
+    assert_ok(read_hex(*state, CURRENT_KEY,
+                       CURRENT_HEAD "010009030000000200000003"
+                                    "0100",
+                       &record));
+    assert_int_equal(record.current.assigned.items[1].epoch, 3);
+    assert_ok(read_hex(*state, CURRENT_KEY,
+                       CURRENT_HEAD "00"
+                                    "0100",
+                       &record));
+    assert_int_equal(record.current.assigned.items[1].epoch, 5);
+    assert_ok(read_hex(*state, CURRENT_KEY,
+                       CURRENT_HEAD "01000100"
+                                    "0100",
+                       &record));
+    assert_int_equal(record.current.assigned.items[1].epoch, 5);
+    assert_int_equal(read_hex(*state, CURRENT_KEY,
+                              CURRENT_HEAD "0100050200000002"
+                                           "0100",
+                              &record),
+                     STELE_CORRUPT);
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 2) {
@@ -155,6 +185,7 @@ int main(int argc, char **argv)
         TEST(test_kafkas_member_loads),
         TEST(test_we_write_kafkas_bytes),
         TEST(test_every_version_of_an_offset_is_read),
+        TEST(test_assignment_epochs_are_optional),
     };
     return cmocka_run_group_tests_name("records", tests, NULL, NULL);
 }

@@ -81,7 +81,7 @@ static bool has_members(const struct coord_group *group)
 
 static bool owns(const struct coord_member *member, const struct cluster_topic *topic, int32_t partition)
 {
-    const struct stele_set_item item = {topic->id, partition};
+    const struct stele_set_item item = {topic->id, partition, 0};
     return member != NULL &&
            (stele_partition_set_has(&member->assigned, &item) || stele_partition_set_has(&member->revoking, &item));
 }
