@@ -62,6 +62,8 @@ struct cluster_groups {
 
     /* Its partition of __consumer_offsets. */
     int64_t committed_offset;
+    int64_t known_end;      /* the record before it is committed, */
+    int32_t known_epoch;    /* and has this leader epoch; -1: not known */
     int64_t high_watermark; /* a coordinator may answer and unload in one event, which hides its committed offset */
     int64_t *appended_at;   /* by offset: book.record_count then */
     int64_t appended_capacity;

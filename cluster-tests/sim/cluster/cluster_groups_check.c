@@ -5,6 +5,7 @@
 #include "cluster-tests/sim/cluster/cluster_classic.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "node/coordinator/group_service.h"
+#include "node/partition/internal_log.h"
 #include "node/partition/partition_struct.h"
 
 /* Both the node and the group machine configure uthash. This file changes no table. */
@@ -268,6 +269,26 @@ static void note_loss(struct cluster *run, int64_t offset)
     }
 }
 
+/** The leader epoch of a record in the coordinator's log; -1: not known. */
+static int32_t epoch_at(const struct stele_coordinator *coordinator, int64_t offset)
+{
+    const struct stele_partition *partition = stele_partition_find(coordinator->all->shard, &coordinator->key);
+    if (partition == NULL || partition->log == NULL ||
+        offset < stele_internal_log_of(coordinator->all->shard, &coordinator->key).gaps_below)
+        return -1;
+    return stele_epoch_cache_epoch_at(stele_log_epochs(partition->log), offset);
+}
+
+/** After an unclean election, a log can be long enough and still have other records than the committed ones. */
+static int64_t end_of_kept(const struct cluster_groups *groups, const struct stele_coordinator *coordinator)
+{
+    if (groups->known_end == 0 || groups->known_end > coordinator->loaded_offset)
+        return coordinator->loaded_offset;
+    int32_t epoch = epoch_at(coordinator, groups->known_end - 1);
+    bool has_diverged = epoch >= 0 && groups->known_epoch >= 0 && epoch != groups->known_epoch;
+    return has_diverged ? groups->known_end - 1 : coordinator->loaded_offset;
+}
+
 static void note_load(struct cluster_node *node, const struct stele_coordinator *coordinator)
 {
     struct cluster *run = node->run;
@@ -275,9 +296,11 @@ static void note_load(struct cluster_node *node, const struct stele_coordinator 
     sim_world_log(&run->world, "%s coordinates the group from offset %lld in leader epoch %d",
                   node->server.process.name, (long long)coordinator->loaded_offset, coordinator->leader_epoch);
     cluster_reach(run, CLUSTER_POINT_GROUP_LOADED);
-    if (coordinator->loaded_offset < groups->committed_offset) {
-        note_loss(run, coordinator->loaded_offset);
-        groups->committed_offset = coordinator->loaded_offset;
+    int64_t kept = end_of_kept(groups, coordinator);
+    if (kept < groups->committed_offset) {
+        note_loss(run, kept);
+        groups->committed_offset = kept;
+        groups->known_end = 0;
     }
     for (int64_t serial = 1; serial <= groups->commit_count; serial++) { /* a retry may be appended earlier */
         if (groups->commits[serial].life >= 0)
@@ -330,6 +353,10 @@ void cluster_groups_check(struct cluster_node *node)
     if (is_load)
         note_load(node, coordinator);
     groups->committed_offset = stele_max_i64(groups->committed_offset, coordinator->committed_offset);
+    if (coordinator->committed_offset > groups->known_end) {
+        groups->known_end = coordinator->committed_offset;
+        groups->known_epoch = epoch_at(coordinator, groups->known_end - 1);
+    }
     const struct stele_partition *partition = stele_partition_find(coordinator->all->shard, &coordinator->key);
     if (partition != NULL && partition->log != NULL)
         groups->high_watermark = stele_log_high_watermark(partition->log);
