@@ -1,5 +1,6 @@
 /* The steps that only read: fetching offsets, and describing and listing groups. */
 #include "base/sort.h"
+#include "base/utf8.h"
 #include "coordinator/state.h"
 
 static void *response_array(struct stele_groups *groups, size_t count, size_t bytes)
@@ -62,12 +63,34 @@ static const struct coord_offset *find_live(const struct stele_groups *groups, c
     return offset != NULL && !stele_coord_offset_is_orphan(groups, offset) ? offset : NULL;
 }
 
+/** At least what it takes in a response. */
+static size_t metadata_bytes(const char *metadata)
+{
+    return strlen(metadata) + stele_metadata_nul_count(metadata);
+}
+
+/** A native string cannot hold the NUL bytes that a Kafka client may have committed. Each becomes U+FFFD. */
+static const char *copy_metadata(struct stele_groups *groups, const char *metadata)
+{
+    if (groups->step->is_kafka || strstr(metadata, STELE_HELD_NUL) == NULL)
+        return stele_coord_response_text(groups, metadata);
+    char *copy = response_array(groups, metadata_bytes(metadata) + 1, 1);
+    for (char *at = copy; at != NULL && *metadata != 0;) {
+        bool is_nul = strncmp(metadata, STELE_HELD_NUL, 2) == 0;
+        size_t bytes = is_nul ? sizeof STELE_UTF8_REPLACEMENT - 1 : 1;
+        memcpy(at, is_nul ? STELE_UTF8_REPLACEMENT : metadata, bytes);
+        at += bytes;
+        metadata += is_nul ? 2 : 1;
+    }
+    return coord_text(copy);
+}
+
 static void copy_texts(struct stele_groups *groups, struct stele_group_offset *entries, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         bool is_same_topic = i > 0 && strcmp(entries[i - 1].topic, entries[i].topic) == 0;
         entries[i].topic = is_same_topic ? entries[i - 1].topic : stele_coord_response_text(groups, entries[i].topic);
-        entries[i].metadata = stele_coord_response_text(groups, entries[i].metadata);
+        entries[i].metadata = copy_metadata(groups, entries[i].metadata);
     }
 }
 
@@ -163,7 +186,7 @@ static size_t all_offsets_bytes(const struct coord_group *group)
 {
     size_t bytes = 0;
     for (const struct coord_offset *offset = group->offsets; offset != NULL; offset = offset->hh.next)
-        bytes += ENTRY_BYTES + strlen(offset->topic->name) + strlen(offset->value.metadata);
+        bytes += ENTRY_BYTES + strlen(offset->topic->name) + metadata_bytes(offset->value.metadata);
     return bytes;
 }
 
@@ -190,7 +213,8 @@ static enum stele_err check_fetch_size(const struct stele_groups *groups, const 
     for (size_t i = 0; !request->all_partitions && i < request->partition_count && bytes <= RESPONSE_BYTES_MAX; i++) {
         const struct stele_group_partition *asked = &request->partitions[i];
         const struct coord_offset *offset = stele_coord_offset_find(groups, group, asked->topic, asked->partition);
-        bytes += ENTRY_BYTES + strlen(coord_text(asked->topic)) + (offset != NULL ? strlen(offset->value.metadata) : 0);
+        bytes += ENTRY_BYTES + strlen(coord_text(asked->topic)) +
+                 (offset != NULL ? metadata_bytes(offset->value.metadata) : 0);
     }
     if (bytes <= RESPONSE_BYTES_MAX)
         return STELE_OK;

@@ -222,15 +222,6 @@ static const struct stele_metadata_topic *require_partition(const struct stele_g
     return NULL;
 }
 
-/** As the client sent it. Kafka's codec holds a NUL byte as C0 80. */
-static size_t metadata_bytes(const char *metadata)
-{
-    size_t bytes = strlen(metadata);
-    for (const char *at = metadata; (at = strstr(at, "\xc0\x80")) != NULL; at += 2)
-        bytes--;
-    return bytes;
-}
-
 /** Creates the group with its first offset. */
 static enum stele_err commit_partition(struct stele_groups *groups, struct coord_group **inout_group,
                                        const char *group_id, const struct stele_commit_partition *commit,
@@ -248,11 +239,12 @@ static enum stele_err commit_partition(struct stele_groups *groups, struct coord
                                "cannot commit offset %" PRId64 " for %s-%d; use 0 or more", commit->offset, name,
                                commit->partition);
     int32_t bytes_max = (int32_t)stele_min_i64(groups->config.metadata_bytes_max, INT16_MAX);
-    if (metadata_bytes(metadata) > (size_t)bytes_max || strlen(metadata) > INT16_MAX)
+    size_t bytes = strlen(metadata) - stele_metadata_nul_count(metadata); /* as the client sent it */
+    if (bytes > (size_t)bytes_max)
         return stele_error_set(error, STELE_OFFSET_METADATA_TOO_LARGE,
                                "the metadata for %s-%d has %zu bytes and the limit is %d; shorten it or raise "
                                "offset.metadata.max.bytes",
-                               name, commit->partition, metadata_bytes(metadata), bytes_max);
+                               name, commit->partition, bytes, bytes_max);
     if (*inout_group == NULL && (*inout_group = stele_coord_group_add(groups, group_id)) == NULL)
         return STELE_OK;
     struct coord_group *group = *inout_group;

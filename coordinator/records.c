@@ -59,6 +59,24 @@ static void write_string(struct stele_writer *writer, const char *text)
         stele_write_bytes(writer, text, strlen(text));
 }
 
+size_t stele_metadata_nul_count(const char *metadata)
+{
+    size_t count = 0;
+    for (const char *at = metadata; (at = strstr(at, STELE_HELD_NUL)) != NULL; at += 2)
+        count++;
+    return count;
+}
+
+static void write_metadata(struct stele_writer *writer, const char *metadata)
+{
+    write_uvarint(writer, strlen(metadata) - stele_metadata_nul_count(metadata) + 1);
+    for (const char *nul; (nul = strstr(metadata, STELE_HELD_NUL)) != NULL; metadata = nul + 2) {
+        stele_write_bytes(writer, metadata, (size_t)(nul - metadata));
+        stele_write_i8(writer, 0);
+    }
+    stele_write_bytes(writer, metadata, strlen(metadata));
+}
+
 static bool is_tag_set(const struct tag *tag)
 {
     if (tag->is_null_struct)
@@ -180,7 +198,7 @@ static void write_offset(struct stele_writer *writer, struct stele_offset_value 
     const struct tag tags[] = OFFSET_TAGS(&value, &untrusted);
     stele_write_i64(writer, value.offset);
     stele_write_i32(writer, value.leader_epoch);
-    write_string(writer, value.metadata);
+    write_metadata(writer, value.metadata);
     stele_write_i64(writer, value.commit_time_ms);
     write_tags(writer, tags, STELE_ARRAY_LEN(tags));
 }
@@ -409,6 +427,21 @@ static void read_current(struct decoder *decoder, struct stele_current_value *va
     read_tags(decoder, NULL, 0);
 }
 
+static const char *read_metadata(struct decoder *decoder, int16_t version)
+{
+    struct stele_reader *reader = &decoder->reader;
+    size_t bytes = version >= FLEXIBLE_VERSION ? stele_read_uvarint(reader) - 1U : (uint16_t)stele_read_i16(reader);
+    require(decoder, bytes <= INT16_MAX);
+    const uint8_t *stored = stele_read_bytes(reader, bytes);
+    char *text = bytes > 0 ? allocate(decoder, 2 * bytes + 1, 1) : NULL;
+    for (size_t i = 0, at = 0; text != NULL && i < bytes; i++) {
+        if (stored[i] == 0)
+            text[at++] = STELE_HELD_NUL[0];
+        text[at++] = stored[i] == 0 ? STELE_HELD_NUL[1] : (char)stored[i];
+    }
+    return text != NULL ? text : "";
+}
+
 static void read_offset(struct decoder *decoder, int16_t version, struct stele_offset_value *value)
 {
     struct stele_reader *reader = &decoder->reader;
@@ -416,7 +449,7 @@ static void read_offset(struct decoder *decoder, int16_t version, struct stele_o
     const struct tag tags[] = OFFSET_TAGS(value, &untrusted);
     value->offset = stele_read_i64(reader);
     value->leader_epoch = version >= 3 ? stele_read_i32(reader) : -1;
-    value->metadata = version >= 4 ? read_string(decoder) : read_key_string(decoder);
+    value->metadata = read_metadata(decoder, version);
     value->commit_time_ms = stele_read_i64(reader);
     if (version == 1)
         (void)stele_read_i64(reader); /* an expiry time, which Kafka has not written since 2.1 */

@@ -46,12 +46,15 @@ enum stele_group_record_type {
     STELE_GROUP_RECORD_CURRENT = 8,
 };
 
+/** As in the strings of Kafka's codec. */
+#define STELE_HELD_NUL "\xc0\x80"
+
 enum stele_member_state { STELE_MEMBER_STABLE = 0, STELE_MEMBER_UNREVOKED = 1, STELE_MEMBER_UNRELEASED = 2 };
 
 struct stele_offset_value {
     int64_t offset, commit_time_ms;
     int32_t leader_epoch;
-    const char *metadata;
+    const char *metadata;       /* a NUL byte is held as STELE_HELD_NUL */
     struct stele_uuid topic_id; /* zero: not recorded */
     int64_t topics_version;     /* 0: not recorded */
     bool is_time_untrusted;
@@ -118,12 +121,15 @@ struct stele_group_record {
     };
 };
 
+/** The number of NUL bytes that the metadata of an offset holds. */
+size_t stele_metadata_nul_count(const char *metadata);
+
 /** Writes the key, and then the value unless the record is a tombstone. Returns the size of the key. The writer fails
  * if it is too small. No string may be longer than INT16_MAX bytes. */
 size_t stele_group_record_write(const struct stele_group_record *record, struct stele_writer *writer);
 
 /** Decodes a record into `arena`. `value` is NULL for a tombstone. Other types than the above become UNKNOWN.
- * Errors: NO_MEMORY, CORRUPT (also a value of a later version, and a string with a zero byte). */
+ * Errors: NO_MEMORY, CORRUPT (also a value of a later version, and a zero byte in a string other than metadata). */
 STELE_MUST_CHECK enum stele_err stele_group_record_read(struct stele_arena *arena, const uint8_t *key, size_t key_bytes,
                                                         const uint8_t *value, size_t value_bytes,
                                                         struct stele_group_record *out_record);

@@ -179,6 +179,27 @@ static void test_an_older_epoch_commits_the_partitions_owned_since(void **state)
     assert_ok(machine_commit(machine, "g", "a", 1, at("t", kept, 7)).err); /* it is still revoking it */
 }
 
+static void test_metadata_with_nul_bytes(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 1);
+    struct stele_commit_partition commit = {.topic = "t", .metadata = "\xc0\x80x\xc0\x80\xc0\x80"};
+    assert_ok(machine_commit(machine, "g", "", -1, commit).results[0].err);
+    const struct stored_record *stored = &machine->log[machine->log_count - 1];
+    assert_memory_equal(stored->value + 14, "\5\0x\0\0", 5); /* after the version, offset and leader epoch */
+    machine_reload(machine, NULL);
+    for (int is_kafka = 0; is_kafka <= 1; is_kafka++) {
+        struct stele_offset_fetch_response fetched;
+        struct stele_group_step *step = machine_step(machine);
+        step->is_kafka = is_kafka;
+        assert_ok(stele_groups_fetch_offsets(machine->groups, step,
+                                             &(struct stele_offset_fetch_request){"g", "", -1, .all_partitions = true},
+                                             &fetched));
+        assert_string_equal(fetched.offsets[0].metadata,
+                            is_kafka ? commit.metadata : "\xef\xbf\xbdx\xef\xbf\xbd\xef\xbf\xbd");
+    }
+}
+
 static void test_offsets_go_with_their_topic(void **state)
 {
     struct machine *machine = *state;
@@ -370,6 +391,7 @@ int main(int argc, char **argv)
         TEST(test_an_oversized_description_is_refused),
         TEST(test_only_a_current_member_commits_to_an_active_group),
         TEST(test_an_older_epoch_commits_the_partitions_owned_since),
+        TEST(test_metadata_with_nul_bytes),
         TEST(test_offsets_go_with_their_topic),
         TEST(test_a_coordinator_that_lags_keeps_the_offsets_of_a_new_topic),
         TEST(test_offsets_expire_only_after_the_group_has_been_empty),
