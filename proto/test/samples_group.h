@@ -33,8 +33,11 @@ static const struct stele_group_offset sample_group_offset[] = {{.topic = "order
                                                                  .high_watermark = 5000000011,
                                                                  .lag_records = 10,
                                                                  .lag_ms = 2500}};
-static const struct stele_listed_group sample_listed_group[] = {
-    {.group_id = "billing", .state = STELE_GROUP_STABLE, .member_count = 2, .offset_count = 12}};
+static const struct stele_listed_group sample_listed_group[] = {{.group_id = "billing",
+                                                                 .state = STELE_GROUP_STABLE,
+                                                                 .member_count = 2,
+                                                                 .offset_count = 12,
+                                                                 .protocol_type = "connect"}};
 static const struct stele_group_member sample_group_member[] = {{.member_id = "member",
                                                                  .instance_id = "instance",
                                                                  .rack = "rack",
@@ -162,11 +165,11 @@ static const struct stele_described_log sample_cleaned_log[] = {{.message = "",
         SAMPLE_GROUP_RESPONSE(list_groups, LIST_GROUPS, .err = STELE_UNSUPPORTED_VERSION, .message = "level",          \
                               .groups = sample_listed_group, .group_count = 1, .partitions = sample_numbers,           \
                               .partition_count = 3, .total_partitions = 1000),                                         \
-        SAMPLE_GROUP_RESPONSE(describe_group, DESCRIBE_GROUP, .err = STELE_COORDINATOR_LOAD_IN_PROGRESS,               \
-                              .message = "loading", .state = STELE_GROUP_RECONCILING, .group_epoch = 5,                \
-                              .assignment_epoch = 4, .assignor = "uniform", .coordinator_id = 2,                       \
-                              .members = sample_group_member, .member_count = 1, .offsets = sample_group_offset,       \
-                              .offset_count = 1, .rebalances = sample_rebalance, .rebalance_count = 1),                \
+        SAMPLE_GROUP_RESPONSE(                                                                                         \
+            describe_group, DESCRIBE_GROUP, .err = STELE_COORDINATOR_LOAD_IN_PROGRESS, .message = "loading",           \
+            .state = STELE_GROUP_RECONCILING, .group_epoch = 5, .assignment_epoch = 4, .assignor = "uniform",          \
+            .coordinator_id = 2, .members = sample_group_member, .member_count = 1, .offsets = sample_group_offset,    \
+            .offset_count = 1, .rebalances = sample_rebalance, .rebalance_count = 1, .protocol_type = "consumer"),     \
         SAMPLE_GROUP_RESPONSE(offset_lag, OFFSET_LAG, .results = sample_lag_result, .result_count = 1)
 
 #endif
