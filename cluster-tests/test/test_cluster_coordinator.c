@@ -1,5 +1,6 @@
 /* The coordinator runtime on three nodes: failover, too few replicas, and lag across nodes. */
 #include "base/test/support.h"
+#include "cluster-tests/sim/runtime/cluster_log.h"
 #include "cluster-tests/test/one_partition.h"
 
 #include <stdio.h>
@@ -102,6 +103,67 @@ static void test_an_acknowledged_commit_survives_the_coordinator(void **state)
     }
 }
 
+static const struct stele_partition *offsets_replica(int32_t node_id)
+{
+    struct stele_list *all = &cluster.nodes[node_id - 1].node->context.partitions;
+    for (struct stele_list *at = all->next; at != all; at = at->next) {
+        const struct stele_partition *it = STELE_CONTAINER_OF(at, struct stele_partition, all);
+        if (strstr(it->path, STELE_OFFSETS_TOPIC_NAME) != NULL)
+            return it;
+    }
+    fail_msg("node %d has no replica of " STELE_OFFSETS_TOPIC_NAME, node_id);
+    return NULL;
+}
+
+/* The batch of the commit of offset 2 gets a wrong byte at `pos`. Nothing reads it until a coordinator loads. */
+static void corrupt_last_commit(int32_t node_id, int64_t pos)
+{
+    struct sim_disk *disk = cluster.nodes[node_id - 1].disk;
+    const char *dir = offsets_replica(node_id)->path;
+    struct cluster_log_place place = {.is_known = false};
+    struct stele_batch_header header;
+    char path[2 * STELE_PATH_BYTES];
+    assert_true(cluster_log_find(disk, dir, &place, 1, &header));
+    (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
+    assert_ok(sim_disk_flip(disk, path, place.at + pos, 1));
+}
+
+static void commit_twice(uint64_t seed)
+{
+    begin_group(seed);
+    assert_ok(commit(1).err);
+    assert_ok(commit(2).err);
+    cluster_nodes_run(&cluster, 2 * (int64_t)SECOND_US);
+}
+
+static void test_a_load_gets_a_corrupt_batch_from_another_replica(void **state)
+{
+    (void)state;
+    /* In the records, and in the base offset, which the CRC does not cover. */
+    static const int64_t positions[] = {STELE_BATCH_HEADER_BYTES + 20, 6};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(positions); i++) {
+        commit_twice(i + 1);
+        int32_t first = coordinator;
+        corrupt_last_commit(next_node(first), positions[i]);
+        corrupt_last_commit(next_node(next_node(first)), positions[i]);
+        kill_node(first, SIM_DEATH_KILL);
+        cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US);
+        assert_true(metric(next_node(first), "stele_coordinator_failures_total") > 0 ||
+                    metric(next_node(next_node(first)), "stele_coordinator_failures_total") > 0);
+        assert_false(has_coordinator(&cluster)); /* nobody serves the older commit */
+
+        cluster_nodes_start(&cluster);
+        cluster_nodes_run(&cluster, 20 * (int64_t)SECOND_US);
+        cluster_nodes_until(&cluster, has_coordinator, "the group has a coordinator");
+        assert_int_equal(call(coordinator, &describe_request).offset.offset, 2);
+        kill_node(first, SIM_DEATH_KILL);
+        cluster_nodes_until(&cluster, has_coordinator, "a repaired replica coordinates");
+        assert_int_equal(call(coordinator, &describe_request).offset.offset, 2);
+        cluster_nodes_start(&cluster);
+        end();
+    }
+}
+
 static void test_an_isolated_coordinator_acknowledges_nothing(void **state)
 {
     (void)state;
@@ -180,6 +242,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_acknowledged_commit_survives_the_coordinator),
+        cmocka_unit_test(test_a_load_gets_a_corrupt_batch_from_another_replica),
         cmocka_unit_test(test_an_isolated_coordinator_acknowledges_nothing),
         cmocka_unit_test(test_below_min_isr_commits_are_refused_and_reads_work),
         cmocka_unit_test(test_the_topic_gets_no_fewer_replicas_than_configured),
