@@ -195,6 +195,7 @@ stele_test(test/test_cluster_forward.c DEPS stele_cluster_nodes stele_test_suppo
 stele_test(test/test_cluster_group_client.c DEPS stele_one_partition)
 stele_test(test/test_cluster_memory.c DEPS stele_one_partition)
 stele_test(test/test_cluster_metrics.c DEPS stele_one_partition)
+stele_test(test/test_cluster_failover_wait.c DEPS stele_one_partition)
 stele_test(test/test_cluster_min_isr.c DEPS stele_one_partition)
 stele_test(test/test_cluster_replicas.c DEPS stele_one_partition)
 stele_test(test/test_cluster_repair.c DEPS stele_one_partition)

@@ -2,6 +2,7 @@ stele_module(node
     SOURCES
         api/auto_create.c
         api/dispatch.c
+        api/failover_wait.c
         api/forward_call.c
         api/handle_admin.c
         api/handle_alter_partition.c

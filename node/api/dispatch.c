@@ -1,3 +1,4 @@
+#include "node/api/failover_wait.h"
 #include "node/api/services.h"
 #include "node/net/authorize.h"
 #include "node/observe/observe.h"
@@ -55,6 +56,8 @@ static void route_call(struct stele_server_call *call, const struct stele_route 
         stele_server_call_fail(call, "the node is not ready to serve yet");
     else if (is_ready && route->is_for_controller && node->is_clustered)
         stele_forward_call(call, handle);
+    else if (call->request.header.api == STELE_API_METADATA)
+        stele_failover_wait(call, handle);
     else
         handle(call);
 }

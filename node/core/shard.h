@@ -52,6 +52,9 @@ struct stele_replica_fetchers {
     struct stele_list all;
     struct stele_link_group group;
     bool has_group, is_stopped;
+    /* Read by all shards: the last leader whose connection closed, and when (monotonic). 0 ms: none, or it is back. */
+    _Atomic int32_t lost_node_id;
+    _Atomic int64_t lost_ms;
 };
 
 enum { STELE_CLEAN_PRIORITIES = 102 }; /* the dirty percentages, and above them the overdue logs */

@@ -37,6 +37,7 @@ struct stele_replica_fetcher {
 
     struct stele_task kick_task, closed_task;
     bool is_kicked, is_closed_told;
+    bool was_connected; /* at the last change of the link */
 
     struct stele_fetch_partition *lines; /* of the request that is being made */
     struct stele_forgotten_partition *forgotten;
@@ -119,10 +120,24 @@ static void closed_arrived(struct stele_task *task)
     stele_shard_send(&node->shards[STELE_SHARD_CONTROL], fetcher->shard, task);
 }
 
+/* Only the end of a working connection counts. Failed attempts to connect would renew the time for ever. */
+static void publish_loss(struct stele_replica_fetcher *fetcher, enum stele_err err)
+{
+    struct stele_replica_fetchers *fetchers = &fetcher->shard->fetchers;
+    if (err == STELE_OK && fetchers->lost_node_id == fetcher->node_id) {
+        fetchers->lost_ms = 0;
+    } else if (err != STELE_OK && err != STELE_CANCELLED && fetcher->was_connected && fetcher->session.count > 0) {
+        fetchers->lost_node_id = fetcher->node_id;
+        fetchers->lost_ms = stele_env_mono_ms(fetcher->shard->env);
+    }
+    fetcher->was_connected = err == STELE_OK;
+}
+
 static void link_changed(struct stele_link *link, enum stele_err err)
 {
     struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(link, struct stele_replica_fetcher, link);
     struct stele_shard *shard = fetcher->shard;
+    publish_loss(fetcher, err);
     kick(fetcher);
     if (err == STELE_OK || err == STELE_CANCELLED || fetcher->is_closed_told)
         return;
