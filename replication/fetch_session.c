@@ -147,6 +147,13 @@ void stele_fetch_session_keep(struct stele_fetch_session_entry *entry)
     make_ready(entry);
 }
 
+void stele_fetch_session_put_back(struct stele_fetch_session_entry *entry)
+{
+    stele_list_remove(&entry->in_ready);
+    entry->is_ready = true;
+    stele_list_push(entry->session->round.next, &entry->in_ready);
+}
+
 bool stele_fetch_session_settle(struct stele_fetch_session_entry *entry, const struct stele_fetch_answer *answer,
                                 bool has_records)
 {

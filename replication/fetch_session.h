@@ -76,6 +76,8 @@ void stele_fetch_session_round_begin(struct stele_fetch_session *session);
 struct stele_fetch_session_entry *stele_fetch_session_round_next(struct stele_fetch_session *session);
 /** Puts an entry that was not answered back to where it was (there was no room). */
 void stele_fetch_session_keep(struct stele_fetch_session_entry *entry);
+/** Undoes round_next. If the round ends now, the next one begins with this entry. */
+void stele_fetch_session_put_back(struct stele_fetch_session_entry *entry);
 /** Whether the partition is to be in the answer, and notes that it is. With records it stays ready, behind all others
  * (fairness under max_bytes). */
 bool stele_fetch_session_settle(struct stele_fetch_session_entry *entry, const struct stele_fetch_answer *answer,

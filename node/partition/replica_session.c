@@ -245,7 +245,8 @@ struct look {
     struct stele_fetch_answer answer;
     struct stele_fetch_hold *hold;
     bool has_reason;
-    bool is_put_off; /* there are records, but not now: it stays ready */
+    bool is_put_off;   /* there are records, but not now: it stays ready */
+    bool is_too_large; /* its next batch fits only as the first of a response */
 };
 
 /* Stays ready: when the rate is down again all those that were held back are looked at. */
@@ -295,10 +296,9 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
                             .bound = look->answer.read_end_offset,
                             .max_bytes = (size_t)stele_max_i64(stele_min_i64(entry->entry.max_bytes, bytes_left), 0),
                             .min_one = is_first};
-    if (line->fetch_offset >= look->answer.read_end_offset || (in.max_bytes == 0 && !is_first) || entry->awaits_line ||
-        entry->is_loading)
+    if (line->fetch_offset >= look->answer.read_end_offset || entry->awaits_line || entry->is_loading)
         return;
-    look->is_put_off = is_held_back(part, partition);
+    look->is_put_off = (in.max_bytes == 0 && !is_first) || is_held_back(part, partition);
     if (look->is_put_off || is_cold(entry, in.max_bytes))
         return;
     struct stele_fetch_hold *hold = stele_fetch_hold_new_for(part->shard, part->session->home);
@@ -323,8 +323,9 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
     }
     if (err == STELE_OK && line->fetch_offset >= stele_log_trailing_gap_start(partition->log))
         offer_gap(look);
+    look->is_too_large = err == STELE_OK && hold->slice.is_first_too_large;
     stele_fetch_hold_free(hold);
-    look->is_put_off = err == STELE_NO_MEMORY;
+    look->is_put_off = err == STELE_NO_MEMORY || look->is_too_large;
     if (stele_log_is_failed(partition->log))
         stele_partition_fail(partition);
     if (err == STELE_DAMAGED_RANGE)
@@ -378,7 +379,11 @@ static void pass(struct stele_replica_part *part, bool wants_reason, int64_t *in
             stele_fetch_session_keep(next);
             continue;
         }
-        struct look look = look_at(part, entry, *inout_bytes_left, part->result_count == 0);
+        struct look look = look_at(part, entry, *inout_bytes_left, *inout_bytes_left == part->question.bytes_max);
+        if (look.is_too_large && !part->question.is_full) {
+            stele_fetch_session_put_back(next);
+            break;
+        }
         if (wants_reason && !look.has_reason) {
             stele_fetch_session_keep(next);
             continue;

@@ -8,7 +8,7 @@
 #include <string.h>
 
 enum { EVENTS_MAX = 6000000, LOOK_US = 20000, AUDIT_US = 1000000 };
-enum { STREAM_SHAPE = 900, STREAM_RETENTION, STREAM_HAS_RETENTION, STREAM_RACKS, STREAM_DIRS };
+enum { STREAM_SHAPE = 900, STREAM_RETENTION, STREAM_HAS_RETENTION, STREAM_RACKS, STREAM_DIRS, STREAM_FETCH_LIMITS };
 
 const char *cluster_point_text(enum cluster_point point)
 {
@@ -242,6 +242,17 @@ static void init_node(struct cluster *run, int number, struct stele_prng *setup)
         sim_event_after(&run->world, &node->up, 1 + sim_draw_log(setup, number == 0 ? 1000 : 3000000));
 }
 
+/* In a quarter of the runs, many batches exceed the limits of a replica fetch. */
+static void draw_fetch_limits(struct cluster_node *node)
+{
+    struct stele_prng prng;
+    stele_prng_init(&prng, node->run->plan.seed, STREAM_FETCH_LIMITS);
+    if (node->run->plan.frame.topic_count > 0 || !sim_chance(&prng, 1, 4))
+        return;
+    set_int(node, "replica.fetch.max.bytes", stele_prng_range(&prng, 2000, 20000));
+    set_int(node, "replica.fetch.response.max.bytes", stele_prng_range(&prng, 8000, 40000));
+}
+
 static void init_nodes(struct cluster *run, struct stele_prng *setup)
 {
     static const char *const dirs[] = {"a", "a,b", "a,b,c"};
@@ -270,6 +281,7 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
         set_int(node, "log.dir.reserve.bytes", 100000);
         set_int(node, "metadata.log.max.record.bytes.between.snapshots", snapshot_bytes);
         set_int(node, "num.network.threads", node->server.shard_count - STELE_SHARD_DATA);
+        draw_fetch_limits(node);
         if (run->plan.frame.has_racks)
             set_int(node, "broker.rack", i + 1);
         if (run->has_retention) {
