@@ -5,6 +5,7 @@
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "node/partition/partition_struct.h"
+#include "storage/files/history.h"
 #include "storage/files/resync.h"
 
 #include <stdio.h>
@@ -89,6 +90,24 @@ static bool loses_batches(struct sim_disk *disk, struct sim_disk *trial, const c
     return is_so && (loss != SIM_LOSS_OLDER_COPY || after.end_offset < to);
 }
 
+struct search {
+    const char *name;
+    bool is_found;
+};
+
+static void compare_name(void *arg, const char *name)
+{
+    struct search *search = arg;
+    search->is_found = search->is_found || strcmp(name, search->name) == 0;
+}
+
+static bool has_file(struct sim_disk *disk, const char *dir, const char *name)
+{
+    struct search search = {.name = name};
+    sim_disk_peek_names(disk, dir, compare_name, &search);
+    return search.is_found;
+}
+
 /* After a crash, a node cannot tell that it lost only records appended since its last checkpoint (docs/durability.md).
  * Other faults may remove the replicas that would tell, so drawn plans leave such losses to scripts. */
 static bool leaves_evidence(struct cluster_node *node, const struct cluster_topic *topic, int number, const char *dir,
@@ -103,6 +122,8 @@ static bool leaves_evidence(struct cluster_node *node, const struct cluster_topi
     stele_mem_free(checkpoint.mem, checkpoint.entries);
     if (!extent.is_known || loss <= SIM_LOSS_OTHER_FILES)
         return extent.is_known;
+    if (loss <= SIM_LOSS_LAST_SEGMENT && has_file(node->server.disk, dir, STELE_HISTORY_GAP_FILE))
+        return false; /* a removed first segment looks like the deletion that a full disk kept out of the history */
     const int64_t start = stele_max_i64(extent.start_offset, topic->partitions[number].start_offset);
     struct sim_disk *trial = sim_disk_copy(node->server.disk);
     bool is_evident =
@@ -126,18 +147,6 @@ static bool has_open_log(struct cluster_node *node, const struct cluster_topic *
     return false;
 }
 
-static void note_failed_sync(void *arg, const char *name)
-{
-    *(bool *)arg |= strcmp(name, STELE_SYNC_FAILED_FILE) == 0;
-}
-
-static bool has_failed_sync(struct sim_disk *disk, const char *dir)
-{
-    bool is_marked = false;
-    sim_disk_peek_names(disk, dir, note_failed_sync, &is_marked);
-    return is_marked;
-}
-
 static void lose_files(struct cluster_node *node, struct cluster_topic *topic, int number, enum sim_file_loss loss)
 {
     struct cluster *run = node->run;
@@ -154,7 +163,7 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
             continue;
         }
         /* Without the marker, nothing rewrites the pages that only the cache has. They are corruption from now on. */
-        if (has_failed_sync(before, dir) && !has_failed_sync(node->server.disk, dir))
+        if (has_file(before, dir, STELE_SYNC_FAILED_FILE) && !has_file(node->server.disk, dir, STELE_SYNC_FAILED_FILE))
             node->rots++;
         if (node->before_loss != NULL)
             sim_disk_free(node->before_loss);

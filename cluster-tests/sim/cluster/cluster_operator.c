@@ -91,6 +91,14 @@ static void delete_records(struct cluster_operator *self, const struct cluster_f
     delete_below(self, topic, partition, fault->arg > 1000 ? STELE_OFFSET_LATEST : wanted);
 }
 
+/* The leader lost the follower's last epoch, so it cannot validate the follower's copy and never lets it take over. */
+static bool is_held_back(const struct cluster_replica *leader, const struct cluster_replica *follower)
+{
+    return follower->of->log != NULL &&
+           stele_replica__may_have_lost_epoch(leader->of, stele_epoch_cache_latest(stele_log_epochs(follower->of->log)),
+                                              follower->end_offset);
+}
+
 static bool is_nowhere_else(struct cluster *run, struct cluster_topic *topic, int32_t partition,
                             const struct cluster_replica *leader, const struct stele_damaged_range *range)
 {
@@ -100,7 +108,9 @@ static bool is_nowhere_else(struct cluster *run, struct cluster_topic *topic, in
         if (other == leader || node->is_gone ||
             !stele_node_set_has(&topic->partitions[partition].state.replicas, i + 1))
             continue;
-        if (!cluster_node_lives(node) || other->of == NULL || other->end_offset > range->last_offset)
+        if (!cluster_node_lives(node) || other->of == NULL)
+            return false;
+        if (other->end_offset > range->last_offset && !is_held_back(leader, other))
             return false;
     }
     return true;
