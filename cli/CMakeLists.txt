@@ -1,6 +1,7 @@
 stele_module(cli
     SOURCES
         bench.c
+        cluster_layout.c
         cmd_bench.c
         cmd_bench_consume.c
         cmd_cluster.c
@@ -19,6 +20,7 @@ stele_module(cli
         cmd_partition.c
         cmd_produce.c
         cmd_quorum.c
+        cmd_rebalance.c
         cmd_stats.c
         cmd_topic.c
         commands.c
@@ -39,6 +41,8 @@ stele_module(cli
         progress.c
         quorum_warning.c
         rates.c
+        replica_moves.c
+        replica_plan.c
         shadows.c
     DEPS stele::host stele::doctor PkgConfig::CJSON)
 
@@ -53,3 +57,4 @@ stele_test(test/test_format.c DEPS stele::cli)
 stele_test(test/test_line.c DEPS stele::cli)
 stele_test(test/test_output.c DEPS stele::cli)
 stele_test(test/test_rates.c DEPS stele::cli)
+stele_test(test/test_replica_plan.c DEPS stele::cli)

@@ -1,0 +1,103 @@
+import signal
+import subprocess
+from collections import Counter
+
+from harness import run_test, wait_for
+
+RECORDS = [f"{number:01000}" for number in range(2000)]
+
+
+def assignment(cluster):
+    return {name: row["replicas"] for name, row in cluster.partitions().items()}
+
+
+def replica_counts(cluster):
+    return Counter(node for replicas in assignment(cluster).values() for node in replicas)
+
+
+def refused(cluster, status, text, *arguments):
+    before = assignment(cluster)
+    result = cluster.stele(*arguments, check=False)
+    assert result.returncode == status and text in result.stderr, result
+    assert assignment(cluster) == before
+
+
+def throttles(cluster):
+    settings = [row for of in ("--cluster", "--topic=t") for row in cluster.json("config", "describe", of)["settings"]]
+    return {row["name"]: row["value"] for row in settings if "throttled" in row["name"] and row["value"]}
+
+
+def check_records(cluster):
+    cluster.wait_healthy()
+    assert sorted(cluster.stele("consume", "t", "--to", "end").stdout.splitlines()) == sorted(RECORDS)
+
+
+def interrupt_a_throttled_rebalance(cluster):
+    command = cluster.command("cluster", "rebalance", "--throttle", 1000)
+    process = cluster.spawn(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+    wait_for("a reassignment of t", lambda: any(cluster.partitions()["t", number]["adding"] for number in range(4)))
+    assert throttles(cluster)["follower.replication.throttled.rate"] == "1000"
+    result = cluster.stele("node", "decommission", 1, check=False)
+    assert result.returncode == 1 and "is being reassigned" in result.stderr, result
+    process.send_signal(signal.SIGINT)
+    assert "run the command again" in process.communicate(timeout=60)[1] and process.returncode == 1
+    wait_for("no throttle", lambda: not throttles(cluster))
+    cluster.wait_healthy()
+
+
+def rebalance(cluster):
+    before = assignment(cluster)
+    plan = cluster.json("cluster", "rebalance", "--dry-run")
+    assert [row["replicas_after"] for row in plan["nodes"]] == [6, 6, 6, 6] and assignment(cluster) == before
+    interrupt_a_throttled_rebalance(cluster)
+    assert "reassigned" in cluster.stele("cluster", "rebalance", "--batch", 2).stderr
+    check_records(cluster)
+    assert replica_counts(cluster) == {1: 6, 2: 6, 3: 6, 4: 6} and not throttles(cluster)
+    assert cluster.json("cluster", "rebalance")["moves"] == []
+
+
+def decommission_running(cluster, node):
+    assert cluster.json("node", "decommission", node.id)["unregistered"] is False
+    node.stop()
+    cluster.nodes.remove(node)
+    assert node.id not in replica_counts(cluster)
+    wait_for("the unregistration", lambda: cluster.json("node", "decommission", node.id)["unregistered"])
+    refused(cluster, 3, f"there is no node {node.id}", "node", "decommission", node.id)
+
+
+def decommission_dead(cluster, node):
+    node.kill()
+    cluster.nodes.remove(node)
+    wait_for("the fencing", lambda: all(node.id not in row["isr"] for row in cluster.partitions().values()))
+    refused(cluster, 1, f"node {node.id} is not online", "cluster", "rebalance")
+    assert "is decommissioned" in cluster.stele("node", "decommission", node.id).stdout
+
+
+def grow_and_shrink(cluster):
+    cluster.create_topic("t", 4)
+    for start in range(0, len(RECORDS), 100):  # small batches, so that one fetch does not copy a whole partition
+        cluster.stele("produce", "t", "-p", start // 100 % 4, stdin="\n".join(RECORDS[start : start + 100]))
+    cluster.stele("consume", "t", "--group", "g", "--from", "beginning", "--to", "end")
+    cluster.wait_healthy()
+    refused(cluster, 1, "add a node first", "node", "decommission", 3)
+    refused(cluster, 1, "the cluster has 3", "cluster", "rebalance", "--min-replicas", 4)
+    refused(cluster, 2, "not a node id", "node", "decommission", "x")
+
+    cluster.add_node()
+    cluster.start()
+    rebalance(cluster)
+    cluster.stele("quorum", "add", 4)
+    decommission_running(cluster, cluster.controller())
+    check_records(cluster)
+
+    new = cluster.add_node()
+    cluster.start()
+    wait_for("a new voter", lambda: cluster.stele("quorum", "add", new.id))
+    decommission_dead(cluster, cluster.nodes[0])
+    check_records(cluster)
+    assert replica_counts(cluster) == dict.fromkeys(cluster.node_ids(), 8)
+    assert [row["node"] for row in cluster.json("cluster", "status")["nodes"]] == cluster.node_ids()
+    assert cluster.stele("consume", "t", "--group", "g", "--from", "beginning", "--to", "end").stdout == ""
+
+
+run_test(grow_and_shrink, settings={"offsets.topic.num.partitions": 4, "replica.fetch.max.bytes": 65536})
