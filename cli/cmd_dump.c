@@ -459,6 +459,12 @@ static void verify_path(struct dump *dump, const char *path)
            (long long)report.index_entries, (long long)report.damages, (long long)report.crash_leftovers);
 }
 
+static void say_io_error(void *arg, const char *verb, const char *path, int number)
+{
+    (void)arg;
+    fprintf(stderr, "stele dump: cannot %s %s: %s\n", verb, path, strerror(number));
+}
+
 static int run(const struct stele_cli *cli, void *line)
 {
     struct dump *dump = line;
@@ -467,8 +473,9 @@ static int run(const struct stele_cli *cli, void *line)
     stele_mem_init(&dump->mem, stele_heap_source(), 0);
     dump->vfs = stele_vfs_posix_new(&dump->mem);
     dump->loop = stele_loop_new(&(struct stele_loop_options){.mem = &dump->mem, .vfs = dump->vfs});
-    if (dump->loop == NULL)
+    if (dump->vfs == NULL || dump->loop == NULL)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
+    stele_vfs_posix_on_error(dump->vfs, say_io_error, NULL);
     dump->env = stele_loop_env(dump->loop);
     stele_progress_init(&dump->progress);
     for (int i = 0; i < dump->words.count; i++) {

@@ -5,12 +5,15 @@ stele_module(host
         client_thread.c
         clock.c
         conn_limits.c
+        container.c
         dirty_files.c
         fd_budget.c
         heap.c
         http.c
         http_head.c
+        io_errors.c
         jobs.c
+        log_output.c
         log_sink.c
         lookup.c
         loop.c
@@ -41,14 +44,17 @@ stele_test(test/test_client_thread.c DEPS stele::host ARGS $<TARGET_FILE:steled>
 add_dependencies(host_client_thread steled)
 target_link_options(host_client_thread PRIVATE -Wl,--wrap=getaddrinfo)
 stele_test(test/test_conn_limits.c DEPS stele::host)
+stele_test(test/test_container.c DEPS stele::host)
 stele_test(test/test_dirty_files.c DEPS stele::host)
 target_link_options(host_dirty_files PRIVATE -Wl,--wrap=close,--wrap=fsync,--wrap=msync)
 stele_test(test/test_fd_budget.c DEPS stele::host)
 stele_test(test/test_http_head.c DEPS stele::host)
 stele_test(test/test_jobs.c DEPS stele::host)
+stele_test(test/test_log_output.c DEPS stele::host)
 stele_test(test/test_loop.c DEPS stele::host)
 stele_test(test/test_tcp.c DEPS stele::host)
 stele_test(test/test_tcp_slots.c DEPS stele::host)
 stele_test(test/test_thread.c DEPS stele::host)
 stele_test(test/test_vfs_posix.c DEPS stele::host)
+target_link_options(host_vfs_posix PRIVATE -Wl,--wrap=preadv2)
 stele_fuzz(test/fuzz_http_head.c DEPS stele::host CORPUS test/corpus/http_head)

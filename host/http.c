@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { DEADLINE_S = 10, HEAD_BYTES_MAX = 4096, ANSWER_HEAD_BYTES = 512 };
+enum { DEADLINE_S = 10, HEAD_BYTES_MAX = 16384, ANSWER_HEAD_BYTES = 512 };
 
 struct stele_http {
     struct stele_mem *mem;
@@ -259,17 +259,21 @@ enum stele_err stele_http_new(const struct stele_http_options *options, struct s
     http->tcp = stele_tcp_new(options->loop);
     http->sweep = evtimer_new(stele_loop_base(options->loop), sweep, http);
     http->limits = stele_conn_limits_new(options->mem);
-    struct stele_tcp_accept accept = {.fd = options->fd, .accepted = accepted, .arg = http, .limits = http->limits};
     bool is_whole = http->tcp != NULL && http->sweep != NULL && http->limits != NULL;
-    enum stele_err err = is_whole ? stele_tcp_listen(options->fd) : STELE_NO_MEMORY;
-    if (err == STELE_OK)
-        err = stele_tcp_serve(http->tcp, &accept);
+    enum stele_err err = is_whole ? stele_http_serve(http, options->fd) : STELE_NO_MEMORY;
     if (err != STELE_OK) {
         stele_http_free(http);
         return err;
     }
     *out_http = http;
     return STELE_OK;
+}
+
+enum stele_err stele_http_serve(struct stele_http *http, int fd)
+{
+    struct stele_tcp_accept accept = {.fd = fd, .accepted = accepted, .arg = http, .limits = http->limits};
+    enum stele_err err = stele_tcp_listen(fd);
+    return err == STELE_OK ? stele_tcp_serve(http->tcp, &accept) : err;
 }
 
 void stele_http_limit(struct stele_http *http, int connections_max)

@@ -22,6 +22,8 @@ struct stele_http_options {
 
 /** Serves from now on, also while the node starts and stops. Errors: NO_MEMORY, IO. */
 STELE_MUST_CHECK enum stele_err stele_http_new(const struct stele_http_options *options, struct stele_http **out_http);
+/** Serves a further bound socket, which stays the caller's. Errors: NO_MEMORY, IO. */
+STELE_MUST_CHECK enum stele_err stele_http_serve(struct stele_http *http, int fd);
 /** Closes new connections beyond `connections_max`. Call it before the loop runs, and when the budget changes. */
 void stele_http_limit(struct stele_http *http, int connections_max);
 /** Drops every connection; after the node, before the loop. NULL is fine. */

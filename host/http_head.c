@@ -45,9 +45,23 @@ static bool is_method(struct span word)
     return word.count > 0;
 }
 
+/* An absolute-form target (RFC 9112, 3.2.2) loses its scheme and authority. */
+static struct span origin_form(struct span target)
+{
+    static const char scheme[] = "http://";
+    size_t at = strlen(scheme);
+    if (target.count <= at || strncasecmp(target.at, scheme, at) != 0)
+        return target;
+    while (at < target.count && target.at[at] != '/' && target.at[at] != '?')
+        at++;
+    if (at == target.count || target.at[at] == '?')
+        return (struct span){.at = "/", .count = 1};
+    return (struct span){.at = target.at + at, .count = target.count - at};
+}
+
 static int read_request_line(struct span line, struct stele_http_head *head)
 {
-    struct span method = take_word(&line), target = take_word(&line);
+    struct span method = take_word(&line), target = origin_form(take_word(&line));
     if (!is_method(method) || target.count == 0 || target.at[0] != '/' || memchr(target.at, 0, target.count) != NULL)
         return 400;
     if (!is_text(line, "HTTP/1.1") && !is_text(line, "HTTP/1.0"))
@@ -84,8 +98,12 @@ bool stele_http_head_read(const char *bytes, size_t count, struct stele_http_hea
 {
     struct span rest = {.at = bytes, .count = count}, line;
     struct stele_http_head head = {.status = 200};
-    if (!take_line(&rest, &line))
+    if (!take_line(&rest, &line) || (line.count == 0 && !take_line(&rest, &line))) /* RFC 9112, 2.2 */
         return false;
+    if (line.count == 0) {
+        *out_head = (struct stele_http_head){.status = 400};
+        return true;
+    }
     head.status = read_request_line(line, &head);
     while (take_line(&rest, &line)) {
         if (line.count == 0) {

@@ -4,9 +4,12 @@
 #define STELE_HOST_LOG_SINK_H
 
 #include "base/trace.h"
+#include "host/log_output.h"
+
+enum { STELE_LOG_LINE_BYTES = 1024 };
 
 struct stele_log_sink {
-    int fd;
+    struct stele_log_output *output;
     enum stele_trace_level level_min; /* lower ones are dropped */
 };
 
@@ -14,5 +17,9 @@ struct stele_log_sink {
 void stele_log_sink_event(const struct stele_log_sink *sink, const struct stele_trace_event *event);
 /** A line that is no event: errors of start, for instance. */
 void stele_log_sink_line(const struct stele_log_sink *sink, enum stele_trace_level level, const char *text);
+/** Before the process ends: gives a slow reader of the log one second. */
+void stele_log_sink_flush(const struct stele_log_sink *sink);
+/** Writes a line with the time and its newline, without a terminator, and returns its length; 0: there is no time. */
+size_t stele_log_format(char out_line[STELE_LOG_LINE_BYTES], enum stele_trace_level level, const char *text);
 
 #endif

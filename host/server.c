@@ -8,6 +8,7 @@
 #include "host/cache_id.h"
 #include "host/clock.h"
 #include "host/conn_limits.h"
+#include "host/container.h"
 #include "host/dirty_files.h"
 #include "host/fd_budget.h"
 #include "host/http.h"
@@ -61,11 +62,11 @@ struct server {
     struct stele_net **nets;
     int shard_count;
     struct stele_node *node;
-    struct event *signals[2];
+    struct event *signals[3];
     struct stele_http *http; /* NULL: there is no http.listener */
-    int http_fd;
+    struct stele_tcp_sockets http_sockets;
     struct stele_listeners listeners;
-    int fds[STELE_LISTENERS_MAX]; /* -1: not bound */
+    struct stele_tcp_sockets sockets[STELE_LISTENERS_MAX];
     struct stele_conn_limits *limits;
     struct stele_fd_needs needs;
     struct stele_conn_slots slots;
@@ -237,8 +238,7 @@ static void serve_run(struct stele_task *task)
     struct server *server = shard->server;
     for (int i = 0; i < server->listeners.count; i++) {
         shard->doors[i] = (struct door){.shard = shard, .listener = i};
-        struct stele_tcp_accept accept = {.fd = server->fds[i],
-                                          .accepted = shard_accepted,
+        struct stele_tcp_accept accept = {.accepted = shard_accepted,
                                           .refused = shard_refused,
                                           .starved = shard_starved,
                                           .arg = &shard->doors[i],
@@ -247,8 +247,11 @@ static void serve_run(struct stele_task *task)
                                           .is_for_peers = server->listeners.items[i].is_peer,
                                           .may_pass =
                                               server->listeners.count > 1 && server->listeners.items[i].is_peer};
-        if (stele_tcp_serve(shard->tcp, &accept) != STELE_OK)
-            say(server, STELE_LEVEL_ERROR, "a shard cannot accept connections");
+        for (int k = 0; k < server->sockets[i].count; k++) {
+            accept.fd = server->sockets[i].fds[k];
+            if (stele_tcp_serve(shard->tcp, &accept) != STELE_OK)
+                say(server, STELE_LEVEL_ERROR, "a shard cannot accept connections");
+        }
     }
 }
 
@@ -283,15 +286,27 @@ static void name_served(const struct server *server, char *out_text, size_t byte
     }
 }
 
+static bool listen_on(const struct stele_tcp_sockets *sockets)
+{
+    for (int i = 0; i < sockets->count; i++) {
+        if (stele_tcp_listen(sockets->fds[i]) != STELE_OK)
+            return false;
+    }
+    return true;
+}
+
 /* False when it cannot be: the server ends then. */
 static bool listen_all(struct server *server)
 {
     if (server->is_serving)
         return true;
     for (int i = 0; i < server->listeners.count; i++) {
-        if (stele_tcp_listen(server->fds[i]) == STELE_OK)
+        char text[STELE_ERROR_TEXT_BYTES];
+        if (listen_on(&server->sockets[i]))
             continue;
-        say(server, STELE_LEVEL_ERROR, "a socket cannot be listened on");
+        (void)snprintf(text, sizeof(text), "cannot listen on port %d: %s", (int)server->listeners.items[i].port,
+                       strerror(errno));
+        say(server, STELE_LEVEL_ERROR, text);
         server->exit_code = STELE_EXIT_FAILED;
         stele_loop_stop(server->shards[STELE_SHARD_CONTROL].loop);
         return false;
@@ -345,6 +360,7 @@ static void node_stopped(void *arg, enum stele_err err)
 static void node_fatal(void *arg, int exit_code, const struct stele_error *error)
 {
     say(arg, STELE_LEVEL_ERROR, error->text);
+    stele_log_sink_flush(((struct server *)arg)->options->sink);
     _exit(exit_code);
 }
 
@@ -456,11 +472,14 @@ static bool make_node(struct server *server)
 
 static bool make_signals(struct server *server)
 {
-    static const int numbers[] = {SIGTERM, SIGINT};
+    static const int numbers[] = {SIGTERM, SIGINT, SIGHUP};
     struct event_base *base = stele_loop_base(server->shards[STELE_SHARD_CONTROL].loop);
     struct sigaction ignore = {.sa_handler = SIG_IGN};
     (void)sigaction(SIGPIPE, &ignore, NULL); /* sendfile has no flag against it */
     for (size_t i = 0; i < STELE_ARRAY_LEN(numbers); i++) {
+        struct sigaction inherited;
+        if (numbers[i] == SIGHUP && sigaction(SIGHUP, NULL, &inherited) == 0 && inherited.sa_handler == SIG_IGN)
+            continue; /* nohup */
         server->signals[i] = evsignal_new(base, numbers[i], signal_came, server);
         if (server->signals[i] == NULL || event_add(server->signals[i], NULL) != 0)
             return false;
@@ -492,12 +511,14 @@ static bool start_http(struct server *server)
         return true;
     enum stele_err err = stele_http_address(setting, address);
     if (err == STELE_OK)
-        err = stele_tcp_bind(address, &options.fd, &port, &error);
+        err = stele_tcp_bind_all(address, &server->http_sockets, &port, &error);
     if (err == STELE_OK) {
         (void)stele_error_set(&error, STELE_NO_MEMORY, "the http port cannot be served: no memory or descriptors");
+        options.fd = server->http_sockets.fds[0];
         err = stele_http_new(&options, &server->http);
     }
-    server->http_fd = options.fd;
+    for (int i = 1; i < server->http_sockets.count && err == STELE_OK; i++)
+        err = stele_http_serve(server->http, server->http_sockets.fds[i]);
     if (err != STELE_OK) {
         say(server, STELE_LEVEL_ERROR, error.text);
         return false;
@@ -518,7 +539,7 @@ static enum stele_err take_addresses(struct server *server)
     for (int i = 0; i < server->listeners.count && err == STELE_OK; i++) {
         struct stele_listener *listener = &server->listeners.items[i];
         stele_address_join(listener->host, listener->port, address);
-        err = stele_tcp_bind(address, &server->fds[i], &listener->port, &error);
+        err = stele_tcp_bind_all(address, &server->sockets[i], &listener->port, &error);
     }
     if (err != STELE_OK) {
         say(server, STELE_LEVEL_ERROR, error.text);
@@ -552,8 +573,7 @@ static void raise_descriptors(void)
 static int data_shards(const struct stele_settings *settings)
 {
     int64_t wanted = stele_settings_int(settings, "num.network.threads");
-    int64_t cores = sysconf(_SC_NPROCESSORS_ONLN);
-    return (int)(wanted > 0 ? wanted : stele_max_i64(1, stele_min_i64(cores, DATA_SHARDS_MAX)));
+    return (int)(wanted > 0 ? wanted : stele_min_i64(stele_container_limits().cpus, DATA_SHARDS_MAX));
 }
 
 /* Chooses the number of shards. False, with a log line, when the descriptor limit is too low to run. */
@@ -613,8 +633,7 @@ static void tear_down(struct server *server)
     }
     stele_node_free(server->node);
     stele_http_free(server->http);
-    if (server->http_fd >= 0)
-        close(server->http_fd);
+    stele_tcp_sockets_close(&server->http_sockets);
     for (size_t i = 0; i < STELE_ARRAY_LEN(server->signals); i++) {
         if (server->signals[i] != NULL)
             event_free(server->signals[i]);
@@ -625,17 +644,13 @@ static void tear_down(struct server *server)
     stele_mem_free(server->mem, server->nets);
     stele_mem_free(server->mem, server->shards);
     stele_conn_limits_free(server->limits);
-    for (int i = 0; i < STELE_LISTENERS_MAX; i++) {
-        if (server->fds[i] >= 0)
-            close(server->fds[i]);
-    }
+    for (int i = 0; i < STELE_LISTENERS_MAX; i++)
+        stele_tcp_sockets_close(&server->sockets[i]);
 }
 
 int stele_server_run(const struct stele_server_options *options)
 {
-    struct server server = {.options = options, .mem = options->mem, .http_fd = -1, .exit_code = STELE_EXIT_FAILED};
-    for (int i = 0; i < STELE_LISTENERS_MAX; i++)
-        server.fds[i] = -1;
+    struct server server = {.options = options, .mem = options->mem, .exit_code = STELE_EXIT_FAILED};
     raise_descriptors();
     if (take_addresses(&server) != STELE_OK || !plan_descriptors(&server)) {
         tear_down(&server);

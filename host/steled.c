@@ -1,7 +1,10 @@
 /* steled: the arguments; host/server.c is the rest. */
+#include "host/clock.h"
 #include "host/conn_limits.h"
+#include "host/container.h"
 #include "host/heap.h"
 #include "host/http.h"
+#include "host/io_errors.h"
 #include "host/log_sink.h"
 #include "host/own_place.h"
 #include "host/server.h"
@@ -55,7 +58,7 @@ static const char beginning[] = "Serves a log. Without arguments: data in ./stel
 static const char ending[] = "Prints one line on standard output when it serves: ready HOST:PORT, and behind it "
                              "NAME://HOST:PORT of each listener\n"
                              "after the first. Everything else goes to standard error.\n"
-                             "SIGTERM and SIGINT stop it cleanly.";
+                             "SIGTERM, SIGINT and SIGHUP stop it cleanly.";
 
 static void print_usage(void)
 {
@@ -351,16 +354,45 @@ static void warn_of_rights(const struct steled *steled)
     }
 }
 
+/* The rest of the container's memory is for the page cache and the kernel's socket buffers. */
+static void limit_memory(struct steled *steled, const struct stele_log_sink *sink)
+{
+    int64_t container_bytes = stele_container_limits().memory_bytes;
+    struct stele_error error = {.text = ""};
+    char number[24], text[160];
+    if (container_bytes == 0 || stele_settings_is_set(steled->settings, "memory.limit"))
+        return;
+    (void)snprintf(number, sizeof(number), "%lld", (long long)(container_bytes / 4 * 3));
+    (void)snprintf(text, sizeof(text), "memory.limit is %s, three quarters of the control group's memory limit",
+                   number);
+    if (stele_settings_set(steled->settings, "memory.limit", number, "the control group", &error) == STELE_OK)
+        stele_log_sink_line(sink, STELE_LEVEL_INFO, text);
+    else
+        stele_log_sink_line(sink, STELE_LEVEL_WARN, error.text);
+}
+
+static void log_io_error(void *errors, const char *verb, const char *path, int number)
+{
+    stele_io_errors_log(errors, stele_clock_mono_us() / 1000, verb, path, number);
+}
+
 static int serve(struct steled *steled)
 {
-    struct stele_log_sink sink = {.fd = STDERR_FILENO, .level_min = STELE_LEVEL_INFO};
+    static struct stele_log_output output; /* its thread can outlast this call */
+    static const struct stele_log_sink sink = {.output = &output, .level_min = STELE_LEVEL_INFO};
+    static struct stele_io_errors io_errors = {.sink = &sink, .lock = PTHREAD_MUTEX_INITIALIZER};
     struct stele_server_options options = {
         .mem = &steled->mem, .vfs = steled->vfs, .settings = steled->settings, .sink = &sink, .ready = print_ready};
+    stele_log_output_init(&output, STDERR_FILENO);
+    stele_vfs_posix_on_error(steled->vfs, log_io_error, &io_errors);
+    limit_memory(steled, &sink);
     warn_of_rights(steled);
     steled->mem.limit_bytes = stele_node_memory_budget(steled->settings);
     if (steled->mem.limit_bytes > 0)
         steled->mem.source = stele_heap_hold(&steled->heap, &steled->mem);
-    return stele_server_run(&options);
+    int code = stele_server_run(&options);
+    stele_log_sink_flush(&sink);
+    return code;
 }
 
 int main(int argc, char **argv)

@@ -34,6 +34,17 @@ void stele_tcp_after_fork(struct stele_tcp *tcp);
 STELE_MUST_CHECK enum stele_err stele_tcp_bind(const char *address, int *out_fd, int32_t *out_port,
                                                struct stele_error *error);
 
+/** The sockets of one listener. */
+struct stele_tcp_sockets {
+    int fds[STELE_ADDRESSES_MAX];
+    int count;
+};
+/** Like stele_tcp_bind, for every address that a host name has on this machine, all with the same port. Addresses that
+ * the machine lacks are skipped, unless it has none. On failure nothing stays bound. */
+STELE_MUST_CHECK enum stele_err stele_tcp_bind_all(const char *address, struct stele_tcp_sockets *out_sockets,
+                                                   int32_t *out_port, struct stele_error *error);
+void stele_tcp_sockets_close(struct stele_tcp_sockets *sockets);
+
 struct stele_slot_count {
     atomic_int used, max;
 };

@@ -56,6 +56,12 @@ static int bind_to(const struct addrinfo *info, bool is_both)
     return -1;
 }
 
+static enum stele_err cannot_listen(const char *address, int why, struct stele_error *error)
+{
+    return stele_error_set(error, STELE_UNREACHABLE, "cannot listen on %s (%s): name another address with --listen",
+                           address, why == EADDRINUSE ? "it is in use" : strerror(why));
+}
+
 enum stele_err stele_tcp_bind(const char *address, int *out_fd, int32_t *out_port, struct stele_error *error)
 {
     struct addrinfo *info = NULL;
@@ -74,11 +80,76 @@ enum stele_err stele_tcp_bind(const char *address, int *out_fd, int32_t *out_por
     if (err != STELE_OK)
         return stele_error_set(error, err, "the host of %s is not known", address);
     if (fd < 0)
-        return stele_error_set(error, STELE_UNREACHABLE, "cannot listen on %s (%s): name another address with --listen",
-                               address, why == EADDRINUSE ? "it is in use" : strerror(why));
+        return cannot_listen(address, why, error);
     *out_fd = fd;
     *out_port = bound_port(fd);
     return STELE_OK;
+}
+
+static bool is_repeated(const struct stele_addresses *found, int index)
+{
+    for (int i = 0; i < index; i++) {
+        if (memcmp(&found->at[i].any, &found->at[index].any, stele_sockaddr_bytes(&found->at[i])) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* -1: errno says why. */
+static int bind_at(union stele_sockaddr at, int32_t port)
+{
+    const struct addrinfo info = {
+        .ai_family = at.any.sa_family, .ai_addr = &at.any, .ai_addrlen = stele_sockaddr_bytes(&at)};
+    if (at.any.sa_family == AF_INET6)
+        at.ipv6.sin6_port = htons((uint16_t)port);
+    else
+        at.ipv4.sin_port = htons((uint16_t)port);
+    return bind_to(&info, false);
+}
+
+/* False: an address of this machine cannot be bound, and errno says why. */
+static bool bind_each(const struct stele_addresses *found, struct stele_tcp_sockets *sockets, int32_t *inout_port)
+{
+    for (int i = 0; i < found->count; i++) {
+        if (is_repeated(found, i))
+            continue;
+        int fd = bind_at(found->at[i], *inout_port);
+        if (fd < 0 && errno != EADDRNOTAVAIL && errno != EAFNOSUPPORT)
+            return false;
+        if (fd >= 0) {
+            sockets->fds[sockets->count++] = fd;
+            *inout_port = bound_port(fd);
+        }
+    }
+    return sockets->count > 0;
+}
+
+enum stele_err stele_tcp_bind_all(const char *address, struct stele_tcp_sockets *out_sockets, int32_t *out_port,
+                                  struct stele_error *error)
+{
+    struct stele_addresses found;
+    char host[STELE_HOST_BYTES];
+    int32_t port = 0;
+    out_sockets->count = 0;
+    if (stele_address_split(address, host, &port) != STELE_OK || stele_addresses_find(address, &found) != STELE_OK ||
+        found.count == 1) {
+        enum stele_err err = stele_tcp_bind(address, &out_sockets->fds[0], out_port, error);
+        out_sockets->count = err == STELE_OK;
+        return err;
+    }
+    if (bind_each(&found, out_sockets, &port)) {
+        *out_port = port;
+        return STELE_OK;
+    }
+    int why = errno;
+    stele_tcp_sockets_close(out_sockets);
+    return cannot_listen(address, why, error);
+}
+
+void stele_tcp_sockets_close(struct stele_tcp_sockets *sockets)
+{
+    while (sockets->count > 0)
+        close(sockets->fds[--sockets->count]);
 }
 
 static void name_peer(char out_peer[STELE_PEER_BYTES], const struct sockaddr *name, socklen_t bytes)

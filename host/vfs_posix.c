@@ -23,6 +23,8 @@ struct posix_vfs {
     struct stele_dirty_files dirty;
     bool (*retry)(void *arg, const char *path, int number);
     void *retry_arg;
+    void (*report)(void *arg, const char *verb, const char *path, int number);
+    void *report_arg;
 };
 
 struct posix_file {
@@ -77,9 +79,30 @@ static enum stele_err err_of(int number)
     }
 }
 
-static enum stele_err result(int status)
+static enum stele_err path_failed(struct stele_vfs *handle, const char *verb, const char *path, int number)
 {
-    return status == 0 ? STELE_OK : err_of(errno);
+    const struct posix_vfs *vfs = vfs_of(handle);
+    enum stele_err err = err_of(number);
+    bool is_expected = err == STELE_NOT_FOUND || err == STELE_EXISTS || number == EMFILE || number == ENFILE;
+    if (vfs->report != NULL && !is_expected)
+        vfs->report(vfs->report_arg, verb, path, number);
+    return err;
+}
+
+/* The kernel knows the file's present name, also after a rename. */
+static enum stele_err file_failed(struct stele_file *file, const char *verb, int number)
+{
+    char link[32], path[PATH_MAX];
+    (void)snprintf(link, sizeof(link), "/proc/self/fd/%d", fd_of(file));
+    ssize_t count = readlink(link, path, sizeof(path) - 1);
+    path[count < 0 ? 0 : count] = 0;
+    return path_failed(file->vfs, verb, count < 0 ? link : path, number);
+}
+
+/* Of a system call that has just returned `status`. */
+static enum stele_err result(struct stele_vfs *vfs, const char *verb, const char *path, int status)
+{
+    return status == 0 ? STELE_OK : path_failed(vfs, verb, path, errno);
 }
 
 static enum stele_err new_file(struct posix_vfs *vfs, int fd, struct posix_file **out_file)
@@ -140,7 +163,7 @@ static enum stele_err posix_open(struct stele_vfs *vfs, const char *path, unsign
             return STELE_NO_MEMORY;
     }
     int fd = open_retried(vfs_of(vfs), path, mode);
-    enum stele_err err = fd < 0 ? err_of(errno) : new_file(vfs_of(vfs), fd, &file);
+    enum stele_err err = fd < 0 ? path_failed(vfs, "open", path, errno) : new_file(vfs_of(vfs), fd, &file);
     if (file == NULL) {
         stele_mem_free(vfs_of(vfs)->mem, entry);
         return err;
@@ -180,7 +203,7 @@ static enum stele_err posix_pread(struct stele_file *file, void *out_bytes, size
         count = pread(fd_of(file), out_bytes, bytes, pos);
     while (count < 0 && errno == EINTR);
     if (count < 0)
-        return err_of(errno);
+        return file_failed(file, "read", errno);
     *out_count = (size_t)count;
     return STELE_OK;
 }
@@ -226,10 +249,8 @@ static enum stele_err posix_pwritev(struct stele_file *file, const struct iovec 
     do
         count = pwritev(fd_of(file), iov, iov_count > IOV_MAX ? IOV_MAX : iov_count, pos);
     while (count < 0 && errno == EINTR);
-    if (count < 0)
-        return err_of(errno);
-    if (count == 0)
-        return STELE_IO;
+    if (count <= 0)
+        return file_failed(file, "write", count < 0 ? errno : EIO);
     set_dirty(file, true);
     *out_count = (size_t)count;
     return STELE_OK;
@@ -239,11 +260,12 @@ static enum stele_err posix_sync(struct stele_file *file)
 {
     struct stat found;
     if (fstat(fd_of(file), &found) != 0)
-        return err_of(errno);
+        return file_failed(file, "stat", errno);
     set_dirty(file, false);
     int earlier = stele_dirty_files_take(&vfs_of(file->vfs)->dirty, &found);
-    enum stele_err err = result(sync_retried(fd_of(file)));
-    return earlier != 0 ? err_of(earlier) : err;
+    int number = sync_retried(fd_of(file)) == 0 ? 0 : errno;
+    number = earlier != 0 ? earlier : number;
+    return number == 0 ? STELE_OK : file_failed(file, "sync", number);
 }
 
 static void posix_sync_range(struct stele_file *file, int64_t pos, int64_t bytes)
@@ -257,9 +279,10 @@ static enum stele_err posix_truncate(struct stele_file *file, int64_t bytes)
     do
         status = ftruncate(fd_of(file), bytes);
     while (status != 0 && errno == EINTR);
-    if (status == 0)
-        set_dirty(file, true);
-    return result(status);
+    if (status != 0)
+        return file_failed(file, "truncate", errno);
+    set_dirty(file, true);
+    return STELE_OK;
 }
 
 static enum stele_err posix_allocate(struct stele_file *file, int64_t bytes)
@@ -268,14 +291,14 @@ static enum stele_err posix_allocate(struct stele_file *file, int64_t bytes)
     do
         number = posix_fallocate(fd_of(file), 0, bytes);
     while (number == EINTR);
-    return number == 0 ? STELE_OK : err_of(number);
+    return number == 0 ? STELE_OK : file_failed(file, "preallocate", number);
 }
 
 static enum stele_err posix_size(struct stele_file *file, int64_t *out_bytes)
 {
     struct stat stat;
     if (fstat(fd_of(file), &stat) != 0)
-        return err_of(errno);
+        return file_failed(file, "stat", errno);
     *out_bytes = stat.st_size;
     return STELE_OK;
 }
@@ -289,6 +312,15 @@ static bool posix_is_lost(struct stele_file *file, int64_t bytes)
            (stat.stx_mask & mask) == mask && (stat.stx_nlink == 0 || (int64_t)stat.stx_size < bytes);
 }
 
+/* For file systems without RWF_NOWAIT, such as overlayfs and tmpfs. */
+static enum stele_residency page_residency(int fd, int64_t pos)
+{
+    unsigned char cached = 0;
+    if (!find_cached_pages(fd, pos - pos % sysconf(_SC_PAGESIZE), 1, &cached))
+        return STELE_RESIDENT_UNKNOWN;
+    return (cached & 1) != 0 ? STELE_RESIDENT_YES : STELE_RESIDENT_NO;
+}
+
 /* One read that may not wait, at both ends of the range, tells what lies in the page cache. */
 static enum stele_residency posix_resident(struct stele_file *file, int64_t pos, int64_t bytes)
 {
@@ -297,8 +329,13 @@ static enum stele_residency posix_resident(struct stele_file *file, int64_t pos,
         uint8_t byte;
         struct iovec iov = {.iov_base = &byte, .iov_len = 1};
         ssize_t count = preadv2(fd_of(file), &iov, 1, probes[i], RWF_NOWAIT);
-        if (count < 0)
+        if (count >= 0)
+            continue;
+        if (errno != EOPNOTSUPP)
             return errno == EAGAIN ? STELE_RESIDENT_NO : STELE_RESIDENT_UNKNOWN;
+        enum stele_residency residency = page_residency(fd_of(file), probes[i]);
+        if (residency != STELE_RESIDENT_YES)
+            return residency;
     }
     return STELE_RESIDENT_YES;
 }
@@ -307,7 +344,7 @@ static enum stele_err posix_map(struct stele_file *file, size_t bytes, const uin
 {
     void *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd_of(file), 0);
     if (map == MAP_FAILED)
-        return err_of(errno);
+        return file_failed(file, "map", errno);
     if (!stele_map_guard_add(map, bytes)) {
         (void)munmap(map, bytes);
         return STELE_NO_MEMORY;
@@ -331,9 +368,8 @@ static int posix_descriptor(struct stele_file *file)
 static enum stele_err posix_stat(struct stele_vfs *vfs, const char *path, struct stele_stat *out_stat)
 {
     struct stat stat_;
-    (void)vfs;
     if (stat(path, &stat_) != 0)
-        return err_of(errno);
+        return path_failed(vfs, "stat", path, errno);
     *out_stat = (struct stele_stat){.bytes = stat_.st_size,
                                     .mtime_ms = (int64_t)stat_.st_mtim.tv_sec * 1000 + stat_.st_mtim.tv_nsec / 1000000,
                                     .is_dir = S_ISDIR(stat_.st_mode)};
@@ -345,7 +381,8 @@ static enum stele_err remove_name(struct posix_vfs *vfs, const char *path, const
 {
     struct stat old;
     bool is_last_name = lstat(path, &old) == 0 && old.st_nlink == 1;
-    enum stele_err err = result(replacement != NULL ? rename(replacement, path) : unlink(path));
+    enum stele_err err = replacement != NULL ? result(&vfs->vfs, "rename", replacement, rename(replacement, path))
+                                             : result(&vfs->vfs, "delete", path, unlink(path));
     if (err == STELE_OK && is_last_name)
         (void)stele_dirty_files_take(&vfs->dirty, &old);
     return err;
@@ -363,22 +400,31 @@ static enum stele_err posix_unlink(struct stele_vfs *vfs, const char *path)
 
 static enum stele_err posix_mkdir(struct stele_vfs *vfs, const char *path)
 {
-    (void)vfs;
-    return result(mkdir(path, 0755));
+    return result(vfs, "create the directory", path, mkdir(path, 0755));
 }
 
 static enum stele_err posix_rmdir(struct stele_vfs *vfs, const char *path)
 {
-    (void)vfs;
-    return result(rmdir(path));
+    return result(vfs, "delete the directory", path, rmdir(path));
+}
+
+/* A directory that cannot be read cannot be opened for fsync. This process has changed no name in it, unless it may
+ * write there; only sync(2) reaches those. */
+static enum stele_err sync_unreadable_dir(struct stele_vfs *vfs, const char *path)
+{
+    if (faccessat(AT_FDCWD, path, X_OK, AT_EACCESS) != 0)
+        return path_failed(vfs, "open the directory", path, errno);
+    if (faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) == 0)
+        sync();
+    return STELE_OK;
 }
 
 static enum stele_err posix_sync_dir(struct stele_vfs *vfs, const char *path)
 {
     int fd = open_retried(vfs_of(vfs), path, O_RDONLY | O_DIRECTORY);
     if (fd < 0)
-        return err_of(errno);
-    enum stele_err err = result(sync_retried(fd));
+        return errno == EACCES ? sync_unreadable_dir(vfs, path) : path_failed(vfs, "open the directory", path, errno);
+    enum stele_err err = result(vfs, "sync the directory", path, sync_retried(fd));
     close(fd);
     return err;
 }
@@ -408,13 +454,13 @@ static enum stele_err add_name(struct name_list *list, const char *name)
     return STELE_OK;
 }
 
-static enum stele_err read_names(DIR *dir, struct name_list *list)
+static enum stele_err read_names(struct stele_vfs *vfs, const char *path, DIR *dir, struct name_list *list)
 {
     for (;;) {
         errno = 0;
         const struct dirent *entry = readdir(dir);
         if (entry == NULL)
-            return errno == 0 ? STELE_OK : err_of(errno);
+            return errno == 0 ? STELE_OK : path_failed(vfs, "list", path, errno);
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
         enum stele_err err = add_name(list, entry->d_name);
@@ -458,8 +504,8 @@ static enum stele_err posix_list(struct stele_vfs *vfs, const char *path,
         dir = opendir(path);
     while (dir == NULL && should_retry(vfs_of(vfs), path));
     if (dir == NULL)
-        return err_of(errno);
-    enum stele_err err = read_names(dir, &list);
+        return path_failed(vfs, "list", path, errno);
+    enum stele_err err = read_names(vfs, path, dir, &list);
     (void)closedir(dir);
     if (err == STELE_OK)
         err = tell_names(&list, each, arg);
@@ -472,17 +518,15 @@ static enum stele_err posix_set_mtime(struct stele_vfs *vfs, const char *path, i
     int64_t rest_ms = (mtime_ms % 1000 + 1000) % 1000; /* tv_nsec is never negative */
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
                                 {.tv_sec = (mtime_ms - rest_ms) / 1000, .tv_nsec = rest_ms * 1000000}};
-    (void)vfs;
-    return result(utimensat(AT_FDCWD, path, times, 0));
+    return result(vfs, "set the time of", path, utimensat(AT_FDCWD, path, times, 0));
 }
 
 static enum stele_err posix_free_bytes(struct stele_vfs *vfs, const char *path, int64_t *out_bytes,
                                        int64_t *out_total_bytes)
 {
     struct statvfs stat;
-    (void)vfs;
     if (statvfs(path, &stat) != 0)
-        return err_of(errno);
+        return path_failed(vfs, "get the free space of", path, errno);
     *out_bytes = (int64_t)(stat.f_bavail * stat.f_frsize);
     if (out_total_bytes != NULL)
         *out_total_bytes = (int64_t)(stat.f_blocks * stat.f_frsize);
@@ -499,12 +543,13 @@ static bool is_locked_here(const struct stat *stat)
     return false;
 }
 
-static enum stele_err take_lock(struct posix_vfs *vfs, int fd, struct posix_file **out_file)
+static enum stele_err take_lock(struct posix_vfs *vfs, const char *path, int fd, struct posix_file **out_file)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     struct stat stat_;
     if (fcntl(fd, F_SETLK, &lock) != 0 || fstat(fd, &stat_) != 0) {
-        enum stele_err err = errno == EACCES || errno == EAGAIN ? STELE_LOCKED : err_of(errno);
+        enum stele_err err =
+            errno == EACCES || errno == EAGAIN ? STELE_LOCKED : path_failed(&vfs->vfs, "lock", path, errno);
         close(fd);
         return err;
     }
@@ -529,7 +574,7 @@ static enum stele_err posix_lock(struct stele_vfs *handle, const char *path, str
     /* Closing any descriptor of a file drops this process's record locks on it, so ask before opening. */
     if (stat(path, &found) != 0 || !is_locked_here(&found)) {
         int fd = open_retried(vfs, path, O_RDWR | O_CREAT);
-        err = fd < 0 ? err_of(errno) : take_lock(vfs, fd, &file);
+        err = fd < 0 ? path_failed(handle, "open", path, errno) : take_lock(vfs, path, fd, &file);
     }
     pthread_mutex_unlock(&locks_mutex);
     if (err == STELE_OK)
@@ -590,6 +635,13 @@ void stele_vfs_posix_on_shortage(struct stele_vfs *vfs, bool (*retry)(void *arg,
 {
     vfs_of(vfs)->retry = retry;
     vfs_of(vfs)->retry_arg = arg;
+}
+
+void stele_vfs_posix_on_error(struct stele_vfs *vfs,
+                              void (*report)(void *arg, const char *verb, const char *path, int number), void *arg)
+{
+    vfs_of(vfs)->report = report;
+    vfs_of(vfs)->report_arg = arg;
 }
 
 struct stele_dirty_files *stele_vfs_posix_dirty_files(struct stele_vfs *vfs)

@@ -14,6 +14,11 @@ void stele_vfs_posix_free(struct stele_vfs *vfs);
  * while no other thread uses the vfs. */
 void stele_vfs_posix_on_shortage(struct stele_vfs *vfs, bool (*retry)(void *arg, const char *path, int number),
                                  void *arg);
+/** Calls `report` on the calling thread for every operation that the kernel fails, with a verb such as "write", the
+ * path and the errno. Names that are missing or exist already, and shortages of descriptors, are not reported. Set it
+ * while no other thread uses the vfs. */
+void stele_vfs_posix_on_error(struct stele_vfs *vfs,
+                              void (*report)(void *arg, const char *verb, const char *path, int number), void *arg);
 /** The table of host/dirty_files.h; borrowed. */
 struct stele_dirty_files *stele_vfs_posix_dirty_files(struct stele_vfs *vfs);
 

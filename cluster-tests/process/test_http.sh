@@ -61,7 +61,7 @@ ask 'POST /metrics HTTP/1.1\r\nContent-Length: 2\r\n\r\nhi'; says "405 Method No
 grep -qx "Allow: GET, HEAD" "$work/answer" || die "405 without Allow"
 ask 'GET /metrics HTTP/1.1\r\nContent-Length: 2\r\n\r\nhi'; says "413 Content Too Large" "a body"
 ask '\x16\x03\x01\x02\x00\n\n'; says "400 Bad Request" garbage
-ask "GET / HTTP/1.1\r\nX: $(head -c 5000 /dev/zero | tr '\0' a)"; says "431 Request Header Fields Too Large" "a large head"
+ask "GET / HTTP/1.1\r\nX: $(head -c 17000 /dev/zero | tr '\0' a)"; says "431 Request Header Fields Too Large" "a large head"
 
 # numbers, gathered while clients are at work on all shards
 "$bin/stele" topic create one -p 4

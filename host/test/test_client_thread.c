@@ -167,7 +167,8 @@ static void test_the_thread_wakes_an_own_loop(void **state)
     stele_client_free(other_client);
 }
 
-/* The resolver. "slow.test" waits for the test. "two.test" is first a port that never responds, then the node. */
+/* The resolver. "slow.test" waits for the test. "two.test" is first a port that never responds, then the node.
+ * "both.test" has two loopback addresses, one of them twice. */
 static sem_t slow_may_end;
 static char silent_port[16];
 
@@ -178,6 +179,12 @@ int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo
 {
     if (host == NULL || strstr(host, ".test") == NULL || (hints->ai_flags & AI_NUMERICHOST) != 0)
         return __real_getaddrinfo(host, port, hints, out_info);
+    if (strcmp(host, "both.test") == 0) {
+        static const char *const hosts[] = {"127.0.0.1", "127.0.0.2", "127.0.0.1"};
+        for (size_t i = 0; i < STELE_ARRAY_LEN(hosts); i++, out_info = &(*out_info)->ai_next)
+            assert_int_equal(__real_getaddrinfo(hosts[i], port, hints, out_info), 0);
+        return 0;
+    }
     if (strcmp(host, "two.test") != 0) {
         (void)sem_wait(&slow_may_end);
         (void)sem_post(&slow_may_end);
@@ -221,6 +228,30 @@ static void test_a_name_whose_first_address_is_silent(void **state)
     (void)snprintf(bootstrap, sizeof(bootstrap), "two.test%s", strchr(address, ':'));
     expect_node_at(bootstrap);
     close(fd);
+}
+
+static void test_a_listener_binds_every_address(void **state)
+{
+    struct stele_tcp_sockets sockets, again;
+    struct stele_error error;
+    char taken[32];
+    int32_t port = 0;
+    (void)state;
+    assert_ok(stele_tcp_bind_all("both.test:0", &sockets, &port, &error));
+    assert_int_equal(sockets.count, 2);
+    for (int i = 0; i < 2; i++) {
+        struct sockaddr_in name;
+        socklen_t bytes = sizeof(name);
+        assert_int_equal(getsockname(sockets.fds[i], (struct sockaddr *)&name, &bytes), 0);
+        assert_int_equal(ntohl(name.sin_addr.s_addr), INADDR_LOOPBACK + (unsigned)i);
+        assert_int_equal(ntohs(name.sin_port), port);
+    }
+    assert_ok(stele_tcp_listen(sockets.fds[1]));
+    (void)snprintf(taken, sizeof(taken), "both.test:%d", (int)port);
+    assert_int_equal(stele_tcp_bind_all(taken, &again, &port, &error), STELE_UNREACHABLE);
+    assert_non_null(strstr(error.text, "in use"));
+    assert_int_equal(again.count, 0);
+    stele_tcp_sockets_close(&sockets);
 }
 
 static void test_connections_have_keepalive(void **state)
@@ -296,6 +327,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_the_thread_wakes_an_own_loop),
         cmocka_unit_test(test_a_slow_name_blocks_nothing),
         cmocka_unit_test(test_a_name_whose_first_address_is_silent),
+        cmocka_unit_test(test_a_listener_binds_every_address),
         cmocka_unit_test(test_connections_have_keepalive),
         cmocka_unit_test(test_a_child_frees_what_it_inherited),
         cmocka_unit_test(test_what_ends_a_poll),

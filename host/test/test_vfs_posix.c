@@ -4,12 +4,14 @@
 #include "host/map_guard.h"
 #include "host/vfs_posix.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -216,6 +218,70 @@ static void test_without_memory(void **state)
     stele_test_mem_fail(&memory, 0, false);
 }
 
+/* As on overlayfs and tmpfs. */
+ssize_t __wrap_preadv2(int fd, const struct iovec *iov, int count, off_t pos, int flags);
+ssize_t __wrap_preadv2(int fd, const struct iovec *iov, int count, off_t pos, int flags)
+{
+    (void)fd, (void)iov, (void)count, (void)pos, (void)flags;
+    errno = EOPNOTSUPP;
+    return -1;
+}
+
+static void test_residency_without_nowait(void **state)
+{
+    (void)state;
+    struct stele_file *file = make_file("f", 3 * 4096);
+    assert_ok(vfs->ops->truncate(file, 64 << 20));
+    assert_int_equal(vfs->ops->resident(file, 100, 2 * 4096), STELE_RESIDENT_YES);
+    assert_int_equal(vfs->ops->resident(file, 100, 32 << 20), STELE_RESIDENT_NO);
+    vfs->ops->close(file);
+}
+
+static void test_sync_of_unreadable_directory(void **state)
+{
+    const uid_t user = geteuid(), nobody = 65534;
+    (void)state;
+    assert_int_equal(mkdir(AT("closed"), 0), 0);
+    assert_int_equal(chmod(root, 0111), 0);
+    assert_int_equal(seteuid(user == 0 ? nobody : user), 0);
+    enum stele_err searchable = vfs->ops->sync_dir(vfs, root), closed = vfs->ops->sync_dir(vfs, AT("closed"));
+    assert_int_equal(seteuid(user), 0);
+    assert_int_equal(chmod(root, 0700), 0);
+    assert_int_equal(rmdir(AT("closed")), 0);
+    assert_ok(searchable);
+    assert_int_equal(closed, STELE_IO);
+}
+
+enum { REPORTS_BYTES = 1024 };
+
+static void note_report(void *arg, const char *verb, const char *path, int number)
+{
+    char *reports = arg;
+    size_t used = strlen(reports);
+    (void)snprintf(reports + used, REPORTS_BYTES - used, "%s %s %s;", verb, strrchr(path, '/'),
+                   strerrorname_np(number));
+}
+
+static void test_errors_are_reported(void **state)
+{
+    char reports[REPORTS_BYTES] = "", byte = 0;
+    struct stele_file *file = NULL;
+    (void)state;
+    stele_vfs_posix_on_error(vfs, note_report, reports);
+    assert_int_equal(vfs->ops->open(vfs, AT("missing"), STELE_OPEN_READ, &file), STELE_NOT_FOUND);
+    assert_ok(vfs->ops->mkdir(vfs, AT("d")));
+    assert_int_equal(vfs->ops->mkdir(vfs, AT("d")), STELE_EXISTS);
+    assert_int_equal(vfs->ops->open(vfs, AT("d"), STELE_OPEN_WRITE, &file), STELE_IO);
+    assert_int_equal(vfs->ops->unlink(vfs, AT("d")), STELE_IO);
+    assert_ok(vfs->ops->open(vfs, AT("d"), STELE_OPEN_READ, &file));
+    assert_ok(vfs->ops->rename(vfs, AT("d"), AT("e")));
+    assert_int_equal(stele_file_read(file, &byte, 1, 0), STELE_IO);
+    assert_int_equal(stele_file_write(file, &byte, 1, 0), STELE_IO);
+    assert_int_equal(vfs->ops->truncate(file, 0), STELE_IO);
+    vfs->ops->close(file);
+    assert_string_equal(reports, "open /d EISDIR;delete /d EISDIR;read /e EISDIR;write /e EBADF;truncate /e EINVAL;");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -225,6 +291,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_lock_excludes_processes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_full_device, setup, teardown),
         cmocka_unit_test_setup_teardown(test_without_memory, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_residency_without_nowait, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_sync_of_unreadable_directory, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_errors_are_reported, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,56 @@
+"""See test_host.sh."""
+
+import fcntl
+import os
+import resource
+import signal
+import subprocess
+
+from harness import Cluster, run_test
+
+
+def sighup_stops_cleanly(cluster: Cluster) -> None:
+    node = cluster[1]
+    node.prefix = ["env", "--default-signal=HUP"]
+    cluster.start()
+    node.signal(signal.SIGHUP)
+    assert node.wait_exit() == 0
+    assert "stopped cleanly" in node.log_text()
+
+    node.prefix = ["env", "--ignore-signal=HUP"]
+    cluster.start()
+    node.signal(signal.SIGHUP)
+    cluster.create_topic("t")
+
+
+def shards_follow_the_affinity(cluster: Cluster) -> None:
+    node = cluster[1]
+    node.prefix = ["taskset", "-c", str(min(os.sched_getaffinity(0)))]
+    node.settings["num.network.threads"] = 0
+    cluster.start()
+    assert "each of 1 data shards" in node.log_text()
+
+
+def unread_standard_error(cluster: Cluster) -> None:
+    reader, writer = os.pipe()
+    os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, 4096)))
+    command = [cluster.programs / "steled", "--data", cluster.work / "unread", "--listen", cluster[1].address]
+    process = cluster.spawn(command, stdout=subprocess.DEVNULL, stderr=writer)
+    cluster.stele("topic", "create", "t")
+    process.terminate()
+    assert process.wait(timeout=60) == 0
+    os.close(reader)
+    os.close(writer)
+
+
+def no_room_to_preallocate(cluster: Cluster) -> None:
+    node = cluster[1]
+    node.prefix = ["env", "--ignore-signal=XFSZ"]
+    cluster.start()
+    node.limit(resource.RLIMIT_FSIZE, 64 << 20)
+    created = cluster.stele("topic", "create", "p", "-c", "preallocate=true", check=False)
+    assert created.returncode == 1 and "waits for room on its disk" in created.stderr, created
+    assert f"cannot preallocate {node.data.resolve()}/p-0/00000000000000000000.log: File too large (EFBIG)" in node.log_text()
+
+
+run_test(sighup_stops_cleanly, shards_follow_the_affinity, unread_standard_error, no_room_to_preallocate, size=1, start=False)

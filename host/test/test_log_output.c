@@ -1,0 +1,93 @@
+/* The log on a pipe that nobody reads for a while. A writer that waited for the reader would hang this test. */
+#include "base/test/support.h"
+#include "host/io_errors.h"
+#include "host/log_sink.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { LINES = 20000, PATIENCE_MS = 20000 };
+
+static struct stele_log_output output;
+static const struct stele_log_sink sink = {.output = &output, .level_min = STELE_LEVEL_INFO};
+static FILE *reader;
+
+static void open_pipe(int writer_flags)
+{
+    int ends[2];
+    assert_int_equal(pipe(ends), 0);
+    assert_int_equal(fcntl(ends[1], F_SETFL, writer_flags), 0);
+    memset(&output, 0, sizeof(output));
+    stele_log_output_init(&output, ends[1]);
+    reader = fdopen(ends[0], "r");
+    assert_non_null(reader);
+}
+
+static void close_pipe(void)
+{
+    assert_true(stele_log_output_flush(&output, PATIENCE_MS));
+    close(output.fd);
+    assert_int_equal(fgetc(reader), EOF);
+    (void)fclose(reader);
+}
+
+/* Without the time. */
+static const char *read_line(void)
+{
+    static char line[STELE_LOG_LINE_BYTES];
+    assert_non_null(fgets(line, sizeof(line), reader));
+    return line + strcspn(line, " ") + 1;
+}
+
+static void test_unread_pipe(void **state)
+{
+    char text[100];
+    (void)state;
+    for (int flags = 0; flags <= O_NONBLOCK; flags += O_NONBLOCK) {
+        open_pipe(flags);
+        for (int i = 0; i < LINES; i++) {
+            (void)snprintf(text, sizeof(text), "%d", i);
+            stele_log_sink_line(&sink, STELE_LEVEL_INFO, text);
+        }
+        assert_false(stele_log_output_flush(&output, 0));
+        int count = 0;
+        const char *line = read_line();
+        for (; strncmp(line, "INFO", 4) == 0; line = read_line())
+            assert_int_equal(strtol(line + 4, NULL, 10), count++);
+        assert_true(count > STELE_LOG_BACKLOG_BYTES / 40);
+        (void)snprintf(text, sizeof(text), "WARN  %d log lines were dropped because standard error was not read\n",
+                       LINES - count);
+        assert_string_equal(line, text);
+        stele_log_sink_line(&sink, STELE_LEVEL_INFO, "again");
+        assert_string_equal(read_line(), "INFO  again\n");
+        close_pipe();
+    }
+}
+
+static void test_io_errors_are_limited(void **state)
+{
+    struct stele_io_errors errors = {.sink = &sink, .lock = PTHREAD_MUTEX_INITIALIZER};
+    (void)state;
+    open_pipe(0);
+    for (int i = 0; i < 1000; i++)
+        stele_io_errors_log(&errors, 1000 + i, "write", "/d/a\nb", ENOSPC);
+    stele_io_errors_log(&errors, 2000, "sync", "/d/c", EIO);
+    stele_io_errors_log(&errors, 20000, "write", "/d/e", ENOSPC);
+    for (int i = 0; i < STELE_IO_ERRORS_BURST; i++)
+        assert_string_equal(read_line(), "WARN  cannot write /d/a?b: No space left on device (ENOSPC)\n");
+    assert_string_equal(read_line(), "WARN  cannot sync /d/c: Input/output error (EIO)\n");
+    assert_string_equal(
+        read_line(), "WARN  cannot write /d/e: No space left on device (ENOSPC); 995 more of these were not logged\n");
+    close_pipe();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_unread_pipe),
+                                       cmocka_unit_test(test_io_errors_are_limited)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
