@@ -1,5 +1,5 @@
 # A front end for CMake and tools/. On Debian, each target first installs the packages that it needs.
-.PHONY: help build install demo sim check test test-full test-long test-compat bench bench-node bench-vs-kafka \
+.PHONY: help build install demo sim check test test-full test-long test-compat chaos bench bench-node bench-vs-kafka \
 	format clean configure-tests test-programs bench-programs
 # The targets share build/release, and Ninja already uses every core.
 .NOTPARALLEL:
@@ -14,6 +14,7 @@ help:
 	@echo "make test-full       what make test leaves out: sanitizers, clang, fuzzers, 500 seeds, mutations, process tests"
 	@echo "make test-long       longer fuzzing, more crashes and seeds, valgrind, containers: about three hours"
 	@echo "make test-compat     the test suites of Kafka clients, and Kafka applications, against three nodes"
+	@echo "make chaos           real nodes under a seeded schedule of faults, with a report; ARGS=--help lists the options"
 	@echo "make bench           measure each component"
 	@echo "make bench-node      measure a node's resource use and the effect of cold reads"
 	@echo "make bench-vs-kafka  compare three nodes with three Kafka nodes"
@@ -67,6 +68,10 @@ test-long:
 test-compat:
 	@tools/deps.sh compat
 	@tools/test.sh --compat
+
+chaos: build
+	@tools/deps.sh chaos
+	@cluster-tests/chaos/run.sh $(ARGS)
 
 bench: bench-programs
 	@bench/run.sh

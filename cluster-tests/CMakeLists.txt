@@ -1,3 +1,5 @@
+add_subdirectory(chaos)
+
 # The simulator's parts; header checks come with the module.
 add_library(stele_sim STATIC
     sim/runtime/sim_disk.c

@@ -36,14 +36,18 @@ class Cluster(Admin):
         settings: dict[str, object] | None = None,
         features: Iterable[Feature] = (),
         volume_bytes: int = 512 << 20,
+        steled: Path | None = None,
     ) -> None:
         self.programs = programs.resolve()
+        self.steled = (steled or programs / "steled").resolve()
         self.settings = dict(settings or {})  # of nodes that are added later too
         self.features = set(features)
         self.nodes: list[Node] = []  # the current members
-        self.work = Path(tempfile.mkdtemp(prefix="stele-", dir=sandbox.PRIVATE_DIRECTORY if sandbox.is_entered() else None))
+        self.work = Path(
+            tempfile.mkdtemp(prefix="stele-", dir=sandbox.PRIVATE_DIRECTORY if sandbox.is_entered() else None)
+        )
         self._volume_bytes = volume_bytes
-        self._all_nodes: list[Node] = []
+        self.all_nodes: list[Node] = []  # by id, replaced ones included
         self._spawned: list[subprocess.Popen[Any]] = []
         self._ports: list[socket.socket] = []
         self._network: network.Network | None = None
@@ -66,7 +70,7 @@ class Cluster(Admin):
         for process in self._spawned:
             process.kill()
             process.wait()
-        for node in self._all_nodes:
+        for node in self.all_nodes:
             node.close()
         for port in self._ports:
             port.close()
@@ -75,7 +79,7 @@ class Cluster(Admin):
         shutil.rmtree(self.work)
 
     def __getitem__(self, node_id: int) -> Node:
-        return self._all_nodes[node_id - 1]
+        return self.all_nodes[node_id - 1]
 
     @property
     def bootstrap(self) -> str:
@@ -100,7 +104,7 @@ class Cluster(Admin):
 
     def add_node(self) -> Node:
         """Creates a node with the next id, and does not start it. In a formed cluster it joins as an observer."""
-        node_id = len(self._all_nodes) + 1
+        node_id = len(self.all_nodes) + 1
         home = self.work / f"node{node_id}"
         volume = Volume(home, self._volume_bytes) if Feature.VOLUMES in self.features else None
         home.mkdir(exist_ok=True)
@@ -111,14 +115,14 @@ class Cluster(Admin):
             http_address=f"{host}:7836" if self._network else self._free_address(),
             data=home / "data",
             log=home.with_suffix(".log"),
-            program=self.programs / "steled",
+            program=self.steled,
             settings=dict(self.settings),
             peers=lambda: self.bootstrap,
             prefix=self._network.attach(node_id) if self._network else [],
             _volume=volume,
             _preload=preload.Preload(self._library, home.with_suffix(".control")) if self._library else None,
         )
-        self._all_nodes.append(node)
+        self.all_nodes.append(node)
         self.nodes.append(node)
         return node
 
@@ -161,7 +165,8 @@ class Cluster(Admin):
         new.start()
         wait_for(f"`stele quorum add {new.id}`", lambda: self.stele("quorum", "add", new.id))
         moves = [
-            f"{topic}/{partition}=" + ",".join(str(new.id if replica == old.id else replica) for replica in row["replicas"])
+            f"{topic}/{partition}="
+            + ",".join(str(new.id if replica == old.id else replica) for replica in row["replicas"])
             for (topic, partition), row in self.partitions().items()
             if old.id in row["replicas"]
         ]
@@ -176,10 +181,10 @@ class Cluster(Admin):
         return new
 
     def upgrade(self, settings: dict[str, object] | None = None) -> None:
-        """Restarts each node in turn with the steled in `programs`, and adds `settings`. The feature level stays."""
+        """Restarts each node in turn with `self.steled`, and adds `settings`. The feature level stays."""
         self.settings |= settings or {}
         for node in self.nodes:
             node.stop()
-            node.program = self.programs / "steled"
+            node.program = self.steled
             node.settings |= settings or {}
             self.start()

@@ -47,7 +47,9 @@ def run(*command: object, stdin: str = "", timeout: float = 60, check: bool = Tr
     except subprocess.TimeoutExpired:
         raise Failure(f"`{' '.join(words)}` did not finish in {timeout:g} s") from None
     if check and done.returncode != 0:
-        raise Failure(f"`{' '.join(words)}` exited with {done.returncode}: {(done.stderr or done.stdout)[-2000:].strip()}")
+        raise Failure(
+            f"`{' '.join(words)}` exited with {done.returncode}: {(done.stderr or done.stdout)[-2000:].strip()}"
+        )
     return done
 
 

@@ -12,7 +12,8 @@ OPERATIONS = {"read": 1, "write": 2, "sync": 4}
 
 class Control(ctypes.Structure):
     _fields_ = [
-        (name, ctypes.c_int64) for name in ("clock_offset_s", "delay_us", "is_hung", "failing", "error", "affected_calls")
+        (name, ctypes.c_int64)
+        for name in ("clock_offset_s", "delay_us", "is_hung", "failing", "error", "affected_calls")
     ]
 
 

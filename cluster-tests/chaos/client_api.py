@@ -1,0 +1,36 @@
+"""What client.py needs from a client library. client_native.py and client_kafka.py implement it."""
+
+from dataclasses import dataclass
+from typing import Protocol
+
+Partition = tuple[str, int]
+
+
+class ClientError(Exception):
+    """An error that the library reported. The operation may or may not have taken effect."""
+
+
+@dataclass
+class Message:
+    topic: str
+    partition: int
+    offset: int
+    record: str  # from the header "id"
+    key: bytes | None
+    value: bytes | None
+
+
+class Producer(Protocol):
+    """Idempotent, with acks=all. It calls `on_delivery(sequence, offset, error)` from `poll`."""
+
+    def send(self, sequence: int, record: str, partition: int, key: bytes | None, value: bytes | None) -> None: ...
+    def poll(self, seconds: float) -> None: ...
+    def pending(self) -> int: ...
+
+
+class Consumer(Protocol):
+    """It calls `on_rebalance(partitions, is_assigned)` from `poll`, and commits only when told to."""
+
+    def poll(self, seconds: float) -> Message | None: ...
+    def commit(self, offsets: dict[Partition, int], commit_id: str) -> None: ...
+    def committed(self, partitions: list[Partition]) -> dict[Partition, tuple[int, str | None]]: ...

@@ -1,0 +1,349 @@
+"""The faults. Each is a generator that injects, yields while the fault is held, and heals.
+
+A fault may leave nodes down: the runner starts them and waits for the recovery. No fault, and no pair of overlapping
+faults, goes beyond the failures that docs/durability.md promises to survive with acks=all.
+"""
+
+import contextlib
+import random
+import re
+import resource
+import shutil
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from subprocess import DEVNULL
+from typing import Any
+
+from harness import CLIENTS, Cluster, Failure, Feature, Node, wait_for
+from workload import EVENTS, STATE, Workload
+
+DAY = 86400
+DISK_FAILED = 4  # the exit code of steled
+
+
+@dataclass
+class Scene:
+    """What a fault acts on. A fault that is `for_compose` can also be given a ComposeCluster and a Container."""
+
+    cluster: Cluster
+    node: Node
+    partition: int  # of the topic `events`; the node's role refers to it
+    workload: Workload
+    rng: random.Random
+    target: str  # for the report
+    detail: str = ""  # the fault's choices, for the report
+    had_effect: bool = True
+
+    def other_ids(self) -> list[int]:
+        return [node_id for node_id in self.cluster.node_ids() if node_id != self.node.id]
+
+    @contextlib.contextmanager
+    def counting(self, counter: Callable[[], int]) -> Iterator[None]:
+        """The fault had no effect unless the counter rises within the block."""
+        before = counter()
+        yield
+        self.had_effect = counter() > before
+
+
+@dataclass(frozen=True)
+class Fault:
+    name: str
+    inject: Callable[[Scene], contextlib.AbstractContextManager[None]]
+    needs: Feature | None = None
+    overlaps: bool = False  # It loses no data and needs no quorum, so another such fault can hit a second node.
+    for_compose: bool = False
+    allowed_exit: int | None = None  # The node may exit by itself with this code.
+
+
+FAULTS: dict[str, Fault] = {}
+Steps = Iterator[None]
+
+
+def fault(**properties: Any) -> Callable[[Callable[[Scene], Steps]], None]:
+    def register(function: Callable[[Scene], Steps]) -> None:
+        name = function.__name__.replace("_", "-")
+        FAULTS[name] = Fault(name, contextlib.contextmanager(function), **properties)
+
+    return register
+
+
+# Processes
+
+
+@fault(overlaps=True, for_compose=True)
+def kill(scene: Scene) -> Steps:
+    scene.node.kill()
+    yield
+
+
+@fault(for_compose=True)
+def kill_all(scene: Scene) -> Steps:
+    scene.target = "all nodes"
+    for node in scene.cluster.nodes:
+        node.kill()
+    yield
+
+
+@fault()
+def stop(scene: Scene) -> Steps:
+    scene.node.stop()
+    yield
+
+
+@fault(overlaps=True, for_compose=True)
+def pause(scene: Scene) -> Steps:
+    scene.node.pause()
+    yield
+    scene.node.resume()
+
+
+@fault()
+def kill_consumers(scene: Scene) -> Steps:
+    scene.target = "a member of each group"
+    with scene.workload.without_one_consumer_per_group(scene.rng):
+        yield
+
+
+# The network
+
+
+def until_network_heals(scene: Scene) -> Steps:
+    with scene.counting(scene.cluster.network.affected_packets):
+        yield
+    scene.cluster.network.heal()
+
+
+@fault(needs=Feature.NETWORK, overlaps=True, for_compose=True)
+def disconnect(scene: Scene) -> Steps:
+    scene.cluster.network.isolate(scene.node.id)
+    yield
+    scene.cluster.network.heal()
+
+
+@fault(needs=Feature.NETWORK, overlaps=True)
+def partition(scene: Scene) -> Steps:
+    """Clients still reach the node, which does not learn that it was replaced."""
+    scene.cluster.network.partition([scene.node.id], scene.other_ids())
+    yield from until_network_heals(scene)
+
+
+@fault(needs=Feature.NETWORK, overlaps=True)
+def partial_partition(scene: Scene) -> Steps:
+    other = scene.rng.choice(scene.other_ids())
+    scene.detail = f"from node {other}"
+    scene.cluster.network.partition([scene.node.id], [other])
+    yield from until_network_heals(scene)
+
+
+@fault(needs=Feature.NETWORK, overlaps=True)
+def one_way_partition(scene: Scene) -> Steps:
+    node, others = [scene.node.id], scene.other_ids()
+    scene.detail, sources, targets = scene.rng.choice(
+        [
+            ("cannot send to nodes", node, others),
+            ("cannot hear nodes", others, node),
+            ("cannot send to clients", node, [CLIENTS]),
+        ]
+    )
+    scene.cluster.network.block(sources, targets)
+    yield from until_network_heals(scene)
+
+
+@fault(needs=Feature.NETWORK, overlaps=True)
+def delay(scene: Scene) -> Steps:
+    milliseconds = scene.rng.choice([50, 250, 1000])
+    scene.detail = f"{milliseconds} ms"
+    scene.cluster.network.delay(scene.node.id, milliseconds / 1000)
+    yield from until_network_heals(scene)
+
+
+# Disks
+
+
+def until_disk_heals(scene: Scene) -> Steps:
+    with scene.counting(scene.node.preload.affected_calls):
+        yield
+    scene.node.preload.heal_disk()
+
+
+def take_down(node: Node) -> None:
+    """Kills the node, but leaves an exit of its own for the runner to judge."""
+    if node.is_running():
+        node.kill()
+
+
+@fault(needs=Feature.VOLUMES, allowed_exit=DISK_FAILED)
+def full_disk(scene: Scene) -> Steps:
+    leave_bytes = scene.rng.choice([0, 16 << 20])  # Both are below log.dir.reserve.bytes.
+    scene.detail = f"{leave_bytes >> 20} MiB free"
+    scene.node.volume.fill(leave_bytes)
+    yield
+    scene.node.volume.release()
+
+
+@fault(needs=Feature.PRELOAD, overlaps=True)
+def slow_disk(scene: Scene) -> Steps:
+    milliseconds = scene.rng.choice([10, 50, 300])
+    scene.detail = f"{milliseconds} ms a call"
+    scene.node.preload.slow_disk(milliseconds / 1000)
+    yield from until_disk_heals(scene)
+
+
+@fault(needs=Feature.PRELOAD, overlaps=True)
+def hung_disk(scene: Scene) -> Steps:
+    scene.node.preload.hang_disk()
+    yield from until_disk_heals(scene)
+
+
+@fault(needs=Feature.PRELOAD, allowed_exit=DISK_FAILED)
+def failing_disk(scene: Scene) -> Steps:
+    """A replica stays offline after an I/O error until its node restarts."""
+    operation = scene.rng.choice(["read", "write", "sync"])
+    scene.detail = f"EIO on {operation}"
+    scene.node.preload.fail_disk(operation)
+    yield from until_disk_heals(scene)
+    take_down(scene.node)
+
+
+@fault(needs=Feature.VOLUMES, allowed_exit=DISK_FAILED)
+def detached_disk(scene: Scene) -> Steps:
+    """The kernel fails all I/O of a running node, and drops its unsynced data."""
+    scene.node.volume.crash()
+    yield
+    take_down(scene.node)
+    scene.node.volume.remount()
+
+
+@fault(needs=Feature.VOLUMES)
+def power_loss(scene: Scene) -> Steps:
+    scene.node.kill()
+    scene.node.volume.crash()
+    scene.node.volume.remount()
+    yield
+
+
+# Files
+
+
+def log_bytes(directory: Path) -> bytes:
+    try:
+        return b"".join(segment.read_bytes() for segment in sorted(directory.glob("*.log")))
+    except FileNotFoundError:
+        raise Failure(f"{directory.name} is being rewritten") from None
+
+
+def damage_segment(scene: Scene, damage: Callable[[Path], None]) -> Steps:
+    """Damages a sealed segment of a running or stopped node, and requires the node to restore the same bytes."""
+    directory = scene.node.data / f"{EVENTS.name}-{scene.partition}"
+    wait_for("sealed segments", lambda: len(list(directory.glob("*.log"))) > 2)
+    sealed = sorted(directory.glob("*.log"))[:-2]
+    original = b"".join(segment.read_bytes() for segment in sealed)
+    is_stopped = scene.rng.random() < 0.5
+    if is_stopped:
+        scene.node.stop()
+    segment = sealed[int(scene.rng.random() * len(sealed))]
+    scene.detail = f"{directory.name}/{segment.name}, while {'stopped' if is_stopped else 'running'}"
+    damage(segment)
+    if is_stopped:
+        scene.node.start()
+    yield
+    wait_for(f"the repair of {scene.detail}", lambda: log_bytes(directory).startswith(original), interval=0.25)
+
+
+@fault()
+def removed_segment(scene: Scene) -> Steps:
+    yield from damage_segment(scene, Path.unlink)
+
+
+@fault()
+def corrupted_segment(scene: Scene) -> Steps:
+    def flip_byte(segment: Path) -> None:
+        # The bytes of a value are under the batch's CRC. cluster-tests/kafka/test_flips.sh covers the other fields.
+        with segment.open("r+b") as file:
+            positions = [match.start() for match in re.finditer(rb"\.{8}", file.read())]
+            file.seek(positions[int(scene.rng.random() * len(positions))])
+            file.write(b"!")
+
+    scrubber = ["log.scrub.initial.delay.ms", "log.scrub.interval.ms"]
+    scene.cluster.stele("config", "set", "--cluster", *(f"{name}=1000" for name in scrubber))
+    yield from damage_segment(scene, flip_byte)
+    scene.cluster.stele("config", "unset", "--cluster", *scrubber)
+
+
+@fault()
+def removed_partition(scene: Scene) -> Steps:
+    directory = scene.node.data / scene.rng.choice(
+        [f"{EVENTS.name}-{scene.partition}", f"{STATE.name}-0", "__consumer_offsets-0"]
+    )
+    scene.detail = directory.name
+    scene.node.stop()
+    shutil.rmtree(directory)
+    scene.node.start()
+    yield
+
+
+# Limits and clocks
+
+
+@contextlib.contextmanager
+def limited(scene: Scene, which: int, soft: int) -> Steps:
+    previous = scene.node.limit(which, soft)
+    yield
+    if scene.node.is_running():
+        scene.node.limit(which, previous)
+
+
+@fault(overlaps=True)
+def descriptor_limit(scene: Scene) -> Steps:
+    in_use = len(list(Path(f"/proc/{scene.node.pid}/fd").iterdir()))
+    soft = int(in_use * scene.rng.uniform(0.3, 0.9))
+    scene.detail = f"{soft} with {in_use} open"
+    with limited(scene, resource.RLIMIT_NOFILE, soft):
+        yield
+
+
+@fault(overlaps=True)
+def memory_limit(scene: Scene) -> Steps:
+    """The heap cannot grow. A consumer that reads a topic from the start adds to the demand."""
+    with limited(scene, resource.RLIMIT_DATA, 1 << 20):
+        reader = scene.cluster.spawn(scene.cluster.command("consume", EVENTS.name), stdout=DEVNULL, stderr=DEVNULL)
+        yield
+        reader.kill()
+
+
+def wrong_clock(scene: Scene, seconds: int) -> Steps:
+    scene.node.preload.shift_clock(seconds)
+    yield
+    scene.node.preload.shift_clock(0)
+
+
+@fault(needs=Feature.PRELOAD, overlaps=True)
+def clock_ahead(scene: Scene) -> Steps:
+    scene.detail = "30 days"  # beyond retention.ms
+    yield from wrong_clock(scene, 30 * DAY)
+
+
+@fault(needs=Feature.PRELOAD, overlaps=True)
+def clock_behind(scene: Scene) -> Steps:
+    scene.detail = "1 day"  # beyond message.timestamp.after.max.ms
+    yield from wrong_clock(scene, -DAY)
+
+
+# Membership
+
+
+@fault()
+def replace_disk(scene: Scene) -> Steps:
+    scene.node.kill()
+    yield
+    scene.cluster.replace_disk(scene.node)
+
+
+@fault()
+def replace_node(scene: Scene) -> Steps:
+    is_dead = scene.rng.random() < 0.5
+    if is_dead:
+        scene.node.kill()
+    yield
+    scene.detail = f"{'dead' if is_dead else 'running'}, by {scene.cluster.replace_node(scene.node)}"

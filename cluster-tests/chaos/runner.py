@@ -1,0 +1,185 @@
+"""Runs the workload on a cluster, carries out the steps of a schedule, and records what happens."""
+
+import contextlib
+import random
+import shutil
+import time
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+
+from faults import FAULTS, Scene
+from harness import Cluster, Failure, Node, Unavailable, wait_for
+from history import Injection, Note, Problem
+from schedule import Step
+from workload import EVENTS, LIBRARIES, MEMBERS, STATE, TOPICS, Workload
+
+# Failure detection and background work are faster than by default, so that a fault of seconds reaches them.
+SETTINGS_OF_0_3: dict[str, object] = {
+    "num.network.threads": 2,
+    "broker.session.timeout.ms": 3000,
+    "broker.heartbeat.interval.ms": 500,
+    "replica.lag.time.max.ms": 3000,
+    "replica.socket.timeout.ms": 5000,
+    "controlled.shutdown.max.wait.ms": 3000,
+    "leader.imbalance.check.interval.seconds": 5,
+    "log.retention.check.interval.ms": 1000,
+    "log.segment.delete.delay.ms": 1000,
+    "metadata.log.max.record.bytes.between.snapshots": 16384,
+}
+SETTINGS = SETTINGS_OF_0_3 | {
+    "log.cleaner.backoff.ms": 500,
+    "offsets.topic.num.partitions": 3,
+    "offsets.topic.segment.bytes": 32768,
+    "group.initial.rebalance.delay.ms": 500,
+}
+FEATURE_LEVEL = 4
+PATIENCE_S = 90  # for the clients, after the cluster is healthy
+
+
+class Runner:
+    def __init__(self, cluster: Cluster, workload: Workload) -> None:
+        self._cluster, self._workload = cluster, workload
+        self._events = workload.events
+        self._began = time.monotonic()
+        self._allowed_exits: dict[int, int | None] = {}
+
+    def run(self, steps: Iterable[Step], old_steled: Path | None) -> None:
+        """Ends at the first step after which the cluster does not recover. The logs are read in any case."""
+        try:
+            with self._reporting("unavailable"):
+                self._start(old_steled)
+                for step in steps:
+                    self._carry_out(step)
+                self._workload.stop_producers(PATIENCE_S)
+                self._workload.drain_groups(PATIENCE_S)
+        finally:
+            self._workload.close()
+        self._judge_exits()
+        with self._reporting("unavailable"):
+            self._workload.read_logs()
+            if not any(isinstance(event, Problem) and event.kind == "unavailable" for event in self._events):
+                self._read_replicas()
+
+    def keep_logs(self, directory: Path) -> None:
+        for node in self._cluster.all_nodes:
+            (directory / f"node{node.id}.log").write_text(node.log_text())
+
+    def keep_data(self, directory: Path) -> None:
+        for node in self._cluster.nodes:
+            if node.is_running():
+                node.kill()
+            with contextlib.suppress(OSError):  # A fault that was not healed can leave the disk unreadable.
+                shutil.copytree(node.data, directory / f"node{node.id}")
+
+    @contextlib.contextmanager
+    def _reporting(self, kind: str) -> Iterator[None]:
+        try:
+            yield
+        except Failure as failure:
+            self._events.append(Problem(time.monotonic(), kind, str(failure)))
+
+    def _start(self, old_steled: Path | None) -> None:
+        if old_steled:
+            for node in self._cluster.nodes:
+                node.program, node.settings = old_steled, dict(SETTINGS_OF_0_3)
+        self._cluster.start()
+        self._workload.create_topic(EVENTS)
+        if old_steled:
+            self._workload.start_producer("native", EVENTS)
+            self._workload.wait_for_progress(PATIENCE_S)
+            with self._recording(
+                lambda start, healed: [Injection(start, healed, None, "upgrade", "all nodes", "injected", "")]
+            ):
+                self._cluster.upgrade(SETTINGS)
+                self._cluster.stele("cluster", "level", FEATURE_LEVEL)
+        self._workload.create_topic(STATE)
+        for library in LIBRARIES:
+            for topic in TOPICS:
+                self._workload.start_producer(library, topic)
+            for _ in range(MEMBERS):
+                self._workload.start_consumer(library)
+        self._workload.wait_for_progress(PATIENCE_S)
+
+    def _find_target(self, role: str, partition: int) -> Node:
+        if role == "controller":
+            return self._cluster[self._cluster.controller_id()]
+        if role == "coordinator":
+            return self._cluster[self._cluster.json("group", "describe", "native")["groups"][0]["coordinator"]]
+        leader = self._cluster[self._cluster.leader_id(EVENTS.name, partition)]
+        return leader if role == "leader" else next(node for node in self._cluster.nodes if node is not leader)
+
+    def _carry_out(self, step: Step) -> None:
+        rng = random.Random(step.seed)
+        partition = rng.randrange(EVENTS.partitions)
+        node = self._find_target(step.role, partition)
+        scenes = {step.fault: Scene(self._cluster, node, partition, self._workload, rng, f"{node} ({step.role})")}
+        if step.second_fault:
+            other = rng.choice([each for each in self._cluster.nodes if each is not node])
+            scenes[step.second_fault] = Scene(self._cluster, other, partition, self._workload, rng, str(other))
+        self._allowed_exits = {scene.node.id: FAULTS[name].allowed_exit for name, scene in scenes.items()}
+        skipped: dict[str, str] = {}
+
+        def injections(start: float, healed: float) -> list[Injection]:
+            rows = []
+            for name, scene in scenes.items():
+                outcome = "skipped" if name in skipped else "injected" if scene.had_effect else "no effect"
+                rows.append(
+                    Injection(start, healed, None, name, scene.target, outcome, skipped.get(name, scene.detail))
+                )
+            return rows
+
+        with self._recording(injections), contextlib.ExitStack() as active:
+            for name, scene in scenes.items():
+                try:
+                    active.enter_context(FAULTS[name].inject(scene))
+                except Unavailable as reason:
+                    skipped[name] = str(reason)
+            time.sleep(step.hold)
+
+    @contextlib.contextmanager
+    def _recording(self, describe: Callable[[float, float], list[Injection]]) -> Iterator[None]:
+        """The block injects and heals. Afterwards the cluster and the clients must recover."""
+        start = time.monotonic()
+        try:
+            yield
+        finally:
+            injections = describe(start, time.monotonic())
+            self._events += injections
+            text = " and ".join(f"{each.fault} of {each.target} {each.detail}".rstrip() for each in injections)
+            print(f"{start - self._began:7.1f} s  {text}", end="", flush=True)
+        try:
+            self._judge_exits()
+            self._cluster.start()
+            self._workload.wait_for_progress(PATIENCE_S)
+            self._judge_exits()
+            if exited := self._workload.exited_clients():
+                raise Failure(", ".join(exited))
+            for injection in injections:
+                injection.recovered = time.monotonic()
+            print(f": recovered in {time.monotonic() - injections[0].healed:.1f} s", end="")
+        finally:
+            print(flush=True)
+
+    def _judge_exits(self) -> None:
+        for node in self._cluster.nodes:
+            if node.own_exit() is not None:
+                code = node.wait_exit()
+                text = f"exited with {code}: {' | '.join(node.log_text().splitlines()[-2:])}"
+                if code == self._allowed_exits.get(node.id):
+                    self._events.append(Note(time.monotonic(), str(node), text))
+                else:
+                    self._events.append(Problem(time.monotonic(), "crash", f"{node} {text}"))
+
+    def _read_replicas(self) -> None:
+        def are_caught_up() -> bool:
+            return all(set(row["lag"]) == {0} for row in self._cluster.partitions().values())
+
+        wait_for("all replicas to catch up", are_caught_up)
+        for node in self._cluster.nodes:
+            with self._reporting("crash"):
+                node.stop()
+        for node in self._cluster.nodes:
+            data = node.data
+            with self._reporting("corrupt"):
+                self._cluster.stele("dump", "--verify", data, timeout=300)
+                self._workload.read_replicas(node.id, data)

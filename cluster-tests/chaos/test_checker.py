@@ -1,0 +1,258 @@
+"""Plants each kind of anomaly in a correct history, and the legal surprises that resemble one. Needs no node."""
+
+import itertools
+import random
+import tempfile
+import unittest
+from dataclasses import replace
+from html.parser import HTMLParser
+from pathlib import Path
+
+import report
+import schedule
+from checker import check
+from history import (
+    Ack,
+    Assign,
+    Commit,
+    CommitAck,
+    Committed,
+    Event,
+    Injection,
+    Note,
+    Problem,
+    Read,
+    Reader,
+    ReadToEnd,
+    Replica,
+    Run,
+    Send,
+    Stored,
+    Topic,
+    encode,
+)
+
+# The compacted topic by offset: the key, the value's CRC, and whether compaction has left the record.
+KEYED = [("a", 10, False), ("b", 11, False), ("a", 12, True), ("b", None, False), ("c", 14, False), ("c", None, True)]
+
+
+def sent(number: int, time: float = 20) -> Send:
+    return Send(time, f"native-p:{number}", "plain", 0, None, number)
+
+
+def stored(number: int, offset: int) -> Stored:
+    return Stored(f"native-p:{number}", "plain", 0, offset, None, number)
+
+
+def read(number: int, offset: int, time: float = 21, client: str = "one") -> Read:
+    return Read(time, client, "native", f"native-p:{number}", "plain", 0, offset, None, number)
+
+
+def commit(name: str, offset: int, start: float, end: float | None) -> list[Event]:
+    return [Commit(start, name, "native", "plain", 0, offset), *([CommitAck(end, name)] if end else [])]
+
+
+def fetched(offset: int, start: float, end: float, name: str | None = None) -> Committed:
+    return Committed(start, end, "native", "plain", 0, offset, name)
+
+
+def correct() -> list[Event]:
+    """Records 0 to 3 are at offsets 0 to 3. The group has read three, and has committed offsets 1 and then 3."""
+    events: list[Event] = [
+        Run(0, 1e9, 1, "", []),
+        Topic("plain", False),
+        Topic("keyed", True),
+        Assign(0, "one", "plain", 0),
+    ]
+    for n in range(4):
+        events += [sent(n, n), Ack(n + 0.1, f"native-p:{n}", n), stored(n, n)]
+    events += [read(n, n, n + 0.2) for n in range(3)]
+    events += [*commit("c1", 1, 5, 6), *commit("c2", 3, 7, 8), fetched(3, 9, 10, "c2")]
+    for n, (key, crc, is_left) in enumerate(KEYED):
+        events += [Send(n, f"kafka-k:{n}", "keyed", 0, key, crc), Ack(n + 0.1, f"kafka-k:{n}", n)]
+        events += [Stored(f"kafka-k:{n}", "keyed", 0, n, key, crc)] if is_left else []
+    return [
+        *events,
+        ReadToEnd("plain"),
+        ReadToEnd("keyed"),
+        Replica(1, "plain", 0, 4, "x"),
+        Replica(2, "plain", 0, 4, "x"),
+    ]
+
+
+class Checker(unittest.TestCase):
+    def expect(self, kinds: str, add: list[Event] | None = None, remove: list[Event] | None = None) -> None:
+        events = correct()
+        for event in remove or []:
+            events.remove(event)
+        anomalies = check(events + (add or []))
+        self.assertEqual(", ".join(sorted({anomaly.kind for anomaly in anomalies})), kinds, anomalies)
+
+    def test_correct(self) -> None:
+        self.expect("")
+
+    def test_unacknowledged_record_may_be_stored_or_not(self) -> None:
+        self.expect("", [sent(4), sent(5), stored(5, 4)])
+
+    def test_lost(self) -> None:
+        self.expect("lost", remove=[stored(3, 3)])
+        self.expect("lost", [sent(4), stored(4, 3)], [stored(3, 3)])
+        self.expect("lost", [stored(3, 4)], [stored(3, 3)])
+
+    def test_acknowledgement_without_an_offset(self) -> None:
+        unplaced: list[Event] = [sent(4), Ack(21, "native-p:4", None)]
+        self.expect("", [*unplaced, stored(4, 4)])
+        self.expect("lost", unplaced)
+        self.expect("reordered", [*unplaced, sent(5), Ack(21, "native-p:5", 4), stored(5, 4), stored(4, 5)])
+        self.expect("", [Ack(0.1, "kafka-k:0", None)], [Ack(0.1, "kafka-k:0", 0)])
+        self.expect("lost", [Send(20, "kafka-k:6", "keyed", 0, "a", 16), Ack(21, "kafka-k:6", None)])
+
+    def test_unread_log_is_not_called_lost(self) -> None:
+        self.expect("unavailable", remove=[ReadToEnd("plain"), *(stored(n, n) for n in range(4))])
+
+    def test_lost_latest_value(self) -> None:
+        latest = Stored("kafka-k:2", "keyed", 0, 2, "a", 12)
+        self.expect("lost", remove=[latest])
+        self.expect("lost", [Stored("kafka-k:0", "keyed", 0, 0, "a", 10)], [latest])
+
+    def test_deleted_key_returns(self) -> None:
+        self.expect("lost", [Stored("kafka-k:1", "keyed", 0, 1, "b", 11)])
+
+    def test_value_after_tombstone_is_lost(self) -> None:
+        self.expect("lost", [Send(20, "kafka-k:6", "keyed", 0, "b", 16), Ack(21, "kafka-k:6", 6)])
+
+    def test_unacknowledged_tombstone_may_delete(self) -> None:
+        self.expect("", [Send(20, "kafka-k:6", "keyed", 0, "a", None)], [Stored("kafka-k:2", "keyed", 0, 2, "a", 12)])
+
+    def test_compaction_hides_no_reused_offset(self) -> None:
+        self.expect("lost", [Send(0, "native-k:0", "keyed", 0, "a", 1), Ack(1, "native-k:0", 0)])
+
+    def test_uncommitted(self) -> None:
+        self.expect("uncommitted", [sent(4), read(3, 3), read(4, 4)])
+        self.expect("uncommitted", [sent(4), read(4, 3)])
+
+    def test_duplicate(self) -> None:
+        self.expect("duplicate", [stored(3, 4)])
+        self.expect("duplicate", [sent(4), stored(4, 4), stored(4, 5)])
+        self.expect("duplicate", [Stored("kafka-k:0", "keyed", 0, 6, "a", 10)])
+
+    def test_reordered_in_the_log(self) -> None:
+        self.expect(
+            "reordered",
+            [sent(4), sent(5), Ack(21, "native-p:4", 5), Ack(21, "native-p:5", 4), stored(5, 4), stored(4, 5)],
+        )
+
+    def test_reordered_for_a_consumer(self) -> None:
+        self.expect("reordered", [read(1, 1)])
+        self.expect("reordered", [read(2, 2)])
+
+    def test_records_repeat_after_a_rebalance(self) -> None:
+        self.expect("", [read(3, 3), Assign(22, "one", "plain", 0), read(3, 3, 23)])
+
+    def test_corrupt(self) -> None:
+        self.expect("corrupt", [stored(9, 4)])
+        self.expect("corrupt", [replace(stored(9, 4), record="")])
+        self.expect("corrupt", [replace(stored(3, 3), crc=99)], [stored(3, 3)])
+        self.expect("corrupt", [replace(read(3, 3), key="x")])
+
+    def test_skipped(self) -> None:
+        self.expect("skipped", remove=[read(1, 1, 1.2)])
+        self.expect("skipped", commit("c3", 4, 20, 21))
+
+    def test_lost_commit(self) -> None:
+        self.expect("lost commit", [fetched(1, 20, 21)])
+        self.expect("lost commit", [fetched(-1, 20, 21)])
+        self.expect("lost commit", [*commit("c3", 3, 20, 21), fetched(3, 22, 23, "c2")])
+
+    def test_resuming_below_a_commit(self) -> None:
+        self.expect("lost commit", [Assign(20, "two", "plain", 0), read(1, 1, client="two")])
+        self.expect("lost commit", [Assign(20, "two", "plain", 0), read(0, 0, client="two")])
+
+    def test_concurrent_commit_may_be_seen_or_not(self) -> None:
+        self.expect("", [fetched(1, 7.5, 9), fetched(3, 6.5, 7.5), fetched(-1, 5.5, 7)])
+
+    def test_unacknowledged_commit_may_apply_late(self) -> None:
+        self.expect("", [*commit("late", 2, 6.5, None), fetched(2, 20, 21, "late")])
+
+    def test_unknown_commit(self) -> None:
+        self.expect("unknown commit", [fetched(2, 20, 21)])
+        self.expect("unknown commit", [fetched(3, 1, 2)])
+
+    def test_diverged(self) -> None:
+        self.expect("diverged", [Replica(3, "plain", 0, 4, "y")])
+
+    def test_problem(self) -> None:
+        self.expect("crash", [Problem(1, "crash", "node 1 exited with -6")])
+
+    def test_idle(self) -> None:
+        self.assertEqual({anomaly.kind for anomaly in check([])}, {"idle"})
+        self.expect("idle", [replace(sent(0), record="kafka-p:0")])
+        self.expect("idle", remove=[fetched(3, 9, 10, "c2")])
+        self.expect(
+            "idle",
+            [
+                Stored(f"kafka-k:{n}", "keyed", 0, n, key, crc)
+                for n, (key, crc, is_left) in enumerate(KEYED)
+                if not is_left
+            ],
+        )
+
+    def test_order_among_clients_does_not_matter(self) -> None:
+        consumer: list[Event] = [event for event in correct() if isinstance(event, Assign | Read)]
+        others = [event for event in correct() if event not in consumer]
+        for seed in range(20):
+            self.assertEqual(check(random.Random(seed).sample(others, len(others)) + consumer), [])
+
+
+class History(unittest.TestCase):
+    def test_reader_waits_for_the_end_of_a_line(self) -> None:
+        data = encode(correct())
+        with tempfile.TemporaryDirectory() as directory:
+            path = Path(directory, "history")
+            path.write_bytes(data[:-5])
+            reader = Reader(path)
+            self.assertEqual(reader.read(), correct()[:-1])
+            path.write_bytes(data)
+            self.assertEqual(reader.read(), correct()[-1:])
+
+
+class Schedule(unittest.TestCase):
+    def draw(self, seed: int) -> list[list[schedule.Step]]:
+        return list(itertools.islice(schedule.rounds(seed, "abcde", "abc", schedule.ROLES, (1, 2)), 20))
+
+    def test_seed_decides(self) -> None:
+        self.assertEqual(self.draw(1), self.draw(1))
+        self.assertNotEqual(self.draw(1), self.draw(2))
+
+    def test_each_round_has_every_fault(self) -> None:
+        self.assertEqual({"".join(sorted(step.fault for step in steps)) for steps in self.draw(1)}, {"abcde"})
+
+    def test_only_different_overlapping_faults_share_a_step(self) -> None:
+        pairs = {step.fault + step.second_fault for steps in self.draw(1) for step in steps if step.second_fault}
+        self.assertTrue(pairs and pairs <= {"ab", "ac", "ba", "bc", "ca", "cb"}, pairs)
+
+
+class Report(unittest.TestCase):
+    def test_text_stays_text(self) -> None:
+        text = '"></title></td><script>alert(1)</script>'
+        events = [Run(0, 1e9, 1, text, [text + "!"]), *correct()[1:], Note(1, text, text), Problem(2, text, text)]
+        events.append(Injection(1, 2, 3, text, text, "injected", text))
+        tags: list[str] = []
+        parser = HTMLParser()
+        parser.handle_starttag = lambda tag, attrs: tags.append(tag)  # type: ignore[method-assign]
+        parser.feed(report.render(events, check(events)))
+        self.assertIn("svg", tags)
+        self.assertNotIn("script", tags)
+
+    def test_fault_without_effect_does_not_pass(self) -> None:
+        events = [Run(0, 1e9, 1, "", ["a", "b", "c", "d"]), *correct()[1:]]
+        for name, outcome in [("a", "no effect"), ("a", "injected"), ("b", "no effect"), ("c", "skipped")]:
+            events.append(Injection(1, 2, 3, name, "node 1", outcome, "needs root"))
+        self.assertEqual(
+            report.untested_faults(events), {"b": "it had no effect", "c": "needs root", "d": "the run ended first"}
+        )
+        self.assertIn("incomplete, no anomalies", report.render(events, []))
+
+
+if __name__ == "__main__":
+    unittest.main()
