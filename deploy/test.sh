@@ -1,32 +1,30 @@
 #!/usr/bin/env bash
 # The cluster of compose.yaml as its users meet it: it is built, comes up healthy without a file of a node's own, is reached from this machine by port
 # and from other containers by name, stops cleanly on SIGTERM, takes a load with acks=all while each container is killed in turn, and gives all of it
-# back, also from new containers. Needs root's rights; installs docker and Compose where they are not, and starts docker where it is not running, for
-# itself alone (its images stay in build/docker). Takes about six minutes the first time.
+# back, also from new containers. Then the fault-injection suite kills, pauses and disconnects the containers (docs/chaos.md). Needs root, and installs
+# Docker and Compose if they are missing. Unless DOCKER_HOST names a daemon, it starts one in a network namespace of its own (private-docker.sh).
 #   [STELE_IMAGE=NAME] deploy/test.sh [COMPOSE...]     that image instead of one that is built; by default `docker compose`, or else `docker-compose`
+#   STELE_PROGRAMS=DIR: use that stele and its libstele as the suite's clients, instead of building them
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(dirname "$here")
+[ "$(id -u)" = 0 ] || { echo "needs root's rights"; exit 77; }
+if [ -z "${STELE_UPLINK:-}" ]; then
+    "$root/tools/deps.sh" docker >/dev/null 2>&1 || { echo "docker cannot be installed"; exit 77; }
+    [ -n "${STELE_PROGRAMS:-}" ] || make -s -C "$root" build >/dev/null # for the clients of the fault-injection suite
+    [ -n "${DOCKER_HOST:-}" ] || exec "$here/private-docker.sh" "$here/test.sh" "$@"
+fi
 project=steletest$$
 work=$(mktemp -d)
-daemon=
 die() { echo "test: $*"; [ -z "${up:-}" ] || compose logs --tail 20 2>&1 || true; [ -z "${is_lone:-}" ] || docker logs "$project" 2>&1 || true; exit 1; }
 finish() {
     touch "$work/enough" # the load ends
     docker rm --force "$project-load" >/dev/null 2>&1 || true
     [ -z "${up:-}" ] || compose down --volumes --timeout 5 >/dev/null 2>&1 || true
     [ -z "${is_lone:-}" ] || { docker rm --force --volumes "$project"; docker volume rm "$project"; } >/dev/null 2>&1 || true
-    if [ -n "$daemon" ]; then
-        kill "$daemon" 2>/dev/null || true
-        wait "$daemon" 2>/dev/null || true
-        umount "$work"/exec/netns/* 2>/dev/null || true # it leaves one
-    fi
     rm -rf --one-file-system "$work" || true
 }
 trap finish EXIT
-
-[ "$(id -u)" = 0 ] || { echo "needs root's rights"; exit 77; }
-"$root/tools/deps.sh" docker >"$work/log" 2>&1 || { echo "docker cannot be installed"; exit 77; }
 
 # await SECONDS WHAT COMMAND...: until the command succeeds.
 await() {
@@ -37,15 +35,6 @@ await() {
     done
 }
 
-if ! docker version >/dev/null 2>&1; then
-    mkdir -p "$root/build/docker"
-    export DOCKER_HOST=unix://$work/docker.sock
-    dockerd --data-root "$root/build/docker" --exec-root "$work/exec" --pidfile "$work/docker.pid" --host "$DOCKER_HOST" >"$work/dockerd" 2>&1 &
-    daemon=$!
-    answers() { docker version || ! kill -0 "$daemon" 2>/dev/null; }
-    await 60 "docker does not answer: $(tail -n 3 "$work/dockerd")" answers
-    kill -0 "$daemon" 2>/dev/null || { tail -n 3 "$work/dockerd"; echo "docker cannot be started"; exit 77; }
-fi
 how=("$@")
 [ ${#how[@]} -gt 0 ] || if docker compose version >/dev/null 2>&1; then how=(docker compose); else how=(docker-compose); fi
 compose() { "${how[@]}" -p "$project" -f "$here/compose.yaml" "$@"; }
@@ -63,6 +52,7 @@ if [ -z "${STELE_IMAGE:-}" ]; then
     "$here/base-image.sh" >"$work/log" 2>&1 || { tail -n 20 "$work/log"; die "base-image.sh"; }
     docker build -f "$here/Dockerfile" -t "$STELE_IMAGE" "$root" >"$work/log" 2>&1 || { tail -n 40 "$work/log"; die "the image is not built"; }
 fi
+[ -z "${STELE_UPLINK:-}" ] || ip link set "$STELE_UPLINK" down # nothing is downloaded from here on
 echo "image: $(docker image inspect --format '{{.Size}}' "$STELE_IMAGE" | awk '{printf "%.1f MB", $1 / 1e6}'), $((SECONDS - from)) s"
 
 health() { docker inspect --format '{{.State.Health.Status}}' "$1"; }
@@ -186,3 +176,6 @@ await 120 "not all are healthy in new containers" is_healthy "${nodes[@]:1}"
 await 60 "not all replicas are in sync in new containers" in_sync
 compare here
 echo "down and up again: everything is there"
+
+# The nodes have their default timeouts here, so a fault must last longer than broker.session.timeout.ms.
+"$root/cluster-tests/chaos/run.sh" --compose "$project" --programs "${STELE_PROGRAMS:-$root/build/bin}" --hold 10 14 --rate 30

@@ -7,7 +7,7 @@
 #   long     valgrind and debootstrap
 #   compat   test, and what builds and runs the suites of Kafka clients
 #   chaos    build, and the network, disk and Kafka tools of the fault-injection harness
-#   docker   only what deploy/test.sh needs
+#   docker   chaos, and what deploy/test.sh needs
 set -euo pipefail
 
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev
@@ -32,7 +32,7 @@ compat)
     ;;
 chaos) want=("${build[@]}" "${faults[@]}") ;;
 docker)
-    want=(debootstrap)
+    want=("${build[@]}" "${faults[@]}" debootstrap slirp4netns)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
