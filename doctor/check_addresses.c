@@ -82,8 +82,8 @@ static void check_member(struct stele_survey *survey, const struct stele_member 
         report_no_listener(survey, member);
     else if (endpoint == NULL)
         stele_rule_skip(survey, STELE_CHECK_ADDRESSES, "the address of node %d, which was not tried", (int)member->id);
-    else if (endpoint->refusal != NULL || endpoint->err == STELE_CLOSED)
-        return; /* the limits check reports it */
+    else if (endpoint->refusal != NULL || endpoint->err == STELE_CLOSED || stele_member_hangs(member))
+        return; /* the limits check or the nodes check reports it */
     else if (!is_of_cluster(survey, endpoint) || endpoint->node_id != member->id)
         report_unreachable(survey, member);
     else if (member->node != NULL && is_loopback(member->address) && !is_loopback(member->node->address))

@@ -120,9 +120,10 @@ static void fix_by_deleting(const struct disk *disk, struct stele_finding *findi
 {
     struct stele_survey *survey = disk->survey;
     const struct stele_replica_health *replica = share->largest->health;
-    int64_t budget = whole((share->bytes + (double)disk->room_bytes) / 2 / (double)share->count);
+    double overshoot = is_full ? 0 : share->bytes_per_ms * ((double)disk->check_ms + DELETE_DELAY_MS);
+    int64_t budget = whole((share->bytes + (double)disk->room_bytes - overshoot) / 2 / (double)share->count);
     int64_t segment_bytes = stele_max_i64(budget / 4, 2 * STELE_MIB);
-    if (!replica->is_deleting || replica->is_compacted)
+    if (!replica->is_deleting || replica->is_compacted || budget == 0)
         return;
     if (is_full && replica->segments < 3) /* retention.bytes would keep the segment */
         stele_rule_fix(

@@ -110,11 +110,15 @@ static void report_absence(struct stele_survey *survey, const struct stele_membe
     }
     stele_rule_cause(survey, finding,
                      member != NULL ? "The node does not respond." : "It was removed before its replicas were moved.");
-    if (member != NULL)
-        stele_rule_fix_start(survey, finding, member->id);
-    stele_rule_fix(survey, finding, STELE_FIX_STELE, "Move each of the replicas to another node.",
-                   "partition reassign %s",
-                   partition_argument(survey, absence->topic->name, absence->partition, "=NODES"));
+    if (member == NULL) {
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "Move each of the replicas to another node.",
+                       "partition reassign %s",
+                       partition_argument(survey, absence->topic->name, absence->partition, "=NODES"));
+        return;
+    }
+    stele_rule_fix_start(survey, finding, member->id);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "If it is gone for good, move its replicas to other nodes.",
+                   "node decommission %d", (int)member->id);
 }
 
 static void report_offline(struct stele_survey *survey, const struct offline *offline)

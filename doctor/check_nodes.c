@@ -36,21 +36,24 @@ static void report_down(struct stele_survey *survey, const struct stele_member *
     stele_rule_fix_start(survey, finding, member->id);
     if (survey->facts->quorum != NULL && member->registration != NULL)
         stele_rule_fix(survey, finding, STELE_FIX_STELE,
-                       "If it is gone for good, reassign its partitions to other nodes, then unregister it.",
-                       "node unregister %d", (int)member->id);
+                       "If it is gone for good, add another node, then move its replicas and remove it.",
+                       "node decommission %d", (int)member->id);
 }
 
-static void report_unresponsive(struct stele_survey *survey, const struct stele_doctor_node *node)
+static void report_unresponsive(struct stele_survey *survey, const struct stele_member *member)
 {
+    const struct stele_doctor_node *node = member->node;
+    bool has_timed_out = node == NULL || node->err == STELE_REQUEST_TIMED_OUT;
     struct stele_finding *finding =
-        stele_rule_finding(survey, STELE_CHECK_NODES, "stopped_responding", STELE_SEVERITY_WARNING, node->id,
-                           "Node %d responded to Hello but not to a later request", (int)node->id);
+        stele_rule_finding(survey, STELE_CHECK_NODES, "stopped_responding",
+                           has_timed_out ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING, member->id,
+                           "Node %d runs and accepts connections, but did not respond to a request", (int)member->id);
     stele_rule_cause(survey, finding,
-                     node->err == STELE_REQUEST_TIMED_OUT
+                     has_timed_out
                          ? "One of its event loops is blocked, typically by a disk that hangs, or it is overloaded."
                          : "It closed the connection: it is starting, stopping or short of memory.");
-    stele_rule_fix_at(survey, finding, node, "Look at its slowest requests, and at its log.", "node slowlog");
-    stele_rule_fix_restart(survey, finding, node->id, "If it stays blocked, kill it, check its disks and start it.",
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "See whether it is only slow.", "doctor --timeout 15000");
+    stele_rule_fix_restart(survey, finding, member->id, "If it stays blocked, kill it, check its disks and start it.",
                            "");
 }
 
@@ -71,11 +74,11 @@ static void report_starting(struct stele_survey *survey, const struct stele_doct
                       "quorum status --local");
 }
 
-static void report_fenced(struct stele_survey *survey, const struct stele_doctor_node *node)
+static void report_fenced(struct stele_survey *survey, const struct stele_member *member)
 {
     struct stele_finding *finding =
-        stele_rule_finding(survey, STELE_CHECK_NODES, "fenced", STELE_SEVERITY_WARNING, node->id,
-                           "Node %d runs but is fenced, so it leads no partition", (int)node->id);
+        stele_rule_finding(survey, STELE_CHECK_NODES, "fenced", STELE_SEVERITY_WARNING, member->id,
+                           "Node %d runs but is fenced, so it leads no partition", (int)member->id);
     stele_rule_cause(survey, finding,
                      "It has just started or is stopping, or its heartbeats do not reach the controller.");
     stele_rule_fix(survey, finding, STELE_FIX_STELE,
@@ -111,18 +114,15 @@ void stele_check_nodes(struct stele_survey *survey)
         const struct stele_doctor_node *node = member->node;
         if (!stele_member_is_up(member))
             report_down(survey, member);
-        else if (node == NULL)
-            stele_rule_skip(survey, STELE_CHECK_NODES,
-                            "the disks, limits, clock, groups and segments of node %d, which runs but was not reached",
-                            (int)member->id);
-        else if (node->err != STELE_OK)
-            report_unresponsive(survey, node);
-        else if (node->hello->is_starting)
+        else if (node == NULL ? stele_member_hangs(member) : node->err != STELE_OK)
+            report_unresponsive(survey, member);
+        else if (node != NULL && node->hello->is_starting)
             report_starting(survey, node);
         else if (survey->facts->quorum != NULL && member->registration != NULL && member->registration->is_fenced)
-            report_fenced(survey, node);
-        if (node != NULL && node->err == STELE_OK && !node->hello->is_starting && node->status == NULL)
-            stele_rule_skip(survey, STELE_CHECK_NODES, "the disks and limits of node %d, which reported no status",
+            report_fenced(survey, member);
+        if (stele_member_is_up(member) && (node == NULL || node->status == NULL))
+            stele_rule_skip(survey, STELE_CHECK_NODES,
+                            "the disks, limits, groups and segments of node %d, which runs but reported no status",
                             (int)member->id);
     }
     check_versions(survey);

@@ -154,6 +154,7 @@ static void link_address(struct stele_link *link, char out_address[STELE_ADDRESS
 static void link_changed(struct stele_link *link, enum stele_err err)
 {
     struct probe *probe = STELE_CONTAINER_OF(link, struct probe, link);
+    probe->endpoint->was_accepted = link->hello.is_sent;
     if (err == STELE_OK)
         probe->ready_ms = now_ms(gather_of(link));
     else

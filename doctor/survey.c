@@ -39,6 +39,12 @@ bool stele_member_is_up(const struct stele_member *member)
     return member != NULL && (member->node != NULL || member->is_fetching);
 }
 
+bool stele_member_hangs(const struct stele_member *member)
+{
+    return member->node == NULL && member->is_fetching && member->endpoint != NULL && member->endpoint->was_accepted &&
+           member->endpoint->err == STELE_REQUEST_TIMED_OUT;
+}
+
 static struct stele_member *add_member(struct stele_survey *survey, int32_t id)
 {
     const struct stele_member *known = stele_survey_member(survey, id);

@@ -1,5 +1,7 @@
 #include "host/process_stats.h"
 
+#include "host/container.h"
+
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,25 +28,11 @@ static int64_t number_of(const char *path, const char *key, int64_t unit)
     return number;
 }
 
-/* The file's first line as a number; -1 if it is none, as "max" is. */
-static int64_t number_in(const char *path)
-{
-    char line[LINE_BYTES];
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return -1;
-    bool is_number = fgets(line, sizeof(line), file) != NULL && line[0] >= '0' && line[0] <= '9';
-    fclose(file);
-    return is_number ? strtoll(line, NULL, 10) : -1;
-}
-
 static int64_t page_cache_max(int64_t anonymous_bytes)
 {
     int64_t available = number_of("/proc/meminfo", "MemAvailable:", 1024);
-    int64_t limit = number_in("/sys/fs/cgroup/memory.max");
-    if (limit < 0)
-        limit = number_in("/sys/fs/cgroup/memory/memory.limit_in_bytes");
-    return limit < 0 ? available : stele_min_i64(available, stele_max_i64(limit - anonymous_bytes, 0));
+    int64_t limit = stele_container_limits().memory_bytes;
+    return limit == 0 ? available : stele_min_i64(available, stele_max_i64(limit - anonymous_bytes, 0));
 }
 
 static int64_t count_descriptors(void)

@@ -98,6 +98,7 @@ static void test_nodes_go_down(void **state)
     set_isr(2);
     expect("w:quorum.no_margin w:nodes.down@3 w:isr.under_replicated@3");
     assert_fix(1, 0, "steled --node 3 USUAL_OPTIONS");
+    assert_fix(2, 1, "stele node decommission 3");
     assert_int_equal(report.findings[2]->subject_count, 4);
 
     sample_kill(&sample, STELE_REQUEST_TIMED_OUT);
@@ -139,8 +140,7 @@ static void test_node_states(void **state)
     sample.nodes[0].err = STELE_REQUEST_TIMED_OUT;
     sample.of[1].hello.is_starting = 1;
     sample.members[2].is_fenced = true;
-    expect("w:nodes.fenced@3 w:nodes.starting@2 w:nodes.stopped_responding@1");
-    assert_fix(2, 0, "stele -b n1:7835 node slowlog");
+    expect("c:nodes.stopped_responding@1 w:nodes.fenced@3 w:nodes.starting@2");
 }
 
 static void test_release_0_3_is_checked_in_part(void **state)
@@ -188,6 +188,10 @@ static void test_a_running_node_behind_a_wrong_address_is_not_down(void **state)
     sample_unreach(&sample, STELE_UNREACHABLE);
     expect("c:addresses.unreachable@3");
     assert_skipped(STELE_CHECK_NODES, "node 3");
+    sample.endpoints[2].err = STELE_REQUEST_TIMED_OUT;
+    expect("c:addresses.unreachable@3");
+    sample.endpoints[2].was_accepted = true;
+    expect("c:nodes.stopped_responding@3");
     sample.endpoints[2].err = STELE_CLOSED;
     expect("c:limits.refuses_clients@3");
 }
@@ -271,6 +275,8 @@ static void test_time_until_full(void **state)
     assert_contains(report.findings[0]->summary, "full in 30 min");
     assert_contains(report.findings[1]->summary, "full in 9 h 59 min");
     assert_contains(report.findings[1]->cause, "orders");
+    /* Half of 20 GiB stored and 5 GiB free, less 1 GiB until retention acts, for two partitions. */
+    assert_contains(report.findings[0]->fixes[1].text, "only 6.00 GiB of each partition");
 
     SAMPLE_EACH_REPLICA(&sample, SAMPLE_ORDERS, replica->retention_bytes = 40 * SAMPLE_GIB);
     expect("c:disks.filling@2");
