@@ -70,6 +70,7 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/stele-config.cmake ${CMAKE_CURRENT_BIN
     DESTINATION ${package})
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(FILES ${CMAKE_CURRENT_SOURCE_DIR}/steled.conf.example DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES monitoring/alerts.yml monitoring/dashboard.json DESTINATION ${CMAKE_INSTALL_DOCDIR}/monitoring)
 file(GLOB manuals CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/docs/man/*.1)
 install(FILES ${manuals} DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 file(GLOB completions CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/completion/*.bash)

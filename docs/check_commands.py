@@ -6,7 +6,8 @@ A command is:
 - a code span, an indented line or a line of an unmarked fenced block, if its first word is a program.
 
 Blocks with any other mark (text, python, ...) hold no commands. docs/tour.sh runs the blocks that follow a
-"<!-- tour -->" comment. Every other command needs a row in docs/commands.txt.
+"<!-- tour -->" comment, and cluster-tests/process/operations.py those that follow "<!-- procedure -->". Every other
+command needs a row in docs/commands.txt.
 """
 
 import fnmatch
@@ -57,7 +58,7 @@ def commands(page: Path) -> Iterator[tuple[int, str, bool]]:
             if text and (language or starts_with_program(text, True)):
                 yield number, text, is_toured
         elif language is None:
-            is_toured = line == "<!-- tour -->"
+            is_toured = line in ("<!-- tour -->", "<!-- procedure -->")
             if re.match(r"    \S", raw) and starts_with_program(text, True):
                 yield number, text, False
             for span in re.findall(r"`([^`]+)`", line):

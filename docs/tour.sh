@@ -38,7 +38,6 @@ eventually() {
     done
 }
 is_ready() { grep -q '^ready 127.0.0.1:' "$work/node$1"; }
-online() { [ "$(stele cluster status | grep -cE '^ +[0-9]+ +well ')" = "$1" ]; }
 
 expect() {
     case ${line%%  #*} in
@@ -86,23 +85,16 @@ expect() {
         "steled --node "[123]" "*) ;;
         "export STELE_BOOTSTRAP="*) for k in 1 2 3; do eventually is_ready "$k"; done ;;
         "seq 1000 | stele produce orders") silent ;;
-        "stele "*"cluster status"*) prints '^ +1 +well ' '^ +2 +well ' '^ +3 +well ' ;;
-        "stele "*"quorum status"*) prints '^leader +[123]$' '127.0.0.1:7851' '127.0.0.1:7852' '127.0.0.1:7853' ;;
+        "stele cluster status"*) prints '^ +1 +well ' '^ +2 +well ' '^ +3 +well ' ;;
+        "stele quorum status"*) prints '^leader +[123]$' '127.0.0.1:7851' '127.0.0.1:7852' '127.0.0.1:7853' ;;
         "stele topic describe orders"*) prints '^ +2 +[123] .* [123],[123],[123] ' ' CHANGE .* IN SYNC .* COMMITTED ' ;;
         "stele topic describe --ailing"*) silent ;;
-        "steled --node 4 "*) eventually is_ready 4; eventually online 4 ;;
-        "stele partition reassign --wait "*) stele topic describe orders >"$output"; prints ' 1,2,4 ' ;;
-        "stele quorum add 4") stele quorum status >"$output"; prints '^ +4 +voter ' ;;
-        "stele quorum remove 3") silent ;;
-        "stele node unregister 3"*)
-            online 3 || die "does not leave three nodes"
-            stele consume orders --to end | sort -n | cmp - <(seq 1000) || die "leaves other records than were sent" ;;
         *) die "has no expectation in docs/tour.sh" ;;
     esac
 }
 
 # The pages use fixed ports. Do not send their commands to somebody else's node.
-for port in 7835 7851 7852 7853 7854; do
+for port in 7835 7851 7852 7853; do
     if grep -qsE ":$(printf %04X "$port") 0+:0000 0A " /proc/net/tcp /proc/net/tcp6; then
         echo "tour: port $port is in use"
         exit 1

@@ -149,7 +149,7 @@ class Cluster(Admin):
     def others(self, node: Node) -> list[Node]:
         return [other for other in self.nodes if other is not node]
 
-    # The procedures of docs/cluster.md and docs/upgrade.md. Each ends with a healthy cluster.
+    # The procedures of docs/operations.md. Each ends with a healthy cluster.
 
     def replace_disk(self, node: Node) -> None:
         """Kills the node, starts it with an empty data directory, and makes it a voter again."""

@@ -1,0 +1,181 @@
+"""stele doctor on real clusters."""
+
+import json
+import os
+import resource
+import socket
+from contextlib import ExitStack
+from typing import Any
+
+from harness import Cluster, Feature, run_test, wait_for
+from harness.common import run
+
+
+def examine(cluster: Cluster, via: str | None = None) -> dict[str, Any]:
+    """The findings by "check.rule"."""
+    done = cluster.stele("doctor", "-o", "json", via=via, check=False)
+    report = json.loads(done.stdout)
+    assert done.returncode == {"ok": 0, "warning": 6, "critical": 7}[report["status"]], done
+    return {f"{row['check']}.{row['rule']}": row for row in report["findings"] if row["severity"] != "info"}
+
+
+def expect(cluster: Cluster, *rules: str, via: str | None = None) -> dict[str, Any]:
+    """Waits until the doctor finds exactly these problems."""
+    found: dict[str, Any] = {}
+
+    def matches() -> bool:
+        found.clear()
+        found.update(examine(cluster, via))
+        return set(found) == set(rules)
+
+    try:
+        wait_for(f"the findings {rules}", matches)
+    except Exception:
+        print(json.dumps(found, indent=1))
+        raise
+    return found
+
+
+def apply(cluster: Cluster, finding: Any) -> None:
+    """Runs the preferred fix as a user would: in a shell."""
+    fix = finding["fixes"][0]
+    assert not fix["loses_data"], fix
+    run("env", f"PATH={cluster.programs}:{os.environ['PATH']}", "bash", "-c", fix["command"])
+
+
+def segments(cluster: Cluster, topic: str) -> int:
+    return sum(1 for node in cluster.nodes for _ in node.data.glob(f"{topic}-*/*.log"))
+
+
+def load(cluster: Cluster, topic: str, records: int) -> None:
+    cluster.stele("bench", "produce", topic, "--records", records, "--size", 700, "--batch", 1, timeout=180)
+
+
+def segment_incident(cluster: Cluster) -> None:
+    """Three limits are too low, each set in another place."""
+    pids = [node.pid for node in cluster.nodes]
+    cluster.stele("config", "set", "--cluster", "log.index.size.max.bytes=48")
+    cluster.create_topic("orders", settings={"segment.bytes": 1024})
+    load(cluster, "orders", 700)
+    cluster.wait_healthy()
+    assert segments(cluster, "orders") >= 2000
+
+    found = expect(cluster, "segments.short_roll_time", "segments.small_segment_size", "segments.low_index_limit")
+    text = cluster.stele("doctor", check=False).stdout
+    for setting in ("log.roll.ms=50 ", "segment.bytes=1024 ", "log.index.size.max.bytes=48 "):
+        assert f"WARNING   {setting}is too low" in text, text
+    for finding in found.values():
+        assert f"$ {finding['fixes'][0]['command']}\n" in text, text
+        apply(cluster, finding)
+    expect(cluster)
+
+    load(cluster, "orders", 100)  # the active segments still have their small indexes
+    cluster.wait_healthy()
+    before = segments(cluster, "orders")
+    load(cluster, "orders", 700)
+    cluster.wait_healthy()
+    assert segments(cluster, "orders") == before
+    assert [node.pid for node in cluster.nodes] == pids
+
+
+def healthy_then_frozen(cluster: Cluster) -> None:
+    cluster.create_topic("t", partitions=3)
+    expect(cluster)
+    assert cluster.stele("doctor").stdout == "No problems found: checked 3 of 3 nodes, 3 partitions and 0 groups.\n"
+
+    frozen = cluster.controller()
+    frozen.pause()
+    found = expect(cluster, "quorum.no_margin", "nodes.down", "isr.under_replicated")
+    assert found["nodes.down"]["node"] == frozen.id and "does not respond in time" in found["nodes.down"]["cause"]
+    assert found["isr.under_replicated"]["subjects"] == ["t/0", "t/1", "t/2"]
+    assert cluster.stele("doctor", "--timeout", 200, via=frozen.address, check=False).returncode == 5
+    assert cluster.stele("doctor", via="no port", check=False).returncode == 2
+    frozen.resume()
+    expect(cluster)
+
+
+def reserve_address(ports: ExitStack) -> str:
+    """The address refuses connections until a node listens on it."""
+    holder = ports.enter_context(socket.socket())
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    return f"127.0.0.1:{holder.getsockname()[1]}"
+
+
+def wrong_advertised_address(cluster: Cluster) -> None:
+    with ExitStack() as ports:
+        wrong = reserve_address(ports)
+        outside = {node.id: reserve_address(ports) for node in cluster.nodes}
+        for node in cluster.nodes:
+            node.settings["listeners"] = f"PLAINTEXT://{node.address},OUTSIDE://{outside[node.id]}"
+        cluster[3].settings["advertised.listeners"] = f"OUTSIDE://{wrong}"
+        cluster.start()
+        expect(cluster)
+
+        finding = expect(cluster, "addresses.unreachable", via=outside[1])["addresses.unreachable"]
+        assert finding["node"] == 3 and finding["subjects"] == [wrong], finding
+        everyone = ",".join(outside.values())
+        finding = expect(cluster, "addresses.unreachable", via=everyone)["addresses.unreachable"]
+        cluster[3].stop()
+        cluster[3].settings["advertised.listeners"] = finding["fixes"][0]["command"].split("advertised.listeners=")[1]
+        cluster.start()
+        expect(cluster, via=everyone)
+
+
+def clock_and_descriptors(cluster: Cluster) -> None:
+    cluster[2].preload.shift_clock(-90)
+    finding = expect(cluster, "clocks.skew")["clocks.skew"]
+    assert finding["node"] == 2 and "behind" in finding["summary"], finding
+    cluster[2].preload.shift_clock(0)
+
+    def descriptors(suffix: str) -> int:
+        return int(cluster[1].get("/metrics")[1].split(f"\nstele_client_descriptors{suffix} ")[1].split()[0])
+
+    cluster[1].limit(resource.RLIMIT_NOFILE, 400)
+    wait_for("the lower limit", lambda: descriptors("_limit") < 400)
+    host, port = cluster[1].address.split(":")
+    idle = [socket.create_connection((host, int(port))) for _ in range(descriptors("_limit") * 85 // 100)]
+    finding = expect(cluster, "limits.descriptors")["limits.descriptors"]
+    assert finding["fixes"][0]["command"].startswith(f"prlimit --pid {cluster[1].pid} "), finding
+    apply(cluster, finding)
+    expect(cluster)
+    for connection in idle:
+        connection.close()
+
+
+def hung_disk(cluster: Cluster) -> None:
+    """The node's only data shard blocks, while its control shard stays in the quorum."""
+    cluster.create_topic("t")
+    leader = cluster.leader("t")
+    cluster.stele("produce", "t", stdin="first\n")
+    producer = cluster.spawn(cluster.command("bench", "produce", "t", "-r", 20, "-s", 120, "--acks", 0))
+    wait_for("the producer", lambda: cluster.partitions()["t", 0]["high_watermark"] > 1)
+    leader.preload.hang_disk()
+    found = wait_for("a finding", lambda: examine(cluster))
+    leader.preload.heal_disk()
+    producer.kill()
+    assert "addresses.unreachable" not in found, found
+    assert (found.get("nodes.stopped_responding") or found["nodes.down"])["node"] == leader.id, found
+
+
+def lagging_group(cluster: Cluster) -> None:
+    group = "-it's $(a) \x1b[31m"
+    cluster.create_topic("t", settings={"retention.bytes": 100000})
+    load(cluster, "t", 120)
+    cluster.stele("group", "reset-offsets", "--create", "--to", 5, "--", group, "t")
+    apply(cluster, expect(cluster, "groups.near_retention")["groups.near_retention"])
+    expect(cluster)
+
+    cluster.stele("topic", "trim", "t/0", "--before", 50)
+    finding = expect(cluster, "groups.records_deleted")["groups.records_deleted"]
+    assert "missed 45 records" in finding["summary"], finding
+    assert "\x1b" not in cluster.stele("doctor", check=False).stdout
+    apply(cluster, finding)
+    expect(cluster)
+
+
+run_test(segment_incident, settings={"log.roll.ms": 50})
+run_test(healthy_then_frozen, settings={"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500})
+run_test(wrong_advertised_address, start=False)
+run_test(clock_and_descriptors, hung_disk, features=[Feature.PRELOAD], settings={"num.network.threads": 1})
+run_test(lagging_group, size=1, settings={"offsets.topic.num.partitions": 1})

@@ -1,0 +1,173 @@
+# Prometheus alert rules for Stele. Scrape each cluster as one job whose name begins with "stele".
+# docs/operations.md has the procedures.
+groups:
+  - name: stele
+    rules:
+      - alert: SteleNodeDown
+        expr: up{job=~"stele.*"} == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} does not respond."
+          description: Start the node, or replace it.
+      - alert: SteleQuorumLost
+        expr: max by (job) (stele_quorum_lost) == 1 unless on (job) max by (job) (stele_quorum_leads) == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "The metadata quorum of {{ $labels.job }} has no leader."
+          description: Start the missing voters. stele doctor names them.
+      - alert: SteleNodeIsolated
+        expr: stele_quorum_lost == 1 and on (job) max by (job) (stele_quorum_leads) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach the leader of the metadata quorum."
+          description: Check its network and its --peers.
+      - alert: SteleAllNodesDown
+        expr: max by (job) (up{job=~"stele.*"}) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No node of {{ $labels.job }} responds."
+          description: Start the nodes.
+      - alert: SteleOfflinePartitions
+        expr: |
+          max by (job) (stele_cluster_offline_partitions and on (job, instance) stele_active_controller == 1) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have no leader."
+          description: Start the nodes that hold their replicas. stele doctor names them.
+      - alert: SteleUnderMinIsr
+        expr: sum by (job) (stele_under_min_isr_partitions) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} refuse acks=all writes."
+          description: Run stele doctor to see which replicas are missing, and why.
+      - alert: SteleUnderReplicated
+        expr: sum by (job) (stele_under_replicated_partitions) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} are under-replicated."
+          description: Run stele doctor to see which replicas are missing, and why.
+      - alert: SteleUncleanElection
+        expr: |
+          sum by (job) (increase(stele_unclean_leader_elections_total[15m]) > 0
+          or stele_unclean_leader_elections_total > 0 and stele_uptime_seconds < 900)
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} had an unclean leader election."
+          description: Acknowledged records may be lost. The controller's log has the offsets.
+      - alert: SteleDiskFull
+        expr: stele_directory_full == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} is full and refuses writes."
+          description: Free space. stele doctor names the largest topic.
+      - alert: SteleDiskFillingUp
+        expr: |
+          predict_linear(stele_directory_free_bytes[1h], 6 * 3600) < stele_directory_reserve_bytes
+          unless stele_directory_full == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} will be full within 6 hours."
+          description: Add space or lower retention. stele doctor names the topic that grows.
+      - alert: SteleDiskOffline
+        expr: stele_directory_offline == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} failed."
+          description: Repair or replace the disk, and restart the node.
+      - alert: SteleCorruptReplica
+        expr: stele_damaged_partitions > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair {{ $value }} corrupt replicas."
+          description: Start the other replicas, or restore the segment from a backup.
+      - alert: SteleScrubberFoundErrors
+        expr: increase(stele_scrub_errors_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The scrubber found corrupt records on {{ $labels.instance }}."
+          description: The node repairs them from another replica. Check its disk.
+      - alert: SteleCompactionFails
+        expr: stele_cleaner_uncleanable_partitions > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot compact {{ $value }} partitions."
+          description: The node's log has the cause.
+      - alert: SteleRetentionSuspended
+        expr: stele_time_retention_suspended == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} deletes nothing by time, because its clock is not confirmed."
+          description: Synchronize the clocks of all nodes.
+      - alert: SteleClockSkew
+        expr: stele_clock_skew_seconds > 5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is {{ $value }} s off."
+          description: Synchronize it.
+      - alert: SteleDescriptorsLow
+        expr: stele_client_descriptors / stele_client_descriptors_limit > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is about to refuse clients for lack of file descriptors."
+          description: Raise its limit. stele doctor prints the command.
+      - alert: SteleMemoryLow
+        expr: stele_memory_bytes / (stele_memory_limit_bytes > 0) > 0.7
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is near the memory use at which it stops reading from clients."
+          description: Raise memory.limit.
+      - alert: SteleSegmentsRollTooOften
+        expr: |
+          (rate(stele_log_rolls_size_total[30m]) + rate(stele_log_rolls_time_total[30m])
+          + rate(stele_log_rolls_index_total[30m])) * 3600 > 60
+          and stele_log_bytes / stele_log_segments < 16 * 2^20
+          and stele_log_segments > 25 * stele_partitions
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} creates many small segments."
+          description: Run stele doctor to see which settings cause it.
+      - alert: SteleGroupLagGrows
+        expr: |
+          max by (job, group) (stele_group_lag_seconds) > 3600
+          and max by (job, group) (deriv(stele_group_lag_records[30m])) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.group }} is over an hour behind, and its lag grows."
+          description: Start or add consumers. stele doctor says whether it will lose records.

@@ -1,0 +1,275 @@
+# Unit tests of alerts.yml, for "promtool test rules". Each step lists all alerts that fire at that time.
+rule_files:
+  - alerts.yml
+evaluation_interval: 1m
+tests:
+  # One node is down, then all.
+  - interval: 1m
+    input_series:
+      - series: up{job="stele", instance="a"}
+        values: 1x4 0x20
+      - series: up{job="stele", instance="b"}
+        values: 1x9 0x15
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 7m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleNodeDown", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleNodeDown", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleNodeDown", alertstate="firing", severity="warning", job="stele", instance="b"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleAllNodesDown", alertstate="firing", severity="critical", job="stele"}'
+            value: 1
+  # A node is isolated, then the quorum is lost, then it is back.
+  - interval: 1m
+    input_series:
+      - series: stele_quorum_lost{job="stele", instance="a"}
+        values: 0x4 1x9 0x5
+      - series: stele_quorum_leads{job="stele", instance="b"}
+        values: 1x9 0x4 1x5
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 7m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleNodeIsolated", alertstate="firing", severity="critical", job="stele", instance="a"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleQuorumLost", alertstate="firing", severity="critical", job="stele"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 17m
+  # Only the active controller's count of offline partitions is believed.
+  - interval: 1m
+    input_series:
+      - series: stele_cluster_offline_partitions{job="stele", instance="a"}
+        values: 0x4 2x9
+      - series: stele_active_controller{job="stele", instance="a"}
+        values: 1x14
+      - series: stele_cluster_offline_partitions{job="stele", instance="b"}
+        values: 5x14
+      - series: stele_active_controller{job="stele", instance="b"}
+        values: 0x14
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 7m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleOfflinePartitions", alertstate="firing", severity="critical", job="stele"}'
+            value: 1
+  # A restart does not alert, but a lasting ISR shrink does.
+  - interval: 1m
+    input_series:
+      - series: stele_under_replicated_partitions{job="stele", instance="a"}
+        values: 3x4 0x4 3x19
+      - series: stele_under_min_isr_partitions{job="stele", instance="a"}
+        values: 0x24 1x4
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 22m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleUnderReplicated", alertstate="firing", severity="warning", job="stele"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 28m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleUnderReplicated", alertstate="firing", severity="warning", job="stele"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleUnderMinIsr", alertstate="firing", severity="critical", job="stele"}'
+            value: 1
+  # Unclean elections, also before a node's first scrape.
+  - interval: 1m
+    input_series:
+      - series: stele_unclean_leader_elections_total{job="stele", instance="a"}
+        values: 1x29 2x30
+      - series: stele_uptime_seconds{job="stele", instance="a"}
+        values: 10+60x60
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 1m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleUncleanElection", alertstate="firing", severity="warning", job="stele"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 25m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 32m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleUncleanElection", alertstate="firing", severity="warning", job="stele"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 55m
+  # A disk fills up.
+  - interval: 1m
+    input_series:
+      - series: stele_directory_free_bytes{job="stele", instance="a", directory="/data"}
+        values: 1000x59 1000-10x90 100x20
+      - series: stele_directory_reserve_bytes{job="stele", instance="a", directory="/data"}
+        values: 100x170
+      - series: stele_directory_full{job="stele", instance="a", directory="/data"}
+        values: 0x149 1x20
+      - series: stele_directory_offline{job="stele", instance="a", directory="/data"}
+        values: 0x159 1x10
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 59m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 140m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleDiskFillingUp", alertstate="firing", severity="warning", job="stele", instance="a", directory="/data"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 155m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleDiskFull", alertstate="firing", severity="critical", job="stele", instance="a", directory="/data"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 162m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleDiskFull", alertstate="firing", severity="critical", job="stele", instance="a", directory="/data"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleDiskOffline", alertstate="firing", severity="critical", job="stele", instance="a", directory="/data"}'
+            value: 1
+  # Corruption that is repaired, then corruption that is not.
+  - interval: 1m
+    input_series:
+      - series: stele_scrub_errors_total{job="stele", instance="a"}
+        values: 0x4 1x120
+      - series: stele_damaged_partitions{job="stele", instance="a"}
+        values: 0x4 1 0x69 1x50
+      - series: stele_cleaner_uncleanable_partitions{job="stele", instance="a"}
+        values: 0x79 1x45
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 4m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleScrubberFoundErrors", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 85m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleCorruptReplica", alertstate="firing", severity="critical", job="stele", instance="a"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 115m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleCorruptReplica", alertstate="firing", severity="critical", job="stele", instance="a"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleCompactionFails", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+  # A clock drifts.
+  - interval: 1m
+    input_series:
+      - series: stele_clock_skew_seconds{job="stele", instance="a"}
+        values: 1x14 6x14 400x15
+      - series: stele_time_retention_suspended{job="stele", instance="a"}
+        values: 1 0x28 1x15
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 14m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 28m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleClockSkew", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 43m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleClockSkew", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleRetentionSuspended", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+  # Limits; node b has no memory limit.
+  - interval: 1m
+    input_series:
+      - series: stele_client_descriptors{job="stele", instance="a"}
+        values: 79x9 81x10
+      - series: stele_client_descriptors_limit{job="stele", instance="a"}
+        values: 100x20
+      - series: stele_memory_bytes{job="stele", instance="a"}
+        values: 69x9 71x10
+      - series: stele_memory_limit_bytes{job="stele", instance="a"}
+        values: 100x20
+      - series: stele_memory_bytes{job="stele", instance="b"}
+        values: 500x20
+      - series: stele_memory_limit_bytes{job="stele", instance="b"}
+        values: 0x20
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 9m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 17m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleDescriptorsLow", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleMemoryLow", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+  # Small segments alert; node b rolls as often, but its segments are large.
+  - interval: 1m
+    input_series:
+      - series: stele_log_rolls_size_total{job="stele", instance="a"}
+        values: 0+2x70
+      - series: stele_log_rolls_time_total{job="stele", instance="a"}
+        values: 0x70
+      - series: stele_log_rolls_index_total{job="stele", instance="a"}
+        values: 0x70
+      - series: stele_log_segments{job="stele", instance="a"}
+        values: 1000x70
+      - series: stele_partitions{job="stele", instance="a"}
+        values: 10x70
+      - series: stele_log_bytes{job="stele", instance="a"}
+        values: 1000000x70
+      - series: stele_log_rolls_size_total{job="stele", instance="b"}
+        values: 0+2x70
+      - series: stele_log_rolls_time_total{job="stele", instance="b"}
+        values: 0x70
+      - series: stele_log_rolls_index_total{job="stele", instance="b"}
+        values: 0x70
+      - series: stele_log_segments{job="stele", instance="b"}
+        values: 1000x70
+      - series: stele_partitions{job="stele", instance="b"}
+        values: 10x70
+      - series: stele_log_bytes{job="stele", instance="b"}
+        values: 1000000000000x70
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 65m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleSegmentsRollTooOften", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+  # A group that falls behind alerts; one that catches up does not.
+  - interval: 1m
+    input_series:
+      - series: stele_group_lag_seconds{job="stele", instance="a", group="billing"}
+        values: 4000x50
+      - series: stele_group_lag_records{job="stele", instance="a", group="billing"}
+        values: 100+10x50
+      - series: stele_group_lag_seconds{job="stele", instance="a", group="backfill"}
+        values: 4000x50
+      - series: stele_group_lag_records{job="stele", instance="a", group="backfill"}
+        values: 1000-10x50
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 40m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleGroupLagGrows", alertstate="firing", severity="warning", job="stele", group="billing"}'
+            value: 1
