@@ -17,7 +17,7 @@ help:
 	@echo "make chaos           real nodes under a seeded schedule of faults, with a report; ARGS=--help lists the options"
 	@echo "make bench           measure each component"
 	@echo "make bench-node      measure a node's resource use and the effect of cold reads"
-	@echo "make bench-vs-kafka  compare three nodes with three Kafka nodes"
+	@echo "make bench-vs-kafka  compare three nodes with three Kafka and three NATS nodes"
 
 build:
 	@tools/deps.sh build
@@ -80,9 +80,9 @@ bench-node: bench-programs
 	@bench/node.sh
 	@bench/cold-reads.sh
 
-# The packages come first: CMake builds bench_load only if it finds librdkafka.
+# The packages come first: CMake builds bench_load only if it finds librdkafka and libnats.
 bench-vs-kafka:
-	@tools/deps.sh full
+	@tools/deps.sh bench
 	@$(MAKE) --no-print-directory bench-programs
 	@bench/vs_kafka.py
 

@@ -17,9 +17,10 @@ target_link_libraries(bench_cache PRIVATE stele_flags)
 
 # The load generator of vs_kafka.py. It needs running clusters, so it has no test.
 pkg_check_modules(RDKAFKA QUIET IMPORTED_TARGET rdkafka)
-if(RDKAFKA_FOUND)
-    add_executable(bench_load bench_load.c bench_load_kafka.c bench_load_stele.c)
-    target_link_libraries(bench_load PRIVATE stele_flags stele_bench PkgConfig::RDKAFKA)
+pkg_check_modules(NATS QUIET IMPORTED_TARGET libnats)
+if(RDKAFKA_FOUND AND NATS_FOUND)
+    add_executable(bench_load bench_load.c bench_load_kafka.c bench_load_nats.c bench_load_stele.c)
+    target_link_libraries(bench_load PRIVATE stele_flags stele_bench PkgConfig::RDKAFKA PkgConfig::NATS)
     # The same for bench_groups.py.
     add_executable(bench_groups bench_groups.c bench_groups_kafka.c bench_groups_members.c bench_groups_stele.c)
     target_link_libraries(bench_groups PRIVATE stele_flags stele_bench PkgConfig::RDKAFKA)

@@ -16,7 +16,9 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-import vs_kafka as vs  # noqa: E402
+import clusters as systems  # noqa: E402
+from harness import BIN, ROOT, BenchError, Result, cell, log, number, wait_for  # noqa: E402
+from workloads import is_warm, jit_share  # noqa: E402
 
 COMMANDS = ("commit", "resume", "coordinator", "members", "groups")
 # Title: groups (each with its own client and thread), and commits in flight per group.
@@ -29,13 +31,13 @@ WORKLOADS = {
 Rows = dict[str, dict[str, list[float]]]  # by label and system
 
 
-class GroupCluster(vs.Cluster):
+class GroupCluster(systems.Cluster):
     def load_command(self, topic: str, command: str, *arguments: str) -> list[str]:
         if command not in COMMANDS:
             return super().load_command(topic, command, *arguments)
-        return [str(vs.BIN / "bench_groups"), self.name.lower(), self.servers, topic, command, *arguments]
+        return [str(BIN / "bench_groups"), self.name.lower(), self.servers, topic, command, *arguments]
 
-    def cpu_since(self, before: dict[tuple[Path, str], float]) -> vs.Result:
+    def cpu_since(self, before: dict[tuple[Path, str], float]) -> Result:
         used = {thread: cpu - before.get(thread, 0) for thread, cpu in self.thread_cpu().items()}
         jit = sum(cpu for (_, name), cpu in used.items() if "CompilerThre" in name)
         return {"server_cpu": sum(used.values()), "jit_cpu": jit}
@@ -44,13 +46,13 @@ class GroupCluster(vs.Cluster):
         pages = sum(int(Path(f"/proc/{self.pid(node)}/statm").read_text().split()[1]) for node in self.nodes)
         return pages * os.sysconf("SC_PAGE_SIZE") / 2**20
 
-    def commit_round(self, title: str, seconds: int, phase: str) -> vs.Result:
+    def commit_round(self, title: str, seconds: int, phase: str) -> Result:
         with self.connected_load("t", "commit", *map(str, WORKLOADS[title]), str(seconds * 1000)) as go:
             before = self.thread_cpu()
             result = go()
             result |= self.cpu_since(before)
-        rate = vs.number(result["records"] / result["seconds"])
-        vs.log(f"{phase}, {self.name}, {title}: {rate} commits/s; JIT {vs.jit_share([result]):.0%}")
+        rate = number(result["records"] / result["seconds"])
+        log(f"{phase}, {self.name}, {title}: {rate} commits/s; JIT {jit_share([result]):.0%}")
         return result
 
     def coordinator(self) -> int:
@@ -60,7 +62,7 @@ class GroupCluster(vs.Cluster):
             found.append(int(self.load("t", "coordinator")))
             return True
 
-        vs.wait_for(f"a coordinator in {self.name}", find)
+        wait_for(f"a coordinator in {self.name}", find)
         return found[0]
 
     def kill_coordinator(self, restarts: bool) -> float:
@@ -71,17 +73,17 @@ class GroupCluster(vs.Cluster):
             self.kill(node)
             go()
             wait_ms = (time.monotonic() - killed) * 1000
-        vs.log(f"failover, {self.name}: {wait_ms:.0f} ms")
+        log(f"failover, {self.name}: {wait_ms:.0f} ms")
         if restarts:
             self.restart(node)
         return wait_ms
 
 
-class Kafka(GroupCluster, vs.Kafka):
+class Kafka(GroupCluster, systems.Kafka):
     pass
 
 
-class Stele(GroupCluster, vs.Stele):
+class Stele(GroupCluster, systems.Stele):
     pass
 
 
@@ -91,9 +93,9 @@ def started(system: type[Kafka] | type[Stele], options: argparse.Namespace) -> I
     with ExitStack() as cleanup:
         work = Path(tempfile.mkdtemp(prefix="bench-groups.", dir=options.dir)).resolve()
         cleanup.callback(shutil.rmtree, work, ignore_errors=True)
-        cluster = system(work, vs.free_port_base(), options)
+        cluster = system(work, systems.free_port_base(), options)
         cleanup.callback(cluster.kill_all)
-        vs.log(f"starting {cluster.name}")
+        log(f"starting {cluster.name}")
         cluster.start()
         cluster.create("t", 4)
         cluster.coordinator()
@@ -103,12 +105,12 @@ def started(system: type[Kafka] | type[Stele], options: argparse.Namespace) -> I
 def warm_up(kafka: GroupCluster, options: argparse.Namespace) -> list[str]:
     """Returns the workloads that did not converge."""
     deadline = time.monotonic() + options.warm_up
-    results: dict[str, list[vs.Result]] = defaultdict(list)
+    results: dict[str, list[Result]] = defaultdict(list)
     cold = list(WORKLOADS)
     while cold and time.monotonic() < deadline:
         title = cold.pop(0)
         results[title].append(kafka.commit_round(title, 2 * options.seconds, "warm-up"))
-        if not vs.is_warm(results[title]):
+        if not is_warm(results[title]):
             cold.append(title)
     return cold
 
@@ -132,7 +134,7 @@ def compare_commits(rows: Rows, notes: list[str], options: argparse.Namespace) -
                     kafka_results += [result] if cluster is not stele else []
         waits = rows["Commits resume after SIGKILL of the coordinator, ms"]
         for kafka in clusters[1:]:
-            notes.append(f"The JIT compiler used {vs.jit_share(kafka_results):.1%} of Kafka's CPU time while measured.")
+            notes.append(f"The JIT compiler used {jit_share(kafka_results):.1%} of Kafka's CPU time while measured.")
             waits[kafka.name].append(kafka.kill_coordinator(restarts=False))
             kafka.kill_all()
         for _ in range(options.rounds):
@@ -145,7 +147,7 @@ def settle_members(rows: Rows, options: argparse.Namespace) -> None:
         for _ in range(options.rounds):
             with stele.connected_load("wide", "members", str(options.members)) as go:
                 seconds = go()["seconds"]
-            vs.log(f"{options.members} members settled in {seconds:.2f} s")
+            log(f"{options.members} members settled in {seconds:.2f} s")
             rows[f"{options.members:,} members join and own one partition each, s"][stele.name].append(seconds)
 
 
@@ -167,8 +169,8 @@ def report(rows: Rows, notes: list[str]) -> None:
     print("| Median (range) | Kafka | Stele | Stele / Kafka |\n|---|---:|---:|---:|")
     for label, values in rows.items():
         kafka, stele = values["Kafka"], values["Stele"]
-        ratio = vs.number(statistics.median(stele) / statistics.median(kafka)) if kafka and stele else ""
-        print(f"| {label} | {vs.cell(kafka)} | {vs.cell(stele)} | {ratio} |")
+        ratio = number(statistics.median(stele) / statistics.median(kafka)) if kafka and stele else ""
+        print(f"| {label} | {cell(kafka)} | {cell(stele)} | {ratio} |")
     print("", *(f"- {note}" for note in notes), sep="\n")
 
 
@@ -181,7 +183,7 @@ def parse_options() -> argparse.Namespace:
     add("--members", type=int, default=1000, help="size of the group that settles")
     add("--groups", type=int, default=10000, help="the cost is measured at this many groups, and at a tenth")
     add("--without-kafka", action="store_true", help="measure Stele only")
-    add("--dir", type=Path, default=vs.ROOT / "build", help="a directory on the file system to measure")
+    add("--dir", type=Path, default=ROOT / "build", help="a directory on the file system to measure")
     add("--smoke", action="store_true", help="only check that everything runs")
     parser.set_defaults(nodes=3, topic_config=[])
     if parser.parse_args().smoke:
@@ -195,8 +197,8 @@ def parse_options() -> argparse.Namespace:
 def main() -> None:
     options = parse_options()
     for program in ("steled", "bench_load", "bench_groups"):
-        if not (vs.BIN / program).exists():
-            raise vs.BenchError(f"{vs.BIN / program} is missing; `make bench-programs` builds it if librdkafka is there")
+        if not (BIN / program).exists():
+            raise BenchError(f"{BIN / program} is missing; `make bench-programs` builds it after `tools/deps.sh test`")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     rows: Rows = defaultdict(lambda: defaultdict(list))
     notes = [f"{len(os.sched_getaffinity(0))} CPUs; load average before the run {os.getloadavg()[0]:.1f}."]
@@ -209,13 +211,13 @@ def main() -> None:
             hold_groups(rows, count, options)
     finally:
         report(rows, notes)
-    vs.log("done")
+    log("done")
 
 
 if __name__ == "__main__":
     try:
         main()
-    except (vs.BenchError, OSError, subprocess.TimeoutExpired) as failure:
+    except (BenchError, OSError, subprocess.TimeoutExpired) as failure:
         sys.exit(f"bench_groups.py: {failure}")
     except KeyboardInterrupt:
         sys.exit(130)

@@ -1,13 +1,15 @@
-/* The load generator of vs_kafka.py: the same workloads through librdkafka or libstele.
+/* The load generator of vs_kafka.py: the same workloads through librdkafka, libstele or the NATS C client.
  *
- *   bench_load kafka|stele SERVERS TOPIC version|create|delete|describe|produce|consume [--OPTION=N]... [NAME=VALUE]...
+ *   bench_load kafka|stele|nats SERVERS TOPIC COMMAND [--OPTION=N]... [NAME=VALUE]...
  *
- * NAME=VALUE is a topic setting for create and a client setting for produce and consume. struct options lists the
- * options. produce and consume connect, print "ready" and wait for a line on standard input, so that the caller can
- * sample the servers' CPU time around the measured part alone. Results are one line of JSON. */
+ * COMMAND is version, create, delete, describe, produce or consume. NAME=VALUE is a topic setting for create and a
+ * client setting for produce and consume. struct options lists the options. produce and consume connect, print "ready"
+ * and wait for a line on standard input, so that the caller can sample the servers' CPU time around the measured part
+ * alone. Results are one line of JSON. */
 #include "bench/bench_load.h"
 #include "bench/bench_util.h"
 
+#include <malloc.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { SETTINGS_MAX = 32, PRODUCERS_MAX = 64, VALUE_BYTES_MAX = 65536, POLL_EVERY = 1024 };
+enum { SETTINGS_MAX = 32, PRODUCERS_MAX = 64, VALUE_BYTES_MAX = 65536, POLL_EVERY = 1024, HEAP_KEPT_BYTES = 16 << 20 };
 
 struct options {
     int64_t partitions, replicas;
@@ -207,13 +209,23 @@ static void set_option(struct options *options, const char *name, const char *te
     load_fail("unknown option, or a value out of range");
 }
 
+static const struct load_backend *find_backend(const char *name)
+{
+    if (strcmp(name, "kafka") == 0)
+        return &load_kafka;
+    if (strcmp(name, "nats") == 0)
+        return &load_nats;
+    return strcmp(name, "stele") == 0 ? &load_stele : NULL;
+}
+
 int main(int argc, char **argv)
 {
     static struct stele_setting settings[SETTINGS_MAX + 1];
     struct options options = {
         .partitions = 1, .replicas = 1, .records = INT64_MAX, .ms = INT64_MAX, .size = 1, .producers = 1, .window = 1};
-    if (argc < 5 || argc > 5 + SETTINGS_MAX || (strcmp(argv[1], "kafka") != 0 && strcmp(argv[1], "stele") != 0))
-        load_fail("usage: bench_load kafka|stele SERVERS TOPIC COMMAND [--OPTION=N]... [NAME=VALUE]...");
+    const struct load_backend *backend = argc < 5 || argc > 5 + SETTINGS_MAX ? NULL : find_backend(argv[1]);
+    if (backend == NULL)
+        load_fail("usage: bench_load kafka|stele|nats SERVERS TOPIC COMMAND [--OPTION=N]... [NAME=VALUE]...");
     for (int i = 5, count = 0; i < argc; i++) {
         char *equals = strchr(argv[i], '=');
         if (equals == NULL)
@@ -227,7 +239,9 @@ int main(int argc, char **argv)
     if (options.rate > 0 && (options.producers > 1 || options.partitions > 1 || options.records == INT64_MAX))
         load_fail("--rate needs --records, one producer and one partition");
 
-    const struct load_backend *backend = strcmp(argv[1], "kafka") == 0 ? &load_kafka : &load_stele;
+    /* Batches reuse their pages, or the client's page faults would take CPU time from the servers. */
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_KEPT_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES);
     struct load_client client = {
         .servers = argv[2], .topic = argv[3], .settings = settings, .partitions = (int)options.partitions};
     const char *command = argv[4];

@@ -20,7 +20,7 @@ struct load_backend {
     void (*describe_topic)(struct load_client *client, int *out_leader, int *out_isr_count);
 
     void (*open_producer)(struct load_client *client);
-    /** Copies the value into the producer's buffer. */
+    /** The value stays valid and unchanged until the program ends. */
     void (*send)(struct load_client *client, int partition, void *value, size_t bytes);
     /** Waits up to wait_ms for acknowledgements and calls load_acknowledged for each one. */
     void (*poll)(struct load_client *client, int wait_ms);
@@ -36,7 +36,7 @@ struct load_backend {
 
 enum { LOAD_TIMEOUT_MS = 30000 };
 
-extern const struct load_backend load_kafka, load_stele;
+extern const struct load_backend load_kafka, load_nats, load_stele;
 
 void load_acknowledged(struct load_client *client);
 /** Prints the message and ends the program with status 1. */

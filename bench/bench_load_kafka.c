@@ -102,9 +102,10 @@ static void open_producer(struct load_client *client)
     (void)open_client(client, RD_KAFKA_PRODUCER, client->settings);
 }
 
+/* Without RD_KAFKA_MSG_F_COPY, the library copies the value once, into the batch, as the others do. */
 static void send_record(struct load_client *client, int partition, void *value, size_t bytes)
 {
-    if (rd_kafka_produce(client->handle, partition, RD_KAFKA_MSG_F_COPY, value, bytes, NULL, 0, NULL) != 0)
+    if (rd_kafka_produce(client->handle, partition, 0, value, bytes, NULL, 0, NULL) != 0)
         check(rd_kafka_last_error());
 }
 

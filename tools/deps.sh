@@ -2,9 +2,10 @@
 # Installs the missing packages on Debian 12 or 13:  deps.sh [LEVEL]. Each level up to long includes those above it.
 #   build    compiling and running Stele (default)
 #   dev      cmocka, for STELE_BUILD_TESTS
-#   test     the linters, librdkafka for the benchmark client, kcat, and a JDK with Maven for Kafka's tools
+#   test     the linters, the benchmark's client libraries, kcat, and a JDK with Maven for Kafka's tools
 #   full     clang and its sanitizers, and chaos
 #   long     valgrind and debootstrap
+#   bench    test, and Go to build the NATS server
 #   compat   test, and what builds and runs the suites of Kafka clients
 #   chaos    build, and the network, disk and Kafka tools of the fault-injection harness
 #   docker   chaos, and what deploy/test.sh needs
@@ -13,7 +14,7 @@ set -euo pipefail
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev libpcre2-dev python3 zstd)
 dev=("${build[@]}" libcmocka-dev)
-test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev kcat)
+test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev libnats-dev kcat)
 command -v javac >/dev/null || test+=(default-jdk-headless)
 command -v mvn >/dev/null || test+=(maven)
 faults=(git iproute2 nftables e2fsprogs mount python3-confluent-kafka)
@@ -25,6 +26,10 @@ dev) want=("${dev[@]}") ;;
 test) want=("${test[@]}") ;;
 full) want=("${full[@]}") ;;
 long) want=("${full[@]}" valgrind debootstrap) ;;
+bench)
+    want=("${test[@]}")
+    command -v go >/dev/null || want+=(golang-go)
+    ;;
 compat)
     want=("${test[@]}" g++ libssl-dev curl)
     command -v go >/dev/null || want+=(golang-go)
@@ -36,7 +41,7 @@ docker)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
-*) echo "usage: deps.sh build|dev|test|full|long|compat|chaos|docker" >&2 && exit 2 ;;
+*) echo "usage: deps.sh build|dev|test|full|long|bench|compat|chaos|docker" >&2 && exit 2 ;;
 esac
 
 missing=()

@@ -1,0 +1,118 @@
+"""The workloads of vs_kafka.py, its bare loop, and the rule for when a cluster is warm."""
+
+import argparse
+import os
+import statistics
+import tempfile
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+from harness import Result, run
+
+# A workload is warm when its last AGREEING_ROUNDS rounds are within TOLERANCE of their median, in throughput and in
+# server CPU time per record, and the JIT compiler took at most JIT_SHARE of the server CPU time in these rounds.
+AGREEING_ROUNDS = 3
+TOLERANCE = 0.10
+JIT_SHARE = 0.05
+NOISY_ROUNDS = 6
+
+LATENCY_RATE = 500
+BATCH_BYTES = 1_000_000
+PRODUCER = ["acks=all", "compression.type=none"]
+IN_FLIGHT = "max.in.flight.requests.per.connection"
+CONSUMER = ["max.partition.fetch.bytes=1048576", "check.crcs=true", "isolation.level=read_uncommitted"]
+# An idempotent librdkafka 2.0 producer busy-waits while five records are in flight and more are queued, which takes a
+# CPU from the brokers. So single records have a window of five, and batches are sent without idempotence.
+UNBATCHED = [*PRODUCER, f"{IN_FLIGHT}=5", "enable.idempotence=true", "batch.size=1", "linger.ms=0", "--window=5"]
+BATCHED = [*PRODUCER, f"{IN_FLIGHT}=5", "enable.idempotence=false", f"batch.size={BATCH_BYTES}", "linger.ms=100"]
+
+# Idempotence allows only five requests in flight. Without it, librdkafka's default is a million.
+PIPELINED = [*PRODUCER, f"{IN_FLIGHT}=64", "enable.idempotence=false", "batch.size=1", "linger.ms=0", "--window=64"]
+FAILOVER = [*UNBATCHED, "--size=100", f"--rate={LATENCY_RATE}", "--records=50"]
+
+BULK_RATE = "MB/s"
+BULK_CPU = "server CPU, s per GB"
+REQUEST_RATE = "requests/s"
+REQUEST_CPU = "server CPU, µs per request"
+P99 = "p99, ms"
+
+
+@dataclass(frozen=True)
+class Workload:
+    topic: str
+    title: str
+    command: str
+    partitions: int
+    arguments: list[str]
+    rows: dict[str, Callable[[Result], float]]
+
+
+def define_workloads(nodes: int, mb: float, seconds: int) -> dict[str, Workload]:
+    """A produce round writes mb megabytes, and a round of single records lasts that many seconds."""
+    records = int(mb * 10**6) // 1024
+    bulk: dict[str, Callable[[Result], float]] = {
+        BULK_RATE: lambda r: r["records"] * 1024 / 1e6 / r["seconds"],
+        BULK_CPU: lambda r: r["server_cpu"] / (r["records"] * 1024 / 1e9),
+        "client CPU, s per GB": lambda r: r["client_cpu"] / (r["records"] * 1024 / 1e9),
+    }
+    requests: dict[str, Callable[[Result], float]] = {
+        REQUEST_RATE: lambda r: r["records"] / r["seconds"],
+        REQUEST_CPU: lambda r: r["server_cpu"] / r["records"] * 1e6,
+        "client CPU, µs per request": lambda r: r["client_cpu"] / r["records"] * 1e6,
+    }
+    latency: dict[str, Callable[[Result], float]] = {
+        "p50, ms": lambda r: r["p50_ms"],
+        P99: lambda r: r["p99_ms"],
+        "achieved records/s": lambda r: r["records"] / r["seconds"],
+    }
+    timed = [*UNBATCHED, f"--ms={seconds * 1000}"]
+    small = [*timed, "--size=100"]
+    paced = [*timed, "--size=1024", f"--rate={LATENCY_RATE}", f"--records={seconds * LATENCY_RATE}"]
+    pipelined = [*PIPELINED, f"--ms={seconds * 1000}", "--size=100"]
+    large = [*BATCHED, "--window=24576", "--size=1024", f"--records={records}"]
+    workloads = [
+        Workload("produce", "Produce", "produce", nodes, large, bulk),
+        Workload("consume", "Consume", "consume", nodes, [*CONSUMER, f"--records={2 * records}"], bulk),
+        Workload("latency", f"Latency at {LATENCY_RATE} records/s", "produce", 1, paced, latency),
+        Workload("single", "Single records, 1 producer", "produce", 1, small, requests),
+        Workload("pipelined", "Single records, 1 producer, 64 in flight", "produce", 1, pipelined, requests),
+        Workload("many", "Single records, 16 producers", "produce", 1, [*small, "--producers=16"], requests),
+    ]
+    return {workload.topic: workload for workload in workloads}
+
+
+def bare_loop(directory: Path, options: argparse.Namespace) -> float:
+    """Appends the bytes of a produce round to one new file per replica. Returns the CPU seconds per GB produced.
+
+    The loop only fills page-cache pages: it has no sockets, checksums or write-back.
+    """
+    batch = b"x" * BATCH_BYTES
+    batches: int = options.mb * 10**6 // BATCH_BYTES
+    with ExitStack() as stack:
+        files = [stack.enter_context(tempfile.TemporaryFile(dir=directory)) for _ in range(options.nodes**2)]
+        started = time.thread_time()
+        for index in range(batches * options.nodes):
+            os.write(files[index % len(files)].fileno(), batch)
+        seconds = time.thread_time() - started
+    run("sync", "-f", directory)
+    return seconds / (batches * BATCH_BYTES / 1e9)
+
+
+def jit_share(results: list[Result]) -> float:
+    return sum(r["jit_cpu"] for r in results) / sum(r["server_cpu"] for r in results)
+
+
+def is_warm(results: list[Result]) -> bool:
+    last = results[-AGREEING_ROUNDS:]
+    if len(last) < AGREEING_ROUNDS or jit_share(last) > JIT_SHARE:
+        return False
+    series = [r["records"] / r["seconds"] for r in last], [r["server_cpu"] / r["records"] for r in last]
+    return all(abs(value / statistics.median(values) - 1) <= TOLERANCE for values in series for value in values)
+
+
+def is_noisy(results: list[Result]) -> bool:
+    """Rounds that keep differing while the JIT compiler is idle will not converge, and would use up the time limit."""
+    return len(results) >= NOISY_ROUNDS and jit_share(results[-NOISY_ROUNDS:]) <= JIT_SHARE
