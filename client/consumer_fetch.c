@@ -4,14 +4,20 @@
  *  1. A partition is asked for at the node that leads it as far as is known, or at the replica that this one sent to;
  *     what comes of it from another one, which was asked before, is dropped.
  *  2. A fetch says how far and by which leader epoch the log was read: a leader whose log is another one notices
- *     (KIP-320). */
+ *     (KIP-320).
+ *  3. A response holds only as many partitions as the node can keep files open for, and refuses the rest. Those are
+ *     deferred: they are fetched next, in requests of the size that fitted. So each partition gets its turn, and a
+ * round over thousands of them does not repeat them all in every request. */
 #include "client/consumer_internal.h"
 
 #include "base/check.h"
 
 #include <stdio.h>
 
-enum { READY_MAX = 2 /* ranges held unread before the next request waits */ };
+enum {
+    READY_MAX = 2,     /* ranges held unread before the next request waits */
+    DEFERRED_MIN = 64, /* a smaller request is not too large: a refusal means that the node is short of memory */
+};
 
 /* Fetchers */
 
@@ -258,7 +264,7 @@ static bool is_outdated(const struct stele_consumer *consumer, const struct assi
 }
 
 static void take_result(struct fetcher *fetcher, const struct stele_fetch_result *result,
-                        const struct stele_answer *answer, const uint8_t *at)
+                        const struct stele_answer *answer, const uint8_t *at, size_t served)
 {
     struct stele_consumer *consumer = fetcher->consumer;
     if (result->partition < 0 || result->partition >= consumer->partitions ||
@@ -270,6 +276,12 @@ static void take_result(struct fetcher *fetcher, const struct stele_fetch_result
         return;
     if (leave_replica(consumer, assigned, result) || is_outdated(consumer, assigned, result))
         return;
+    if (result->err == STELE_THROTTLING_QUOTA_EXCEEDED && served > 0 &&
+        answer->response->body.fetch.result_count >= DEFERRED_MIN) { /* invariant 3 */
+        assigned->is_deferred = true;
+        fetcher->deferred_max = served > DEFERRED_MIN ? served : DEFERRED_MIN;
+        return;
+    }
     assigned->last_err = result->err;
     if (result->err == STELE_OK && result->diverging_epoch >= 0) {
         stele_consumer__diverged(consumer, assigned, result);
@@ -303,14 +315,16 @@ static void fetch_done(struct stele_call *call, enum stele_err err, const struct
     fetcher->backoff = (struct stele_backoff){0};
     const struct stele_fetch_response *fetch = &answer->response->body.fetch;
     const uint8_t *at = answer->records;
-    size_t left = answer->records_bytes;
+    size_t left = answer->records_bytes, served = 0;
+    for (size_t i = 0; i < fetch->result_count; i++)
+        served += fetch->results[i].records_bytes > 0;
     for (size_t i = 0; i < fetch->result_count; i++) {
         size_t bytes = fetch->results[i].records_bytes;
         if (bytes > left) {
             (void)stele_client__retry(consumer->client, &fetcher->backoff, STELE_CLOSED);
             return; /* fewer records than it says: what came so far is good, the rest is asked for again */
         }
-        take_result(fetcher, &fetch->results[i], answer, at);
+        take_result(fetcher, &fetch->results[i], answer, at, served);
         at += bytes;
         left -= bytes;
     }
@@ -325,7 +339,7 @@ static bool is_wanted(const struct assigned *assigned, int64_t now_ms)
 }
 
 /* Into the consumer's array; how many. */
-static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms)
+static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms, bool only_deferred)
 {
     struct stele_consumer *consumer = fetcher->consumer;
     size_t count = 0;
@@ -333,6 +347,9 @@ static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms)
         struct assigned *assigned = consumer->active[i];
         if (assigned->fetcher != fetcher || !is_wanted(assigned, now_ms))
             continue;
+        if (only_deferred && (!assigned->is_deferred || count == fetcher->deferred_max))
+            continue;
+        assigned->is_deferred = false;
         struct stele_fetch_partition *asked = &consumer->asked[count++];
         assigned->asked_generation = assigned->generation;
         assigned->asked_by = fetcher;
@@ -352,13 +369,16 @@ static size_t list_wanted(struct fetcher *fetcher, int64_t now_ms)
 static void start_fetch(struct fetcher *fetcher, int64_t now_ms)
 {
     struct stele_consumer *consumer = fetcher->consumer;
-    size_t count = list_wanted(fetcher, now_ms);
+    size_t deferred = fetcher->deferred_max > 0 ? list_wanted(fetcher, now_ms, true) : 0;
+    if (deferred == 0)
+        fetcher->deferred_max = 0;
+    size_t count = deferred > 0 ? deferred : list_wanted(fetcher, now_ms, false);
     if (count == 0)
         return;
     const char *rack = now_ms >= consumer->rack_from_ms ? stele_settings_text(consumer->settings, "client.rack") : "";
     struct stele_request request = {
         .header.api = STELE_API_FETCH,
-        .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_wait_ms = consumer->max_wait_ms,
+        .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_wait_ms = deferred > 0 ? 0 : consumer->max_wait_ms,
                        .min_bytes = (int32_t)stele_settings_int(consumer->settings, "fetch.min.bytes"),
                        .max_bytes = (int32_t)stele_settings_int(consumer->settings, "fetch.max.bytes"),
                        .isolation = consumer->isolation, .partitions = consumer->asked, .partition_count = count,

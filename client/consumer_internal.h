@@ -16,6 +16,7 @@ struct fetcher {
     struct stele_call call;
     bool is_calling;
     struct stele_backoff backoff;
+    size_t deferred_max;          /* deferred partitions in one request */
     struct stele_call reset_call; /* looks up the offsets of its partitions that need a reset */
     bool is_resetting;            /* that call is pending */
     bool is_starting;             /* and is for a partition that has no position yet */
@@ -24,6 +25,7 @@ struct fetcher {
 struct assigned {
     int32_t partition;
     bool is_assigned, is_paused;
+    bool is_deferred;                      /* it has records, for which the node's last response had no room */
     int32_t max_bytes;                     /* of the next fetch; grows when a batch does not fit */
     int64_t position;                      /* of the next record to give */
     int64_t fetched;                       /* of the next batch to ask for */

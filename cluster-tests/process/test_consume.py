@@ -1,6 +1,10 @@
 """See test_consume.sh."""
 
+import re
+
 from harness import Cluster, run_test, wait_for
+
+MISSING = 3  # the exit code
 
 
 class Consumer:
@@ -54,5 +58,25 @@ def follows_the_topic(cluster: Cluster) -> None:
     assert member.process.poll() is None
 
 
-MISSING = 3  # the exit code
-run_test(follows_the_topic, settings={"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500, "offsets.topic.num.partitions": 1})
+def request_bytes(node) -> int:
+    return int(re.search(r"^stele_received_bytes_total (\d+)", node.get("/metrics")[1], re.MULTILINE)[1])
+
+
+def more_partitions_than_open_files(cluster: Cluster) -> None:
+    """Each partition is named in a few requests, not in every one."""
+    partitions, records, node = 2500, 10000, cluster[1]
+    node.prefix = ["prlimit", "--nofile=256"]
+    cluster.start()
+    cluster.create_topic("t", partitions)
+    cluster.stele("produce", "t", "-K", ":", stdin="".join(f"{i}:{i}\n" for i in range(records)))
+    before = request_bytes(node)
+    printed = cluster.stele("consume", "t", "--to", "end").stdout.split()
+    assert sorted(map(int, printed)) == list(range(records))
+    assert request_bytes(node) - before < 250 * partitions  # about 45 bytes for each time that one is named
+
+
+run_test(more_partitions_than_open_files, size=1, start=False, settings={"num.network.threads": 2})
+run_test(
+    follows_the_topic,
+    settings={"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500, "offsets.topic.num.partitions": 1},
+)
