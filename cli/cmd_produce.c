@@ -170,10 +170,9 @@ static void wait_for_input(struct produce *produce, int fd)
 
 static void drain(struct produce *produce)
 {
-    while (stele_producer_pending(produce->producer) > 0) {
-        (void)stele_producer_flush(produce->producer, 0); /* nothing lingers any more */
+    (void)stele_producer_flush(produce->producer, 0); /* nothing lingers any more */
+    while (stele_producer_pending(produce->producer) > 0)
         poll_once(produce, 100);
-    }
 }
 
 static ssize_t read_chunk(struct produce *produce, int fd, char *at, size_t bytes)
