@@ -324,10 +324,13 @@ static enum stele_residency page_residency(int fd, int64_t pos)
 /* One read that may not wait, at both ends of the range, tells what lies in the page cache. */
 static enum stele_residency posix_resident(struct stele_file *file, int64_t pos, int64_t bytes)
 {
+    enum { PAGE_BYTES_MIN = 4096 };
     const int64_t probes[3] = {pos, pos + bytes / 2, pos + bytes - 1};
     for (int i = 0; i < 3; i++) {
         uint8_t byte;
         struct iovec iov = {.iov_base = &byte, .iov_len = 1};
+        if (i > 0 && probes[i] / PAGE_BYTES_MIN == probes[i - 1] / PAGE_BYTES_MIN)
+            continue;
         ssize_t count = preadv2(fd_of(file), &iov, 1, probes[i], RWF_NOWAIT);
         if (count >= 0)
             continue;
