@@ -17,6 +17,7 @@ from history import (
     Commit,
     CommitAck,
     Committed,
+    EpochBump,
     Event,
     Problem,
     Read,
@@ -93,7 +94,7 @@ class Index:
                 self.acked_places[record] = (send.topic, send.partition, ack.offset)
                 self.places[record].add(self.acked_places[record])
             elif record in self.places:
-                self.acked_places[record] = min(self.places[record])
+                self.acked_places[record] = max(self.places[record])
 
     def all(self, kind: type[E]) -> list[E]:
         return self._by_type[kind]
@@ -162,13 +163,20 @@ def reused_offsets(history: Index) -> Iterator[Anomaly]:
                 yield Anomaly(kind, f"both {owner} and {record} were at {at(place)}", history.sends[record].time)
 
 
+def epoch_bumps_in_flight(history: Index, send: Send) -> int:
+    """Each allows one more copy of the record."""
+    producer, ack = split_id(send.record)[0], history.acks.get(send.record)
+    end = ack.time if ack else math.inf
+    return sum(bump.producer == producer and send.time <= bump.time <= end for bump in history.all(EpochBump))
+
+
 def duplicates(history: Index) -> Iterator[Anomaly]:
     """All producers are idempotent. In a compacted topic, the first copy may have been removed since it was seen."""
     for record, places in history.places.items():
         send = history.sends[record]
         if len(places) > 1 and send.topic not in history.compacted:
             places = {place for place in places if place in history.stored and history.stored[place].record == record}
-        if len(places) > 1:
+        if len(places) > 1 and len(places) > 1 + epoch_bumps_in_flight(history, send):
             yield Anomaly("duplicate", f"{record} is at {' and '.join(map(at, sorted(places)))}", send.time)
 
 

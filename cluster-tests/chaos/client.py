@@ -13,7 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from client_api import ClientError, Consumer, Partition, Producer
-from history import Ack, Assign, Commit, CommitAck, Committed, Note, Problem, Read, Send, Writer, crc
+from history import Ack, Assign, Commit, CommitAck, Committed, EpochBump, Note, Problem, Read, Send, Writer, crc
 
 TICK_S = 0.05
 COMMIT_INTERVAL_S = 0.5
@@ -43,7 +43,10 @@ class Client:
             else:
                 self.history.add(Problem(time.monotonic(), "failed", f"{self.name}:{sequence} failed: {error}"))
 
-        producer: Producer = self.library.Producer(self.bootstrap, self.name, topic, on_delivery)
+        def on_epoch_bump(reason: str) -> None:
+            self.history.add(EpochBump(time.monotonic(), self.name, reason))
+
+        producer: Producer = self.library.Producer(self.bootstrap, self.name, topic, on_delivery, on_epoch_bump)
         rng = random.Random(f"{seed} {self.name}")
         began, sent = time.monotonic(), 0
         while not self.is_stopping:

@@ -1,9 +1,13 @@
 """What client.py needs from a client library. client_native.py and client_kafka.py implement it."""
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
 Partition = tuple[str, int]
+OnDelivery = Callable[[int, int | None, str | None], None]  # sequence, offset, error
+OnEpochBump = Callable[[str], None]  # the reason
+OnRebalance = Callable[[list[Partition], bool], None]  # True: assigned; False: revoked or lost
 
 
 class ClientError(Exception):
@@ -21,7 +25,7 @@ class Message:
 
 
 class Producer(Protocol):
-    """Idempotent, with acks=all. It calls `on_delivery(sequence, offset, error)` from `poll`."""
+    """Idempotent, with acks=all. It calls OnDelivery and OnEpochBump from `poll`."""
 
     def send(self, sequence: int, record: str, partition: int, key: bytes | None, value: bytes | None) -> None: ...
     def poll(self, seconds: float) -> None: ...
@@ -29,7 +33,7 @@ class Producer(Protocol):
 
 
 class Consumer(Protocol):
-    """It calls `on_rebalance(partitions, is_assigned)` from `poll`, and commits only when told to."""
+    """It calls OnRebalance from `poll`, and commits only when told to."""
 
     def poll(self, seconds: float) -> Message | None: ...
     def commit(self, offsets: dict[Partition, int], commit_id: str) -> None: ...

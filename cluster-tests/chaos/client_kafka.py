@@ -1,11 +1,12 @@
 """librdkafka, through confluent-kafka. Its consumer uses the classic group protocol."""
 
+import logging
 from collections.abc import Callable
 from typing import Any
 
 import confluent_kafka as kafka  # type: ignore
 
-from client_api import ClientError, Message, Partition
+from client_api import ClientError, Message, OnDelivery, OnEpochBump, OnRebalance, Partition
 
 SETTINGS = {
     "socket.timeout.ms": 10000,
@@ -16,13 +17,33 @@ SETTINGS = {
 }
 
 
+def watch_log(on_epoch_bump: OnEpochBump) -> logging.Logger:
+    """librdkafka reports an epoch bump only in its debug log."""
+
+    def watch(record: logging.LogRecord) -> bool:
+        if " epoch bump for " in (text := record.getMessage()):
+            on_epoch_bump(text.partition("in-flight requests: ")[2])
+        return True
+
+    logging.basicConfig(level=logging.DEBUG, format="%(asctime)s %(message)s")
+    logger = logging.getLogger("librdkafka")
+    logger.addFilter(watch)
+    return logger
+
+
 class Producer:
     def __init__(
-        self, bootstrap: str, name: str, topic: str, on_delivery: Callable[[int, int | None, str | None], None]
+        self, bootstrap: str, name: str, topic: str, on_delivery: OnDelivery, on_epoch_bump: OnEpochBump
     ) -> None:
         # The backlog of an outage must not become one batch that is larger than the topic's small segments.
-        own = {"enable.idempotence": True, "request.timeout.ms": 5000, "linger.ms": 5, "batch.size": 16384}
-        self._producer = kafka.Producer(SETTINGS | own | {"bootstrap.servers": bootstrap, "client.id": name})
+        own: dict[str, object] = {
+            "enable.idempotence": True,
+            "request.timeout.ms": 5000,
+            "linger.ms": 5,
+            "batch.size": 16384,
+        }
+        own |= {"bootstrap.servers": bootstrap, "client.id": name, "debug": "eos", "logger": watch_log(on_epoch_bump)}
+        self._producer = kafka.Producer(SETTINGS | own)
         self._topic, self._on_delivery = topic, on_delivery
 
     def send(self, sequence: int, record: str, partition: int, key: bytes | None, value: bytes | None) -> None:
@@ -42,14 +63,7 @@ class Producer:
 
 
 class Consumer:
-    def __init__(
-        self,
-        bootstrap: str,
-        name: str,
-        group: str,
-        topics: list[str],
-        on_rebalance: Callable[[list[Partition], bool], None],
-    ) -> None:
+    def __init__(self, bootstrap: str, name: str, group: str, topics: list[str], on_rebalance: OnRebalance) -> None:
         own = {
             "group.id": group,
             "enable.auto.commit": False,

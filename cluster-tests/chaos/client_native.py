@@ -2,7 +2,6 @@
 
 import math
 import os
-from collections.abc import Callable
 from ctypes import (
     CDLL,
     CFUNCTYPE,
@@ -22,7 +21,7 @@ from ctypes import (
 )
 from typing import Any
 
-from client_api import ClientError, Message, Partition
+from client_api import ClientError, Message, OnDelivery, OnEpochBump, OnRebalance, Partition
 
 TIMED_OUT = 7
 REBALANCE_ASSIGNED = 1
@@ -103,8 +102,10 @@ def milliseconds(seconds: float) -> int:
 
 
 class Producer:
+    """libstele fails a record of unknown fate instead of sending it in a new epoch, so it reports no bump."""
+
     def __init__(
-        self, bootstrap: str, name: str, topic: str, on_delivery: Callable[[int, int, str | None], None]
+        self, bootstrap: str, name: str, topic: str, on_delivery: OnDelivery, on_epoch_bump: OnEpochBump
     ) -> None:
         def delivered(_: object, pointer: Any) -> None:
             delivery = pointer.contents
@@ -129,14 +130,7 @@ class Producer:
 
 
 class Consumer:
-    def __init__(
-        self,
-        bootstrap: str,
-        name: str,
-        group: str,
-        topics: list[str],
-        on_rebalance: Callable[[list[Partition], bool], None],
-    ) -> None:
+    def __init__(self, bootstrap: str, name: str, group: str, topics: list[str], on_rebalance: OnRebalance) -> None:
         def rebalanced(_: object, pointer: Any) -> None:
             event = pointer.contents
             rows = event.partitions[: event.partition_count]

@@ -45,6 +45,15 @@ class Ack:
 
 
 @dataclass(slots=True)
+class EpochBump:
+    """librdkafka sends its unacknowledged records again with new sequence numbers. No broker can deduplicate those."""
+
+    time: float
+    producer: str
+    reason: str
+
+
+@dataclass(slots=True)
 class Stored:
     """A record of the log as it is read after the run."""
 
@@ -168,6 +177,7 @@ Event = (
     | Topic
     | Send
     | Ack
+    | EpochBump
     | Stored
     | ReadToEnd
     | Read

@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 
 from checker import Anomaly
-from history import Ack, CommitAck, Event, Injection, Note, Read, Run, Send
+from history import Ack, CommitAck, EpochBump, Event, Injection, Note, Read, Run, Send
 
 COLORS = {"native": "#1f6fb2", "kafka": "#d9730d"}
 LEFT, RIGHT, CHART_HEIGHT, LANE_HEIGHT = 140, 20, 130, 16
@@ -203,6 +203,8 @@ def render(events: Sequence[Event], anomalies: Sequence[Anomaly]) -> str:
     for event in events:
         if isinstance(event, Note):
             notes[event.source, event.text].append(event.time)
+        elif isinstance(event, EpochBump):
+            notes[event.producer, f"new producer epoch, which may repeat records: {event.reason}"].append(event.time)
     untested = untested_faults(events)
     verdict = "failed" if anomalies else "incomplete" if untested else "passed"
     findings = ", ".join(f"{count:,} {kind}" for kind, count in kinds.items()) or "no anomalies"

@@ -17,6 +17,7 @@ from history import (
     Commit,
     CommitAck,
     Committed,
+    EpochBump,
     Event,
     Injection,
     Note,
@@ -135,6 +136,13 @@ class Checker(unittest.TestCase):
         self.expect("duplicate", [stored(3, 4)])
         self.expect("duplicate", [sent(4), stored(4, 4), stored(4, 5)])
         self.expect("duplicate", [Stored("kafka-k:0", "keyed", 0, 6, "a", 10)])
+
+    def test_epoch_bump_excuses_one_copy_of_a_record_in_flight(self) -> None:
+        twice: list[Event] = [sent(4), Ack(22, "native-p:4", 5), stored(4, 4), stored(4, 5)]
+        self.expect("", [*twice, EpochBump(21, "native-p", "")])
+        self.expect("duplicate", [*twice, stored(4, 6), EpochBump(21, "native-p", "")])
+        self.expect("duplicate", [*twice, EpochBump(19, "native-p", ""), EpochBump(23, "native-p", "")])
+        self.expect("duplicate", [*twice, EpochBump(21, "kafka-k", "")])
 
     def test_reordered_in_the_log(self) -> None:
         self.expect(
