@@ -38,10 +38,10 @@ bool cluster_groups_are_confused(const struct cluster *run)
     return run->world.now_us < run->groups->confused_until_us;
 }
 
-/** The node's coordinator of the group, if it is active. */
+/** The node's coordinator of the group, if it is active. It also serves for a moment after the metadata log failed. */
 static const struct stele_coordinator *coordinator_of(const struct cluster_node *node)
 {
-    const struct stele_metadata_log *mlog = cluster_metadata_of(node);
+    const struct stele_metadata_log *mlog = cluster_node_lives(node) ? &node->server.node->control.mlog : NULL;
     for (int i = STELE_SHARD_DATA; mlog != NULL && i < node->server.shard_count; i++) {
         const struct stele_group_service *service = node->server.node->context.shards[i].groups;
         const struct stele_coordinator *it = service != NULL ? service->coordinators.table : NULL;
