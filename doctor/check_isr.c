@@ -104,7 +104,7 @@ static void report_absence(struct stele_survey *survey, const struct stele_membe
         is_refusing ? stele_rule_text(survey, "; acks=all writes fail on %zu", absence->under_min_isr.count) : "");
     finding->weight = (int64_t)absence->partitions.count;
     stele_rule_subjects(survey, finding, is_refusing ? &absence->under_min_isr : &absence->partitions);
-    if (stele_member_is_up(member)) {
+    if (member != NULL && stele_member_is_up(member)) {
         explain_running(survey, finding, member, absence);
         return;
     }

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/operations.md as they are written, with the test cluster's addresses in place of the page's."""
+"""Runs the commands of docs/operations.md as they are written, but with the test cluster's addresses."""
 
 import os
 import re
