@@ -4,7 +4,6 @@ Each client's events must be in the order in which it wrote them. The order amon
 """
 
 import bisect
-import itertools
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -236,7 +235,9 @@ class OffsetRegister:
             (commit for commit in all_commits if commit.id in acked_at), key=lambda commit: acked_at[commit.id]
         )
         self._ack_times = [acked_at[commit.id] for commit in acked]
-        self._newest: list[Commit] = list(itertools.accumulate(acked, lambda a, b: b if b.time > a.time else a))
+        self._newest: list[Commit] = []  # Of the commits acknowledged up to each of those times, the last to begin.
+        for commit in acked:
+            self._newest.append(max([commit, *self._newest[-1:]], key=lambda each: each.time))
 
     def judge(self, seen: Committed) -> Anomaly | None:
         """The value must come from a commit that no acknowledged commit had replaced before the request began."""
