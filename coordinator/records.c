@@ -435,9 +435,9 @@ static const char *read_metadata(struct decoder *decoder, int16_t version)
     const uint8_t *stored = stele_read_bytes(reader, bytes);
     char *text = bytes > 0 ? allocate(decoder, 2 * bytes + 1, 1) : NULL;
     for (size_t i = 0, at = 0; text != NULL && i < bytes; i++) {
-        if (stored[i] == 0)
-            text[at++] = STELE_HELD_NUL[0];
-        text[at++] = stored[i] == 0 ? STELE_HELD_NUL[1] : (char)stored[i];
+        size_t held = stored[i] == 0 ? sizeof STELE_HELD_NUL - 1 : 1;
+        memcpy(text + at, stored[i] == 0 ? (const uint8_t *)STELE_HELD_NUL : &stored[i], held);
+        at += held;
     }
     return text != NULL ? text : "";
 }

@@ -251,6 +251,8 @@ static void assign(struct cluster_classic_member *self, const struct kafka_join_
                    struct kafka_sync_group_request *request)
 {
     size_t count = joined->members_count, dealt = 0;
+    if (count == 0)
+        sim_world_fail(&self->run->world, "G7: %s is the leader and gets no subscriptions", self->sim.process.name);
     struct cluster_assignment *shares = stele_arena_array(&self->arena, count, sizeof(*shares));
     STELE_ASSERT(shares != NULL && KAFKA_ARRAY(&self->arena, request->assignments, count));
     int32_t plan = ++self->run->groups->classic->plan_count;
