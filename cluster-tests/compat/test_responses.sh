@@ -5,16 +5,7 @@
 # shellcheck source=cluster-tests/kafka/java_lib.sh
 . "$root/cluster-tests/kafka/java_lib.sh"
 
-KAFKA_PORT=$(python3 -c 'import random, socket
-while True:
-    port = random.randrange(20000, 22000)
-    try:
-        for offset in (1, 10001):
-            socket.socket().bind(("127.0.0.1", port + offset))
-        print(port)
-        break
-    except OSError:
-        pass')
+KAFKA_PORT=$("$kafka" free-port)
 export KAFKA_PORT KAFKA_NODES=$work/kafka KAFKA_HEAP=512m KAFKA_PEER_CONF=$work/conf
 printf 'offsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0\n' >"$work/conf"
 "$kafka" start 1 >/dev/null

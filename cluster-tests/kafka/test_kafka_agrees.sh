@@ -123,16 +123,7 @@ dump_agrees "$work/clean" "$work/recovered" "$work/restarted" "$work/node"
 
 # --- the broker ---
 
-KAFKA_PORT=$(python3 -c 'import random, socket
-while True:
-    port = random.randrange(20000, 22000)
-    try:
-        for offset in (1, 10001):
-            socket.socket().bind(("127.0.0.1", port + offset))
-        print(port)
-        break
-    except OSError:
-        pass')
+KAFKA_PORT=$("$kafka" free-port)
 export KAFKA_PORT KAFKA_PEER_CONF=$work/conf
 servers=127.0.0.1:$((KAFKA_PORT + 1))
 # The records are of today and of hours ago; nothing of them may age while the broker looks at them.
