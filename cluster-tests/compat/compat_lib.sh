@@ -14,9 +14,10 @@ export STELE_BOOTSTRAP=$peers
 install() { "$here/install.sh" "$1" >"$work/install" 2>&1 || die "cannot install $1: $(tail -n 20 "$work/install")"; }
 
 start_cluster() { # SETTING...
-    local k setting options=()
-    for setting in group.initial.rebalance.delay.ms=0 "$@"; do options+=(--set "$setting"); done
-    for k in 1 2 3; do begin_with $k --node $k "${options[@]}"; done
+    local k setting
+    cluster_options=()
+    for setting in group.initial.rebalance.delay.ms=0 "$@"; do cluster_options+=(--set "$setting"); done
+    for k in 1 2 3; do begin_with $k --node $k "${cluster_options[@]}"; done
     for k in 1 2 3; do ready $k; done
 }
 # Fails if a node has crashed.

@@ -1,16 +1,30 @@
 #!/usr/bin/env bash
 # Installs a pinned client or suite from its registry into build/compat/NAME, unless it is there.
-#   install.sh franz-go|librdkafka|kafkajs|kafka-python|rsyslog|streams
+#   install.sh franz-go|go|librdkafka|kafkajs|kafka-python|python|java-VERSION|rsyslog|streams
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
-home=$here/../../build/compat/$name
+clients=$(realpath -m "$here/../../build/compat")
+home=$clients/$name
+export GOPATH=$clients/gopath GOMODCACHE=$clients/gopath/mod GOCACHE=$clients/gopath/cache GOFLAGS=-modcacherw
 
 install_franz-go() {
-    export GOPATH=$PWD/go GOMODCACHE=$PWD/go/mod GOCACHE=$PWD/go/cache GOFLAGS=-modcacherw
     go mod init suite
     go get -t "github.com/twmb/franz-go/pkg/kgo@$1"
     go test -vet=off -c -o kgo.test github.com/twmb/franz-go/pkg/kgo
+}
+
+install_go() {
+    cp "$here/go_clients.go" .
+    go mod init clients
+    go get github.com/IBM/sarama@v1.62.0 github.com/segmentio/kafka-go@v0.4.51
+    go build -o go_clients go_clients.go
+}
+
+install_python() {
+    python3 -m venv .
+    bin/pip install --quiet --no-cache-dir confluent-kafka==2.16.2 kafka-python==3.0.13 aiokafka==0.15.0 \
+        cramjam==2.15.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0
 }
 
 # Confluent's npm package carries the source and tests of librdkafka 2.15.1.
@@ -33,24 +47,29 @@ unpack() {
 install_kafka-python() { unpack python3-kafka; }
 install_rsyslog() { unpack rsyslog rsyslog-kafka libestr0 libfastjson4 liblognorm5; }
 
-install_streams() {
+maven() { # ARTIFACT VERSION OPTION...
     cat >pom.xml <<P
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>peer</groupId><artifactId>streams</artifactId><version>1</version>
+  <groupId>peer</groupId><artifactId>client</artifactId><version>1</version>
   <dependencies>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>$1</version></dependency>
+    <dependency><groupId>org.apache.kafka</groupId><artifactId>$1</artifactId><version>$2</version></dependency>
   </dependencies>
 </project>
 P
-    mvn -q -B dependency:copy-dependencies -DoutputDirectory=libs -DincludeArtifactIds=kafka-streams,rocksdbjni
+    mvn -q -B dependency:copy-dependencies -DoutputDirectory=libs "${@:3}"
 }
+install_streams() { maven kafka-streams "$1" -DincludeArtifactIds=kafka-streams,rocksdbjni; }
+install_java() { maven kafka-clients "$1"; }
 
 case $name in
 franz-go) version=v1.22.3 ;;
 librdkafka) version=1.10.1 ;;
 kafkajs) version=2.2.4 ;;
 streams) version=4.4.0 ;;
+java-*) version=${name#java-} name=java ;;
+go) version=$({ declare -f install_go && cat "$here/go_clients.go"; } | cksum | tr ' ' -) ;;
+python) version=$(declare -f install_python | cksum | tr ' ' -) ;;
 kafka-python | rsyslog) version=debian ;;
 *) echo "install.sh: there is no client '$name'" >&2 && exit 2 ;;
 esac

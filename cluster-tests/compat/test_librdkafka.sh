@@ -1,17 +1,22 @@
 #!/usr/bin/env bash
 # librdkafka's integration tests, most in quick mode, against three nodes. The logs are in build/logs/librdkafka.
-# Left out: tests that need transactions (0103, 0129), ACLs (0081, 0109, 0115, 0119), share groups, TLS
-# or SASL, and tests that use fixed ports or no broker.
+# Left out: what needs transactions (0103, 0129), ACLs (0115, 0119), share groups, TLS or SASL, and what uses fixed
+# ports or no broker.
 # shellcheck source=cluster-tests/compat/compat_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/compat_lib.sh"
 # shellcheck source=cluster-tests/kafka/java_lib.sh
 . "$root/cluster-tests/kafka/java_lib.sh"
 
-tests=(00{01,02,03,05,07,08,11,12,13,14,15,16,17,18,19,20,21,22,26,29,30,31,33,34,35,36,38,39,40,41,42,44,45,48}
-    00{50,51,52,54,56,57,59,60,61,63,64,65,67,69,70,73,77,83,84,85,89,90,91,93,99}
-    01{02,12,13,14,18,22,23,25,27,30,32,37,40})
+# NUMBER/TEXT runs only the subtests whose names have that text. The others need ACLs, SCRAM or transactions, or use a
+# mock cluster or a fixed port. 0081/AlterConfigs and 0081/IncrementalAlterConfigs set a Kerberos config of the broker.
+tests=(00{01,02,03,05,07,08,11,12,13,14,15,16,17,20,21,22,26,29,30,31,33,34,35,36,38,39,40,41,42,44,45,48}
+    00{50,51,52,54,56,57,59,60,63,64,65,67,69,70,73,77,83,84,85,89,90,91,93,99}
+    01{02,09,12,13,14,18,22,23,25,27,30,32,37,40} 0018/with_queue 0019/list_groups: 0061/without
+    0081/do_test_{unclean_destroy,{Create,Delete,Describe}Topics,CreatePartitions,DescribeConfigs:,DeleteRecords}
+    0081/do_test_{DescribeCluster,DeleteGroups,ListOffsets,ListConsumerGroups,DescribeConsumerGroups:}
+    0081/do_test_{Alter,Delete,List}ConsumerGroupOffsets)
 # Quick mode would skip all of these group tests.
-in_full=(0026 0045 0050 0089 0102 0122 0132)
+in_full=(0018 0019 0026 0045 0050 0061 0089 0102 0122 0132)
 [ -z "${TESTS:-}" ] || read -r -a tests <<<"$TESTS"
 
 install librdkafka
@@ -24,12 +29,16 @@ echo "bootstrap.servers=$peers" >"$work/test.conf"
 
 # Prints the verdict. A skipped test also exits with 0, and quick mode passes a test whose parts it has all skipped.
 run() {
-    local log=$logs/$1.log verdict=passed mode=(-Q)
-    [[ " ${in_full[*]} " != *" $1 "* ]] || mode=()
-    TESTS=$1 LD_LIBRARY_PATH="$suite/src:$suite/src-cpp" TEST_KAFKA_VERSION=4.4.0 CI=true BROKERS="$peers" \
+    local log=$logs/${1/\//-}.log number=${1%/*} verdict=passed mode=(-Q) options=(TEST_KAFKA_VERSION=4.4.0)
+    [[ " ${in_full[*]} " != *" $number "* ]] || mode=()
+    [ "$number" != 0109 ] || options=(TEST_KAFKA_VERSION=2.0.0) # it then leaves out its cases with ACLs
+    [ "$number" = "$1" ] || options+=("SUBTESTS=${1#*/}")
+    env "${options[@]}" TESTS="$number" LD_LIBRARY_PATH="$suite/src:$suite/src-cpp" CI=true BROKERS="$peers" \
         KAFKA_PATH="$work/kafka" timeout 400 "$suite/tests/test-runner" "${mode[@]}" -L -E -p1 >"$log" 2>&1 || verdict=FAILED
     if [ $verdict = passed ] && ! sed 's/\x1b\[[0-9;]*m//g' "$log" |
         awk -F '|' '$2 !~ /MAIN/ && $3 ~ /PASSED/ && $4 + 0 >= 0.01 {ran = 1} END {exit !ran}'; then
+        verdict=skipped
+    elif [ $verdict = passed ] && [ "$number" != "$1" ] && ! grep -q "${1#*/}.*: PASS (" "$log"; then
         verdict=skipped
     fi
     echo "$1 $verdict"
