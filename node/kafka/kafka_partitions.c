@@ -294,7 +294,7 @@ void stele_kafka_elect_leaders(struct kafka_call *kafka)
         stele_kafka_respond(kafka, false);
         return;
     }
-    for (size_t i = 0; i < request->topic_partitions_count; i++) {
+    for (size_t i = 0; at < count; i++) {
         const struct kafka_elect_leaders_request_topic_partitions *topic = &request->topic_partitions[i];
         for (size_t k = 0; k < topic->partitions_count; k++)
             partitions[at++] = (struct stele_partition_name){.topic = topic->topic, .partition = topic->partitions[k]};

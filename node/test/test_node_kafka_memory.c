@@ -49,7 +49,7 @@ static void set_shape(enum shape shape)
     do {                                                                                                               \
         assert_true(KAFKA_ARRAY(&world->arena, array, (count)));                                                       \
         for (size_t at = 0; (at) < (count); (at)++) {                                                                  \
-            __typeof__(array) it = &(array)[at];                                                                       \
+            __typeof__(array)(it) = &(array)[at];                                                                      \
             __VA_ARGS__;                                                                                               \
         }                                                                                                              \
     } while (0)
