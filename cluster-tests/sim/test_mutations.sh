@@ -77,7 +77,6 @@ table='
 49  compacted_repair  1    quick
 50  compacted_repair  1    quick
 51  group_model       50   quick
-51  group_sim         80   long
 52  group_model       50   quick
 52  group_sim         20   long
 53  group_model       50   quick
