@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -199,6 +200,8 @@ class Cluster(ABC):
                 label: stack.enter_context(self.connected_load(topic, "produce", *FAILOVER, *settings))
                 for label, settings in self.library.failover.items()
             }
+            # librdkafka opens no connection within 50 ms of its last one, and checks its leaders once a second.
+            time.sleep(0.1 + random.random())
             self.kill(leader)
             with ThreadPoolExecutor(len(producers)) as threads:
                 results = {label: threads.submit(go) for label, go in producers.items()}

@@ -59,13 +59,20 @@ class Comparison:
             if cluster.has_jit and not is_warm(results) and not is_noisy(results):
                 cold.append(topic)
 
+    def recycle_pages(self) -> None:
+        """Pages that a virtual machine has returned to its host cost several times more than just freed ones."""
+        bare_loop(self.clusters[0].dir, self.options)
+
     def measure(self) -> None:
         for index in range(self.options.rounds):
             phase, first = f"round {index + 1}", index % len(self.clusters)
+            self.recycle_pages()
             self.report.bare_loop.append(bare_loop(self.clusters[0].dir, self.options))
             log(f"{phase}, bare loop: CPU, s per GB {number(self.report.bare_loop[-1])}")
             for topic in self.topics:
                 for cluster in self.clusters[first:] + self.clusters[:first]:
+                    if topic == "produce":
+                        self.recycle_pages()
                     self.report.rounds[topic, cluster].append(cluster.run_round(self.workloads[cluster][topic], phase))
         self.sample_memory("after the last round")
 

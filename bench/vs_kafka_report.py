@@ -79,7 +79,7 @@ class Report:
             label = f"{self.workloads[topic].title}: rate / Kafka's"
             yield target_row(label, against(Kafka, topic, wl.REQUEST_RATE), low=20)
         yield target_row("Latency: p99 / Kafka's", against(Kafka, "latency", wl.P99), high=1 / 5)
-        yield target_row(f"Write gap, {DEFAULT_CLIENT}, s", ratio(gaps, [1000]), high=1)
+        yield target_row(f"Longest write gap, {DEFAULT_CLIENT}, s", max(gaps) / 1000 if gaps else None, high=1)
         # Not "pipelined": libstele keeps one request in flight there, which would flatter Kafka's protocol.
         for topic in ("produce", "consume", "single", "many"):
             workload = self.workloads[topic]
