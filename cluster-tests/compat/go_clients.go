@@ -5,7 +5,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"log"
 	"os"
 	"strconv"
@@ -146,7 +148,13 @@ func (*segmentClient) produce(codec, first int) {
 	for number := first; number < first+batch; number++ {
 		records = append(records, kafka.Message{Value: valueOf(number)})
 	}
-	check(writer.WriteMessages(ctx, records...))
+	// The writer leaves it to the application to retry if a node dies during its first Metadata request.
+	err := writer.WriteMessages(ctx, records...)
+	for errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
+		time.Sleep(200 * time.Millisecond)
+		err = writer.WriteMessages(ctx, records...)
+	}
+	check(err)
 	check(writer.Close())
 }
 
