@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { STELE_PLAN_REPLICAS_MAX = 32 };
+enum { STELE_PLAN_REPLICAS_MAX = 16 }; /* as many as a partition can have */
 
 struct stele_plan_node {
     int32_t id;

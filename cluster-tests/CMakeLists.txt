@@ -164,9 +164,9 @@ foreach(scenario
     endif()
 endforeach()
 
-# A coordinator acknowledges a commit and loses its log in the same event, which oracle G1 must accept.
-add_test(NAME sim_commit_then_offline COMMAND sim_cluster --seed 23003140)
-set_tests_properties(sim_commit_then_offline PROPERTIES LABELS sim TIMEOUT 600)
+# A coordinator acknowledges a commit after its node's metadata log has failed, which oracle G1 must accept.
+add_test(NAME sim_commit_after_metadata_failure COMMAND sim_cluster --seed 25000274)
+set_tests_properties(sim_commit_after_metadata_failure PROPERTIES LABELS sim TIMEOUT 600)
 
 # Unit tests on three simulated nodes.
 add_library(stele_cluster_nodes STATIC test/cluster_nodes.c)
