@@ -101,7 +101,7 @@ static const struct flood floods[] = {
      "", ITEMS, 100, true},
     {"Kafka: the shortest ListOffsets entries", true, KAFKA("0002", "0001") "ffffffff00000001000174",
      "00000000ffffffffffffffff", "", ITEMS, 100, true},
-    {"Kafka: one topic again and again", true, KAFKA("0003", "0001"), "000174", "", ITEMS, 64, false},
+    {"Kafka: one topic again and again", true, KAFKA("0003", "0001"), "000174", "", ITEMS, 64, true},
     {"one topic again and again", false, "08061001ba06", "120174", "", ITEMS, 64, false},
 };
 
@@ -123,12 +123,12 @@ static void test_a_request_takes_a_bounded_multiple_of_its_frame(void **state)
     }
 }
 
-/* The test charges all but 1 MiB of the limit itself, and the 500 descriptions take more than that. */
+/* The test charges all but 1 KiB of the limit itself, and the description takes more than that. */
 static void test_a_kafka_request_is_given_up_when_its_parts_hold_too_much(void **state)
 {
     (void)state;
     const struct flood configs = {
-        .is_kafka = true, .head = KAFKA("0020", "0001"), .item = "02000174ffffffff", .tail = "00", .count = 500};
+        .is_kafka = true, .head = KAFKA("0020", "0001"), .item = "02000174ffffffff", .tail = "00", .count = 1};
     begin();
     struct node_conn *conn = node_world_connect(world, STELE_SHARD_DATA);
     struct stele_session *session = conn->arg;
@@ -136,7 +136,7 @@ static void test_a_kafka_request_is_given_up_when_its_parts_hold_too_much(void *
     while (stele_list_is_empty(&session->calls))
         assert_true(node_world_step(world));
     stele_server_call_charge(STELE_CONTAINER_OF(session->calls.next, struct stele_server_call, link),
-                             STELE_CALL_HELD_BYTES_MAX - MIB);
+                             STELE_CALL_HELD_BYTES_MAX - 1024);
     node_world_run(world);
     assert_true(conn->is_closed);
     assert_int_equal(conn->out_count, 0);
