@@ -159,7 +159,7 @@ static void lose_what_is_not_there(struct look *look)
                        (header.crc == known->crc || is_cleaned) && header.partition_leader_epoch == known->epoch;
         if (!is_same && !is_rotten(look, is_there ? &place : NULL, &header, known))
             break;
-        at = known->end_offset;
+        at = stele_min_i64(known->end_offset, end_offset); /* a damaged log may end inside the batch */
     }
     if (at == stele_log_start_offset(look->of->log)) /* it has none of what is known */
         at = begin_of(look);
