@@ -142,8 +142,11 @@ static void lose_what_is_not_there(struct look *look)
     int64_t at = stele_log_start_offset(look->of->log), end_offset = stele_log_end_offset(look->of->log);
     while (at < look->partition->end_offset && at < end_offset) {
         const struct cluster_batch *known = cluster_book_batch(look->partition, at);
-        if (known == NULL)
+        if (known == NULL) {
+            if (stele_log_damage_end(look->of->log, at) >= look->partition->end_offset) /* a batch that was cut */
+                at = look->partition->end_offset;
             break;
+        }
         if (is_in_hole(known, at)) {
             at = known->base_offset;
             continue;
