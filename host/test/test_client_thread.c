@@ -240,7 +240,7 @@ static void test_a_listener_binds_every_address(void **state)
     assert_ok(stele_tcp_bind_all("both.test:0", &sockets, &port, &error));
     assert_int_equal(sockets.count, 2);
     for (int i = 0; i < 2; i++) {
-        struct sockaddr_in name;
+        struct sockaddr_in name = {.sin_port = 0};
         socklen_t bytes = sizeof(name);
         assert_int_equal(getsockname(sockets.fds[i], (struct sockaddr *)&name, &bytes), 0);
         assert_int_equal(ntohl(name.sin_addr.s_addr), INADDR_LOOPBACK + (unsigned)i);
