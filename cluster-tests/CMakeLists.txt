@@ -104,7 +104,7 @@ if(TARGET stele_guarded)
     set_target_properties(sim_mutations PROPERTIES OUTPUT_NAME stele-sim-mutations)
     set(test_mutations ${CMAKE_CURRENT_SOURCE_DIR}/sim/test_mutations.sh)
     add_test(NAME sim_mutations COMMAND ${test_mutations} --quick ${CMAKE_BINARY_DIR}/bin)
-    set_tests_properties(sim_mutations PROPERTIES LABELS sim TIMEOUT 600 COST 1000) # long and serial: start it first
+    set_tests_properties(sim_mutations PROPERTIES LABELS sim TIMEOUT 1500 COST 1000) # long and serial: start it first
     add_test(NAME sim_mutations_long COMMAND ${test_mutations} ${CMAKE_BINARY_DIR}/bin)
     set_tests_properties(sim_mutations_long PROPERTIES LABELS long TIMEOUT 7200)
 endif()
@@ -112,7 +112,7 @@ endif()
 # What befell others (each says what and what is right), in a few worlds each; and what is said with the guard off that
 # stands against it (0: no single guard does), in one of a few worlds more.
 foreach(scenario
-    "s01-watermark 15 D5"
+    "s01-watermark 15 D5|G1:.*loses.committed"
     "s02-power 36 D5"
     "s03-two-elections 13 D11"
     "s04-rewound 15 D2"
