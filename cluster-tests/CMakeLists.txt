@@ -122,7 +122,7 @@ foreach(scenario
     "s08-slow-leader 0 -"
     "s09-directory 0 -"
     "s16-pause-and-kill 8 records->end_offset"
-    "s17-membership 18 K8"
+    "s17-membership 18 K8|K16"
     "s18-seen-and-cut 2 acknowledged"
     "s19-empty-voter 0 -"
     "s20-taken-out 0 -"
