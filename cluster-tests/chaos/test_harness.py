@@ -164,5 +164,5 @@ if sys.argv[2:] == ["victim"]:
 else:
     run_test(signals_and_limits)
     run_test(clock_and_disk, size=1, features=[Feature.PRELOAD])
-    killed_harness(sys.argv[1] if len(sys.argv) > 1 else str(Path(__file__).parents[2] / "build/bin"))
+    killed_harness(sys.argv[1] if len(sys.argv) > 1 else str(Path(__file__).resolve().parents[2] / "build/bin"))
     run_test(volume, network, size=2, features=[Feature.VOLUMES, Feature.NETWORK], start=False)
