@@ -144,7 +144,7 @@ foreach(scenario
     "s46-remount 36 D5"
     "s47-away-past-tombstones 44 it.is.so:.*REPLICA_REFILLS"
     "s48-fill-over-gaps 0 -"
-    "b07-read-in-the-rack 13 D11"
+    "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})
     list(GET scenario 0 name)

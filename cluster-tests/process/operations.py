@@ -135,6 +135,7 @@ def replace_disk_then_node(cluster: Cluster) -> None:
     doctor_says(cluster, "isr.under_replicated")
     with procedure(cluster, "Replacing a node") as steps:
         steps.start(cluster.add_node())
+        wait_for("node 4 to be unfenced", lambda: cluster.json("cluster", "status")["nodes"][3]["state"] == "well")
         steps.run("stele quorum add")
         steps.run("stele node decommission")
     cluster.nodes.remove(cluster[3])
