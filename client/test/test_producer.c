@@ -148,6 +148,28 @@ static void test_acks_0(void **state)
     stele_client_free(client);
 }
 
+/* More requests than may be in flight wait for the connection. No response will come to trigger the rest. */
+static void test_acks_0_beyond_the_in_flight_limit(void **state)
+{
+    struct producer_world *world = *state;
+    const struct stele_setting settings[] = {{"acks", "0"}, {"linger.ms", "0"}, {NULL, NULL}};
+    struct stele_client *client = peer_client(&world->peer, NULL);
+    struct stele_producer *producers[40];
+    static struct told told[STELE_ARRAY_LEN(producers)];
+    for (size_t i = 0; i < STELE_ARRAY_LEN(producers); i++) {
+        producers[i] = stele_producer_new(client, "t", settings, world_delivered, &told[i], NULL);
+        assert_non_null(producers[i]);
+    }
+    for (size_t i = 0; i < STELE_ARRAY_LEN(producers); i++)
+        world_send(client, producers[i], 0, 0, 1);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(producers); i++) {
+        assert_int_equal(stele_producer_flush(producers[i], 1000).code, 0);
+        assert_int_equal(told[i].count, 1);
+        stele_producer_free(producers[i]);
+    }
+    stele_client_free(client);
+}
+
 /* What needs no answer, behind a request that waits for one, does not make the client spin until that comes. */
 static void test_acks_0_behind(void **state)
 {
@@ -391,6 +413,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_linger, producer_world_set_up, producer_world_tear_down),
         cmocka_unit_test_setup_teardown(test_acks_0, producer_world_set_up, producer_world_tear_down),
         cmocka_unit_test_setup_teardown(test_acks_0_behind, producer_world_set_up, producer_world_tear_down),
+        cmocka_unit_test_setup_teardown(test_acks_0_beyond_the_in_flight_limit, producer_world_set_up,
+                                        producer_world_tear_down),
         cmocka_unit_test_setup_teardown(test_split, producer_world_set_up, producer_world_tear_down),
         cmocka_unit_test_setup_teardown(test_too_large, producer_world_set_up, producer_world_tear_down),
         cmocka_unit_test_setup_teardown(test_fatal, producer_world_set_up, producer_world_tear_down),
