@@ -530,7 +530,10 @@ void stele_link_tick(struct stele_link *link, int64_t now_ms)
 {
     if (link->failure != STELE_OK)
         drop_link(link, link->failure);
+    const int32_t sent_count = link->sent_count;
     finish_oneway(link);
+    if (link->sent_count < sent_count) /* no response will arrive to send those that wait */
+        send_waiting(link);
     refuse_call(link);
     follow_scout(link, now_ms);
     expire_calls(link, now_ms);
