@@ -148,7 +148,7 @@ static void test_acks_0(void **state)
     stele_client_free(client);
 }
 
-/* More requests than may be in flight wait for the connection. No response will come to trigger the rest. */
+/* More requests than may be in flight become due at once. No response will come to trigger the rest. */
 static void test_acks_0_beyond_the_in_flight_limit(void **state)
 {
     struct producer_world *world = *state;
@@ -159,12 +159,14 @@ static void test_acks_0_beyond_the_in_flight_limit(void **state)
     for (size_t i = 0; i < STELE_ARRAY_LEN(producers); i++) {
         producers[i] = stele_producer_new(client, "t", settings, world_delivered, &told[i], NULL);
         assert_non_null(producers[i]);
+        world_send(client, producers[i], 0, 0, 1);
+        assert_int_equal(stele_producer_flush(producers[i], 1000).code, 0); /* it knows the leader now */
     }
     for (size_t i = 0; i < STELE_ARRAY_LEN(producers); i++)
         world_send(client, producers[i], 0, 0, 1);
     for (size_t i = 0; i < STELE_ARRAY_LEN(producers); i++) {
         assert_int_equal(stele_producer_flush(producers[i], 1000).code, 0);
-        assert_int_equal(told[i].count, 1);
+        assert_int_equal(told[i].count, 2);
         stele_producer_free(producers[i]);
     }
     stele_client_free(client);
