@@ -163,7 +163,7 @@ static void test_acks_0_beyond_the_in_flight_limit(void **state)
         assert_int_equal(stele_producer_flush(producers[i], 1000).code, 0); /* it knows the leader now */
     }
     for (size_t i = 0; i < STELE_ARRAY_LEN(producers); i++)
-        world_send(client, producers[i], 0, 0, 1);
+        world_send(client, producers[i], 0, 1, 2);
     for (size_t i = 0; i < STELE_ARRAY_LEN(producers); i++) {
         assert_int_equal(stele_producer_flush(producers[i], 1000).code, 0);
         assert_int_equal(told[i].count, 2);
