@@ -44,7 +44,7 @@ stele_module(cli
         replica_moves.c
         replica_plan.c
         shadows.c
-    DEPS stele::host stele::doctor PkgConfig::CJSON)
+    DEPS stele::host stele::doctor stele::json)
 
 add_executable(stele stele.c)
 target_link_libraries(stele PRIVATE stele_flags stele::cli)

@@ -1,6 +1,7 @@
 /* cluster: its nodes and how its partitions are; node unregister. */
 #include "cli/document.h"
 #include "cli/options.h"
+#include "json/cluster.h"
 
 /* status */
 
@@ -8,70 +9,6 @@ struct status {
     struct stele_cli_words words;
     bool is_local;
 };
-
-/* What there is to worry about in all topics. */
-struct health {
-    int64_t topics, partitions, leaderless, lagging, moving;
-};
-
-static void count_partitions(struct health *health, const struct stele_topic_descriptions *topics)
-{
-    health->topics = (int64_t)topics->topic_count;
-    for (size_t i = 0; i < topics->topic_count; i++) {
-        const struct stele_topic_description *topic = topics->topics[i];
-        health->partitions += (int64_t)topic->partition_count;
-        for (size_t at = 0; at < topic->partition_count; at++) {
-            const struct stele_partition_description *partition = topic->partitions[at];
-            health->leaderless += partition->leader_id < 0;
-            health->lagging += partition->isr_count < partition->replica_count;
-            health->moving += partition->adding_count > 0 || partition->removing_count > 0;
-        }
-    }
-}
-
-static void add_member(struct stele_document *document, cJSON *list, const struct stele_cluster_description *cluster,
-                       const struct stele_member_description *member)
-{
-    cJSON *row = stele_document_row(document, list);
-    stele_document_number(document, row, "node", member->node_id);
-    stele_document_text(document, row, "state",
-                        member->is_fenced          ? "fenced"
-                        : member->is_shutting_down ? "leaving"
-                                                   : "well");
-    stele_document_flag(document, row, "controller", member->node_id == cluster->controller_id);
-    stele_document_text(document, row, "rack", member->rack[0] == 0 ? NULL : member->rack);
-    stele_document_text(document, row, "version", member->software_version[0] == 0 ? NULL : member->software_version);
-    stele_document_known(document, row, "last_heard_ms", member->contact_ms);
-    stele_document_known(document, row, "node_epoch", member->node_epoch);
-    cJSON *listeners = stele_document_list(document, row, "listeners");
-    for (size_t i = 0; i < member->listener_count; i++) {
-        char address[600];
-        (void)snprintf(address, sizeof(address), "%.255s://%.255s:%d", member->listeners[i]->name,
-                       member->listeners[i]->host, member->listeners[i]->port);
-        stele_document_text(document, listeners, NULL, address);
-    }
-    cJSON *directories = stele_document_list(document, row, "directory_ids");
-    for (size_t i = 0; i < member->directory_count; i++)
-        stele_document_text(document, directories, NULL, member->directory_ids[i]);
-}
-
-static void add_cluster(struct stele_document *document, const struct stele_cluster_description *cluster,
-                        const struct health *health)
-{
-    cJSON *root = document->root;
-    stele_document_text(document, root, "cluster_id", cluster->cluster_id);
-    stele_document_known(document, root, "controller", cluster->controller_id);
-    stele_document_number(document, root, "level", cluster->level);
-    stele_document_known(document, root, "metadata_offset", cluster->metadata_offset);
-    stele_document_number(document, root, "topics", health->topics);
-    stele_document_number(document, root, "partitions", health->partitions);
-    stele_document_number(document, root, "leaderless_partitions", health->leaderless);
-    stele_document_number(document, root, "lagging_partitions", health->lagging);
-    stele_document_number(document, root, "moving_partitions", health->moving);
-    cJSON *list = stele_document_list(document, root, "nodes");
-    for (size_t i = 0; i < cluster->member_count; i++)
-        add_member(document, list, cluster, cluster->members[i]);
-}
 
 static void view_cluster(const struct stele_cli *cli, const cJSON *root)
 {
@@ -104,7 +41,6 @@ static int run_status(const struct stele_cli *cli, void *line)
     const struct status *options = line;
     struct stele_cluster_description *cluster = NULL;
     struct stele_topic_descriptions *topics = NULL;
-    struct health health = {.topics = 0};
     struct stele_document document;
     int status = STELE_CLI_DONE;
     struct stele_client *client = stele_cli_client(cli, &status);
@@ -117,10 +53,8 @@ static int run_status(const struct stele_cli *cli, void *line)
         status = stele_cli_report(cli, &result);
     }
     stele_document_init(&document);
-    if (status == STELE_CLI_DONE) {
-        count_partitions(&health, topics);
-        add_cluster(&document, cluster, &health);
-    }
+    if (status == STELE_CLI_DONE)
+        stele_json_cluster(&document, cluster, topics);
     stele_topic_descriptions_free(topics);
     stele_cluster_description_free(cluster);
     stele_client_free(client);

@@ -3,6 +3,7 @@
 #include "cli/document.h"
 #include "cli/options.h"
 #include "cli/places.h"
+#include "json/groups.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -55,12 +56,7 @@ static int run_list(const struct stele_cli *cli, void *line)
         const struct stele_group_listing *group = groups->groups[i];
         if (options->state != NULL && strcasecmp(options->state, group->state) != 0)
             continue;
-        cJSON *row = stele_document_row(&document, list);
-        stele_document_text(&document, row, "name", group->group_id);
-        stele_document_text(&document, row, "state", group->state);
-        stele_document_number(&document, row, "members", group->member_count);
-        stele_document_number(&document, row, "offsets", group->offset_count);
-        stele_document_known(&document, row, "coordinator", group->coordinator_id);
+        (void)stele_json_group_listing(&document, list, group);
     }
     stele_group_listings_free(groups);
     stele_client_free(client);
@@ -114,17 +110,8 @@ static int run_history(const struct stele_cli *cli, void *line)
     struct stele_result result = stele_group_describe(client, options->words.items[0], 0, &group);
     stele_document_init(&document);
     stele_document_text(&document, document.root, "group", options->words.items[0]);
-    cJSON *list = stele_document_list(&document, document.root, "rebalances");
-    for (size_t i = 0; result.code == 0 && i < group->rebalance_count; i++) {
-        const struct stele_rebalance_description *rebalance = group->rebalances[i];
-        cJSON *row = stele_document_row(&document, list);
-        stele_document_known(&document, row, "time", rebalance->time_ms);
-        stele_document_number(&document, row, "group_epoch", rebalance->group_epoch);
-        stele_document_text(&document, row, "cause", rebalance->cause);
-        stele_document_text(&document, row, "detail", rebalance->detail);
-        stele_document_known(&document, row, "members", rebalance->member_count);
-        stele_document_known(&document, row, "duration_ms", rebalance->duration_ms);
-    }
+    if (result.code == 0)
+        stele_json_rebalances(&document, document.root, group);
     stele_group_description_free(group);
     stele_client_free(client);
     return stele_document_show(&document, cli, stele_cli_report_coded(cli, &result), view_history);

@@ -2,162 +2,11 @@
 #include "base/err.h"
 #include "cli/document.h"
 #include "cli/options.h"
-
-#include <stdlib.h>
-#include <string.h>
+#include "json/groups.h"
 
 struct describe {
     struct stele_cli_words words;
 };
-
-/* A member's partitions as a list of {topic, partitions}. */
-static void add_assignment(struct stele_document *document, cJSON *row, const char *key,
-                           const struct stele_assigned_topic *const *topics, size_t count)
-{
-    cJSON *list = stele_document_list(document, row, key);
-    for (size_t i = 0; i < count; i++) {
-        cJSON *topic = stele_document_row(document, list);
-        stele_document_text(document, topic, "topic", topics[i]->topic);
-        stele_document_numbers(document, topic, "partitions", topics[i]->partitions, topics[i]->partition_count);
-    }
-}
-
-static int64_t count_partitions(const struct stele_assigned_topic *const *topics, size_t count)
-{
-    int64_t partitions = 0;
-    for (size_t i = 0; i < count; i++)
-        partitions += (int64_t)topics[i]->partition_count;
-    return partitions;
-}
-
-static void add_member(struct stele_document *document, cJSON *list, const struct stele_group_description *group,
-                       const struct stele_group_member_description *member)
-{
-    cJSON *row = stele_document_row(document, list);
-    int64_t assigned = count_partitions(member->assignment, member->assignment_count);
-    int64_t revoking = count_partitions(member->revoking, member->revoking_count);
-    bool is_stable = member->member_epoch == group->assignment_epoch &&
-                     assigned == count_partitions(member->target, member->target_count) &&
-                     (group->protocol_type == NULL || strcmp(group->state, "Stable") == 0);
-    stele_document_text(document, row, "member_id", member->member_id);
-    stele_document_text(document, row, "instance_id", member->instance_id);
-    stele_document_text(document, row, "client_id", member->client_id);
-    stele_document_text(document, row, "host", member->client_host);
-    stele_document_text(document, row, "rack", member->rack);
-    stele_document_number(document, row, "member_epoch", member->member_epoch);
-    stele_document_text(document, row, "state",
-                        member->member_epoch == -2 ? "away"
-                        : revoking > 0             ? "revoking"
-                        : is_stable                ? "stable"
-                                                   : "reconciling");
-    stele_document_number(document, row, "partitions", assigned + revoking);
-    cJSON *topics = stele_document_list(document, row, "topics");
-    for (size_t i = 0; i < member->topic_count; i++)
-        stele_document_text(document, topics, NULL, member->topics[i]);
-    stele_document_text(document, row, "pattern", member->pattern[0] == 0 ? NULL : member->pattern);
-    add_assignment(document, row, "assignment", member->assignment, member->assignment_count);
-    add_assignment(document, row, "revoking", member->revoking, member->revoking_count);
-    add_assignment(document, row, "target", member->target, member->target_count);
-}
-
-/* The index of a partition in the group's sorted offsets; offset_count if it is not there. */
-static size_t find_offset(const struct stele_group_description *group, const char *topic, int32_t partition)
-{
-    size_t low = 0, high = group->offset_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        const struct stele_committed_offset *offset = group->offsets[middle];
-        int order = strcmp(offset->topic, topic);
-        if (order == 0 && offset->partition == partition)
-            return middle;
-        if (order < 0 || (order == 0 && offset->partition < partition))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return group->offset_count;
-}
-
-/* `owners` has an entry for each offset and a spare one: the owner's index plus 1, or 0. */
-static void set_owners(const struct stele_group_description *group, size_t member,
-                       const struct stele_assigned_topic *const *topics, size_t count, size_t *owners)
-{
-    for (size_t i = 0; i < count; i++) {
-        for (size_t p = 0; p < topics[i]->partition_count; p++)
-            owners[find_offset(group, topics[i]->topic, topics[i]->partitions[p])] = member + 1;
-    }
-}
-
-static void add_seconds(struct stele_document *document, cJSON *row, int64_t lag_ms)
-{
-    if (lag_ms < 0)
-        stele_document_known(document, row, "lag_seconds", -1);
-    else
-        stele_document_real(document, row, "lag_seconds", (double)lag_ms / 1000);
-}
-
-static void add_partition(struct stele_document *document, cJSON *list, const struct stele_committed_offset *offset,
-                          const struct stele_group_member_description *owner)
-{
-    cJSON *row = stele_document_row(document, list);
-    stele_document_text(document, row, "topic", offset->topic);
-    stele_document_number(document, row, "partition", offset->partition);
-    stele_document_known(document, row, "offset", offset->offset);
-    stele_document_known(document, row, "high_watermark", offset->high_watermark);
-    stele_document_known(document, row, "lag_records", offset->lag_records);
-    add_seconds(document, row, offset->lag_ms);
-    stele_document_text(document, row, "owner", owner == NULL ? NULL : owner->member_id);
-    stele_document_text(document, row, "client_id", owner == NULL ? NULL : owner->client_id);
-    stele_document_known(document, row, "leader_epoch", offset->leader_epoch);
-    stele_document_known(document, row, "commit_time", offset->commit_time_ms);
-    stele_document_text(document, row, "metadata", offset->metadata);
-}
-
-/* The totals are unknown if the lag of a committed partition is. */
-static void add_lag(struct stele_document *document, cJSON *row, const struct stele_group_description *group)
-{
-    int64_t records = 0, lag_ms = 0;
-    for (size_t i = 0; i < group->offset_count; i++) {
-        const struct stele_committed_offset *offset = group->offsets[i];
-        if (offset->offset < 0)
-            continue;
-        if (records >= 0 && (offset->lag_records < 0 || __builtin_add_overflow(records, offset->lag_records, &records)))
-            records = -1;
-        if (lag_ms >= 0 && (offset->lag_ms < 0 || offset->lag_ms > lag_ms))
-            lag_ms = offset->lag_ms;
-    }
-    stele_document_known(document, row, "lag_records", records);
-    add_seconds(document, row, lag_ms);
-}
-
-static void add_group(struct stele_document *document, cJSON *list, const struct stele_group_description *group)
-{
-    cJSON *row = stele_document_row(document, list);
-    stele_document_text(document, row, "name", group->group_id);
-    stele_document_text(document, row, "state", group->state);
-    stele_document_known(document, row, "coordinator", group->coordinator_id);
-    stele_document_text(document, row, "classic_protocol_type", group->protocol_type);
-    stele_document_text(document, row, "assignor", group->assignor[0] == 0 ? NULL : group->assignor);
-    stele_document_number(document, row, "group_epoch", group->group_epoch);
-    stele_document_number(document, row, "assignment_epoch", group->assignment_epoch);
-    add_lag(document, row, group);
-    cJSON *members = stele_document_list(document, row, "members");
-    cJSON *partitions = stele_document_list(document, row, "partitions");
-    size_t *owners = calloc(group->offset_count + 1, sizeof(*owners));
-    if (owners == NULL) {
-        document->is_short = true;
-        return;
-    }
-    for (size_t i = 0; i < group->member_count; i++) {
-        const struct stele_group_member_description *member = group->members[i];
-        add_member(document, members, group, member);
-        set_owners(group, i, member->assignment, member->assignment_count, owners);
-        set_owners(group, i, member->revoking, member->revoking_count, owners);
-    }
-    for (size_t i = 0; i < group->offset_count; i++)
-        add_partition(document, partitions, group->offsets[i], owners[i] == 0 ? NULL : group->members[owners[i] - 1]);
-    free(owners);
-}
 
 static void view_table(const struct stele_cli *cli, const cJSON *group, const char *key,
                        const struct stele_view_column *columns)
@@ -226,7 +75,7 @@ static int run(const struct stele_cli *cli, void *line)
         const char *name = all != NULL ? all->groups[i]->group_id : words->items[i];
         result = stele_group_describe(client, name, STELE_GROUP_WITH_LAG, &group);
         if (result.code == 0)
-            add_group(&document, list, group);
+            (void)stele_json_group(&document, list, group, NULL, NULL);
         else if (all == NULL || result.code != STELE_GROUP_ID_NOT_FOUND) /* deleted since it was listed */
             status = stele_cli_report_coded(cli, &result);
         stele_group_description_free(group);

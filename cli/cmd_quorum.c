@@ -1,6 +1,7 @@
 /* quorum: the nodes that vote on the cluster's metadata. */
 #include "cli/document.h"
 #include "cli/options.h"
+#include "json/cluster.h"
 
 enum { NODE_ID_MAX = INT32_MAX };
 
@@ -10,36 +11,6 @@ struct status {
     struct stele_cli_words words;
     bool is_local;
 };
-
-static void add_member(struct stele_document *document, cJSON *list, const struct stele_quorum_description *quorum,
-                       const struct stele_quorum_member *member)
-{
-    bool asks_nobody = member->is_leader || member->node_id == quorum->node_id;
-    char address[300];
-    cJSON *row = stele_document_row(document, list);
-    (void)snprintf(address, sizeof(address), "%.255s:%d", member->host, member->port);
-    stele_document_number(document, row, "node", member->node_id);
-    stele_document_text(document, row, "role", member->is_leader ? "leader" : member->is_voter ? "voter" : "observer");
-    stele_document_known(document, row, "log_end_offset", member->log_end_offset);
-    stele_document_known(document, row, "lag", member->lag);
-    stele_document_known(document, row, "last_fetch_ms", asks_nobody ? -1 : member->fetched_ms);
-    stele_document_known(document, row, "last_caught_up_ms", asks_nobody ? -1 : member->caught_up_ms);
-    stele_document_text(document, row, "address", member->host[0] == 0 ? NULL : address);
-    stele_document_text(document, row, "directory_id", member->directory_id);
-}
-
-static void add_quorum(struct stele_document *document, const struct stele_quorum_description *quorum)
-{
-    cJSON *root = document->root;
-    stele_document_known(document, root, "leader", quorum->leader_id);
-    stele_document_number(document, root, "leader_epoch", quorum->leader_epoch);
-    stele_document_known(document, root, "high_watermark", quorum->high_watermark);
-    stele_document_number(document, root, "answered_by", quorum->node_id);
-    stele_document_text(document, root, "role", quorum->role);
-    cJSON *list = stele_document_list(document, root, "members");
-    for (size_t i = 0; i < quorum->member_count; i++)
-        add_member(document, list, quorum, quorum->members[i]);
-}
 
 static void view_quorum(const struct stele_cli *cli, const cJSON *root)
 {
@@ -77,7 +48,7 @@ static int run_status(const struct stele_cli *cli, void *line)
     status = stele_cli_report_controlled(cli, &result);
     stele_document_init(&document);
     if (status == STELE_CLI_DONE)
-        add_quorum(&document, quorum);
+        stele_json_quorum(&document, quorum);
     stele_quorum_description_free(quorum);
     stele_client_free(client);
     return stele_document_show(&document, cli, status, view_quorum);

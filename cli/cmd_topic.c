@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "cli/document.h"
 #include "cli/options.h"
+#include "json/topics.h"
 
 #include <string.h>
 
@@ -200,11 +201,7 @@ static int run_list(const struct stele_cli *cli, void *line)
         const struct stele_topic_info *topic = topics->topics[i];
         if (topic->is_internal && !names->with_internal)
             continue;
-        cJSON *row = stele_document_row(&document, list);
-        stele_document_text(&document, row, "name", topic->name);
-        stele_document_number(&document, row, "partitions", topic->partition_count);
-        stele_document_text(&document, row, "id", topic->topic_id);
-        stele_document_flag(&document, row, "internal", topic->is_internal);
+        (void)stele_json_topic_listing(&document, list, topic);
     }
     stele_topics_free(topics);
     stele_client_free(client);

@@ -1,7 +1,7 @@
 #include "cli/printer.h"
 
-#include "base/utf8.h"
 #include "cli/options.h"
+#include "json/record.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -97,95 +97,16 @@ static void put_directive(struct stele_printer *printer, const struct stele_reco
     }
 }
 
-/* JSON */
-
-static void put_text(struct stele_printer *printer, const char *text)
+static void put_json(void *printer, const void *bytes, size_t count)
 {
-    put(printer, text, strlen(text));
-}
-
-/* The bytes between quotes. Only those that JSON wants escaped are. */
-static void put_quoted(struct stele_printer *printer, const uint8_t *bytes, size_t count)
-{
-    char escape[8];
-    size_t from = 0;
-    put(printer, "\"", 1);
-    for (size_t at = 0; at < count; at++) {
-        if (bytes[at] >= 0x20 && bytes[at] != '"' && bytes[at] != '\\')
-            continue;
-        put(printer, bytes + from, at - from);
-        (void)snprintf(escape, sizeof(escape), "\\u%04x", bytes[at]);
-        put(printer, escape, 6);
-        from = at + 1;
-    }
-    put(printer, bytes + from, count - from);
-    put(printer, "\"", 1);
-}
-
-static void put_base64(struct stele_printer *printer, const uint8_t *bytes, size_t count)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    put(printer, "\"", 1);
-    for (size_t at = 0; at < count; at += 3) {
-        size_t left = count - at;
-        unsigned group = (unsigned)bytes[at] << 16;
-        group |= left > 1 ? (unsigned)bytes[at + 1] << 8 : 0;
-        group |= left > 2 ? (unsigned)bytes[at + 2] : 0;
-        char text[4] = {digits[group >> 18], digits[group >> 12 & 63], digits[group >> 6 & 63], digits[group & 63]};
-        if (left < 3)
-            memset(text + left + 1, '=', 3 - left);
-        put(printer, text, 4);
-    }
-    put(printer, "\"", 1);
-}
-
-/* "name":..., or "name_base64":... when the bytes are no text. */
-static void put_member(struct stele_printer *printer, const char *name, const void *bytes, size_t count)
-{
-    bool is_text = true;
-    for (size_t at = 0, taken; bytes != NULL && is_text && at < count; at += taken)
-        taken = stele_utf8_next((const uint8_t *)bytes + at, count - at, &is_text);
-    put_text(printer, ",\"");
-    put_text(printer, name);
-    put_text(printer, is_text ? "\":" : "_base64\":");
-    if (bytes == NULL)
-        put_text(printer, "null");
-    else if (is_text)
-        put_quoted(printer, bytes, count);
-    else
-        put_base64(printer, bytes, count);
-}
-
-static void put_json(struct stele_printer *printer, const struct stele_record_view *record)
-{
-    const char *key;
-    const void *value;
-    size_t key_bytes, value_bytes;
-    put_text(printer, "{\"topic\":\"");
-    put_text(printer, printer->topic); /* a legal name: letters, digits, points, dashes */
-    put_text(printer, "\",\"partition\":");
-    put_number(printer, record->partition);
-    put_text(printer, ",\"offset\":");
-    put_number(printer, record->offset);
-    put_text(printer, ",\"timestamp\":");
-    put_number(printer, record->timestamp);
-    put_member(printer, "key", record->key, record->key_bytes);
-    put_member(printer, "value", record->value, record->value_bytes);
-    put_text(printer, ",\"headers\":[");
-    for (size_t i = 0; stele_record_view_header(record, i, &key, &key_bytes, &value, &value_bytes); i++) {
-        put_text(printer, i > 0 ? ",{\"index\":" : "{\"index\":");
-        put_number(printer, (int64_t)i);
-        put_member(printer, "key", key, key_bytes);
-        put_member(printer, "value", value, value_bytes);
-        put_text(printer, "}");
-    }
-    put_text(printer, "]}\n");
+    put(printer, bytes, count);
 }
 
 void stele_printer_add(struct stele_printer *printer, const struct stele_record_view *record)
 {
     if (stele_cli_is_json(printer->cli)) {
-        put_json(printer, record);
+        stele_json_record(&(struct stele_json_writer){.put = put_json, .arg = printer}, printer->topic, record);
+        put(printer, "\n", 1);
         return;
     }
     for (int i = 0; i < printer->piece_count; i++) {

@@ -98,6 +98,13 @@ static void make_damage(struct stele_answer_memory *memory, const struct stele_d
                                             .pos = from->pos};
 }
 
+static void make_epoch(struct stele_answer_memory *memory, const struct stele_described_epoch *from,
+                       struct stele_epoch_description *to)
+{
+    (void)memory;
+    *to = (struct stele_epoch_description){.epoch = from->epoch, .start_offset = from->start_offset};
+}
+
 static void make_bucket(struct stele_answer_memory *memory, const struct stele_histogram_bucket *from,
                         struct stele_bucket_description *to)
 {
@@ -203,7 +210,9 @@ static void make_log(struct stele_answer_memory *memory, const struct stele_desc
         .epoch_start_offset = from->epoch_start_offset,
         .replica_count = from->replica_count,
         .compaction = from->compaction_count > 0 ? make_compaction(memory, from->compactions) : NULL,
+        .epoch_count = from->epoch_count,
     };
+    STELE_ANSWER_LIST(memory, to->epochs, from->epoch_count, from->epochs, struct stele_epoch_description, make_epoch);
     make_replicas(memory, from, to);
     STELE_ANSWER_LIST(memory, to->segments, from->segment_count, from->segments, struct stele_segment_description,
                       make_segment);
@@ -283,7 +292,8 @@ static enum stele_err ask(struct stele_client *client, struct part *part, unsign
                                     .body.describe_log = {.partitions = partitions,
                                                           .partition_count = part->count,
                                                           .with_segments = (with & STELE_LOG_WITH_SEGMENTS) != 0,
-                                                          .with_stats = (with & STELE_LOG_WITH_STATS) != 0}};
+                                                          .with_stats = (with & STELE_LOG_WITH_STATS) != 0,
+                                                          .with_epochs = (with & STELE_LOG_WITH_EPOCHS) != 0}};
     if (!client->is_cluster)
         return stele_client__wait_for(client, &waited, &request);
     int64_t until = stele_client__until_ms(client);

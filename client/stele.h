@@ -275,6 +275,11 @@ struct stele_histogram_description {
     const struct stele_bucket_description *const *buckets;
 };
 
+struct stele_epoch_description {
+    int32_t epoch;        /* a leader epoch */
+    int64_t start_offset; /* of its first record */
+};
+
 /* A replica as the leader of its partition knows it. */
 struct stele_replica_description {
     int32_t node_id;
@@ -328,6 +333,8 @@ struct stele_log_description {
     size_t replica_count;
     const struct stele_replica_description *const *replicas; /* the preferred leader first */
     const struct stele_compaction_description *compaction;   /* NULL: the log is not compacted, and never was */
+    size_t epoch_count;
+    const struct stele_epoch_description *const *epochs; /* oldest first; with STELE_LOG_WITH_EPOCHS */
 };
 
 struct stele_log_descriptions {
@@ -336,7 +343,7 @@ struct stele_log_descriptions {
 };
 
 /* Segments bring events and damaged ranges with them; stats the histograms, for which every batch header is read. */
-enum { STELE_LOG_WITH_SEGMENTS = 1, STELE_LOG_WITH_STATS = 2 };
+enum { STELE_LOG_WITH_SEGMENTS = 1, STELE_LOG_WITH_STATS = 2, STELE_LOG_WITH_EPOCHS = 4 };
 
 /** The logs of the leaders, with how far the other replicas are. `topic` NULL: those of every topic; `partition` -1:
  * every one. `with`: STELE_LOG_WITH_ values added up. */

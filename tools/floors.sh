@@ -15,9 +15,10 @@ complain() { echo "floors: $*"; bad=1; }
 declare -A below=(
     [base]="base" [proto]="base proto" [storage]="base proto storage" [replication]="base replication"
     [coordinator]="base proto coordinator" [client]="base proto client" [doctor]="base proto doctor"
+    [json]="base client json"
     [node]="base proto storage replication coordinator node"
     [host]="base proto storage replication coordinator client doctor node host"
-    [cli]="base proto storage client doctor node host cli")
+    [cli]="base proto storage client doctor json node host cli")
 for folder in "${!below[@]}"; do
     while IFS=: read -r file _ include; do
         [[ $file == */test/* ]] && continue # tests may look at the simulated disk and the test support

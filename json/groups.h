@@ -1,0 +1,20 @@
+/* The JSON of `stele group list`, `stele group describe` and `stele group history`. */
+#ifndef STELE_JSON_GROUPS_H
+#define STELE_JSON_GROUPS_H
+
+#include "client/stele.h"
+#include "json/tree.h"
+
+/** Called once for each of a group's offsets, in their order. */
+typedef bool stele_json_offset_filter(void *arg, const struct stele_committed_offset *offset);
+
+/** Appends a row to `list` and returns it. */
+cJSON *stele_json_group_listing(struct stele_document *document, cJSON *list, const struct stele_group_listing *group);
+/** Appends a row to `list` and returns it. The row lists the partitions that `is_wanted` accepts, or all if that is
+ * NULL. The group's lag always covers all of them. */
+cJSON *stele_json_group(struct stele_document *document, cJSON *list, const struct stele_group_description *group,
+                        stele_json_offset_filter *is_wanted, void *arg);
+/** Adds the list "rebalances" to the object `to`. */
+void stele_json_rebalances(struct stele_document *document, cJSON *to, const struct stele_group_description *group);
+
+#endif
