@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
-"""Clients that take all the memory they can: flood.py HOST:PORT PID SECONDS
+"""Clients that take all the memory they can: flood.py HOST:PORT PID CONNECTIONS
 
 Large requests, whole and broken off in the middle, and readers that ask for much and take nothing, all at once and again
-and again. Prints how many connections there were and the largest resident memory of the process in bytes."""
+and again, until it has opened CONNECTIONS and its standard input has ended. Prints how many connections there were and
+the largest resident memory of the process in bytes."""
+import functools
 import random
+import select
 import selectors
 import socket
 import sys
@@ -26,23 +29,25 @@ class Flood:
         self.until = time.monotonic() + random.uniform(0.3, 3)
 
 
-def produce(size):
+@functools.cache
+def produces(size, count=1):
     partition = text(1, bytes(15) + b"\1") + number(2, 0) + varint(3 << 3) + varint(size)
-    return frame(PRODUCE, 2, 100, number(1, -1) + number(2, 1000) + text(3, partition), bytes(size))
+    request = frame(PRODUCE, 2, 100, number(1, -1) + number(2, 1000) + text(3, partition), bytes(size))
+    return memoryview(HELLO_FRAME + request * count)
 
 
 def draw(address):
     kind = random.randrange(4)
     if kind == 0:  # whole and large
         size = random.choice([100_000, 1_000_000, 8_000_000, 30_000_000])
-        return Flood(address, HELLO_FRAME + produce(size) * random.choice([1, 3]), True)
+        return Flood(address, produces(size, random.choice([1, 3])), True)
     if kind == 1:  # broken off in the middle
-        size = random.choice([8_000_000, 50_000_000])
-        return Flood(address, HELLO_FRAME + produce(size)[: random.randrange(size)], True)
+        size = random.choice([8_000_000, 40_000_000])
+        return Flood(address, produces(size)[: random.randrange(size)], True)
     if kind == 2:  # many at a time, from one who takes nothing
         asks = b"".join(metadata_frame(2 + i) for i in range(200))
         return Flood(address, HELLO_FRAME + asks, False)
-    return Flood(address, HELLO_FRAME + produce(200_000) * 100, False)
+    return Flood(address, produces(200_000, 100), False)
 
 
 def resident(pid, key):
@@ -69,11 +74,11 @@ def turn(selector, key, mask, now):
 
 def main():
     host, port = sys.argv[1].rsplit(":", 1)
-    pid, seconds = int(sys.argv[2]), float(sys.argv[3])
+    pid, connections = int(sys.argv[2]), int(sys.argv[3])
     selector = selectors.DefaultSelector()
     random.seed(7)
-    end, opened = time.monotonic() + seconds, 0
-    while time.monotonic() < end:
+    opened = 0
+    while opened < connections or not select.select([sys.stdin], [], [], 0)[0]:
         while len(selector.get_map()) < 60:
             flood = draw((host, int(port)))
             opened += 1

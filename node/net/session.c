@@ -19,6 +19,9 @@ enum {
     QUEUED_BYTES_MAX = 8 << 20,      /* that the peer has not taken, before no more is read */
     MEMORY_RETRY_MS = 10,            /* until memory is looked at again */
     MEMORY_PERCENT_MAX = 80,         /* of memory.limit, before reading stops */
+    LARGE_FRAME_BYTES = 1 << 20,     /* a larger frame waits for room, so that it does not stop all reading */
+    LARGE_PERCENT_MAX = 70,          /* of memory.limit, with that frame */
+    LARGE_HELD_PERCENT = 3,          /* of memory.limit; if other requests hold less, waiting frees nothing */
     ARENA_BYTES_MAX = 64 << 20,      /* of one request: message, answer, operations */
     HELLO_FRAME_BYTES_MAX = 1 << 20, /* of the first frame, from a stranger */
 };
@@ -149,13 +152,21 @@ static void pause_for_memory(struct stele_session *session)
     stele_shard_arm(shard, &session->memory_timer, stele_env_mono_ms(shard->env) + MEMORY_RETRY_MS);
 }
 
+static void begin_frame(struct stele_session *session);
+
 static void memory_fired(struct stele_timer *timer)
 {
     struct stele_session *session = STELE_CONTAINER_OF(timer, struct stele_session, memory_timer);
-    if (memory_is_short(session->shard->env->mem))
+    if (memory_is_short(session->shard->env->mem)) {
         pause_for_memory(session);
-    else
+        return;
+    }
+    session->refs++;
+    if (session->frame == NULL && session->got == sizeof(session->header) && !session->is_cut)
+        begin_frame(session); /* a large frame has waited, and may wait again */
+    if (!stele_timer_is_armed(timer))
         unpause(session, STELE_PAUSE_MEMORY);
+    stele_session_unref(session);
 }
 
 static void idle_fired(struct stele_timer *timer)
@@ -287,6 +298,24 @@ static void refuse(struct stele_session *session, const char *what)
     cut(session, what);
 }
 
+/* False if the connection was refused, or was paused after the header until there is room. */
+static bool allocate_frame(struct stele_session *session, size_t bytes)
+{
+    struct stele_mem *mem = session->shard->env->mem;
+    const int64_t percent = mem->limit_bytes / 100;
+    if (bytes > LARGE_FRAME_BYTES && percent > 0 && !session->is_of_node &&
+        mem->total_bytes + (int64_t)bytes > percent * LARGE_PERCENT_MAX &&
+        mem->tag_bytes[STELE_MEM_REQUEST] > percent * LARGE_HELD_PERCENT) {
+        pause_for_memory(session);
+        return false;
+    }
+    session->frame = stele_buf_new(mem, STELE_MEM_REQUEST, bytes);
+    session->got = 0;
+    if (session->frame == NULL)
+        refuse(session, "memory ran out");
+    return session->frame != NULL;
+}
+
 /* The header's second half is the start of the request. */
 static void begin_kafka_frame(struct stele_session *session)
 {
@@ -297,11 +326,8 @@ static void begin_kafka_frame(struct stele_session *session)
                                                             : "a frame larger than socket.request.max.bytes");
         return;
     }
-    session->frame = stele_buf_new(session->shard->env->mem, STELE_MEM_REQUEST, bytes);
-    if (session->frame == NULL) {
-        refuse(session, "memory ran out");
+    if (!allocate_frame(session, bytes))
         return;
-    }
     memcpy(session->frame->bytes, session->header + LENGTH_BYTES, READ_BYTES);
     session->got = READ_BYTES;
 }
@@ -334,10 +360,7 @@ static void begin_frame(struct stele_session *session)
         refuse(session, "an empty frame");
         return;
     }
-    session->frame = stele_buf_new(shard->env->mem, STELE_MEM_REQUEST, bytes);
-    session->got = 0;
-    if (session->frame == NULL)
-        refuse(session, "memory ran out");
+    (void)allocate_frame(session, bytes);
 }
 
 static struct stele_server_call *call_new(struct stele_session *session)
