@@ -54,6 +54,7 @@ stele_module(node
         controller/active_recovery.c
         controller/active_scan.c
         controller/log_inquiry.c
+        controller/node_watch.c
         controller/topic_make.c
         controller/topic_place.c
         controller/topic_remove.c

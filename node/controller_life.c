@@ -218,7 +218,7 @@ static bool may_form(struct stele_controller *control)
 static void peer_changed(struct stele_peers *peers, struct stele_peer *peer, bool was_up)
 {
     struct stele_controller *control = STELE_CONTAINER_OF(peers, struct stele_controller, peers);
-    stele_active_nodes_peer_changed(&control->active_nodes, peer, was_up);
+    stele_node_watch_peer_changed(&control->active_nodes.watch, peer, was_up);
     if (!peer->is_up)
         stele_life_shaken(&control->broker.life, peer->node_id);
 }

@@ -129,6 +129,16 @@ static bool is_served(struct stele_quorum *quorum, struct stele_quorum_update *u
     return false;
 }
 
+/* The leader responds to all followers at once. If they also timed out at once, they would often split the vote. */
+static int64_t stagger_ms(const struct stele_quorum *quorum)
+{
+    const struct stele_voters *voters = stele_quorum_voters(quorum);
+    const int32_t self = stele_voters_find_node(voters, quorum->self.node_id);
+    const int32_t leader = stele_voters_find_node(voters, quorum->election.leader_id);
+    const int32_t followers_before = self - (leader >= 0 && leader < self);
+    return stele_max_i64(followers_before, 0) * quorum->settings.fetch_timeout_ms / 20;
+}
+
 /* The leader lives and serves. */
 static void contact(struct stele_quorum *quorum, struct stele_quorum_update *update)
 {
@@ -146,7 +156,7 @@ static void contact(struct stele_quorum *quorum, struct stele_quorum_update *upd
     quorum->has_heard_leader = true;
     quorum->is_suspecting = false;
     quorum->lost_rounds = 0;
-    quorum->role_deadline_ms = quorum->now_ms + quorum->settings.fetch_timeout_ms;
+    quorum->role_deadline_ms = quorum->now_ms + quorum->settings.fetch_timeout_ms + stagger_ms(quorum);
 }
 
 static void follow_high_watermark(struct stele_quorum *quorum, struct stele_quorum_update *update)

@@ -3,7 +3,7 @@
 static void connection_closed(void *arg, int32_t node_id)
 {
     struct stele_broker *broker = arg;
-    stele_active_nodes_doubt(broker->active->nodes, node_id);
+    stele_node_watch_probe(&broker->active->nodes->watch, node_id);
     stele_life_shaken(&broker->life, node_id);
 }
 

@@ -476,7 +476,7 @@ static void ask_done(struct stele_active_turn *turn, enum stele_err err)
             note_shutdown(nodes, ask);
             tell_heartbeat(active, ask);
             if (ask->verdict.elects)
-                stele_active_nodes_doubt(nodes, ask->heartbeat.node_id);
+                stele_node_watch_probe(&nodes->watch, ask->heartbeat.node_id);
             settle_more(nodes);
             break;
         case STELE_ASK_UNREGISTER:
@@ -589,86 +589,20 @@ static void fired(struct stele_timer *timer)
 
 /* Connections. */
 
-static struct stele_node_poke *poke_of(struct stele_active_nodes *nodes, const struct stele_peer *peer)
-{
-    return &nodes->pokes[peer - peer->peers->items];
-}
-
-/* What it answers says nothing: of a connection that closes, or cannot be made, the peers tell. */
-static void poked(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
-{
-    (void)err;
-    (void)answer;
-    STELE_CONTAINER_OF(call, struct stele_node_poke, call)->is_under_way = false;
-}
-
-static void poke(struct stele_active_nodes *nodes, struct stele_peer *peer)
-{
-    struct stele_node_poke *poke = poke_of(nodes, peer);
-    struct stele_request request = {.header.api = STELE_API_DESCRIBE_QUORUM, .body.describe_quorum.is_local = true};
-    if (poke->is_under_way || peer->peers->is_ended)
-        return;
-    poke->peer = peer;
-    poke->call.done = poked;
-    poke->is_under_way = true;
-    if (stele_peers_call(peer, &poke->call, &request) != STELE_OK)
-        poke->is_under_way = false; /* its heartbeats go on, or its session ends */
-}
-
-/* NULL: it serves no clients anyway, or this is not the controller. */
-static const struct stele_node_registration *watched(const struct stele_active_nodes *nodes, int32_t node_id)
-{
-    const struct stele_active *active = nodes->active;
-    const struct stele_node_registration *node =
-        active->is_active && active->registry.is_active ? stele_registry_find(&active->registry, node_id) : NULL;
-    return node == NULL || node->is_fenced ? NULL : node;
-}
-
 void stele_active_nodes_suspect(struct stele_active_nodes *nodes, int32_t node_id, int64_t node_epoch, int64_t heard_ms)
 {
     const struct stele_registry *registry = &nodes->active->registry;
-    if (watched(nodes, node_id) == NULL || stele_registry_contact_ms(registry, node_id) - HEARD_MS > heard_ms)
+    if (stele_node_watch_find(&nodes->watch, node_id) == NULL ||
+        stele_registry_contact_ms(registry, node_id) - HEARD_MS > heard_ms)
         return;
     stele_registry_suspect(&nodes->active->registry, node_id, node_epoch, now_ms_of(nodes));
     arm(nodes);
 }
 
-static void suspect(struct stele_active_nodes *nodes, int32_t node_id)
+static void suspect(struct stele_node_watch *watch, const struct stele_node_registration *node)
 {
-    const struct stele_node_registration *node = watched(nodes, node_id);
-    if (node != NULL)
-        stele_active_nodes_suspect(nodes, node_id, node->node_epoch, INT64_MAX);
-}
-
-void stele_active_nodes_peer_changed(struct stele_active_nodes *nodes, struct stele_peer *peer, bool was_up)
-{
-    if (peer->is_up || watched(nodes, peer->node_id) == NULL)
-        return;
-    if (was_up)
-        poke(nodes, peer);
-    else
-        suspect(nodes, peer->node_id);
-}
-
-void stele_active_nodes_doubt(struct stele_active_nodes *nodes, int32_t node_id)
-{
-    struct stele_peers *peers = nodes->active->peers;
-    struct stele_peer *peer = peers->shard == NULL ? NULL : stele_peers_find(peers, node_id);
-    if (peer != NULL && watched(nodes, node_id) != NULL)
-        poke(nodes, peer);
-}
-
-/* Whoever is in the registry has a session from now on, also one that died with the controller before this. */
-static void watch_all(struct stele_active_nodes *nodes)
-{
-    struct stele_peers *peers = nodes->active->peers;
-    for (int i = 0; i < peers->count; i++) {
-        if (watched(nodes, peers->items[i].node_id) == NULL)
-            continue;
-        if (peers->items[i].is_gone)
-            suspect(nodes, peers->items[i].node_id);
-        poke(nodes, &peers->items[i]);
-    }
+    stele_active_nodes_suspect(STELE_CONTAINER_OF(watch, struct stele_active_nodes, watch), node->node_id,
+                               node->node_epoch, INT64_MAX);
 }
 
 void stele_active_nodes_look(struct stele_active_nodes *nodes)
@@ -678,8 +612,8 @@ void stele_active_nodes_look(struct stele_active_nodes *nodes)
     if (begins) {
         nodes->watched_epoch = active->epoch;
         nodes->wants_settling = true;
-        watch_all(nodes);
     }
+    stele_node_watch_update(&nodes->watch, begins);
     settle_more(nodes);
     arm(nodes);
 }
@@ -689,16 +623,13 @@ void stele_active_nodes_init(struct stele_active_nodes *nodes, struct stele_acti
     *nodes = (struct stele_active_nodes){
         .active = active, .watched_epoch = -1, .refused_err = STELE_OK, .partitions_max = PARTITIONS_MAX};
     active->nodes = nodes;
+    stele_node_watch_init(&nodes->watch, active, suspect);
     stele_timer_init(&nodes->timer, fired);
 }
 
 void stele_active_nodes_end(struct stele_active_nodes *nodes)
 {
-    for (size_t i = 0; i < STELE_ARRAY_LEN(nodes->pokes); i++) {
-        if (nodes->pokes[i].is_under_way)
-            stele_link_cancel(&nodes->pokes[i].peer->control, &nodes->pokes[i].call);
-        nodes->pokes[i].is_under_way = false;
-    }
+    stele_node_watch_end(&nodes->watch);
     stele_active_drop(&nodes->fencing);
     stele_active_drop(&nodes->settling);
     stele_timer_cancel(nodes->active->shard->wheel, &nodes->timer);

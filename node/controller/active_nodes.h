@@ -9,25 +9,17 @@
  * controller that takes over settles what one before it left. What only the registration knows, that a node lost
  * something, is written before the new life is: until then the old one is fenced.
  *
- * The active controller keeps a connection to every node. One that closes is made again at once, and when that cannot
- * be done what is left of the node's session is short. So it is when the connection closes by which the node
- * heartbeats: a program that is started again at once can be reached, and is another life. */
+ * A session is cut short when node_watch.h suspects the node, and when the connection that carries its heartbeats
+ * closes: a process that restarts at once can be reached, but is a new incarnation. */
 #ifndef STELE_NODE_ACTIVE_NODES_H
 #define STELE_NODE_ACTIVE_NODES_H
 
 #include "node/controller/active.h"
-#include "node/quorum/peers.h"
-
-/** A request that is made for the connection alone. */
-struct stele_node_poke {
-    struct stele_call call;
-    struct stele_peer *peer;
-    bool is_under_way;
-};
+#include "node/controller/node_watch.h"
 
 struct stele_active_nodes {
     struct stele_active *active;
-    struct stele_node_poke pokes[STELE_VOTERS_MAX]; /* as peers are */
+    struct stele_node_watch watch;
     int32_t watched_epoch;            /* of the quorum, in which this controller began to watch; -1: none */
     struct stele_timer timer;         /* the next session ends */
     struct stele_active_turn fencing; /* one node at a time (4.3.9) */
@@ -85,9 +77,5 @@ void stele_active_nodes_drop(struct stele_node_ask *ask);
  * is short, unless it was heard by another one since. */
 void stele_active_nodes_suspect(struct stele_active_nodes *nodes, int32_t node_id, int64_t node_epoch,
                                 int64_t heard_ms);
-/** The control connection of a peer was made, closed, or could not be made. */
-void stele_active_nodes_peer_changed(struct stele_active_nodes *nodes, struct stele_peer *peer, bool was_up);
-/** Something hints that the node is gone: looks whether it can be reached. */
-void stele_active_nodes_doubt(struct stele_active_nodes *nodes, int32_t node_id);
 
 #endif

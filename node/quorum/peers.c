@@ -92,7 +92,7 @@ static void tell_change(struct stele_peer *peer, enum stele_err err)
     struct stele_peers *peers = peer->peers;
     bool was_up = peer->is_up;
     peer->is_up = err == STELE_OK;
-    peer->is_gone = err != STELE_OK && !was_up && err != STELE_CANCELLED;
+    peer->is_gone = err != STELE_OK && !was_up && err != STELE_CANCELLED && err != STELE_REQUEST_TIMED_OUT;
     if (peers->changed != NULL && err != STELE_CANCELLED)
         peers->changed(peers, peer, was_up);
 }
@@ -270,6 +270,7 @@ static void call_done(struct stele_call *call, enum stele_err err, const struct 
             tell_closed(peer);
         return;
     }
+    peer->heard_ms = stele_env_mono_ms(peers->shard->env);
     take_answer(ask, got);
     trace_refusal(peer, ask->input.event.u.answer.answer.err);
     look_for_double(peer, &ask->input.event.u.answer.answer);

@@ -27,7 +27,8 @@ struct stele_peer {
     bool is_closed_queued;
     bool is_learned;     /* another node gave the address; it holds until the metadata log has caught up */
     bool is_up;          /* the control connection is there, and was greeted */
-    bool is_gone;        /* it could not be made when that was tried last */
+    bool is_gone;        /* the last attempt to connect failed, and not by a timeout */
+    int64_t heard_ms;    /* its last response to the quorum or to a probe; 0: none */
     bool is_senseless;   /* what it said last was no answer, and that was traced */
     enum stele_err told; /* the last refusal that was traced */
 };
