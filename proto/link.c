@@ -198,6 +198,10 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
     STELE_ASSERT(err == STELE_OK); /* a link that goes down forgets its hello */
     if (link->group->greeted != NULL)
         link->group->greeted(link, hello);
+    if (hello->err == STELE_OK && link->node_id >= 0 && hello->node_id != link->node_id) {
+        drop_link(link, STELE_UNREACHABLE);
+        return;
+    }
     if (hello->err == STELE_OK) {
         stele_link_scout__end(link);
         take_apis(link, hello);
@@ -492,6 +496,7 @@ void stele_link_cancel(struct stele_link *link, struct stele_call *call)
 void stele_link_init(struct stele_link *link, struct stele_link_group *group)
 {
     link->group = group;
+    link->node_id = -1;
     stele_list_init(&link->calls);
     stele_list_init(&link->hello.link);
 }

@@ -87,6 +87,9 @@ struct stele_link {
     /* It is ready (OK) or gone; may be NULL. */
     void (*changed)(struct stele_link *link, enum stele_err err);
 
+    /* Only this node may answer the hello; another one counts as unreachable. -1, as after init: any node. */
+    int32_t node_id;
+
     struct stele_conn *conn;           /* NULL: not connected */
     bool is_admin;                     /* the owner's: it comes as ADMIN, whatever the group is */
     bool is_ready;                     /* hello was answered, */

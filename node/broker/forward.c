@@ -140,6 +140,7 @@ static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS
     struct stele_forward_link *of = STELE_CONTAINER_OF(link, struct stele_forward_link, link);
     const struct stele_peer *peer = stele_peers_find(of->forward->active->peers, of->node_id);
     STELE_ASSERT(peer != NULL);
+    link->node_id = of->node_id;
     memcpy(out_address, peer->address, sizeof(peer->address));
 }
 

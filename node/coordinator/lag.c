@@ -63,6 +63,7 @@ static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS
 {
     const struct peer *peer = STELE_CONTAINER_OF(link, struct peer, link);
     const struct stele_known_node *known = stele_nodes_find(peer->client->shard->nodes, peer->node_id);
+    link->node_id = peer->node_id;
     out_address[0] = 0;
     if (known != NULL)
         memcpy(out_address, known->peer_address, STELE_ADDRESS_BYTES);

@@ -444,6 +444,7 @@ static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS
 {
     const struct stele_repairs *repairs = STELE_CONTAINER_OF(link, struct stele_repairs, link);
     const struct stele_known_node *known = stele_nodes_find(repairs->shard->nodes, repairs->node_id);
+    link->node_id = repairs->node_id;
     (void)snprintf(out_address, STELE_ADDRESS_BYTES, "%s", known != NULL ? known->peer_address : "");
 }
 

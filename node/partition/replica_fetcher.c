@@ -150,6 +150,7 @@ static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS
 {
     struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(link, struct stele_replica_fetcher, link);
     const struct stele_known_node *known = stele_nodes_find(fetcher->shard->nodes, fetcher->node_id);
+    link->node_id = fetcher->node_id;
     (void)snprintf(out_address, STELE_ADDRESS_BYTES, "%s", known != NULL ? known->peer_address : "");
 }
 

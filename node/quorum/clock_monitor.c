@@ -122,6 +122,7 @@ static void assign(struct stele_voter_clock *voter, int32_t node_id)
     if (node_id == STELE_NO_NODE)
         return;
     stele_link_init(&voter->link, &monitor->peers->group);
+    voter->link.node_id = node_id;
     voter->link.next_address = next_address;
     voter->link.changed = link_changed;
 }
