@@ -10,6 +10,7 @@ stele_module(base
         mem.c
         metrics.c
         prng.c
+        properties.c
         settings.c
         settings_text.c
         sort.c
@@ -32,6 +33,7 @@ stele_test(test/test_address.c)
 stele_test(test/test_cursor.c)
 stele_test(test/test_timing_wheel.c)
 stele_test(test/test_metrics.c)
+stele_test(test/test_properties.c)
 stele_test(test/test_settings.c)
 stele_test(test/test_sort.c)
 stele_test(test/test_utf8.c)

@@ -1,6 +1,7 @@
 #include "base/settings.h"
 
 #include "base/check.h"
+#include "base/units.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -143,8 +144,8 @@ static int find_topic_name(const struct stele_setting_row *rows, int count, cons
     return -1;
 }
 
-/* Edits from one name to the other (Levenshtein), at most NAME_BYTES_MAX long. */
-static int distance(const char *a, const char *b)
+/* Levenshtein. */
+int stele_setting_name_distance(const char *a, const char *b)
 {
     int row[NAME_BYTES_MAX + 1];
     int a_bytes = (int)strnlen(a, NAME_BYTES_MAX), b_bytes = (int)strnlen(b, NAME_BYTES_MAX);
@@ -175,7 +176,7 @@ static enum stele_err refuse_unknown(const struct stele_setting_row *rows, int c
             const char *candidate = of_topic ? rows[i].topic_name : row_name(&rows[i], at);
             if (candidate == NULL)
                 break;
-            int edits = distance(name, candidate);
+            int edits = stele_setting_name_distance(name, candidate);
             if (edits < least) {
                 least = edits;
                 nearest = candidate;
@@ -252,7 +253,7 @@ static bool is_list_of_choices(const char *choices, const char *text)
 
 static const char *unit_text(enum stele_setting_unit unit)
 {
-    static const char *const texts[] = {"", " ms", " bytes", "", " %"};
+    static const char *const texts[] = {"", " ms", " bytes", "", " %", " seconds", " minutes"};
     return texts[unit];
 }
 
@@ -282,22 +283,137 @@ static bool value_number(const struct stele_setting_row *row, const char *text, 
     return false;
 }
 
-static enum stele_err check_value(const struct stele_setting_row *row, const char *name, int64_t factor,
-                                  const char *text, struct stele_error *error)
+/* Other spellings. Each function writes the canonical form of `text`, which has no blanks around it, or returns false.
+ */
+
+static const char blanks[] = " \t\r\n\f";
+
+/* Milliseconds that a bare number counts for; 0: the setting is no duration. */
+static int64_t step_ms(const struct stele_setting_row *row, int64_t factor)
 {
+    return row->unit == STELE_UNIT_MS        ? factor
+           : row->unit == STELE_UNIT_SECONDS ? 1000
+           : row->unit == STELE_UNIT_MINUTES ? 60000
+                                             : 0;
+}
+
+static bool respell_int(const struct stele_setting_row *row, int64_t factor, const char *text, char *out)
+{
+    int64_t number = 0, step = step_ms(row, factor);
+    bool is_good = parse_int(text + (text[0] == '+' && text[1] != '-'), &number) ||
+                   (row->unit == STELE_UNIT_BYTES && stele_parse_size(text, &number));
+    if (!is_good && step > 0 && stele_parse_duration(text, &number)) {
+        is_good = number % step == 0;
+        number /= step;
+    }
+    (void)snprintf(out, STELE_SETTING_CANONICAL_BYTES, "%lld", (long long)number);
+    return is_good;
+}
+
+/* Ratios are kept in percent, so further decimals are dropped. */
+static bool respell_ratio(const char *text, char *out)
+{
+    size_t whole = strcspn(text, ".");
+    const char *decimals = text + whole + (text[whole] == '.');
+    if (whole > 1 || (whole == 0 && decimals[0] == 0) ||
+        decimals[strspn(decimals, text[0] == '1' ? "0" : "0123456789")] != 0)
+        return false;
+    (void)snprintf(out, STELE_SETTING_CANONICAL_BYTES, "%c%s%.2s", whole == 0 ? '0' : text[0],
+                   decimals[0] != 0 ? "." : "", decimals);
+    return true;
+}
+
+static int lower(char c)
+{
+    return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
+}
+
+/* Words of `choices` in any case, with blanks around the commas. The result is no longer than `text`. */
+static bool respell_words(const char *choices, const char *text, char *out)
+{
+    for (;; text++) {
+        text += strspn(text, blanks);
+        size_t bytes = strcspn(text, ", \t"), same = 0;
+        const char *choice = choices;
+        for (;; choice += strcspn(choice, ",") + 1) {
+            for (same = 0; same < bytes && lower(choice[same]) == lower(text[same]);)
+                same++;
+            if (same == bytes && bytes == strcspn(choice, ","))
+                break;
+            if (strchr(choice, ',') == NULL)
+                return false;
+        }
+        memcpy(out, choice, bytes);
+        out += bytes;
+        text += bytes + strspn(text + bytes, blanks);
+        *out++ = *text;
+        if (*text != ',')
+            return *text == 0;
+    }
+}
+
+/* Returns `text` itself if it is no known spelling. */
+static const char *canonical(const struct stele_setting_row *row, int64_t factor, const char *text, char *buffer)
+{
+    char bare[STELE_SETTING_CANONICAL_BYTES];
+    const char *from = text + strspn(text, blanks);
+    size_t bytes = strlen(from);
+    while (bytes > 0 && strchr(blanks, from[bytes - 1]) != NULL)
+        bytes--;
+    if (bytes >= sizeof(bare))
+        return text;
+    memcpy(bare, from, bytes);
+    bare[bytes] = 0;
+    if (row->type == STELE_SETTING_INT)
+        return respell_int(row, factor, bare, buffer) ? buffer : text;
+    if (row->type == STELE_SETTING_RATIO)
+        return respell_ratio(bare, buffer) ? buffer : text;
+    const char *choices = row->type == STELE_SETTING_BOOL ? "true,false" : row->choices;
+    return choices != NULL && respell_words(choices, bare, buffer) ? buffer : text;
+}
+
+const char *stele_setting_canonical(const struct stele_setting_row *row, const char *name, const char *value,
+                                    char buffer[STELE_SETTING_CANONICAL_BYTES])
+{
+    int index = 0, at = 0;
+    return canonical(row, find_name(row, 1, name, &index, &at) ? row_factor(row, at) : 1, value, buffer);
+}
+
+static const char *wanted_text(const struct stele_setting_row *row, int64_t factor)
+{
+    if (row->type != STELE_SETTING_INT)
+        return row->type == STELE_SETTING_BOOL ? "true or false" : "a number between 0 and 1, such as 0.5";
+    if (row->unit == STELE_UNIT_BYTES)
+        return "a whole number of bytes, or a size such as 64KiB, 1GiB or 1GB";
+    switch (step_ms(row, factor)) {
+    case 0:
+        return "a whole number";
+    case 1:
+        return "a whole number of milliseconds, or a duration such as 30s, 5min, 12h or 7d";
+    case 1000:
+        return "a whole number of seconds, also when written as a duration such as 5min";
+    case 60000:
+        return "a whole number of minutes, also when written as a duration such as 12h";
+    default:
+        return "a whole number of hours, also when written as a duration such as 7d";
+    }
+}
+
+static enum stele_err check_value(const struct stele_setting_row *row, const char *name, int64_t factor,
+                                  const char *given, struct stele_error *error)
+{
+    char buffer[STELE_SETTING_CANONICAL_BYTES];
+    const char *text = canonical(row, factor, given, buffer);
     int64_t number = 0;
     if (strlen(text) >= VALUE_BYTES_MAX)
         return stele_error_set(error, STELE_INVALID_CONFIG, "%s: the value is longer than %d bytes", name,
                                VALUE_BYTES_MAX);
-    if (!value_number(row, text, factor, &number)) {
-        const char *wanted = row->type == STELE_SETTING_BOOL    ? "true or false"
-                             : row->type == STELE_SETTING_RATIO ? "a number between 0 and 1 with at most two decimals"
-                                                                : "a whole number";
-        return stele_error_set(error, STELE_INVALID_CONFIG, "%s=%.100s: the value must be %s", name, text, wanted);
-    }
+    if (!value_number(row, text, factor, &number))
+        return stele_error_set(error, STELE_INVALID_CONFIG, "%s=%.100s: the value must be %s", name, given,
+                               wanted_text(row, factor));
     if (row->type == STELE_SETTING_INT && (number < row->min || number > row->max))
         return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "%s=%.100s: the value must lie between %lld and %lld%s (given in %s)", name, text,
+                               "%s=%.100s: the value must lie between %lld and %lld%s (given in %s)", name, given,
                                (long long)(row->min < 0 ? row->min : row->min / factor), (long long)(row->max / factor),
                                factor == 1 ? unit_text(row->unit) : "", name);
     if (row->type == STELE_SETTING_ENUM && !is_choice(row->choices, text, strlen(text)))
@@ -311,7 +427,9 @@ static enum stele_err check_value(const struct stele_setting_row *row, const cha
 
 static enum stele_err store(struct stele_settings *settings, int row, int at, const char *value, const char *origin)
 {
-    char *text = stele_mem_string(settings->mem, STELE_MEM_SETTINGS, value);
+    char buffer[STELE_SETTING_CANONICAL_BYTES];
+    const struct stele_setting_row *of = &settings->rows[row];
+    char *text = stele_mem_string(settings->mem, STELE_MEM_SETTINGS, canonical(of, row_factor(of, at), value, buffer));
     char *from = stele_mem_string(settings->mem, STELE_MEM_SETTINGS, origin);
     if (text == NULL || from == NULL) {
         stele_mem_free(settings->mem, text);
@@ -338,51 +456,6 @@ enum stele_err stele_settings_set(struct stele_settings *settings, const char *n
         return err;
     err = store(settings, row, at, value, origin);
     return err == STELE_OK ? err : stele_error_set(error, err, "%s: out of memory", name);
-}
-
-static const char *trim(char *text)
-{
-    size_t bytes = strlen(text);
-    while (bytes > 0 && strchr(" \t\r", text[bytes - 1]) != NULL)
-        text[--bytes] = 0;
-    return text + strspn(text, " \t");
-}
-
-/* One line, zero-terminated, which it may change. */
-static enum stele_err parse_line(struct stele_settings *settings, char *line, const char *place,
-                                 struct stele_error *error)
-{
-    char *equals = strchr(line, '=');
-    const char *start = line + strspn(line, " \t\r");
-    if (*start == 0 || *start == '#' || *start == '!')
-        return STELE_OK;
-    if (equals == NULL)
-        return stele_error_set(error, STELE_INVALID_CONFIG, "%s: a line must be name=value or start with #", place);
-    *equals = 0;
-    struct stele_error inner = {.text = ""};
-    enum stele_err err = stele_settings_set(settings, trim(line), trim(equals + 1), place, &inner);
-    return err == STELE_OK ? err : stele_error_set(error, err, "%s: %.400s", place, inner.text);
-}
-
-enum stele_err stele_settings_parse(struct stele_settings *settings, const char *text, size_t count,
-                                    const char *file_name, struct stele_error *error)
-{
-    int number = 1;
-    for (size_t at = 0; at < count; number++) {
-        char line[VALUE_BYTES_MAX + NAME_BYTES_MAX], place[256];
-        const char *end = memchr(text + at, '\n', count - at);
-        size_t bytes = end == NULL ? count - at : (size_t)(end - (text + at));
-        (void)snprintf(place, sizeof(place), "%.200s:%d", file_name, number);
-        if (bytes >= sizeof(line) || memchr(text + at, 0, bytes) != NULL)
-            return stele_error_set(error, STELE_INVALID_CONFIG, "%s: the line is too long or holds a zero byte", place);
-        memcpy(line, text + at, bytes);
-        line[bytes] = 0;
-        enum stele_err err = parse_line(settings, line, place, error);
-        if (err != STELE_OK)
-            return err;
-        at += bytes + 1;
-    }
-    return STELE_OK;
 }
 
 /* The text in force and the factor of the name that gave it. */
@@ -457,7 +530,8 @@ enum stele_err stele_settings_topic_number(const struct stele_setting_row *rows,
     enum stele_err err = check_value(&rows[row], topic_name, 1, value, error);
     if (err != STELE_OK)
         return err;
-    bool is_number = value_number(&rows[row], value, 1, out_number);
+    char buffer[STELE_SETTING_CANONICAL_BYTES];
+    bool is_number = value_number(&rows[row], canonical(&rows[row], 1, value, buffer), 1, out_number);
     STELE_ASSERT(is_number); /* it was checked */
     return STELE_OK;
 }

@@ -2,7 +2,8 @@
  * synonyms and a sentence. The table gives parsing, checking, "did you mean", the reference page (docs/settings.md) and
  * the example file. The rows are node/core/settings.def.
  *
- * Value text as Kafka's: integers in decimal; booleans "true" or "false"; enumerations by word; lists by comma.
+ * Values are stored in canonical form: integers in decimal; booleans "true" or "false"; enumerations by word; lists by
+ * comma. They may be given with a unit (base/units.h), in any case, and with blanks around words.
  * Precedence of synonyms: the first in the list that was set wins, so log.retention.ms beats .minutes beats .hours. A
  * topic's own value beats the node's. */
 #ifndef STELE_BASE_SETTINGS_H
@@ -20,7 +21,15 @@ enum stele_setting_type {
     STELE_SETTING_RATIO
 };
 enum stele_setting_scope { STELE_SCOPE_NODE, STELE_SCOPE_CLUSTER, STELE_SCOPE_TOPIC };
-enum stele_setting_unit { STELE_UNIT_NONE, STELE_UNIT_MS, STELE_UNIT_BYTES, STELE_UNIT_COUNT, STELE_UNIT_PERCENT };
+enum stele_setting_unit {
+    STELE_UNIT_NONE,
+    STELE_UNIT_MS,
+    STELE_UNIT_BYTES,
+    STELE_UNIT_COUNT,
+    STELE_UNIT_PERCENT,
+    STELE_UNIT_SECONDS,
+    STELE_UNIT_MINUTES
+};
 
 /** Another name of a row; its value times `factor` is the row's (hours: 3600000). */
 struct stele_setting_synonym {
@@ -52,10 +61,6 @@ void stele_settings_free(struct stele_settings *settings);
  * "--set"). Errors: INVALID_CONFIG; `error` names the nearest name, or the bounds. */
 STELE_MUST_CHECK enum stele_err stele_settings_set(struct stele_settings *settings, const char *name, const char *value,
                                                    const char *origin, struct stele_error *error);
-/** key=value lines, '#' comments, blank lines, as java properties without escapes. Errors: INVALID_CONFIG with the
- * line. */
-STELE_MUST_CHECK enum stele_err stele_settings_parse(struct stele_settings *settings, const char *text, size_t count,
-                                                     const char *file_name, struct stele_error *error);
 /** By the row's name or its topic name. The name must exist (assertion). */
 int64_t stele_settings_int(const struct stele_settings *settings, const char *name);
 bool stele_settings_bool(const struct stele_settings *settings, const char *name);
@@ -81,6 +86,13 @@ STELE_MUST_CHECK enum stele_err stele_settings_copy(const struct stele_settings 
 /** The row of a name: a topic's, or a node's with its synonyms. NULL when there is none; `error` names the nearest. */
 const struct stele_setting_row *stele_settings_find(const struct stele_setting_row *rows, int count, const char *name,
                                                     bool of_topic, struct stele_error *error);
+enum { STELE_SETTING_CANONICAL_BYTES = 64 };
+/** Returns the canonical form of a valid value for `name`, one of the row's names: `value` itself, or `buffer`. Only
+ * this form may be stored in the metadata log, because Kafka's clients and older nodes read no other. */
+const char *stele_setting_canonical(const struct stele_setting_row *row, const char *name, const char *value,
+                                    char buffer[STELE_SETTING_CANONICAL_BYTES]);
+/** The number of single-character edits between two names. Only their first 128 bytes count. */
+int stele_setting_name_distance(const char *a, const char *b);
 /** Returns the names of a row in order of precedence, from rank 0; NULL after the last. */
 const char *stele_setting_name(const struct stele_setting_row *row, int rank);
 /** Returns the value that was set under exactly this name, or NULL. It and *out_origin are borrowed until the next

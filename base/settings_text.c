@@ -50,7 +50,7 @@ static char *finish(struct page *page)
 
 static void add_bounds(struct page *page, const struct stele_setting_row *row)
 {
-    static const char *const units[] = {"", " ms", " bytes", "", " %"};
+    static const char *const units[] = {"", " ms", " bytes", "", " %", " seconds", " minutes"};
     switch (row->type) {
     case STELE_SETTING_INT:
         if (row->max == INT64_MAX)
@@ -87,7 +87,8 @@ char *stele_settings_reference(struct stele_mem *mem, const struct stele_setting
     struct page page = {.mem = mem};
     add(&page,
         "# Settings\n\nMade from `node/core/settings.def` by `steled --settings-reference`; do not edit.\n\n"
-        "A topic's own value beats the node's. Of several names of one setting, the first listed that is set wins.\n\n"
+        "A topic's own value beats the node's. Of several names of one setting, the first listed that is set wins.\n"
+        "Sizes and durations [take units](configuration.md#sizes-and-durations), such as `1GiB` and `7d`.\n\n"
         "| node setting | topic setting | default | values | scope | changes | what it does |\n"
         "|---|---|---|---|---|---|---|\n");
     for (int i = 0; i < count; i++) {

@@ -4,6 +4,11 @@ stele_module(host
         client_host.c
         client_thread.c
         clock.c
+        config.c
+        config_dirs.c
+        config_file.c
+        config_kafka.c
+        config_kraft.c
         conn_limits.c
         container.c
         dirty_files.c
@@ -43,6 +48,7 @@ target_link_options(host_cache_id PRIVATE -Wl,--wrap=statx)
 stele_test(test/test_client_thread.c DEPS stele::host ARGS $<TARGET_FILE:steled>)
 add_dependencies(host_client_thread steled)
 target_link_options(host_client_thread PRIVATE -Wl,--wrap=getaddrinfo)
+stele_test(test/test_config.c DEPS stele::host)
 stele_test(test/test_conn_limits.c DEPS stele::host)
 stele_test(test/test_container.c DEPS stele::host)
 stele_test(test/test_dirty_files.c DEPS stele::host)
@@ -57,4 +63,5 @@ stele_test(test/test_tcp_slots.c DEPS stele::host)
 stele_test(test/test_thread.c DEPS stele::host)
 stele_test(test/test_vfs_posix.c DEPS stele::host)
 target_link_options(host_vfs_posix PRIVATE -Wl,--wrap=preadv2)
+stele_fuzz(test/fuzz_config_voters.c DEPS stele::host CORPUS test/corpus/config_voters)
 stele_fuzz(test/fuzz_http_head.c DEPS stele::host CORPUS test/corpus/http_head)

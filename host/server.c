@@ -298,10 +298,14 @@ static bool listen_on(const struct stele_tcp_sockets *sockets)
 /* False when it cannot be: the server ends then. */
 static bool listen_all(struct server *server)
 {
+    const struct stele_settings *settings = server->options->settings;
     if (server->is_serving)
         return true;
     for (int i = 0; i < server->listeners.count; i++) {
         char text[STELE_ERROR_TEXT_BYTES];
+        stele_tcp_sockets_size_buffers(&server->sockets[i],
+                                       (int)stele_settings_int(settings, "socket.send.buffer.bytes"),
+                                       (int)stele_settings_int(settings, "socket.receive.buffer.bytes"));
         if (listen_on(&server->sockets[i]))
             continue;
         (void)snprintf(text, sizeof(text), "cannot listen on port %d: %s", (int)server->listeners.items[i].port,

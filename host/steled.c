@@ -1,28 +1,21 @@
 /* steled: the arguments; host/server.c is the rest. */
 #include "host/clock.h"
-#include "host/conn_limits.h"
+#include "host/config.h"
 #include "host/container.h"
 #include "host/heap.h"
-#include "host/http.h"
 #include "host/io_errors.h"
 #include "host/log_sink.h"
-#include "host/own_place.h"
 #include "host/server.h"
 #include "host/vfs_posix.h"
-#include "node/core/listeners.h"
 #include "node/core/settings.h"
 #include "node/node.h"
 
-#include <ctype.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-enum { CONFIG_BYTES_MAX = 1 << 20 };
 
 static const char synopsis[] =
     "steled [--config FILE] [--data DIR] [--listen HOST:PORT] [--peers HOST:PORT,... [--node K]] [--set KEY=VALUE]... "
@@ -32,7 +25,8 @@ static const char synopsis[] =
 static const struct {
     const char *option, *meaning;
 } option_rows[] = {
-    {"--config FILE", "settings, a line each: KEY=VALUE (deploy/steled.conf.example lists them)"},
+    {"--config FILE",
+     "settings as Java properties, such as Kafka's server.properties (deploy/steled.conf.example lists them)"},
     {"--data DIR", "where the data lies; short for --set log.dirs=DIR"},
     {"--listen HOST:PORT", "where to serve; port 0 takes a free one; short for --set listeners=PLAINTEXT://HOST:PORT"},
     {"--peers HOST:PORT,...",
@@ -40,7 +34,7 @@ static const struct {
     {"--node K", "which of them this is, from 1; by default the one that is an address of this machine"},
     {"--set KEY=VALUE", "one setting; docs/settings.md lists them"},
     {"STELED_KEY=VALUE", "the same in the environment, dots as underscores: STELED_LOG_DIRS=/data"},
-    {"--check", "validate the settings and exit"},
+    {"--check", "report every error and warning of the settings, and exit"},
 };
 
 static const struct {
@@ -103,6 +97,7 @@ struct steled {
     struct stele_heap heap;
     struct stele_vfs *vfs;
     struct stele_settings *settings;
+    struct stele_node_config config; /* fills `settings` */
     bool check_only;
 };
 
@@ -114,66 +109,45 @@ static int fail(int code, const char *text)
 
 /* Arguments */
 
-/* To its end, for a pipe has no size. -1: it is too large, or cannot be read. */
-static ssize_t read_to_end(int fd, char *text)
+static void report(void *arg, enum stele_trace_level level, const char *text)
 {
-    size_t count = 0;
-    for (;;) {
-        ssize_t got = read(fd, text + count, CONFIG_BYTES_MAX + 1 - count);
-        if (got < 0 && errno == EINTR)
-            continue;
-        count += got > 0 ? (size_t)got : 0;
-        if (count > CONFIG_BYTES_MAX)
-            errno = EFBIG;
-        if (got < 0 || count > CONFIG_BYTES_MAX)
-            return -1;
-        if (got == 0)
-            return (ssize_t)count;
-    }
+    char line[STELE_LOG_LINE_BYTES];
+    (void)arg;
+    if (level == STELE_LEVEL_ERROR)
+        fprintf(stderr, "steled: %s\n", text);
+    else
+        (void)fwrite(line, 1, stele_log_format(line, level, text), stderr);
 }
 
-static enum stele_err read_config(struct steled *steled, const char *path, struct stele_error *error)
-{
-    char *text = stele_mem_alloc(&steled->mem, STELE_MEM_HOST, CONFIG_BYTES_MAX + 1);
-    if (text == NULL)
-        return stele_error_set(error, STELE_NO_MEMORY, "out of memory");
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t count = fd < 0 ? -1 : read_to_end(fd, text);
-    enum stele_err err = count < 0
-                             ? stele_error_set(error, STELE_IO, "%.300s cannot be read: %s", path, strerror(errno))
-                             : stele_settings_parse(steled->settings, text, (size_t)count, path, error);
-    if (fd >= 0)
-        close(fd);
-    stele_mem_free(&steled->mem, text);
-    return err;
-}
-
-static enum stele_err set_pair(struct steled *steled, const char *pair, struct stele_error *error)
+static void set_pair(struct steled *steled, const char *pair)
 {
     char name[128];
     const char *equals = strchr(pair, '=');
-    if (equals == NULL || (size_t)(equals - pair) >= sizeof(name))
-        return stele_error_set(error, STELE_INVALID_CONFIG, "--set %.200s must be KEY=VALUE", pair);
+    if (equals == NULL || (size_t)(equals - pair) >= sizeof(name)) {
+        stele_config_report(&steled->config, STELE_LEVEL_ERROR, NULL, "--set %.200s must be KEY=VALUE", pair);
+        return;
+    }
     (void)snprintf(name, sizeof(name), "%.*s", (int)(equals - pair), pair);
-    return stele_settings_set(steled->settings, name, equals + 1, "--set", error);
+    stele_config_take(&steled->config, name, equals + 1, "--set");
 }
 
-static enum stele_err take_option(struct steled *steled, const char *option, const char *value,
-                                  struct stele_error *error)
+static void take_option(struct steled *steled, const char *option, const char *value)
 {
     if (strcmp(option, "--config") == 0)
-        return read_config(steled, value, error);
-    if (strcmp(option, "--data") == 0)
-        return stele_settings_set(steled->settings, "log.dirs", value, "--data", error);
-    if (strcmp(option, "--listen") == 0)
-        return stele_settings_set(steled->settings, "listeners", value, "--listen", error);
-    if (strcmp(option, "--peers") == 0)
-        return stele_settings_set(steled->settings, "peers", value, "--peers", error);
-    if (strcmp(option, "--node") == 0)
-        return stele_settings_set(steled->settings, "node.id", value, "--node", error);
-    if (strcmp(option, "--set") == 0)
-        return set_pair(steled, value, error);
-    return stele_error_set(error, STELE_INVALID_ARGUMENT, "unknown option %.100s; see steled --help", option);
+        stele_config_read_file(&steled->config, &steled->mem, value);
+    else if (strcmp(option, "--data") == 0)
+        stele_config_take(&steled->config, "log.dirs", value, option);
+    else if (strcmp(option, "--listen") == 0)
+        stele_config_take(&steled->config, "listeners", value, option);
+    else if (strcmp(option, "--peers") == 0)
+        stele_config_take(&steled->config, "peers", value, option);
+    else if (strcmp(option, "--node") == 0)
+        stele_config_take(&steled->config, "node.id", value, option);
+    else if (strcmp(option, "--set") == 0)
+        set_pair(steled, value);
+    else
+        stele_config_report(&steled->config, STELE_LEVEL_ERROR, NULL, "unknown option %.100s; see steled --help",
+                            option);
 }
 
 static int print_page(struct steled *steled, bool is_example)
@@ -208,40 +182,6 @@ static int print_metrics(void)
     return STELE_EXIT_OK;
 }
 
-/* What Kubernetes sets in every container of a namespace that has a service called steled. */
-static bool is_of_service(const char *name, const char *value)
-{
-    static const char host[] = "service.host", port[] = "service.port", link[] = "port.";
-    return strcmp(name, host) == 0 || strncmp(name, port, sizeof(port) - 1) == 0 ||
-           strncmp(name, link, sizeof(link) - 1) == 0 || (strcmp(name, "port") == 0 && strstr(value, "://") != NULL);
-}
-
-/* STELED_LOG_DIRS=... is log.dirs=..., and so on; a name that is no setting is refused as one in a file is. */
-static enum stele_err read_environment(struct steled *steled, struct stele_error *error)
-{
-    enum { PREFIX_BYTES = sizeof("STELED_") - 1 };
-    for (char **at = environ; *at != NULL; at++) {
-        char name[128];
-        const char *equals = strchr(*at, '=');
-        if (equals == NULL || strncmp(*at, "STELED_", PREFIX_BYTES) != 0 ||
-            (size_t)(equals - *at) >= sizeof(name) + PREFIX_BYTES)
-            continue;
-        size_t count = 0;
-        for (const char *c = *at + PREFIX_BYTES; c < equals; c++)
-            name[count++] = *c == '_' ? '.' : (char)tolower((unsigned char)*c);
-        name[count] = 0;
-        if (is_of_service(name, equals + 1))
-            continue;
-        char origin[160];
-        (void)snprintf(origin, sizeof(origin), "environment variable %.*s", (int)(equals - *at), *at);
-        struct stele_error inner = {.text = ""};
-        enum stele_err err = stele_settings_set(steled->settings, name, equals + 1, origin, &inner);
-        if (err != STELE_OK)
-            return stele_error_set(error, err, "%s: %.400s", origin, inner.text);
-    }
-    return STELE_OK;
-}
-
 /* An option after which nothing is served. -1: it is none. */
 static int run_special(struct steled *steled, const char *option)
 {
@@ -264,10 +204,9 @@ static int run_special(struct steled *steled, const char *option)
  * it, so that the later ones win. */
 static int parse(struct steled *steled, int argc, char **argv)
 {
-    struct stele_error error = {.text = ""};
     for (int pass = 0; pass < 2; pass++) {
-        if (pass == 1 && read_environment(steled, &error) != STELE_OK)
-            return fail(STELE_EXIT_USAGE, error.text);
+        if (pass == 1)
+            stele_config_read_environment(&steled->config, environ);
         for (int i = 1; i < argc; i++) {
             int code = run_special(steled, argv[i]);
             if (code >= 0)
@@ -276,58 +215,22 @@ static int parse(struct steled *steled, int argc, char **argv)
                 steled->check_only = true;
                 continue;
             }
-            if (i + 1 == argc) {
-                fprintf(stderr, "steled: %s: unknown, or its value is missing; see steled --help\n", argv[i]);
+            if (i + 1 == argc || argv[i][0] != '-') {
+                stele_config_report(&steled->config, STELE_LEVEL_ERROR, argv[i], "%s; see steled --help",
+                                    argv[i][0] == '-' ? "unknown, or its value is missing"
+                                                      : "unknown argument; a configuration file needs --config");
                 return STELE_EXIT_USAGE;
             }
             bool is_file = strcmp(argv[i], "--config") == 0;
-            enum stele_err err = is_file == (pass == 0) ? take_option(steled, argv[i], argv[i + 1], &error) : STELE_OK;
-            if (err != STELE_OK)
-                return fail(STELE_EXIT_USAGE, error.text);
+            if (is_file == (pass == 0))
+                take_option(steled, argv[i], argv[i + 1]);
             i++;
         }
     }
-    return -1;
-}
-
-/* What --check promises beyond the settings' own bounds. */
-static enum stele_err check_settings(const struct steled *steled, struct stele_error *error)
-{
-    const char *dirs = stele_settings_text(steled->settings, "log.dirs");
-    const char *http = stele_settings_text(steled->settings, "http.listener");
-    char address[300], host[STELE_HOST_BYTES];
-    int32_t port = 0;
-    struct stele_listeners listeners;
-    enum stele_err err = stele_listeners_read(steled->settings, &listeners, error);
-    if (err == STELE_OK)
-        err = stele_conn_limits_check(steled->settings, error);
-    if (err == STELE_OK && dirs[strspn(dirs, " ,")] == 0)
-        return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "log.dirs (--data) names no directory: write a path, or several with commas between");
-    if (err == STELE_OK && http[0] != 0 &&
-        (stele_http_address(http, address) != STELE_OK || stele_address_split(address, host, &port) != STELE_OK))
-        return stele_error_set(error, STELE_INVALID_CONFIG, "http.listener: '%.200s' is no address: write HOST:PORT",
-                               http);
-    return err;
-}
-
-/* The place in the list of peers, where it is not given. */
-static enum stele_err find_place(struct steled *steled, struct stele_error *error)
-{
-    struct stele_peer_list peers;
-    struct stele_listeners listeners;
-    char number[16];
-    int32_t place = 0;
-    enum stele_err err = stele_peer_list_parse(stele_settings_text(steled->settings, "peers"), &peers, error);
-    if (err != STELE_OK || peers.count == 0 || stele_settings_is_set(steled->settings, "node.id"))
-        return err;
-    err = stele_listeners_read(steled->settings, &listeners, error);
-    if (err == STELE_OK)
-        err = stele_own_place(&peers, &listeners, &place, error);
-    if (err != STELE_OK)
-        return err;
-    (void)snprintf(number, sizeof(number), "%d", (int)place);
-    return stele_settings_set(steled->settings, "node.id", number, "--peers", error);
+    stele_config_finish(&steled->config);
+    if (steled->config.errors > STELE_CONFIG_ERRORS_MAX)
+        return fail(STELE_EXIT_USAGE, "there are more errors; is this a properties file?");
+    return steled->config.errors > 0 ? STELE_EXIT_USAGE : -1;
 }
 
 static void print_ready(void *arg, const char *addresses)
@@ -398,7 +301,6 @@ static int serve(struct steled *steled)
 int main(int argc, char **argv)
 {
     struct steled steled = {.check_only = false};
-    struct stele_error error = {.text = ""};
     int count = 0;
     stele_mem_init(&steled.mem, stele_heap_source(), 0);
     steled.vfs = stele_vfs_posix_new(&steled.mem);
@@ -406,10 +308,8 @@ int main(int argc, char **argv)
     steled.settings = stele_settings_new(&steled.mem, rows, count);
     if (steled.vfs == NULL || steled.settings == NULL)
         return fail(STELE_EXIT_FAILED, "out of memory");
+    steled.config = (struct stele_node_config){.settings = steled.settings, .report = report};
     int code = parse(&steled, argc, argv);
-    /* The place first: what is told of a listener may name it. */
-    if (code < 0 && (find_place(&steled, &error) != STELE_OK || check_settings(&steled, &error) != STELE_OK))
-        code = fail(STELE_EXIT_USAGE, error.text);
     if (code < 0)
         code = steled.check_only ? STELE_EXIT_OK : serve(&steled);
     stele_settings_free(steled.settings);

@@ -43,6 +43,9 @@ struct stele_tcp_sockets {
  * the machine lacks are skipped, unless it has none. On failure nothing stays bound. */
 STELE_MUST_CHECK enum stele_err stele_tcp_bind_all(const char *address, struct stele_tcp_sockets *out_sockets,
                                                    int32_t *out_port, struct stele_error *error);
+/** Sets the buffer sizes that accepted connections inherit; -1 leaves one to the kernel, which also caps them. Call it
+ * before the sockets listen. */
+void stele_tcp_sockets_size_buffers(const struct stele_tcp_sockets *sockets, int send_bytes, int receive_bytes);
 void stele_tcp_sockets_close(struct stele_tcp_sockets *sockets);
 
 struct stele_slot_count {

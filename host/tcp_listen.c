@@ -146,6 +146,16 @@ enum stele_err stele_tcp_bind_all(const char *address, struct stele_tcp_sockets 
     return cannot_listen(address, why, error);
 }
 
+void stele_tcp_sockets_size_buffers(const struct stele_tcp_sockets *sockets, int send_bytes, int receive_bytes)
+{
+    for (int i = 0; i < sockets->count; i++) {
+        if (send_bytes >= 0)
+            (void)setsockopt(sockets->fds[i], SOL_SOCKET, SO_SNDBUF, &send_bytes, sizeof(send_bytes));
+        if (receive_bytes >= 0)
+            (void)setsockopt(sockets->fds[i], SOL_SOCKET, SO_RCVBUF, &receive_bytes, sizeof(receive_bytes));
+    }
+}
+
 void stele_tcp_sockets_close(struct stele_tcp_sockets *sockets)
 {
     while (sockets->count > 0)

@@ -71,6 +71,7 @@ stele_module(node
         core/peer_list.c
         core/quorum_loss.c
         core/route.c
+        core/setting_warnings.c
         core/settings.c
         core/shard.c
         core/slowlog.c

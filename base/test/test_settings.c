@@ -36,6 +36,18 @@ static const struct stele_setting_row rows[] = {
      .doc = "policy"},
     {.name = "ratio", .type = STELE_SETTING_RATIO, .default_text = "0.5", .scope = STELE_SCOPE_NODE, .doc = "share"},
     {.name = "threads", .type = STELE_SETTING_INT, .default_text = "2", .min = 1, .max = 64, .doc = "threads"},
+    {.name = "size",
+     .type = STELE_SETTING_INT,
+     .default_text = "0",
+     .max = INT64_MAX,
+     .unit = STELE_UNIT_BYTES,
+     .doc = "size"},
+    {.name = "seconds",
+     .type = STELE_SETTING_INT,
+     .default_text = "0",
+     .max = 3600,
+     .unit = STELE_UNIT_SECONDS,
+     .doc = "time"},
     {.name = "log.dirs", .type = STELE_SETTING_STRING, .default_text = NULL, .doc = "dirs"},
 };
 enum { ROWS = (int)STELE_ARRAY_LEN(rows) };
@@ -93,7 +105,23 @@ static const struct bad_case bad[] = {
     {"log.cleanup.policy", "delete,", "list of words of delete,compact"},
     {"log.cleanup.policy", "purge", "list of words of delete,compact"},
     {"ratio", "1.01", "between 0 and 1"},
-    {"ratio", "0.125", "between 0 and 1"},
+    {"ratio", "1.001", "between 0 and 1"},
+    {"ratio", "0,5", "between 0 and 1"},
+    {"log.retention.ms", "1M", "a duration such as"},
+    {"log.retention.ms", "1GiB", "a duration such as"},
+    {"log.retention.ms", "-1d", "a duration such as"},
+    {"log.retention.ms", "0.5ms", "a duration such as"},
+    {"log.retention.ms", "1h30", "a duration such as"},
+    {"log.retention.ms", "9999999999999d", "a duration such as"},
+    {"log.retention.hours", "90min", "a whole number of hours"},
+    {"seconds", "2h", "between 0 and 3600 seconds"},
+    {"size", "1G", "a size such as"},
+    {"size", "1,5GB", "a size such as"},
+    {"size", "0.1KiB", "a size such as"},
+    {"size", "8192PiB", "a size such as"},
+    {"threads", "1s", "whole number"},
+    {"log.preallocate", "true,true", "true or false"},
+    {"log.cleanup.policy", "compact delete", "list of words of delete,compact"},
     {"threads", "0", "between 1 and 64"},
     {"threads", "65", "between 1 and 64"},
 };
@@ -127,23 +155,33 @@ static void test_good_values(void **state)
     assert_string_equal(stele_settings_text(settings, "log.dirs"), "");
 }
 
-/* A file sets names with comments, blanks and carriage returns; a fault names file and line. */
-static void test_file(void **state)
+static void test_spellings_are_stored_in_canonical_form(void **state)
 {
+    static const struct bad_case cases[] = {{"log.retention.ms", "7d", "604800000"},
+                                            {"log.retention.ms", "1.5H", "5400000"},
+                                            {"log.retention.ms", " 1h 30 min 2s5ms ", "5402005"},
+                                            {"log.retention.minutes", "2h30m", "150"},
+                                            {"log.retention.hours", "1w", "168"},
+                                            {"seconds", "5min", "300"},
+                                            {"size", "1GiB", "1073741824"},
+                                            {"size", "1.5 gb", "1500000000"},
+                                            {"size", "512Mi", "536870912"},
+                                            {"size", "8191.875PiB", "9223231299366420480"},
+                                            {"size", "0B", "0"},
+                                            {"threads", "+7", "7"},
+                                            {"log.preallocate", "True", "true"},
+                                            {"compression.type", "GZIP ", "gzip"},
+                                            {"log.cleanup.policy", "compact , Delete", "compact,delete"},
+                                            {"ratio", ".5", "0.5"},
+                                            {"ratio", "0.125", "0.12"},
+                                            {"ratio", "1.000", "1.00"},
+                                            {"log.dirs", " 7d", " 7d"}};
     (void)state;
-    static const char good[] = "# comment\n\n threads = 7 \r\ncompression.type=gzip";
-    assert_ok(stele_settings_parse(settings, good, sizeof(good) - 1, "a.conf", NULL));
-    assert_int_equal(stele_settings_int(settings, "threads"), 7);
-    assert_string_equal(stele_settings_text(settings, "compression.type"), "gzip");
-    static const char wrong[] = "threads=8\nthread=9\n";
-    struct stele_error error = {.text = ""};
-    assert_int_equal(stele_settings_parse(settings, wrong, sizeof(wrong) - 1, "a.conf", &error), STELE_INVALID_CONFIG);
-    assert_non_null(strstr(error.text, "a.conf:2"));
-    static const char no_value[] = "threads\n";
-    assert_int_equal(stele_settings_parse(settings, no_value, sizeof(no_value) - 1, "b.conf", &error),
-                     STELE_INVALID_CONFIG);
-    assert_non_null(strstr(error.text, "b.conf:1"));
-    assert_int_equal(stele_settings_parse(settings, "a\0b", 3, "c.conf", &error), STELE_INVALID_CONFIG);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        const char *origin = NULL;
+        assert_ok(stele_settings_set(settings, cases[i].name, cases[i].value, "test", NULL));
+        assert_string_equal(stele_settings_given(settings, cases[i].name, &origin), cases[i].text);
+    }
 }
 
 /* A topic's value beats every name of the node's. */
@@ -191,7 +229,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_synonyms_in_order, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bad_values, setup, teardown),
         cmocka_unit_test_setup_teardown(test_good_values, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_file, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_spellings_are_stored_in_canonical_form, setup, teardown),
         cmocka_unit_test_setup_teardown(test_topic_overlay, setup, teardown),
         cmocka_unit_test_setup_teardown(test_without_memory, setup, teardown),
     };

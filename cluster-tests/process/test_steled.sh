@@ -34,7 +34,7 @@ refused "between" "$bin/steled" --set num.io.threads=0
 refused "KEY=VALUE" "$bin/steled" --set nonsense
 refused "names no directory" "$bin/steled" --data ''
 refused "names no directory" "$bin/steled" --check --set log.dirs=' , '
-refused "nearest is 'log.dirs'" env STELED_LOG_DIR=x "$bin/steled" --check
+refused "nearest is 'log.dirs'" env STELED_LOG_DIRZ=x "$bin/steled" --check
 refused "between" env STELED_NUM_IO_THREADS=0 "$bin/steled" --check
 STELED_NUM_IO_THREADS=0 "$bin/steled" --check --set num.io.threads=1 2>/dev/null && die "a wrong variable was let through" || true
 refused "nearest is 'log.retention.ms'" "$bin/steled" --check --config <(echo log.retention.mss=1) # a pipe has no size

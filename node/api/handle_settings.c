@@ -3,6 +3,7 @@
 #include "node/api/services.h"
 #include "node/broker/setting_shadows.h"
 #include "node/controller/active_partitions.h"
+#include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
 #include "replication/min_isr.h"
 #include "replication/placement.h"
@@ -128,16 +129,16 @@ static const char *warning_of(struct view *view, const struct stele_setting_row 
                               const struct stele_log_config *config)
 {
     struct stele_error text = {.text = ""};
-    if (row->topic_name == NULL || strcmp(row->topic_name, "segment.index.bytes") != 0)
-        return "";
+    if (view->settings->topic == NULL)
+        (void)stele_setting_warning(view->settings->services->node->settings, row, &text);
     /* Twelve bytes an entry of the time index, the larger of the two. */
     int64_t reach = config->segment_index_bytes / 12 * stele_max_i64(config->index_interval_bytes, 1);
-    if (reach < config->segment_bytes)
+    if (strcmp(row->name, "log.index.size.max.bytes") == 0 && reach < config->segment_bytes)
         (void)stele_error_set(&text, STELE_INVALID_CONFIG,
                               "an index of this size may be full after %lld bytes of log, before segment.bytes (%lld): "
                               "segments would roll early; raise it or index.interval.bytes",
                               (long long)reach, (long long)config->segment_bytes);
-    const char *kept = copy(view, text.text);
+    const char *kept = text.text[0] == 0 ? NULL : copy(view, text.text);
     return kept == NULL ? "" : kept;
 }
 
@@ -146,8 +147,11 @@ static void view_default_min_isr(struct view *view, struct stele_described_setti
 {
     const struct stele_image_topic *topic = view->settings->topic;
     int32_t voters = stele_quorum_voters(&view->settings->services->mlog->quorum)->count;
-    int32_t lowest =
-        stele_default_min_isr(topic != NULL ? STELE_REPLICAS_MAX : stele_default_replication_factor(voters));
+    int32_t factor =
+        (int32_t)stele_settings_int(view->settings->services->node->settings, "default.replication.factor");
+    if (factor < 1)
+        factor = stele_default_replication_factor(voters);
+    int32_t lowest = stele_default_min_isr(topic != NULL ? STELE_REPLICAS_MAX : factor);
     char number[STELE_SETTING_NUMBER_BYTES];
     for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++)
         lowest =
@@ -512,6 +516,23 @@ static enum stele_err settle_topics(struct settings_call *settings)
     return err;
 }
 
+/* Puts the request's values into the form for the metadata log. */
+static enum stele_err respell_values(struct settings_call *settings, struct stele_error *error)
+{
+    struct stele_alter_settings_request *request = &settings->call->request.body.alter_settings;
+    struct stele_arena *arena = &settings->call->arena;
+    struct stele_altered_setting *stored = stele_arena_array(arena, request->setting_count, sizeof(*stored));
+    enum stele_err err = stored != NULL ? STELE_OK : stele_error_set(error, STELE_NO_MEMORY, "memory ran out");
+    for (size_t i = 0; i < request->setting_count && err == STELE_OK; i++) {
+        stored[i] = request->settings[i];
+        err = stele_node_setting_to_store(arena, settings->services->mlog->image.level, settings->topic != NULL,
+                                          stored[i].name, &stored[i].value, error);
+    }
+    if (err == STELE_OK)
+        request->settings = stored;
+    return err;
+}
+
 static enum stele_err add_records(struct settings_call *settings, struct stele_error *error)
 {
     const struct stele_alter_settings_request *request = &settings->call->request.body.alter_settings;
@@ -539,6 +560,8 @@ static void turn_begins(struct stele_active_turn *turn)
             : stele_error_set(&error, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
     if (err == STELE_OK)
         err = check_alter(settings, &error);
+    if (err == STELE_OK)
+        err = respell_values(settings, &error);
     if (err == STELE_OK && !find_shadows(settings, request->settings, request->setting_count))
         err = stele_error_set(&error, STELE_NO_MEMORY, "memory ran out");
     bool is_written = err == STELE_OK && !request->validate_only && request->setting_count > 0;

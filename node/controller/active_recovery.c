@@ -155,6 +155,15 @@ enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn, const
 
 /* Batches. */
 
+static bool allows_unclean(const struct stele_active *active, const struct stele_image_topic *topic)
+{
+    static const char name[] = "unclean.leader.election.enable";
+    const struct stele_image_change *own = topic != NULL ? stele_image_setting(&topic->settings, name) : NULL;
+    if (own == NULL || own->value == NULL)
+        return stele_settings_bool(active->node->settings, name);
+    return strcmp(own->value, "true") == 0;
+}
+
 static void schedule(struct stele_active_recovery *recovery, int64_t delay_ms)
 {
     const struct stele_active *active = recovery->active;
@@ -175,8 +184,11 @@ static void turn_begin(struct stele_active_turn *turn)
 {
     struct stele_active_recovery *recovery = STELE_CONTAINER_OF(turn, struct stele_active_recovery, turn);
     for (size_t i = 0; i < recovery->inquiry.count; i++) {
-        if (stele_active_elect_best_log(turn, &recovery->inquiry.partitions[i], false, &recovery->arena,
-                                        &recovery->results[i]) == STELE_NO_MEMORY) {
+        const struct stele_asked_partition *asked = &recovery->inquiry.partitions[i];
+        bool is_forced =
+            allows_unclean(turn->active, stele_image_topic_of(&turn->active->mlog->image, &asked->topic_id));
+        if (stele_active_elect_best_log(turn, asked, is_forced, &recovery->arena, &recovery->results[i]) ==
+            STELE_NO_MEMORY) {
             stele_active_end(turn);
             end_batch(recovery);
             return;
@@ -218,6 +230,8 @@ static bool is_recoverable(const struct stele_active *active, const struct stele
     if (!STELE_GUARD(34))
         return true;
     stele_active_view(active, topic, state, NULL, NULL, &view);
+    if (allows_unclean(active, topic))
+        return first_available(&state->replicas, &view) != STELE_NO_NODE;
     if (state->elr.count > 0)
         return first_available(&state->elr, &view) != STELE_NO_NODE;
     for (int32_t i = 0; i < state->last_known_elr.count; i++) {

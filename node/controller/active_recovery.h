@@ -4,7 +4,7 @@
  * - With an ELR member back, the election is clean. It waits up to broker.session.timeout.ms for replicas on nodes that
  *   are still starting.
  * - With an empty ELR, the election is unclean. It waits for every last known member and for every node that is
- *   starting. Only `stele partition elect --unclean` proceeds without a member.
+ *   starting. Only `stele partition elect --unclean` and unclean.leader.election.enable proceed without a member.
  *
  * Belongs to the control shard. One batch of partitions is in progress at a time. */
 #ifndef STELE_NODE_ACTIVE_RECOVERY_H

@@ -191,8 +191,14 @@ static enum stele_err add_new(struct stele_topic_make *make)
                                                                       .u.topic = {.name = make->name,
                                                                                   .topic_id = make->topic_id,
                                                                                   .is_internal = make->is_internal}});
-    for (size_t i = 0; i < make->setting_count && err == STELE_OK; i++)
-        err = add_setting(make, make->settings[i].name, make->settings[i].value);
+    for (size_t i = 0; i < make->setting_count && err == STELE_OK; i++) {
+        const char *name = make->settings[i].name, *value = make->settings[i].value;
+        err = stele_node_setting_to_store(&make->turn.arena, make->active->mlog->image.level, true, name, &value,
+                                          &make->error);
+        if (err != STELE_OK)
+            return err;
+        err = add_setting(make, name, value);
+    }
     return err == STELE_OK ? STELE_OK : stele_error_set(&make->error, err, "memory ran out");
 }
 

@@ -122,6 +122,9 @@ static int32_t factor_of(const struct stele_topic_make *make, const struct stele
     }
     if (make->replication_factor != -1)
         return make->replication_factor;
+    int64_t configured = stele_settings_int(make->active->node->settings, "default.replication.factor");
+    if (configured != -1 && !make->is_internal)
+        return (int32_t)configured;
     return is_alone(make) ? 1
                           : stele_default_replication_factor(stele_quorum_voters(&make->active->mlog->quorum)->count);
 }

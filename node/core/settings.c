@@ -29,6 +29,13 @@ static const struct stele_setting_row rows[] = {
      .doc = (doc_)},
 #define ROW_STRING(name_, default_, scope_, dynamic_, topic_, doc_)                                                    \
     ROW_PLAIN(name_, STELE_SETTING_STRING, default_, NULL, scope_, dynamic_, topic_, doc_)
+#define ROW_ALIASED_STRING(name_, default_, synonym_, doc_)                                                            \
+    {.name = (name_),                                                                                                  \
+     .type = STELE_SETTING_STRING,                                                                                     \
+     .default_text = (default_),                                                                                       \
+     .scope = STELE_SCOPE_NODE,                                                                                        \
+     .synonyms = {synonym_},                                                                                           \
+     .doc = (doc_)},
 #define ROW_BOOL(name_, default_, scope_, dynamic_, topic_, doc_)                                                      \
     ROW_PLAIN(name_, STELE_SETTING_BOOL, default_, NULL, scope_, dynamic_, topic_, doc_)
 #define ROW_RATIO(name_, default_, scope_, dynamic_, topic_, doc_)                                                     \
@@ -176,6 +183,31 @@ enum stele_err stele_node_check_log_config(const struct stele_log_config *config
             error, STELE_INVALID_CONFIG,
             "min.compaction.lag.ms (%lld) is above max.compaction.lag.ms (%lld): change both together",
             (long long)config->min_compaction_lag_ms, (long long)config->max_compaction_lag_ms);
+    return STELE_OK;
+}
+
+enum stele_err stele_node_setting_to_store(struct stele_arena *arena, int32_t level, bool of_topic, const char *name,
+                                           const char **inout_value, struct stele_error *error)
+{
+    char buffer[STELE_SETTING_CANONICAL_BYTES];
+    if (*inout_value == NULL)
+        return STELE_OK;
+    const struct stele_setting_row *row = stele_settings_find(rows, (int)STELE_ARRAY_LEN(rows), name, of_topic, error);
+    if (row == NULL)
+        return STELE_INVALID_CONFIG;
+    const char *value = stele_setting_canonical(row, name, *inout_value, buffer);
+    bool is_new = strcmp(row->name, "unclean.leader.election.enable") == 0 ||
+                  (strcmp(row->name, "log.flush.interval.ms") == 0 && strcmp(value, "0") == 0);
+    if (is_new && level < STELE_FEATURE_KAFKA_SETTINGS)
+        return stele_error_set(
+            error, STELE_INVALID_CONFIG,
+            "%s=%s needs feature level %d, because nodes of release 0.3 cannot read it; the cluster is at level %d",
+            name, value, STELE_FEATURE_KAFKA_SETTINGS, (int)level);
+    if (value == buffer)
+        value = stele_arena_string(arena, buffer, strlen(buffer));
+    if (value == NULL)
+        return stele_error_set(error, STELE_NO_MEMORY, "memory ran out");
+    *inout_value = value;
     return STELE_OK;
 }
 

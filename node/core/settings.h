@@ -2,6 +2,7 @@
 #ifndef STELE_NODE_SETTINGS_H
 #define STELE_NODE_SETTINGS_H
 
+#include "base/arena.h"
 #include "base/settings.h"
 #include "storage/segment/log_config.h"
 
@@ -36,6 +37,16 @@ STELE_MUST_CHECK enum stele_err stele_node_overlay_log_config(const char *const 
 
 /** What bounds of single settings cannot say. Errors: INVALID_CONFIG; `error` names the two and the way out. */
 STELE_MUST_CHECK enum stele_err stele_node_check_log_config(const struct stele_log_config *config,
+                                                            struct stele_error *error);
+
+/** Below this feature level a node of release 0.3 may be a member, which would not open the partitions of a topic with
+ * unclean.leader.election.enable or flush.ms=0. */
+enum { STELE_FEATURE_KAFKA_SETTINGS = 4 };
+
+/** Replaces a valid value, or leaves NULL, with the form for the metadata log, allocated in `arena` if it differs.
+ * Errors: INVALID_CONFIG (feature level `level` is too low for it), NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_node_setting_to_store(struct stele_arena *arena, int32_t level, bool of_topic,
+                                                            const char *name, const char **inout_value,
                                                             struct stele_error *error);
 
 /** What of memory.limit, a bound on the process, may be memory that is counted (base/mem.h): the rest is for what is

@@ -15,8 +15,6 @@ static const struct fixed_config {
     const char *name, *value, *why;
     int8_t type;
 } fixed_configs[] = {
-    {"unclean.leader.election.enable", "false", "an unclean election needs the command stele partition elect --unclean",
-     TYPE_BOOLEAN},
     {"remote.storage.enable", "false", NO_TIERS, TYPE_BOOLEAN},
     {"remote.log.copy.disable", "false", NO_TIERS, TYPE_BOOLEAN},
     {"remote.log.delete.on.disable", "false", NO_TIERS, TYPE_BOOLEAN},

@@ -69,8 +69,8 @@ static void test_topics_are_created_grown_and_deleted(void **state)
     (void)state;
     assert_int_equal(create("t", 1, NULL, NULL).error_code, STELE_TOPIC_ALREADY_EXISTS);
     assert_int_equal(create("u", 1, "no.such", "1").error_code, STELE_INVALID_CONFIG);
-    assert_int_equal(create("u", 1, "unclean.leader.election.enable", "true").error_code, STELE_INVALID_CONFIG);
-    struct kafka_create_topics_response_topics made = create("u", -1, "unclean.leader.election.enable", "false");
+    assert_int_equal(create("u", 1, "remote.storage.enable", "true").error_code, STELE_INVALID_CONFIG);
+    struct kafka_create_topics_response_topics made = create("u", -1, "remote.storage.enable", "false");
     assert_ok(made.error_code);
     assert_int_equal(made.num_partitions, 1);
     assert_true(made.configs_count > 20);

@@ -96,6 +96,34 @@ static void test_precedence(void **state)
     }
 }
 
+/* Kafka's clients and nodes of release 0.3 read only plain numbers, true and false. */
+static void test_units_do_not_reach_the_metadata_log(void **state)
+{
+    struct node_world *world = node_world_new(1, 1);
+    const struct stele_setting_pair pairs[] = {{"segment.bytes", "1MiB"}, {"cleanup.policy", "compact, delete"}};
+    struct stele_request create = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {
+            .name = "t", .partition_count = 1, .replication_factor = -1, .settings = pairs, .setting_count = 2}};
+    struct node_answer answer;
+    (void)state;
+    node_world_start(world);
+    struct node_conn *conn = node_world_greet(world, 1);
+    (void)node_conn_send(conn, &create, NULL, 0);
+    node_conn_take(conn, &answer);
+    assert_ok(answer.response.body.create_topic.err);
+    assert_ok(alter_one(conn, STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "True"));
+    assert_holds(conn, STELE_SUBJECT_TOPIC, "t", "segment.bytes", "1048576", STELE_SETTING_OF_TOPIC);
+    assert_holds(conn, STELE_SUBJECT_TOPIC, "t", "cleanup.policy", "compact,delete", STELE_SETTING_OF_TOPIC);
+    assert_holds(conn, STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "true", STELE_SETTING_OF_TOPIC);
+    assert_ok(alter_one(conn, STELE_SUBJECT_CLUSTER, "", "log.retention.hours", "0d"));
+    const struct stele_describe_settings_response *found =
+        describe(conn, STELE_SUBJECT_CLUSTER, "", "log.retention.ms");
+    assert_string_equal(found->changes[0].value, "0");
+    assert_non_null(strstr(found->settings[0].warning, "deletes all records"));
+    node_world_free(world);
+}
+
 /* One wrong setting of several changes none, in the answer, in the image and after a restart. */
 static void test_all_or_none(void **state)
 {
@@ -313,9 +341,13 @@ static void test_host(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_precedence),   cmocka_unit_test(test_all_or_none),
-        cmocka_unit_test(test_takes_effect), cmocka_unit_test(test_timers_and_counts),
-        cmocka_unit_test(test_memory),       cmocka_unit_test(test_host),
+        cmocka_unit_test(test_precedence),
+        cmocka_unit_test(test_all_or_none),
+        cmocka_unit_test(test_takes_effect),
+        cmocka_unit_test(test_timers_and_counts),
+        cmocka_unit_test(test_memory),
+        cmocka_unit_test(test_host),
+        cmocka_unit_test(test_units_do_not_reach_the_metadata_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

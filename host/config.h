@@ -1,0 +1,46 @@
+/* A node's start-up configuration: its file, its environment and its options (docs/configuration.md). No function stops
+ * at a problem. Each is reported, so that one run shows all of them. */
+#ifndef STELE_HOST_CONFIG_H
+#define STELE_HOST_CONFIG_H
+
+#include "base/settings.h"
+#include "base/trace.h"
+
+enum { STELE_CONFIG_ERRORS_MAX = 100 }; /* further errors are counted but not reported */
+
+struct stele_node_config {
+    struct stele_settings *settings; /* of node/core/settings.h; borrowed */
+    /* Receives one printable line. The level is ERROR, WARN or INFO. */
+    void (*report)(void *arg, enum stele_trace_level level, const char *text);
+    void *arg;
+    int errors;             /* the node must not start unless it is 0 */
+    bool keeps_backslashes; /* a file was read as release 0.3 read it */
+};
+
+/** Sets one value over any earlier one. `origin` says where it was given, such as "--set" or "server.properties:12". */
+void stele_config_take(struct stele_node_config *config, const char *name, const char *value, const char *origin);
+/** Takes every property of a file or pipe, of at most 1 MiB. */
+void stele_config_read_file(struct stele_node_config *config, struct stele_mem *mem, const char *path);
+/** Takes the variables that begin with STELED_. `variables` is as `environ`. */
+void stele_config_read_environment(struct stele_node_config *config, char *const *variables);
+/** After the last source: derives the settings that follow from others, and checks them together. May look up names. */
+void stele_config_finish(struct stele_node_config *config);
+
+/** Reports a problem, after `origin` unless that is NULL. */
+void stele_config_report(struct stele_node_config *config, enum stele_trace_level level, const char *origin,
+                         const char *format, ...) STELE_PRINTF(4, 5);
+
+/* For the files config*.c. */
+
+/** Where the value in force of a setting was given; NULL for a default. */
+const char *stele_config__origin(const struct stele_node_config *config, const char *name);
+/** Reports a name that is none of Stele's settings: as ignored, as unsupported or as a typo. */
+void stele_config__take_foreign(struct stele_node_config *config, const char *name, const char *value,
+                                const char *origin);
+/** Turns Kafka's KRaft settings into peers and the peer listener. */
+void stele_config__map_kraft(struct stele_node_config *config);
+void stele_config__check_dirs(struct stele_node_config *config);
+/** Whether a directory of a log.dirs value has a backslash in its name and exists. */
+bool stele_config__has_backslash_dir(const char *dirs);
+
+#endif

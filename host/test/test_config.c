@@ -1,0 +1,281 @@
+/* The start-up configuration: what a file means, and what is reported about it. Runs in a temporary directory. */
+#include "base/test/support.h"
+#include "host/config.h"
+#include "node/core/settings.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static struct stele_test_mem memory;
+static struct stele_node_config config;
+static char reports[1 << 16], work[64];
+
+static void keep(void *arg, enum stele_trace_level level, const char *text)
+{
+    size_t at = strlen(reports);
+    (void)arg;
+    (void)snprintf(reports + at, sizeof(reports) - at, "%s %s\n",
+                   level == STELE_LEVEL_ERROR  ? "ERROR"
+                   : level == STELE_LEVEL_WARN ? "WARN"
+                                               : "INFO",
+                   text);
+}
+
+/* Reads `text` as the file f, then an option unless `name` is NULL. Returns the number of errors. */
+static int load_with(const char *text, const char *name, const char *value)
+{
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    FILE *file = fopen("f", "w");
+    assert_true(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
+    stele_settings_free(config.settings);
+    config = (struct stele_node_config){.settings = stele_settings_new(&memory.mem, rows, count), .report = keep};
+    reports[0] = 0;
+    stele_config_read_file(&config, &memory.mem, "f");
+    assert_int_equal(unlink("f"), 0);
+    if (name != NULL)
+        stele_config_take(&config, name, value, "--set");
+    stele_config_finish(&config);
+    return config.errors;
+}
+
+static int load(const char *text)
+{
+    return load_with(text, NULL, NULL);
+}
+
+static void assert_reported(const char *text)
+{
+    if (strstr(reports, text) == NULL)
+        fail_msg("'%s' is not among:\n%s", text, reports);
+}
+
+static void assert_accepted(const char *text)
+{
+    if (load(text) != 0)
+        fail_msg("%s is refused:\n%s", text, reports);
+}
+
+static void assert_refused(const char *text, const char *reason)
+{
+    if (load(text) != 1)
+        fail_msg("%s does not give one error:\n%s", text, reports);
+    assert_reported(reason);
+}
+
+#define assert_value(name, value) assert_string_equal(stele_settings_text(config.settings, name), value)
+
+static void test_all_errors_are_reported(void **state)
+{
+    (void)state;
+    assert_int_equal(
+        load_with("num.partition=3\nnum.io.threads=\"8\"\nlog.retention.hours=1 # short\nx=\\u1\nretention.ms=1\n"
+                  "log.dirs=~/d\nlisteners=nowhere\npeers=nobody\nhttp.listener=a:b\nqueued.max.request=1\n\x1b[2J=1",
+                  "log.segment.bytes", "1G"),
+        12);
+    assert_reported("ERROR f:1: there is no node setting 'num.partition'; the nearest is 'num.partitions'");
+    assert_reported("must be a whole number; quotes are part of a value");
+    assert_reported("such as 7d; a comment needs a line of its own");
+    assert_reported("f:5: retention.ms is a topic setting; a node's default for it is 'log.retention.ms'");
+    assert_reported("the nearest is 'queued.max.requests'");
+    assert_reported("'\\x1b[2J'");
+    assert_reported("--set: log.segment.bytes=1G: the value must be a whole number of bytes, or a size such as");
+}
+
+static void test_kafka_settings(void **state)
+{
+    (void)state;
+    assert_accepted("broker.id=0\nlog.dir=/x\ntransaction.state.log.min.isr=1\nzookeeper.connect=z:2181\n"
+                    "delete.topic.enable=True\nsecurity.inter.broker.protocol=PLAINTEXT \nauthorizer.class.name=\n");
+    assert_value("node.id", "0");
+    assert_value("log.dirs", "/x");
+    assert_reported("INFO f:3: transaction.state.log.min.isr is ignored: there are no transactions");
+    assert_reported("WARN f:4: zookeeper.connect is ignored");
+    assert_refused("broker.id=2\nnode.id=3", "broker.id=2 contradicts node.id=3 (f:2)");
+    assert_int_equal(load_with("broker.id=2", "node.id", "3"), 0);
+    assert_value("node.id", "3");
+    assert_refused("delete.topic.enable=false", "delete.topic.enable can only be true");
+    assert_refused("remote.log.storage.system.enable=true", "there is no tiered storage");
+    assert_refused("metadata.log.dir=/m", "can only be empty");
+}
+
+/* A row for one of Stele's own settings would never apply. */
+static void test_kafka_table_has_no_setting_of_ours(void **state)
+{
+    static const char *const names[] = {
+#define IGNORED(name, why) (name),
+#define ONLY(name, value, why) (name),
+#include "host/config_kafka.def"
+    };
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
+        if (stele_settings_find(rows, count, names[i], false, NULL) != NULL)
+            fail_msg("remove %s from host/config_kafka.def", names[i]);
+    }
+}
+
+static void test_security_is_never_ignored(void **state)
+{
+    static const char *const lines[] = {"ssl.keystore.password=hunter2",
+                                        "ssl.client.auth=hunter2",
+                                        "sasl.enabled.mechanisms=PLAIN",
+                                        "listener.name.a.plain.sasl.jaas.config=x \\\n password=\"hunter2\";",
+                                        "authorizer.class.name=A",
+                                        "super.users=User:a",
+                                        "allow.everyone.if.no.acl.found=false",
+                                        "security.inter.broker.protocol=SSL",
+                                        "zookeeper.set.acl=true",
+                                        "zookeeper.ssl.client.enable=true",
+                                        "delegation.token.secret.key=hunter2",
+                                        "principal.builder.class=P"};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(lines); i++) {
+        assert_refused(lines[i], "this security setting is not supported");
+        assert_null(strstr(reports, "hunter2"));
+    }
+    assert_refused("listeners=SSL://:1", "SSL");
+    assert_refused("listeners=A://:1,C://:2\ncontroller.listener.names=C\nlistener.security.protocol.map=C:SASL_SSL",
+                   "SASL_SSL");
+}
+
+#define KRAFT "listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n"
+#define THREE "controller.quorum.voters=3@c:9093, 1@a:9093,2@b:9093\n"
+
+static void test_kraft_voters(void **state)
+{
+    (void)state;
+    assert_accepted(KRAFT THREE
+                    "node.id=2\ninter.broker.listener.name=PLAINTEXT\nadvertised.listeners=PLAINTEXT://b:9092");
+    assert_value("peers", "a:9093,b:9093,c:9093");
+    assert_value("inter.broker.listener.name", "CONTROLLER");
+    assert_value("advertised.listeners", "PLAINTEXT://b:9092,CONTROLLER://b:9093");
+    assert_reported("inter.broker.listener.name is ignored");
+    assert_accepted(KRAFT THREE "node.id=4\nprocess.roles=broker");
+    assert_value("peers", "a:9093,b:9093,c:9093");
+    assert_accepted(KRAFT "node.id=0\ncontroller.quorum.voters=0@a:9093");
+    assert_value("peers", "");
+    assert_accepted(KRAFT THREE "node.id=1\npeers=x:1");
+    assert_value("peers", "x:1");
+
+    assert_refused(KRAFT THREE, "set node.id");
+    assert_refused(KRAFT THREE "node.id=2\nprocess.roles=broker", "makes this node a voter");
+    assert_refused(KRAFT THREE "node.id=2\nprocess.roles=controller", "every node stores partitions");
+    assert_refused(KRAFT "process.roles=broker", "needs a quorum to join");
+    assert_refused(THREE "node.id=4\ncontroller.listener.names=C", "add C://HOST:PORT to listeners");
+    assert_refused(KRAFT "node.id=1\ncontroller.quorum.voters=0@a:1,1@b:1", "from 1 to 2, each once, and 0 does not");
+    assert_refused(KRAFT "node.id=1\ncontroller.quorum.voters=1@a:1,1@b:1", "each once");
+    assert_refused(KRAFT "node.id=1\ncontroller.quorum.voters=5@a:1", "5 does not fit");
+    assert_refused(KRAFT "controller.quorum.voters=a:1", "'a:1' is not ID@HOST:PORT");
+    assert_refused(KRAFT "controller.quorum.voters=1@a", "'a' is no address");
+}
+
+#define SERVERS "controller.quorum.bootstrap.servers="
+
+static void test_kraft_bootstrap_servers(void **state)
+{
+    (void)state;
+    assert_accepted(KRAFT "node.id=7\n" SERVERS "127.0.0.1:9093");
+    assert_value("peers", "");
+    assert_accepted(KRAFT "node.id=7\n" SERVERS "127.0.0.1:9094");
+    assert_value("peers", "127.0.0.1:9094");
+    assert_accepted(KRAFT "node.id=2\n" SERVERS "127.0.0.1:9094,127.0.0.1:9093");
+    assert_value("peers", "127.0.0.1:9094,127.0.0.1:9093");
+    assert_refused(KRAFT "node.id=1\n" SERVERS "127.0.0.1:9094", "does not hold for node.id=1");
+    assert_refused(KRAFT "node.id=1\n" SERVERS "127.0.0.1:9094,127.0.0.1:9093", "does not hold for node.id=1");
+    assert_refused(KRAFT "node.id=0\n" SERVERS "127.0.0.1:9093,127.0.0.1:9094", "does not hold for node.id=0");
+    assert_refused("listeners=127.0.0.2:1\nnode.id=1\n" SERVERS "127.0.0.1:1,127.0.0.2:1", "does not hold");
+}
+
+static void test_unintended_directories(void **state)
+{
+    (void)state;
+    assert_refused("log.dirs=\"/x\"", "f:1: log.dirs: cannot use \"/x\": quotes would be part of the name");
+    assert_refused("log.dir=/a, ~/d", "~ is not expanded");
+    assert_refused("log.dirs=$HOME/d", "variables are not expanded");
+    assert_refused("log.dirs=/a;/b", "separate directories with commas");
+    assert_refused("log.dirs:C:\\temp", "control character");
+    assert_refused("log.dirs:C:\\data", "would be dropped");
+    assert_int_equal(load_with("", "log.dirs", "~/d"), 1);
+    assert_int_equal(load_with("log.dirs=~/d", "log.dirs", "/a b/c#1/~"), 0);
+
+    assert_int_equal(mkdir("d # note", 0700), 0);
+    assert_refused("log.dirs=d # note", "the comment would be part of the name");
+    assert_int_equal(mkdir("d # note/t-0", 0700), 0);
+    assert_accepted("log.dirs=d # note");
+    assert_reported("WARN f:1: log.dirs: using the directory with the literal name d # note");
+    assert_int_equal(rmdir("d # note/t-0") | rmdir("d # note"), 0);
+}
+
+static void test_backslashes_of_release_0_3(void **state)
+{
+    static const char *const names[] = {"a\\ b", "a\\users", "a\\"};
+    (void)state;
+    assert_accepted("log.dirs=a\\ b\\u0041");
+    assert_value("log.dirs", "a bA");
+    assert_refused("log.dirs=a\\\nmin.insync.replicas=2", "a backslash begins an escape or continues the line");
+    for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
+        char text[100];
+        (void)snprintf(text, sizeof(text), "log.dirs=%s\nmin.insync.replicas=2", names[i]);
+        assert_int_equal(mkdir(names[i], 0700), 0);
+        assert_accepted(text);
+        assert_value("log.dirs", names[i]);
+        assert_value("min.insync.replicas", "2");
+        assert_reported("WARN f:1: log.dirs: its backslashes are taken literally");
+        assert_int_equal(rmdir(names[i]), 0);
+    }
+    assert_accepted("broker.rack=dc\\row\\:1");
+    assert_value("broker.rack", "dc\\row\\:1");
+    assert_accepted("broker.rack=dc\\:1\nlisteners=A\\://\\:1");
+    assert_value("broker.rack", "dc:1");
+}
+
+static void test_warnings(void **state)
+{
+    (void)state;
+    assert_accepted("log.retention.hours=0\nlog.retention.ms=7d");
+    assert_string_equal(reports, "");
+    assert_accepted(
+        "log.retention.hours=0\nreplica.fetch.wait.max.ms=1min\nbroker.session.timeout.ms=1\nbroker.rack='a'");
+    assert_reported("WARN f:1: log.retention.hours=0: a retention time of 0 deletes all records");
+    assert_reported("replica.fetch.wait.max.ms (60000) must be below replica.lag.time.max.ms");
+    assert_reported("replica.fetch.wait.max.ms (60000) must be below replica.socket.timeout.ms");
+    assert_reported("must be below broker.session.timeout.ms (1)");
+    assert_reported("WARN f:4: broker.rack='a' is taken literally");
+}
+
+static int enter(void **state)
+{
+    (void)state;
+    stele_test_mem_init(&memory);
+    (void)snprintf(work, sizeof(work), "/tmp/stele-config-XXXXXX");
+    return mkdtemp(work) == NULL || chdir(work) != 0;
+}
+
+static int leave(void **state)
+{
+    (void)state;
+    stele_settings_free(config.settings);
+    stele_test_mem_check_empty(&memory);
+    return rmdir(work);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_all_errors_are_reported),
+        cmocka_unit_test(test_kafka_settings),
+        cmocka_unit_test(test_kafka_table_has_no_setting_of_ours),
+        cmocka_unit_test(test_security_is_never_ignored),
+        cmocka_unit_test(test_kraft_voters),
+        cmocka_unit_test(test_kraft_bootstrap_servers),
+        cmocka_unit_test(test_unintended_directories),
+        cmocka_unit_test(test_backslashes_of_release_0_3),
+        cmocka_unit_test(test_warnings),
+    };
+    return cmocka_run_group_tests(tests, enter, leave);
+}
