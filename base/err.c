@@ -60,6 +60,7 @@ static enum stele_err wire_form(int number)
     case STELE_CLOSED:
     case STELE_CANCELLED:
     case STELE_UNREACHABLE:
+    case STELE_TLS_FAILED:
         return STELE_REQUEST_TIMED_OUT;
     default:
         return STELE_UNKNOWN_SERVER_ERROR;

@@ -43,6 +43,14 @@ struct stele_send_file {
     void (*unref)(struct stele_send_file *send); /* from the loop's thread only */
 };
 
+/** What TLS says about a connection. The handshake is complete before the first byte is received. */
+struct stele_conn_security {
+    bool is_encrypted;
+    /* The subject of the verified client certificate in RFC 2253 form, such as "CN=app,O=Example". NULL: the client
+     * sent none, or the connection is an outgoing one. Borrowed until the connection is closed; a move keeps it. */
+    const char *subject;
+};
+
 struct stele_net;
 
 /** Who takes a connection that is moved: called on the loop of its new net; an error closes it. */
@@ -53,7 +61,7 @@ struct stele_conn_taker {
 };
 
 struct stele_net_ops {
-    /* Starts a connection to "HOST:PORT". */
+    /* Starts a connection to "HOST:PORT". Whether it uses TLS is a property of the net. */
     enum stele_err (*connect)(struct stele_net *net, const char *address, const struct stele_conn_handler *handler,
                               void *arg, struct stele_conn **out_conn);
     /* Queues pieces in order; takes its own references. A file range that turns out short, or is
@@ -72,10 +80,21 @@ struct stele_net_ops {
     /* Reports whether an accepted connection is from another node, once its hello is known. False: there is no room
      * for it, and the caller must close it. NULL: every connection is admitted. */
     bool (*admit)(struct stele_conn *conn, bool is_peer);
+    /* Valid from the first `received` of an accepted connection, and from `opened` of an outgoing one. NULL: no
+     * connection is encrypted. */
+    struct stele_conn_security (*security)(struct stele_conn *conn);
+    /* Only inside `opened` and `closed`: the cause of the error and the way out, or NULL if the error code says it all.
+     * May be NULL. */
+    const char *(*failure)(struct stele_conn *conn);
 };
 
 struct stele_net {
     const struct stele_net_ops *ops;
 };
+
+static inline struct stele_conn_security stele_conn_security(const struct stele_net *net, struct stele_conn *conn)
+{
+    return net->ops->security != NULL ? net->ops->security(conn) : (struct stele_conn_security){.is_encrypted = false};
+}
 
 #endif

@@ -542,7 +542,14 @@ static enum stele_err take_addresses(struct server *server)
     enum stele_err err = stele_listeners_read(server->options->settings, &server->listeners, &error);
     for (int i = 0; i < server->listeners.count && err == STELE_OK; i++) {
         struct stele_listener *listener = &server->listeners.items[i];
+        if (listener->has_tls)
+            err = stele_error_set(&error, STELE_INVALID_CONFIG, "listener %s: the protocol SSL is not served yet",
+                                  listener->name);
         stele_address_join(listener->host, listener->port, address);
+        if (listener->has_sasl)
+            err = stele_error_set(&error, STELE_INVALID_CONFIG, "listener %s: SASL is not served yet", listener->name);
+        if (err != STELE_OK)
+            break;
         err = stele_tcp_bind_all(address, &server->sockets[i], &listener->port, &error);
     }
     if (err != STELE_OK) {

@@ -207,8 +207,17 @@ static const char *peer_name(struct stele_conn *conn)
     return "peer:1";
 }
 
-static const struct stele_net_ops net_ops = {
-    .connect = peer_connect, .send = peer_send, .resume = peer_resume, .close = peer_close, .peer = peer_name};
+static struct stele_conn_security net_security(struct stele_conn *conn)
+{
+    return (struct stele_conn_security){.is_encrypted = conn->peer->is_encrypted};
+}
+
+static const struct stele_net_ops net_ops = {.security = net_security,
+                                             .connect = peer_connect,
+                                             .send = peer_send,
+                                             .resume = peer_resume,
+                                             .close = peer_close,
+                                             .peer = peer_name};
 
 /* The broker */
 

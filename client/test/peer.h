@@ -75,6 +75,7 @@ struct peer {
     int64_t replica_start; /* what is below was deleted there, and not yet at the leader */
 
     /* the script */
+    bool is_encrypted;             /* what its net says of every connection */
     size_t chunk_max;              /* bytes that arrive at once, 1 to this many */
     int refusals;                  /* connections to refuse */
     int drops_before, drops_after; /* produces to lose, and answers to produces to lose, with the connection */

@@ -34,7 +34,6 @@ refused "the name A is there twice" --set listeners=A://:1,A://:2
 refused "both on port 1" --set listeners=A://:1,B://:1
 refused "nobody can connect to 0.0.0.0" --set advertised.listeners=0.0.0.0:1
 refused "B is not among listeners (PLAINTEXT)" --set advertised.listeners=B://h:1
-refused "the protocol SSL is not served yet" --set listeners=SSL://:1
 refused "'B' is not among listeners" --set inter.broker.listener.name=B
 refused "is not ADDRESS:COUNT" --set max.connections.per.ip.overrides=localhost:1
 "$bin/steled" --check --set listeners=IN://:1,OUT://:2 --set listener.security.protocol.map=IN:PLAINTEXT --set inter.broker.listener.name=out || die "a right line was refused"

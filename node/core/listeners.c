@@ -201,14 +201,10 @@ static bool is_protocol(const char *name)
     return false;
 }
 
-static enum stele_err check_protocol(const char *listener, const char *protocol, struct stele_error *error)
+static void set_protocol(struct stele_listener *listener, const char *protocol)
 {
-    if (strcmp(protocol, plain) == 0)
-        return STELE_OK;
-    return stele_error_set(error, STELE_INVALID_CONFIG,
-                           "listener %s: the protocol %s is not served yet: give it the protocol PLAINTEXT in "
-                           "listener.security.protocol.map, or take it out of listeners",
-                           listener, protocol);
+    listener->has_tls = strstr(protocol, "SSL") != NULL;
+    listener->has_sasl = strstr(protocol, "SASL") != NULL;
 }
 
 static enum stele_err read_protocols(const struct stele_settings *settings, struct stele_listeners *listeners,
@@ -223,7 +219,8 @@ static enum stele_err read_protocols(const struct stele_settings *settings, stru
         if (colon == NULL || !take_name(item, (size_t)(colon - item), name) ||
             !take_name(colon + 1, strlen(colon + 1), protocol) || !is_protocol(protocol))
             return stele_error_set(error, STELE_INVALID_CONFIG,
-                                   "listener.security.protocol.map: '%.200s' is no pair: write NAME:PLAINTEXT",
+                                   "listener.security.protocol.map: '%.200s' is no pair: write NAME:PLAINTEXT, "
+                                   "NAME:SSL, NAME:SASL_PLAINTEXT or NAME:SASL_SSL",
                                    fits ? item : "one that is too long");
         struct stele_listener *listener = find(listeners, name);
         if (listener == NULL)
@@ -233,15 +230,12 @@ static enum stele_err read_protocols(const struct stele_settings *settings, stru
             return stele_error_set(error, STELE_INVALID_CONFIG,
                                    "listener.security.protocol.map: the name %s is there twice", name);
         *has = true;
-        enum stele_err err = check_protocol(name, protocol, error);
-        if (err != STELE_OK)
-            return err;
+        set_protocol(listener, protocol);
     }
     for (int i = 0; i < listeners->count; i++) {
-        const char *of = listeners->items[i].name;
-        enum stele_err err = !has_protocol[i] && is_protocol(of) ? check_protocol(of, of, error) : STELE_OK;
-        if (err != STELE_OK)
-            return err;
+        struct stele_listener *listener = &listeners->items[i];
+        if (!has_protocol[i] && is_protocol(listener->name))
+            set_protocol(listener, listener->name);
     }
     return STELE_OK;
 }

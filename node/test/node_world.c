@@ -164,8 +164,13 @@ static const char *net_peer(struct stele_conn *conn)
     return "test";
 }
 
+static struct stele_conn_security net_security(struct stele_conn *conn)
+{
+    return conn_of(conn)->security;
+}
+
 static const struct stele_net_ops net_ops = {
-    .send = net_send, .resume = net_resume, .close = net_close, .peer = net_peer};
+    .send = net_send, .resume = net_resume, .close = net_close, .peer = net_peer, .security = net_security};
 
 /* Movements. */
 

@@ -38,11 +38,12 @@ struct node_conn {
     int shard, index;
     const struct stele_conn_handler *handler;
     void *arg;
-    bool is_up;     /* the node holds it */
-    bool is_closed; /* by the node: what is queued still arrives */
-    bool is_deaf;   /* the client takes no bytes */
-    bool is_paused; /* the node gave no room */
-    uint8_t *in;    /* on its way to the node: in_count bytes from in_at on */
+    struct stele_conn_security security; /* a test may set it before it sends */
+    bool is_up;                          /* the node holds it */
+    bool is_closed;                      /* by the node: what is queued still arrives */
+    bool is_deaf;                        /* the client takes no bytes */
+    bool is_paused;                      /* the node gave no room */
+    uint8_t *in;                         /* on its way to the node: in_count bytes from in_at on */
     size_t in_at, in_count, in_capacity;
     struct stele_piece *pieces; /* on their way to the client */
     int piece_count, piece_capacity;

@@ -85,6 +85,22 @@ static void test_legal(void **state)
     }
 }
 
+/* A listener's protocol is the one in the map, or else its name if that is a protocol's. */
+static void test_protocols(void **state)
+{
+    static const struct given given = {"SSL://a:1,sasl_ssl://a:2,SASL_PLAINTEXT://a:3,A://a:4,B://a:5,MY_SSL://a:6",
+                                       NULL, "a:ssl,B:SASL_SSL", NULL};
+    static const bool has_tls[] = {true, true, false, true, true, false};
+    static const bool has_sasl[] = {false, true, true, false, true, false};
+    struct stele_listeners listeners;
+    (void)state;
+    assert_ok(read_given(&given, &listeners, NULL));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(has_tls); i++) {
+        assert_int_equal(listeners.items[i].has_tls, has_tls[i]);
+        assert_int_equal(listeners.items[i].has_sasl, has_sasl[i]);
+    }
+}
+
 /* What is wrong is named, and so is what would be right; nothing is handed out then. */
 static void test_refused(void **state)
 {
@@ -116,9 +132,6 @@ static void test_refused(void **state)
         {{"a{node.id}:1", NULL, NULL, NULL}, "'a{node.id}:1' is no address"},
         {{"a:1", NULL, NULL, "B"}, "'B' is not among listeners (PLAINTEXT)"},
         {{"a:1", NULL, NULL, "no name"}, "'no name' is not among listeners"},
-        {{"SSL://a:1", NULL, NULL, NULL}, "listener SSL: the protocol SSL is not served yet"},
-        {{"sasl_ssl://a:1", NULL, NULL, NULL}, "listener SASL_SSL: the protocol SASL_SSL is not served yet"},
-        {{"A://a:1", NULL, "A:SASL_PLAINTEXT", NULL}, "listener A: the protocol SASL_PLAINTEXT is not served yet"},
         {{"A://a:1", NULL, "A:PLAINTEXT,a:PLAINTEXT", NULL}, "the name A is there twice"},
         {{"A://a:1", NULL, "A:TELNET", NULL}, "'A:TELNET' is no pair: write NAME:PLAINTEXT"},
         {{"A://a:1", NULL, "A", NULL}, "'A' is no pair"},
@@ -184,10 +197,8 @@ static void test_number(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_legal),
-        cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_lengths),
-        cmocka_unit_test(test_number),
+        cmocka_unit_test(test_legal),   cmocka_unit_test(test_protocols), cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_lengths), cmocka_unit_test(test_number),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -509,6 +509,8 @@ static enum stele_err net_connect(struct stele_net *base, const char *address, c
     struct stele_conn *near = &link->ends[0], *far = &link->ends[1];
     end_init(link, near, pipe_bytes);
     end_init(link, far, pipe_bytes);
+    near->security.is_encrypted = net->security.is_encrypted;
+    far->security = net->security;
     near->net = net;
     near->handler = handler;
     near->arg = arg;
@@ -533,12 +535,18 @@ static enum stele_err net_connect(struct stele_net *base, const char *address, c
     return STELE_OK;
 }
 
+static struct stele_conn_security net_security(struct stele_conn *conn)
+{
+    return conn->security;
+}
+
 static const struct stele_net_ops net_ops = {.connect = net_connect,
                                              .send = net_send,
                                              .resume = net_resume,
                                              .close = net_close,
                                              .peer = net_peer,
-                                             .move = net_move};
+                                             .move = net_move,
+                                             .security = net_security};
 
 void sim_net_init(struct sim_net *net, struct sim_env *env)
 {

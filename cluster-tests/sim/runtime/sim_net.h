@@ -26,6 +26,8 @@ enum { SIM_HOSTS_MAX = 32 };
 struct sim_net {
     int host;
     bool is_kafka; /* the connections that it opens speak Kafka's protocol, which the tap does not see */
+    /* Of the connections that it opens, as the accepting end sees them. The subject must outlive the world. */
+    struct stele_conn_security security;
     struct stele_net net;
     struct sim_env *env;
     struct stele_list conns; /* its ends that are not dead */

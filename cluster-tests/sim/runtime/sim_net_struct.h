@@ -30,6 +30,7 @@ struct stele_conn {
     enum stele_err why;            /* of end */
     uint64_t frame_left;           /* bytes of the message under way that are still to be handed over */
     char peer[80];
+    struct stele_conn_security security;
 };
 
 struct sim_link {
