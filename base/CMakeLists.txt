@@ -26,8 +26,11 @@ if(NOT STELE_BUILD_TESTS)
     return()
 endif()
 
+add_library(stele_seeded_crypto STATIC test/seeded_crypto.c ../host/crypto.c)
+target_link_libraries(stele_seeded_crypto PRIVATE stele_flags PUBLIC PkgConfig::OPENSSL)
+
 add_library(stele_test_support STATIC test/support.c)
-target_link_libraries(stele_test_support PRIVATE stele_flags PUBLIC stele::base PkgConfig::CMOCKA)
+target_link_libraries(stele_test_support PRIVATE stele_flags PUBLIC stele::base stele_seeded_crypto PkgConfig::CMOCKA)
 
 stele_test(test/test_address.c)
 stele_test(test/test_cursor.c)

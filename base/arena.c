@@ -1,5 +1,7 @@
 #include "base/arena.h"
 
+#include "base/crypto.h"
+
 #include <string.h>
 
 struct stele_arena_block {
@@ -58,6 +60,8 @@ char *stele_arena_string(struct stele_arena *arena, const char *text, size_t cou
 
 void stele_arena_reset(struct stele_arena *arena)
 {
+    for (struct stele_arena_block *block = arena->blocks; block != NULL && arena->is_secret; block = block->older)
+        stele_wipe(block + 1, block->capacity);
     while (arena->blocks != NULL && arena->blocks->older != NULL) {
         struct stele_arena_block *block = arena->blocks;
         arena->blocks = block->older;

@@ -9,6 +9,7 @@ struct stele_arena_block;
 struct stele_arena {
     struct stele_mem *mem;
     enum stele_mem_tag tag;
+    bool is_secret;                   /* reset and deinit wipe its memory */
     struct stele_arena_block *blocks; /* newest first */
     size_t used;                      /* of the newest */
     size_t total_bytes;

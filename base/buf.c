@@ -1,6 +1,7 @@
 #include "base/buf.h"
 
 #include "base/check.h"
+#include "base/crypto.h"
 
 struct stele_buf *stele_buf_new(struct stele_mem *mem, enum stele_mem_tag tag, size_t capacity)
 {
@@ -11,6 +12,7 @@ struct stele_buf *stele_buf_new(struct stele_mem *mem, enum stele_mem_tag tag, s
         return NULL;
     buf->mem = mem;
     atomic_init(&buf->refs, 1);
+    buf->is_secret = false;
     buf->capacity = capacity;
     buf->count = 0;
     buf->bytes = (uint8_t *)(buf + 1);
@@ -30,6 +32,9 @@ void stele_buf_unref(struct stele_buf *buf)
         return;
     int32_t before = atomic_fetch_sub_explicit(&buf->refs, 1, memory_order_acq_rel);
     STELE_ASSERT(before > 0);
-    if (before == 1)
-        stele_mem_free(buf->mem, buf);
+    if (before > 1)
+        return;
+    if (buf->is_secret)
+        stele_wipe(buf->bytes, buf->capacity);
+    stele_mem_free(buf->mem, buf);
 }

@@ -8,6 +8,7 @@
 struct stele_buf {
     struct stele_mem *mem;
     _Atomic int32_t refs;
+    bool is_secret;  /* its bytes are wiped when it is freed */
     size_t capacity; /* bytes at `bytes` */
     size_t count;    /* bytes filled, from the start */
     uint8_t *bytes;

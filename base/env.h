@@ -4,6 +4,7 @@
 #ifndef STELE_BASE_ENV_H
 #define STELE_BASE_ENV_H
 
+#include "base/crypto.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/trace.h"
@@ -37,6 +38,9 @@ struct stele_env_ops {
      * does it. */
     void (*post_idly)(struct stele_env *env, struct stele_task *task);
     void (*trace)(struct stele_env *env, const struct stele_trace_event *event);
+    /* For nonces and salts; `random` is predictable. False: the generator failed. */
+    bool (*secure_random)(struct stele_env *env, void *out, size_t count);
+    const struct stele_crypto *crypto;
 };
 
 struct stele_env {

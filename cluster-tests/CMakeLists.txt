@@ -26,7 +26,7 @@ add_library(stele_sim_world STATIC
     sim/runtime/sim_server.c
     sim/runtime/sim_world.c)
 add_library(stele::sim_world ALIAS stele_sim_world)
-target_link_libraries(stele_sim_world PRIVATE stele_flags PUBLIC stele::sim stele::node stele::client)
+target_link_libraries(stele_sim_world PRIVATE stele_flags PUBLIC stele::sim stele::node stele::client stele_seeded_crypto)
 
 add_executable(sim_log_crash
     sim/log/log_clean.c

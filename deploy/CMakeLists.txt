@@ -42,7 +42,7 @@ add_library(stele_archive INTERFACE)
 add_dependencies(stele_archive stele_static)
 target_include_directories(stele_archive INTERFACE ${public_headers})
 target_link_libraries(stele_archive INTERFACE ${static} PkgConfig::EVENT PkgConfig::PROTOBUF_C PkgConfig::ISAL
-    PkgConfig::ZLIB PkgConfig::LZ4 PkgConfig::ZSTD ${SNAPPY_LIBRARY} -pthread)
+    PkgConfig::ZLIB PkgConfig::LZ4 PkgConfig::ZSTD PkgConfig::OPENSSL ${SNAPPY_LIBRARY} -pthread)
 add_library(stele::stele_static ALIAS stele_archive)
 
 add_custom_target(stele_product DEPENDS steled stele stele_shared stele_static)

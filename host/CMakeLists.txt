@@ -11,6 +11,7 @@ stele_module(host
         config_kraft.c
         conn_limits.c
         container.c
+        crypto.c
         dirty_files.c
         fd_budget.c
         heap.c
@@ -34,7 +35,7 @@ stele_module(host
         tcp_slots.c
         thread.c
         vfs_posix.c
-    DEPS stele::node stele::client PkgConfig::EVENT)
+    DEPS stele::node stele::client PkgConfig::EVENT PkgConfig::OPENSSL)
 
 add_executable(steled steled.c)
 target_link_libraries(steled PRIVATE stele_flags stele::host)

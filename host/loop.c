@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/prng.h"
 #include "host/clock.h"
+#include "host/crypto.h"
 #include "host/jobs.h"
 #include "host/log_sink.h"
 
@@ -146,6 +147,8 @@ static const struct stele_env_ops env_ops = {
     .post = env_post,
     .post_idly = env_post_idly,
     .trace = env_trace,
+    .secure_random = stele_openssl_random,
+    .crypto = &stele_openssl_crypto,
 };
 
 void stele_loop_woke(struct stele_loop *loop)

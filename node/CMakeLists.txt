@@ -105,6 +105,7 @@ stele_module(node
         metadata/metadata_view.c
         net/authorize.c
         net/departure.c
+        net/identity.c
         net/session.c
         net/subcall.c
         node.c

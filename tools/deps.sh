@@ -11,7 +11,7 @@
 #   docker   chaos, and what deploy/test.sh needs
 set -euo pipefail
 
-build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev
+build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev libssl-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev libpcre2-dev python3 zstd)
 dev=("${build[@]}" libcmocka-dev)
 test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev libnats-dev kcat)
@@ -31,7 +31,7 @@ bench)
     command -v go >/dev/null || want+=(golang-go)
     ;;
 compat)
-    want=("${test[@]}" g++ libssl-dev curl)
+    want=("${test[@]}" g++ curl)
     command -v go >/dev/null || want+=(golang-go)
     command -v npm >/dev/null || want+=(npm)
     ;;

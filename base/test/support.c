@@ -1,5 +1,7 @@
 #include "base/test/support.h"
 
+#include "base/test/seeded_crypto.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -102,6 +104,8 @@ static const struct stele_env_ops test_ops = {
     .job = test_job,
     .post = test_post,
     .trace = test_trace,
+    .secure_random = stele_seeded_random,
+    .crypto = &stele_openssl_crypto,
 };
 
 void stele_test_env_init(struct stele_test_env *test, struct stele_vfs *vfs)

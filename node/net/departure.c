@@ -12,6 +12,7 @@ struct departure {
     struct stele_service *service;
     const struct stele_listener *listener;
     bool is_of_node, is_kafka;
+    struct stele_identity *identity; /* owned until the new session takes it */
     struct stele_frame_header header;
     struct stele_buf *frame;       /* of the request that it goes with */
     struct stele_session *session; /* the new one, with a reference; NULL: none */
@@ -22,6 +23,7 @@ static void departure_free(struct departure *departure)
 {
     stele_list_remove(&departure->link);
     stele_buf_unref(departure->frame);
+    stele_mem_free(departure->from->env->mem, departure->identity);
     stele_mem_free(departure->from->env->mem, departure);
 }
 
@@ -60,6 +62,8 @@ static enum stele_err taken(void *arg, struct stele_conn *conn, const struct ste
         session->is_greeted = session->is_settled = true;
         session->is_of_node = departure->is_of_node;
         session->is_kafka = departure->is_kafka;
+        session->identity = departure->identity;
+        departure->identity = NULL;
         session->paused |= STELE_PAUSE_ARRIVAL;
         session->refs++;
         departure->session = session;
@@ -129,6 +133,8 @@ bool stele_session_depart(struct stele_server_call *call, const struct stele_req
     departure->listener = session->listener;
     departure->is_of_node = session->is_of_node;
     departure->is_kafka = session->is_kafka;
+    departure->identity = session->identity;
+    session->identity = NULL;
     departure->header = session->frame_header;
     departure->frame = stele_buf_ref(call->frame);
     stele_list_push(&from->departures, &departure->link);

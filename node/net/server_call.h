@@ -78,5 +78,8 @@ static inline bool stele_server_call_is_too_large(const struct stele_server_call
 void stele_server_call_fail(struct stele_server_call *call, const char *why);
 /** The client's address without the port, in the call's arena. NULL: no memory. */
 const char *stele_server_call_host(struct stele_server_call *call);
+/** The principal of the call's connection, such as "User:alice" or "User:ANONYMOUS". Also for a subcall, and from any
+ * shard. Never NULL; valid as long as the call. */
+const char *stele_server_call_principal(struct stele_server_call *call);
 
 #endif

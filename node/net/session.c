@@ -40,6 +40,7 @@ void stele_session_unref(struct stele_session *session)
     if (session->protocol_state != NULL)
         session->free_protocol_state(session);
     stele_mem_free(shard->env->mem, session->sent_fetches);
+    stele_mem_free(shard->env->mem, session->identity);
     stele_list_remove(&session->link);
     shard->session_count--;
     stele_mem_free(shard->env->mem, session);
@@ -286,6 +287,12 @@ const char *stele_server_call_host(struct stele_server_call *call)
     const char *peer = call->session->conn != NULL ? call->shard->net->ops->peer(call->session->conn) : "";
     const char *colon = strrchr(peer, ':');
     return stele_arena_string(&call->arena, peer, colon != NULL ? (size_t)(colon - peer) : strlen(peer));
+}
+
+const char *stele_server_call_principal(struct stele_server_call *call)
+{
+    const struct stele_identity *identity = call->session->identity;
+    return identity != NULL ? identity->principal : STELE_PRINCIPAL_ANONYMOUS;
 }
 
 /* Requests. */

@@ -3,6 +3,7 @@
 #define STELE_NODE_SESSION_H
 
 #include "node/core/listeners.h"
+#include "node/net/identity.h"
 #include "node/net/server_call.h"
 #include "proto/frame.h"
 
@@ -41,6 +42,7 @@ struct stele_session {
     struct stele_conn *conn;               /* NULL when closed */
     const struct stele_listener *listener; /* by which it came: what is told is that one's, and is_peer says whether
                                               it is another node's */
+    struct stele_identity *identity;       /* NULL: anonymous */
     int64_t id;
     int refs; /* one of the connection, one of every call, one of every caller on the stack */
 

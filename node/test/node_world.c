@@ -1,6 +1,7 @@
 #include "node/test/node_world.h"
 
 #include "base/list.h"
+#include "base/test/seeded_crypto.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -99,6 +100,8 @@ static const struct stele_env_ops env_ops = {
     .job = world_job,
     .post = world_post,
     .trace = world_trace,
+    .secure_random = stele_seeded_random,
+    .crypto = &stele_openssl_crypto,
 };
 
 /* Connections, the node's end. */

@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "cluster-tests/sim/runtime/sim_world.h"
 
+#include "base/test/seeded_crypto.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -230,6 +232,8 @@ static const struct stele_env_ops env_ops = {
     .job = env_job,
     .post = env_post,
     .trace = env_trace,
+    .secure_random = stele_seeded_random,
+    .crypto = &stele_openssl_crypto,
 };
 
 void sim_process_begin(struct sim_process *process, struct sim_world *world, const char *name)

@@ -1,0 +1,20 @@
+/* Who is at the other end of a connection. A connection without an identity is User:ANONYMOUS. */
+#ifndef STELE_NODE_NET_IDENTITY_H
+#define STELE_NODE_NET_IDENTITY_H
+
+#include "base/mem.h"
+
+#define STELE_PRINCIPAL_PREFIX "User:"
+#define STELE_PRINCIPAL_ANONYMOUS STELE_PRINCIPAL_PREFIX "ANONYMOUS"
+
+/** One block, which its session owns and which moves with the connection between shards. Free it with stele_mem_free.
+ */
+struct stele_identity {
+    const char *name; /* the end of `principal` */
+    char principal[]; /* "User:NAME"; constant */
+};
+
+/** NULL: no memory. */
+STELE_MUST_CHECK struct stele_identity *stele_identity_new(struct stele_mem *mem, const char *name);
+
+#endif
