@@ -362,6 +362,7 @@ static void lose_what_is_deposed(struct look *look, int64_t to)
                            look->name, (long long)to, (long long)at);
         next.bytes = bytes;
         cluster_book_deposed(look->run, &next);
+        look->partition->was_forced = true; /* A consumer may read this batch, and is then reset. */
         free(bytes);
         at = stele_batch_last_offset(&next.header) + 1;
     }
