@@ -34,6 +34,7 @@ target_link_libraries(stele_test_support PRIVATE stele_flags PUBLIC stele::base 
 
 stele_test(test/test_address.c)
 stele_test(test/test_cursor.c)
+stele_test(test/test_err.c)
 stele_test(test/test_timing_wheel.c)
 stele_test(test/test_metrics.c)
 stele_test(test/test_properties.c)

@@ -25,6 +25,7 @@ stele_module(cli
         cmd_topic.c
         commands.c
         complete.c
+        connection.c
         consume.c
         consume_group.c
         doctor_text.c
@@ -34,6 +35,7 @@ stele_module(cli
         latency.c
         line.c
         move_throttle.c
+        option_hints.c
         options.c
         output.c
         places.c

@@ -1,7 +1,7 @@
 #include "cli/bench.h"
 
+#include "cli/connection.h"
 #include "cli/document.h"
-#include "cli/quorum_warning.h"
 #include "host/clock.h"
 
 #include <signal.h>
@@ -59,26 +59,21 @@ struct stele_client *stele_bench_client(const struct stele_bench *bench, int *ou
     static const struct stele_setting none[] = {{NULL, NULL}};
     struct stele_setting settings[SETTINGS_MAX] = {{"client.id", "stele-bench"}, {"request.timeout.ms", "10000"}};
     struct stele_cli_pairs pairs = {.count = 0};
-    struct stele_result result;
     const char *bad = "";
     if (!stele_cli_pairs(&bench->settings, &pairs, &bad)) {
         *out_status = stele_cli_fail(bench->cli, STELE_CLI_USAGE, "--set %s: want NAME=VALUE", bad);
         return NULL;
     }
     memcpy(settings + 2, pairs.settings, pairs.count * sizeof(settings[0]));
-    struct stele_client *client = stele_client_new(bench->cli->bootstrap, settings, &result);
-    if (client != NULL)
-        stele_quorum_warning_watch(bench->cli, client);
-    if (client != NULL && bench->partitions > 0) {
-        result = stele_topic_create(client, bench->topic, (int32_t)bench->partitions, none);
-        if (result.code != 0 && stele_cli_exit_of(result.code) != STELE_CLI_EXISTS) {
-            stele_client_free(client);
-            client = NULL;
-        }
-    }
-    if (client == NULL)
-        *out_status = stele_cli_report(bench->cli, &result);
-    return client;
+    struct stele_client *client = stele_cli_connect(bench->cli, settings, out_status);
+    if (client == NULL || bench->partitions <= 0)
+        return client;
+    struct stele_result result = stele_topic_create(client, bench->topic, (int32_t)bench->partitions, none);
+    if (result.code == 0 || stele_cli_exit_of(result.code) == STELE_CLI_EXISTS)
+        return client;
+    stele_client_free(client);
+    *out_status = stele_cli_report(bench->cli, &result);
+    return NULL;
 }
 
 void stele_bench_stamp_write(uint8_t *to, uint64_t run_id, int64_t intended_us)
@@ -132,12 +127,12 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
                                                       {"records", "records", STELE_VIEW_TEXT},
                                                       {"failed", "failed", STELE_VIEW_TEXT},
                                                       {"bytes", "size", STELE_VIEW_SIZE},
-                                                      {"wall_us", "took", STELE_VIEW_SPAN_US},
+                                                      {"wall_us", "duration", STELE_VIEW_SPAN_US},
                                                       {"mb_a_second", "MB/s", STELE_VIEW_TEXT},
                                                       {"records_a_second", "records/s", STELE_VIEW_TEXT},
-                                                      {"intended_records_a_second", "intended", STELE_VIEW_TEXT},
-                                                      {"cpu_us", "CPU of the bench", STELE_VIEW_SPAN_US},
-                                                      {"cpu_seconds_a_gb", "CPU s a GB", STELE_VIEW_TEXT},
+                                                      {"intended_records_a_second", "target rate", STELE_VIEW_TEXT},
+                                                      {"cpu_us", "client CPU", STELE_VIEW_SPAN_US},
+                                                      {"cpu_seconds_a_gb", "CPU s per GB", STELE_VIEW_TEXT},
                                                       {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column times[] = {
         {"p50_us", "P50", STELE_VIEW_SPAN_US}, {"p90_us", "P90", STELE_VIEW_SPAN_US},

@@ -65,7 +65,7 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
      .at = offsetof(struct stele_bench, records),                                                                      \
      .min = 1,                                                                                                         \
      .max = INT64_MAX,                                                                                                 \
-     .help = "stop after so many records"},                                                                            \
+     .help = "stop after this many records"},                                                                          \
         {.name = "--seconds",                                                                                          \
          .alias = "-s",                                                                                                \
          .value = "SECONDS",                                                                                           \
@@ -73,7 +73,7 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
          .at = offsetof(struct stele_bench, seconds),                                                                  \
          .min = 1,                                                                                                     \
          .max = 1000000,                                                                                               \
-         .help = "stop after so long (10, unless --records is given)"},                                                \
+         .help = "stop after this many seconds (10, unless --records is given)"},                                      \
         {.name = "--rate",                                                                                             \
          .alias = "-r",                                                                                                \
          .value = "RECORDS",                                                                                           \
@@ -81,7 +81,7 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
          .at = offsetof(struct stele_bench, rate),                                                                     \
          .min = 1,                                                                                                     \
          .max = 100000000,                                                                                             \
-         .help = "records a second (as many as go)"},                                                                  \
+         .help = "records per second (unlimited)"},                                                                    \
     {                                                                                                                  \
         .name = "--size", .value = "BYTES", .kind = STELE_CLI_NUMBER, .at = offsetof(struct stele_bench, size_bytes),  \
         .min = 16, .max = 1048576, .help = "bytes of each value (1024)"                                                \
@@ -94,7 +94,7 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
      .kind = STELE_CLI_NUMBER,                                                                                         \
      .at = offsetof(struct stele_bench, partition),                                                                    \
      .max = INT32_MAX,                                                                                                 \
-     .help = "all to this partition (spread over all)"},                                                               \
+     .help = "send every record to this partition (spread over all)"},                                                 \
         {.name = "--batch",                                                                                            \
          .value = "BYTES",                                                                                             \
          .kind = STELE_CLI_NUMBER,                                                                                     \
@@ -116,7 +116,7 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
          .help = "acks of the producer (all)"},                                                                        \
     {                                                                                                                  \
         .name = "--compression", .alias = "-z", .value = "none|gzip|snappy|lz4|zstd", .kind = STELE_CLI_CHOICE,        \
-        .at = offsetof(struct stele_bench, codec), .help = "how batches are packed (none)"                             \
+        .at = offsetof(struct stele_bench, codec), .help = "the compression codec (none)"                              \
     }
 
 #define STELE_BENCH_COMMON_OPTIONS                                                                                     \
@@ -126,16 +126,15 @@ void stele_bench_print(const struct stele_bench *bench, const struct stele_bench
      .at = offsetof(struct stele_bench, partitions),                                                                   \
      .min = 1,                                                                                                         \
      .max = 100000,                                                                                                    \
-     .help = "make the topic with so many when it is not there"},                                                      \
+     .help = "create the topic with this many partitions if it does not exist"},                                       \
     {                                                                                                                  \
         .name = "--set", .value = "NAME=VALUE", .kind = STELE_CLI_LIST, .at = offsetof(struct stele_bench, settings),  \
-        .help = "another setting of the client, as in client/stele.h"                                                  \
+        .help = "another client property, like -X"                                                                     \
     }
 
 #define STELE_BENCH_LATENCY_HELP                                                                                       \
-    "With --rate a record has an intended time, and its latency counts from there, however long it was held up on "    \
-    "its "                                                                                                             \
-    "way: a node that stalls for a second shows in all records of that second. Without it, from the first attempt to " \
-    "send it. Ctrl-C ends early and prints what was measured."
+    "With --rate, latency counts from the time at which a record was due, so a one-second stall shows in every "       \
+    "record of that second. Without it, latency counts from the first attempt to send. Ctrl-C stops early and prints " \
+    "the results."
 
 #endif

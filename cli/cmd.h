@@ -27,7 +27,9 @@ enum stele_cli_kind {
     STELE_CLI_TEXT,   /* const char * */
     STELE_CLI_CHOICE, /* const char *: one of those in `value`, which a | parts */
     STELE_CLI_PLACE,  /* struct stele_cli_place */
+    STELE_CLI_START,  /* the same, or -N for N offsets before the end */
     STELE_CLI_LIST,   /* struct stele_cli_list: may come again */
+    STELE_CLI_NODE,   /* has_node and node_id of struct stele_cli; the number is optional if `value` is "[NODE]" */
 };
 
 struct stele_cli_list {
@@ -38,18 +40,26 @@ struct stele_cli_list {
 /** Where to begin or end: an offset, or a time or STELE_OFFSET_ value. */
 struct stele_cli_place {
     bool is_there, is_offset;
+    bool is_from_end; /* `value` counts offsets back from the end */
     int64_t value;
 };
 
 struct stele_cli_option {
-    const char *name;  /* "-p"; NULL ends a table */
-    const char *alias; /* the other spelling, or NULL */
-    const char *value; /* what stands for the value in a help, NULL for a flag */
+    const char *name;    /* "-p"; NULL ends a table */
+    const char *alias;   /* the other spelling, or NULL */
+    const char *synonym; /* the spelling of kcat or Kafka's tools, or NULL */
+    const char *value;   /* what stands for the value in a help, NULL for a flag */
     enum stele_cli_kind kind;
     size_t at;
     int64_t min, max;
     const char *help;
 };
+
+/** --node NODE, for a command that is about one node. The command's client then connects to that node. */
+#define STELE_CLI_NODE_OPTION(help_)                                                                                   \
+    {                                                                                                                  \
+        .name = "--node", .value = "NODE", .kind = STELE_CLI_NODE, .max = INT32_MAX, .help = (help_)                   \
+    }
 
 struct stele_cli;
 
@@ -71,6 +81,10 @@ struct stele_cli_command {
     int (*run)(const struct stele_cli *cli, void *line);
 };
 
+struct stele_cli_property {
+    const char *name, *value;
+};
+
 /** What holds for every command. */
 struct stele_cli {
     const struct stele_cli_command *command;
@@ -78,6 +92,11 @@ struct stele_cli {
     const char *output;    /* "table" or "json" */
     bool is_exact;
     bool wants_help;
+    bool has_node;                        /* --node was given */
+    int64_t node_id;                      /* its number; -1: none */
+    struct stele_cli_list property_texts; /* of -X */
+    struct stele_cli_property properties[STELE_CLI_LIST_MAX];
+    size_t property_count;
 };
 
 extern const struct stele_cli_command stele_cmd_bench_consume;

@@ -1,5 +1,6 @@
 /* bench consume, and bench end-to-end: a process of its own consumes, so that neither half waits for the other. */
 #include "cli/bench.h"
+#include "cli/connection.h"
 
 #include "host/clock.h"
 
@@ -46,10 +47,12 @@ static struct stele_result open_consumer(struct reading *reading)
 {
     const struct stele_bench *bench = reading->bench;
     char fetch[NUMBER_BYTES];
+    struct stele_cli_properties properties;
     struct stele_setting settings[] = {{"max.partition.fetch.bytes", fetch}, {NULL, NULL}};
     struct stele_result result = {.code = 0};
     (void)snprintf(fetch, sizeof(fetch), "%lld", (long long)bench->fetch_bytes);
-    reading->consumer = stele_consumer_new(reading->client, bench->topic, settings, &result);
+    reading->consumer = stele_consumer_new(reading->client, bench->topic,
+                                           stele_cli_properties(bench->cli, settings, &properties), &result);
     if (reading->consumer == NULL)
         return result;
     reading->partitions = stele_consumer_partitions(reading->consumer);
@@ -186,7 +189,7 @@ static const struct stele_cli_option consume_options[] = {
      .at = offsetof(struct stele_bench, records),
      .min = 1,
      .max = INT64_MAX,
-     .help = "stop after so many records (at the end as it was at the start)"},
+     .help = "stop after this many records (at the end offsets of the start)"},
     {.name = "--seconds",
      .alias = "-s",
      .value = "SECONDS",
@@ -194,7 +197,7 @@ static const struct stele_cli_option consume_options[] = {
      .at = offsetof(struct stele_bench, seconds),
      .min = 1,
      .max = 1000000,
-     .help = "stop after so long"},
+     .help = "stop after this many seconds"},
     {.name = "--rate",
      .alias = "-r",
      .value = "RECORDS",
@@ -202,7 +205,7 @@ static const struct stele_cli_option consume_options[] = {
      .at = offsetof(struct stele_bench, rate),
      .min = 1,
      .max = 100000000,
-     .help = "records a second (as many as go)"},
+     .help = "records per second (unlimited)"},
     {.name = "--partition",
      .alias = "-p",
      .value = "PARTITION",
@@ -214,7 +217,7 @@ static const struct stele_cli_option consume_options[] = {
      .value = "PLACE",
      .kind = STELE_CLI_PLACE,
      .at = offsetof(struct stele_bench, from),
-     .help = "where to begin: an offset or a time as in 'stele consume' (beginning)"},
+     .help = "where to start: an offset or a time, as in 'stele consume' (beginning)"},
     {.name = "--fetch",
      .value = "BYTES",
      .kind = STELE_CLI_NUMBER,
@@ -226,7 +229,7 @@ static const struct stele_cli_option consume_options[] = {
      .value = "NAME=VALUE",
      .kind = STELE_CLI_LIST,
      .at = offsetof(struct stele_bench, settings),
-     .help = "another setting of the client, as in client/stele.h"},
+     .help = "another client property, like -X"},
     {.name = NULL},
 };
 
@@ -235,9 +238,9 @@ const struct stele_cli_command stele_cmd_bench_consume = {
     .arguments = "TOPIC",
     .words_min = 1,
     .words_max = 1,
-    .summary = "measure how fast records come out",
-    .details = "Latency counts from when a record was asked for until it was there; with --rate from when it was "
-               "intended to be asked for, so that a stall shows in all records that it held up.",
+    .summary = "measure consume throughput and latency",
+    .details = "Latency is the time for which the consumer waited for a record. With --rate it counts from the time at "
+               "which the record was due, so a stall shows in every record that it delayed.",
     .options = consume_options,
     .line_bytes = sizeof(struct stele_bench),
     .initial = &consume_initial,
@@ -415,7 +418,7 @@ static int run_end_to_end(const struct stele_cli *cli, void *line)
         return status;
     pid_t pid = start_child(bench, &to, &from);
     if (pid < 0) {
-        status = stele_cli_fail(cli, STELE_CLI_FAILED, "no second process: %s", strerror(errno));
+        status = stele_cli_fail(cli, STELE_CLI_FAILED, "cannot start the consumer process: %s", strerror(errno));
     } else {
         status = send_and_wait(bench, client, to, from);
         (void)close(to);
@@ -445,9 +448,8 @@ const struct stele_cli_command stele_cmd_bench_end_to_end = {
     .words_min = 1,
     .words_max = 1,
     .summary = "measure how long records take from a producer to a consumer",
-    .details =
-        "One process sends, another reads the topic from its end on. " STELE_BENCH_LATENCY_HELP " Without --rate "
-        "1000 records a second are sent.",
+    .details = "One process produces, and another consumes from the end of the topic. " STELE_BENCH_LATENCY_HELP
+               " The default rate is 1000 records per second.",
     .options = end_to_end_options,
     .line_bytes = sizeof(struct stele_bench),
     .initial = &end_to_end_initial,

@@ -1,5 +1,6 @@
 /* config: settings of the node, the cluster and of topics. */
 #include "cli/document.h"
+#include "cli/format.h"
 #include "cli/options.h"
 #include "cli/rates.h"
 #include "cli/shadows.h"
@@ -11,7 +12,7 @@
 struct config {
     struct stele_cli_words words;
     const char *topic;
-    bool is_node, is_cluster, is_check, with_doc, is_changed;
+    bool is_cluster, is_check, with_doc, is_changed;
 };
 
 static const char *const kinds[] = {"node", "cluster", "topic"};
@@ -19,11 +20,11 @@ static const char *const kinds[] = {"node", "cluster", "topic"};
 /* -1 with the reason said: not exactly one of the three. `otherwise` is what it is without any. */
 static int kind_of(const struct stele_cli *cli, const struct config *config, int otherwise)
 {
-    int count = config->is_node + config->is_cluster + (config->topic != NULL);
+    int count = cli->has_node + config->is_cluster + (config->topic != NULL);
     if (count == 0 && otherwise >= 0)
         return otherwise;
     if (count != 1) {
-        (void)stele_cli_fail(cli, STELE_CLI_USAGE, "want one of --topic TOPIC, --cluster and --node");
+        (void)stele_cli_fail(cli, STELE_CLI_USAGE, "want one of --topic TOPIC, --cluster and --node [NODE]");
         return -1;
     }
     return config->topic != NULL ? STELE_CONFIG_TOPIC : config->is_cluster ? STELE_CONFIG_CLUSTER : STELE_CONFIG_NODE;
@@ -35,14 +36,14 @@ static int kind_of(const struct stele_cli *cli, const struct config *config, int
      .value = "TOPIC",                                                                                                 \
      .kind = STELE_CLI_TEXT,                                                                                           \
      .at = offsetof(struct config, topic),                                                                             \
-     .help = "of this topic"},                                                                                         \
+     .help = "the settings of this topic"},                                                                            \
         {.name = "--cluster",                                                                                          \
          .kind = STELE_CLI_FLAG,                                                                                       \
          .at = offsetof(struct config, is_cluster),                                                                    \
-         .help = "of the cluster"},                                                                                    \
+         .help = "the cluster-wide settings"},                                                                         \
     {                                                                                                                  \
-        .name = "--node", .kind = STELE_CLI_FLAG, .at = offsetof(struct config, is_node),                              \
-        .help = "of the node that answers"                                                                             \
+        .name = "--node", .value = "[NODE]", .kind = STELE_CLI_NODE, .max = INT32_MAX,                                 \
+        .help = "the settings of this node; without NODE, of the bootstrap node"                                       \
     }
 
 /* describe and history */
@@ -127,18 +128,18 @@ static void add_settings(struct stele_document *document, cJSON *list, const str
 static void view_settings(const struct stele_cli *cli, const cJSON *list)
 {
     static const struct stele_view_column columns[] = {
-        {"name", "SETTING", STELE_VIEW_TEXT},     {"value", "VALUE", STELE_VIEW_TEXT},
-        {"origin", "FROM", STELE_VIEW_TEXT},      {"origin_detail", "WHERE", STELE_VIEW_TEXT},
-        {"default", "DEFAULT", STELE_VIEW_TEXT},  {"dynamic", "AT RUN TIME", STELE_VIEW_TEXT},
-        {"doc", "WHAT IT DOES", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
+        {"name", "SETTING", STELE_VIEW_TEXT},    {"value", "VALUE", STELE_VIEW_TEXT},
+        {"origin", "SOURCE", STELE_VIEW_TEXT},   {"origin_detail", "DETAIL", STELE_VIEW_TEXT},
+        {"default", "DEFAULT", STELE_VIEW_TEXT}, {"dynamic", "DYNAMIC", STELE_VIEW_TEXT},
+        {"doc", "DESCRIPTION", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
     const cJSON *setting;
     stele_view_table(stdout, list, columns, cli->is_exact);
     cJSON_ArrayForEach(setting, list)
     {
         const cJSON *warning = cJSON_GetObjectItemCaseSensitive(setting, "warning");
         if (cJSON_IsString(warning))
-            fprintf(stderr, "warning: %s: %s\n", cJSON_GetObjectItemCaseSensitive(setting, "name")->valuestring,
-                    warning->valuestring);
+            stele_format_line(stderr, "warning: %s: %s", cJSON_GetObjectItemCaseSensitive(setting, "name")->valuestring,
+                              warning->valuestring);
     }
 }
 
@@ -157,9 +158,8 @@ static void add_change(struct stele_document *document, cJSON *list, const struc
 static void view_changes(const struct stele_cli *cli, const cJSON *list)
 {
     static const struct stele_view_column columns[] = {
-        {"time", "TIME", STELE_VIEW_TIME},     {"of", "OF", STELE_VIEW_TEXT},
-        {"subject", "WHICH", STELE_VIEW_TEXT}, {"name", "SETTING", STELE_VIEW_TEXT},
-        {"value", "VALUE", STELE_VIEW_TEXT},   {"unset", "UNSET", STELE_VIEW_TEXT},
+        {"time", "TIME", STELE_VIEW_TIME},    {"of", "SCOPE", STELE_VIEW_TEXT},    {"subject", "NAME", STELE_VIEW_TEXT},
+        {"name", "SETTING", STELE_VIEW_TEXT}, {"value", "VALUE", STELE_VIEW_TEXT}, {"unset", "UNSET", STELE_VIEW_TEXT},
         {NULL, NULL, STELE_VIEW_TEXT}};
     stele_view_table(stdout, list, columns, cli->is_exact);
 }
@@ -206,11 +206,11 @@ static const struct stele_cli_option describe_options[] = {
     {.name = "--changed",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct config, is_changed),
-     .help = "only those that are not at their default"},
+     .help = "only the settings that are not at their default"},
     {.name = "--doc",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct config, with_doc),
-     .help = "say what each of them does"},
+     .help = "also show each setting's description"},
     {.name = NULL},
 };
 
@@ -218,16 +218,14 @@ const struct stele_cli_command stele_cmd_config_describe = {
     .name = "config describe",
     .arguments = "[NAME...]",
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "show settings of the node, the cluster or a topic, each with where its value comes from",
-    .details =
-        "Without NAME, all of them; without --topic or --cluster, those of the node that answers. FROM is the "
-        "strongest place that gives a value: default, start (file, arguments, environment of the node), "
-        "cluster, node, topic.\n\n"
-        "Warnings are what the measured rates say of segment.bytes, segment.ms and segment.index.bytes. A partition "
-        "rolls too often when it does so more often than every ten minutes, seen in three rolls of the latest ten "
-        "or more, or by what it grew by in a minute or longer. An index is full before its segment when it "
-        "grows as it did in a megabyte of log or more. For a node, they are averages over its partitions since "
-        "it started.",
+    .summary = "show the settings of a node, the cluster or a topic, with their sources",
+    .details = "Without NAME, shows all settings. Without --topic or --cluster, shows a node's settings. SOURCE is "
+               "where the value in effect was set. In rising precedence it is default, start (the node's file, "
+               "arguments or environment), cluster, node or topic.\n\nWarnings compare segment.bytes, segment.ms and "
+               "segment.index.bytes with measured rates. A partition rolls too often if it rolls more than once in ten "
+               "minutes, judged by three of its last ten rolls or by at least a minute of growth. An index fills "
+               "before its segment if it keeps growing as it did over at least a megabyte of log. For a node, the "
+               "rates are averages over its partitions since it started.",
     .options = describe_options,
     .line_bytes = sizeof(struct config),
     .run = run_describe,
@@ -248,8 +246,8 @@ const struct stele_cli_command stele_cmd_config_history = {
     .name = "config history",
     .arguments = "[NAME...]",
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "show when settings were changed at run time, the oldest change first",
-    .details = "Without --topic or --cluster, those of the node that answers.",
+    .summary = "show the dynamic setting changes, oldest first",
+    .details = "Without --topic or --cluster, shows a node's changes.",
     .options = scope_options,
     .line_bytes = sizeof(struct config),
     .run = run_history,
@@ -324,7 +322,7 @@ static const struct stele_cli_option change_options[] = {
     {.name = "--check",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct config, is_check),
-     .help = "only say whether it would be taken"},
+     .help = "validate the change without applying it"},
     {.name = NULL},
 };
 
@@ -333,10 +331,10 @@ const struct stele_cli_command stele_cmd_config_set = {
     .arguments = "NAME=VALUE...",
     .words_min = 1,
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "change settings at run time, all of them or none",
-    .details =
-        "Holds at once and after a restart. docs/settings.md says which may change at run time. If a synonym, a node "
-        "or topic override, or a start-up value wins over the change, a warning names it; the exit code is still 0.",
+    .summary = "change dynamic settings atomically",
+    .details = "The change applies at once and survives a restart. 'stele config describe' shows which settings are "
+               "dynamic. If a synonym, a node or topic override, or a start-up value wins over the change, a warning "
+               "names it; the exit code is still 0.",
     .options = change_options,
     .line_bytes = sizeof(struct config),
     .run = run_set,
@@ -347,7 +345,7 @@ const struct stele_cli_command stele_cmd_config_unset = {
     .arguments = "NAME...",
     .words_min = 1,
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "take settings back to what they are without the change",
+    .summary = "remove dynamic overrides of settings",
     .options = change_options,
     .line_bytes = sizeof(struct config),
     .run = run_unset,

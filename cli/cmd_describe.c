@@ -8,7 +8,7 @@
 
 struct describe {
     struct stele_cli_words words;
-    bool only_ailing, with_internal;
+    bool only_ailing, only_under_replicated, only_unavailable, with_internal;
 };
 
 /* Logs in the order of topics and partitions, of which each is asked for once, in that order. */
@@ -37,14 +37,29 @@ static bool is_ailing(const struct stele_partition_description *partition, const
            partition->is_recovering || partition->adding_count > 0 || log == NULL || log->code != 0;
 }
 
-static void add_topic(struct stele_document *document, cJSON *list, const struct stele_topic_description *topic,
-                      struct cursor *cursor, bool only_ailing)
+static bool has_filter(const struct describe *options)
 {
-    cJSON *partitions = only_ailing ? NULL : stele_json_topic(document, list, topic);
+    return options->only_ailing || options->only_under_replicated || options->only_unavailable;
+}
+
+/* As in kafka-topics, replicas that a reassignment is adding do not make a partition under-replicated. */
+static bool matches(const struct describe *options, const struct stele_partition_description *partition,
+                    const struct stele_log_description *log)
+{
+    return (options->only_ailing && is_ailing(partition, log)) ||
+           (options->only_under_replicated &&
+            partition->isr_count + partition->adding_count < partition->replica_count) ||
+           (options->only_unavailable && (partition->leader_id < 0 || log == NULL || log->code != 0));
+}
+
+static void add_topic(struct stele_document *document, cJSON *list, const struct stele_topic_description *topic,
+                      struct cursor *cursor, const struct describe *options)
+{
+    cJSON *partitions = has_filter(options) ? NULL : stele_json_topic(document, list, topic);
     for (size_t i = 0; i < topic->partition_count; i++) {
         const struct stele_partition_description *partition = topic->partitions[i];
         const struct stele_log_description *log = find_log(cursor, topic->name, partition->partition);
-        if (only_ailing && !is_ailing(partition, log))
+        if (has_filter(options) && !matches(options, partition, log))
             continue;
         if (partitions == NULL)
             partitions = stele_json_topic(document, list, topic);
@@ -72,17 +87,16 @@ static int add_topics(const struct stele_cli *cli, struct stele_client *client, 
         const struct stele_topic_description *topic = topics->topics[i];
         struct stele_log_descriptions *logs = NULL;
         int one = STELE_CLI_DONE;
-        if (is_all && topic->is_internal && !options->with_internal && !options->only_ailing)
+        if (is_all && topic->is_internal && !options->with_internal && !has_filter(options))
             continue;
         if (topic->code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
-            one = stele_cli_fail(cli, STELE_CLI_MISSING,
-                                 "there is no topic '%s'; stele topic list shows those that are", topic->name);
+            one = stele_cli_fail(cli, STELE_CLI_MISSING, "there is no topic '%s'; see stele topic list", topic->name);
         else if (topic->code != 0)
             one = stele_cli_fail(cli, stele_cli_exit_of(topic->code), "%s: %s", topic->name, topic->text);
         else {
             one = is_all ? STELE_CLI_DONE : ask_logs(cli, client, topic->name, &logs);
             struct cursor cursor = {.logs = logs};
-            add_topic(document, list, topic, is_all ? &cursor_of_all : &cursor, options->only_ailing);
+            add_topic(document, list, topic, is_all ? &cursor_of_all : &cursor, options);
         }
         stele_log_descriptions_free(logs);
         status = one != STELE_CLI_DONE ? one : status;
@@ -99,18 +113,18 @@ static void view_topics(const struct stele_cli *cli, const cJSON *list)
         {"name", "SETTING", STELE_VIEW_TEXT}, {"value", "VALUE", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column columns[] = {{"partition", "PARTITION", STELE_VIEW_COUNT},
                                                        {"leader", "LEADER", STELE_VIEW_COUNT},
-                                                       {"leader_epoch", "EPOCH", STELE_VIEW_COUNT},
-                                                       {"partition_epoch", "CHANGE", STELE_VIEW_COUNT},
+                                                       {"leader_epoch", "LEADER EPOCH", STELE_VIEW_COUNT},
+                                                       {"partition_epoch", "PARTITION EPOCH", STELE_VIEW_COUNT},
                                                        {"replicas", "REPLICAS", STELE_VIEW_TEXT},
                                                        {"lag", "LAG", STELE_VIEW_TEXT},
-                                                       {"isr", "IN SYNC", STELE_VIEW_TEXT},
-                                                       {"elr", "MAY LEAD TOO", STELE_VIEW_TEXT},
-                                                       {"last_known_elr", "MIGHT LEAD", STELE_VIEW_TEXT},
+                                                       {"isr", "ISR", STELE_VIEW_TEXT},
+                                                       {"elr", "ELR", STELE_VIEW_TEXT},
+                                                       {"last_known_elr", "LAST KNOWN ELR", STELE_VIEW_TEXT},
                                                        {"adding", "ADDING", STELE_VIEW_TEXT},
                                                        {"removing", "REMOVING", STELE_VIEW_TEXT},
-                                                       {"log_start_offset", "START", STELE_VIEW_COUNT},
-                                                       {"high_watermark", "COMMITTED", STELE_VIEW_COUNT},
-                                                       {"log_end_offset", "END", STELE_VIEW_COUNT},
+                                                       {"log_start_offset", "LOG START", STELE_VIEW_COUNT},
+                                                       {"high_watermark", "HIGH WATERMARK", STELE_VIEW_COUNT},
+                                                       {"log_end_offset", "LOG END", STELE_VIEW_COUNT},
                                                        {"error", "ERROR", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
     const cJSON *topic;
@@ -154,11 +168,20 @@ static int run_describe(const struct stele_cli *cli, void *line)
 }
 
 static const struct stele_cli_option describe_options[] = {
+    {.name = "--under-replicated",
+     .synonym = "--under-replicated-partitions",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct describe, only_under_replicated),
+     .help = "only partitions whose ISR is smaller than the replication factor"},
+    {.name = "--unavailable",
+     .synonym = "--unavailable-partitions",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct describe, only_unavailable),
+     .help = "only partitions that have no leader, or whose leader does not serve them"},
     {.name = "--ailing",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct describe, only_ailing),
-     .help = "only partitions without a leader, with replicas that are not in sync, or under way to other nodes; "
-             "includes internal topics"},
+     .help = "only partitions that are under-replicated, unavailable, recovering or being reassigned"},
     {.name = "--internal",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct describe, with_internal),
@@ -170,16 +193,14 @@ const struct stele_cli_command stele_cmd_topic_describe = {
     .name = "topic describe",
     .arguments = "[TOPIC...]",
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "show partitions, replicas, offsets and own settings of topics",
-    .details =
-        "Without TOPIC, every one that is not internal. EPOCH rises with every leader, CHANGE with every change of who "
-        "leads, who is in "
-        "sync or where the replicas lie. The first of the REPLICAS is the preferred leader; LAG is, in their order, "
-        "how many records each lacks of those that the leader has ('?': the leader is not heard of, or has not "
-        "heard of it yet). MAY LEAD TOO are replicas that are not in sync and have all that was committed. Records "
-        "from START up to COMMITTED are there for readers, those up to END not yet on enough replicas.\n\n"
-        "'stele config describe --topic TOPIC' shows the settings that are not the topic's own too, 'stele log "
-        "explain TOPIC' what lies on disk.",
+    .summary = "show the leaders, replicas, ISRs, offsets and overridden settings of topics",
+    .details = "Without TOPIC, shows every topic that is not internal. The filters include internal topics, and "
+               "several filters show the partitions that match any of them.\n\nThe first of the REPLICAS is the "
+               "preferred leader. LAG is the number of records by which each replica is behind the leader, in the same "
+               "order, or ? if that is unknown. ISR lists the in-sync replicas. ELR lists the eligible leader "
+               "replicas, which are out of sync but have every committed record. Consumers can read from LOG START to "
+               "the HIGH WATERMARK. Records from there to LOG END are not yet committed.\n\n'stele config describe "
+               "--topic TOPIC' also shows inherited settings, and 'stele log explain TOPIC' shows the segments.",
     .options = describe_options,
     .line_bytes = sizeof(struct describe),
     .run = run_describe,

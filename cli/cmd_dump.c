@@ -38,6 +38,12 @@ struct dump {
     int status;
 };
 
+static void say_failure(const char *path, enum stele_err err)
+{
+    stele_format_line(stderr, "stele dump: %s: %s", path,
+                      err == STELE_NOT_FOUND ? "no such file or directory" : stele_err_text(err));
+}
+
 static void line_begin(struct dump *dump, const char *prefix, const char *kind)
 {
     dump->has_field = false;
@@ -52,7 +58,7 @@ static void line_end(struct dump *dump)
 {
     if (dump->is_json) {
         char *text = cJSON_PrintUnformatted(dump->object);
-        puts(text == NULL ? "{}" : text);
+        stele_format_json(text == NULL ? "{}" : text);
         cJSON_free(text);
         cJSON_Delete(dump->object);
         dump->object = NULL;
@@ -269,7 +275,7 @@ static void dump_log(struct dump *dump, const char *path, const uint8_t *bytes, 
         at += (size_t)size;
     }
     if (at < count) {
-        fprintf(stderr, "Found %zu invalid bytes at the end of %s\n", count - at, path);
+        stele_format_line(stderr, "Found %zu invalid bytes at the end of %s", count - at, path);
         dump->status = STELE_CLI_FAILED;
     }
 }
@@ -297,7 +303,8 @@ static void dump_txn_index(struct dump *dump, const char *path, const uint8_t *b
     for (size_t at = 0; count - at >= STELE_TXN_ENTRY_BYTES; at += STELE_TXN_ENTRY_BYTES) {
         struct stele_aborted_txn txn;
         if (stele_aborted_txn_read(bytes + at, &txn) != STELE_OK) {
-            fprintf(stderr, "stele dump: %s: position %zu: unknown version %d\n", path, at, stele_get_i16(bytes + at));
+            stele_format_line(stderr, "stele dump: %s: position %zu: unknown version %d", path, at,
+                              stele_get_i16(bytes + at));
             dump->status = STELE_CLI_FAILED;
             return;
         }
@@ -315,14 +322,14 @@ static void dump_snapshot(struct dump *dump, const char *path, const uint8_t *by
 {
     int entries = 0;
     if (stele_snapshot_check(bytes, count, &entries) != STELE_OK) {
-        fprintf(stderr, "stele dump: %s: wrong version, checksum or length\n", path);
+        stele_format_line(stderr, "stele dump: %s: wrong version, CRC or length", path);
         dump->status = STELE_CLI_FAILED;
         return;
     }
     for (int i = 0; i < entries; i++) {
         struct stele_producer_entry entry;
         if (stele_snapshot_entry(bytes, count, i, &entry) != STELE_OK) {
-            fprintf(stderr, "stele dump: %s: entry %d makes no sense\n", path, i);
+            stele_format_line(stderr, "stele dump: %s: entry %d is invalid", path, i);
             dump->status = STELE_CLI_FAILED;
             continue;
         }
@@ -359,21 +366,22 @@ static void dump_file(struct dump *dump, const char *path)
     name = name == NULL ? path : name + 1;
     bool is_checkpoint = stele_metadata_snapshot_name_is(name);
     if (!is_checkpoint && !stele_segment_name_parse(name, &base_offset, &suffix)) {
-        fprintf(stderr,
-                "stele dump: %s: want a file named by its offset: .log, .index, .timeindex, .txnindex, .snapshot, "
-                ".checkpoint\n",
-                path);
+        stele_format_line(
+            stderr,
+            "stele dump: %s: want a file named by its offset: .log, .index, .timeindex, .txnindex, .snapshot, "
+            ".checkpoint",
+            path);
         dump->status = STELE_CLI_FAILED;
         return;
     }
     enum stele_err err = stele_vfs_read_whole(dump->vfs, &dump->mem, STELE_MEM_TOOL, path, INT32_MAX, &bytes, &count);
     if (err != STELE_OK) {
-        fprintf(stderr, "stele dump: %s: %s\n", path, stele_err_text(err));
+        say_failure(path, err);
         dump->status = stele_cli_exit_of((int)err);
         return;
     }
     if (!dump->is_json)
-        printf("Dumping %s\n", path);
+        stele_format_line(stdout, "Dumping %s", path);
     if (is_checkpoint) {
         dump_log(dump, path, bytes, count);
     } else if (has_suffix(path, ".log")) {
@@ -382,14 +390,14 @@ static void dump_file(struct dump *dump, const char *path)
         dump_log(dump, path, bytes, count);
     } else if (has_suffix(path, ".timeindex") || has_suffix(path, ".index")) {
         if (count == 0 && has_suffix(path, ".index") && !dump->is_json)
-            printf("%s is empty.\n", path);
+            stele_format_line(stdout, "%s is empty.", path);
         dump_index(dump, bytes, count, base_offset, has_suffix(path, ".timeindex"));
     } else if (has_suffix(path, ".txnindex")) {
         dump_txn_index(dump, path, bytes, count);
     } else if (has_suffix(path, ".snapshot")) {
         dump_snapshot(dump, path, bytes, count);
     } else {
-        fprintf(stderr, "stele dump: %s: unknown kind of file\n", path);
+        stele_format_line(stderr, "stele dump: %s: unknown kind of file", path);
         dump->status = STELE_CLI_FAILED;
     }
     stele_mem_free(&dump->mem, bytes);
@@ -407,8 +415,8 @@ static void print_finding(void *arg, const struct stele_finding *finding)
         line_end(dump);
         return;
     }
-    printf("%s %s:%lld: %s\n", finding->kind == STELE_FINDING_DAMAGE ? "damage" : "leftover", finding->path,
-           (long long)finding->pos, finding->text);
+    stele_format_line(stdout, "%s %s:%lld: %s", finding->kind == STELE_FINDING_DAMAGE ? "damage" : "leftover",
+                      finding->path, (long long)finding->pos, finding->text);
 }
 
 static void print_report(struct dump *dump, const char *path, const struct stele_verify_report *report)
@@ -444,7 +452,7 @@ static void verify_path(struct dump *dump, const char *path)
     enum stele_err err = stele_verify(dump->env, path, &options, &report);
     stele_progress_wipe(&dump->progress);
     if (err != STELE_OK) {
-        fprintf(stderr, "stele dump: %s: %s\n", path, stele_err_text(err));
+        say_failure(path, err);
         dump->status = stele_cli_exit_of((int)err);
         return;
     }
@@ -454,15 +462,17 @@ static void verify_path(struct dump *dump, const char *path)
         print_report(dump, path, &report);
         return;
     }
-    printf("%s: %lld files, %lld bytes, %lld batches, %lld records, %lld index entries; %lld damages, %lld leftovers\n",
-           path, (long long)report.files, (long long)report.bytes, (long long)report.batches, (long long)report.records,
-           (long long)report.index_entries, (long long)report.damages, (long long)report.crash_leftovers);
+    stele_format_line(
+        stdout,
+        "%s: %lld files, %lld bytes, %lld batches, %lld records, %lld index entries; %lld damages, %lld leftovers",
+        path, (long long)report.files, (long long)report.bytes, (long long)report.batches, (long long)report.records,
+        (long long)report.index_entries, (long long)report.damages, (long long)report.crash_leftovers);
 }
 
 static void say_io_error(void *arg, const char *verb, const char *path, int number)
 {
     (void)arg;
-    fprintf(stderr, "stele dump: cannot %s %s: %s\n", verb, path, strerror(number));
+    stele_format_line(stderr, "stele dump: cannot %s %s: %s", verb, path, strerror(number));
 }
 
 static int run(const struct stele_cli *cli, void *line)
@@ -493,16 +503,16 @@ static const struct stele_cli_option options[] = {
     {.name = "--print-records",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct dump, print_records),
-     .help = "keys and values too"},
+     .help = "also print keys and values"},
     {.name = "--verify",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct dump, verify),
-     .help = "read everything, recompute every checksum, check indexes, snapshots and checkpoints against the log; a "
-             "line for each fault with file and position. Done only when all is sound"},
+     .help = "verify every CRC, and check indexes, snapshots and checkpoints against the log; prints each fault with "
+             "its file and position, and succeeds only if there is none"},
     {.name = "--compacted",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct dump, is_compacted),
-     .help = "gaps between offsets are no damage"},
+     .help = "allow gaps between offsets, as in a compacted log"},
     {.name = NULL},
 };
 
@@ -513,8 +523,8 @@ const struct stele_cli_command stele_cmd_dump = {
     .words_max = INT32_MAX,
     .summary = "print or verify the files of a log",
     .details = "Prints .log, .index, .timeindex, .txnindex, .snapshot and metadata .checkpoint files as kafka-dump-log "
-               "--deep-iteration does; "
-               "with -o json an object a line. Needs no node. Directories are for --verify.",
+               "--deep-iteration does; -o json prints one object per line. It needs no running node. --verify also "
+               "takes directories.",
     .options = options,
     .line_bytes = sizeof(struct dump),
     .run = run,

@@ -22,21 +22,21 @@ static void view_part(const struct stele_cli *cli, const cJSON *list, const char
 static const struct stele_view_column fields[] = {{"topic", "topic", STELE_VIEW_TEXT},
                                                   {"partition", "partition", STELE_VIEW_TEXT},
                                                   {"directory", "directory", STELE_VIEW_TEXT},
-                                                  {"log_start_offset", "begins at", STELE_VIEW_TEXT},
-                                                  {"log_end_offset", "ends before", STELE_VIEW_TEXT},
-                                                  {"high_watermark", "replicated before", STELE_VIEW_TEXT},
-                                                  {"last_stable_offset", "stable before", STELE_VIEW_TEXT},
-                                                  {"recovery_point", "synced before", STELE_VIEW_TEXT},
+                                                  {"log_start_offset", "log start offset", STELE_VIEW_TEXT},
+                                                  {"log_end_offset", "log end offset", STELE_VIEW_TEXT},
+                                                  {"high_watermark", "high watermark", STELE_VIEW_TEXT},
+                                                  {"last_stable_offset", "last stable offset", STELE_VIEW_TEXT},
+                                                  {"recovery_point", "recovery point", STELE_VIEW_TEXT},
                                                   {"leader_epoch", "leader epoch", STELE_VIEW_TEXT},
                                                   {"bytes", "size", STELE_VIEW_SIZE},
                                                   {"segment_count", "segments", STELE_VIEW_TEXT},
-                                                  {"producer_count", "producers known", STELE_VIEW_TEXT},
+                                                  {"producer_count", "producers", STELE_VIEW_TEXT},
                                                   {NULL, NULL, STELE_VIEW_TEXT}};
 
-static const struct stele_view_column size_columns[] = {{"base_offset", "FROM", STELE_VIEW_COUNT},
-                                                        {"next_offset", "BEFORE", STELE_VIEW_COUNT},
-                                                        {"first_timestamp", "FIRST TIME", STELE_VIEW_TIME},
-                                                        {"largest_timestamp", "LARGEST TIME", STELE_VIEW_TIME},
+static const struct stele_view_column size_columns[] = {{"base_offset", "BASE OFFSET", STELE_VIEW_COUNT},
+                                                        {"next_offset", "NEXT OFFSET", STELE_VIEW_COUNT},
+                                                        {"first_timestamp", "FIRST TIMESTAMP", STELE_VIEW_TIME},
+                                                        {"largest_timestamp", "MAX TIMESTAMP", STELE_VIEW_TIME},
                                                         {"bytes", "SIZE", STELE_VIEW_SIZE},
                                                         {"offset_index_bytes", "OFFSET INDEX", STELE_VIEW_SIZE},
                                                         {"offset_index_entries", "ENTRIES", STELE_VIEW_COUNT},
@@ -45,21 +45,21 @@ static const struct stele_view_column size_columns[] = {{"base_offset", "FROM", 
                                                         {"txn_index_bytes", "TXN INDEX", STELE_VIEW_SIZE},
                                                         {NULL, NULL, STELE_VIEW_TEXT}};
 
-static const struct stele_view_column why_columns[] = {{"base_offset", "FROM", STELE_VIEW_COUNT},
+static const struct stele_view_column why_columns[] = {{"base_offset", "BASE OFFSET", STELE_VIEW_COUNT},
                                                        {"rolled_because", "ROLLED BECAUSE", STELE_VIEW_TEXT},
-                                                       {"delete_at", "GOES AT", STELE_VIEW_TIME},
-                                                       {"kept_because", "KEPT BY", STELE_VIEW_TEXT},
+                                                       {"delete_at", "DELETE AT", STELE_VIEW_TIME},
+                                                       {"kept_because", "RETAINED BY", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
 
-static const struct stele_view_column damage_columns[] = {{"first_offset", "FIRST", STELE_VIEW_COUNT},
-                                                          {"last_offset", "LAST", STELE_VIEW_COUNT},
-                                                          {"segment", "IN SEGMENT", STELE_VIEW_COUNT},
-                                                          {"pos", "AT BYTE", STELE_VIEW_COUNT},
+static const struct stele_view_column damage_columns[] = {{"first_offset", "FIRST OFFSET", STELE_VIEW_COUNT},
+                                                          {"last_offset", "LAST OFFSET", STELE_VIEW_COUNT},
+                                                          {"segment", "SEGMENT", STELE_VIEW_COUNT},
+                                                          {"pos", "POSITION", STELE_VIEW_COUNT},
                                                           {NULL, NULL, STELE_VIEW_TEXT}};
 
 static const struct stele_view_column event_columns[] = {
-    {"time", "TIME", STELE_VIEW_TIME},  {"kind", "WHAT", STELE_VIEW_TEXT},  {"offset", "OFFSET", STELE_VIEW_COUNT},
-    {"bytes", "SIZE", STELE_VIEW_SIZE}, {"reason", "WHY", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
+    {"time", "TIME", STELE_VIEW_TIME},  {"kind", "EVENT", STELE_VIEW_TERM},    {"offset", "OFFSET", STELE_VIEW_COUNT},
+    {"bytes", "SIZE", STELE_VIEW_SIZE}, {"reason", "REASON", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
 
 static const struct stele_view_column compaction_fields[] = {
     {"state", "cleaner", STELE_VIEW_TEXT},
@@ -106,9 +106,9 @@ static void view_logs(const struct stele_cli *cli, const cJSON *list)
         stele_view_fields(stdout, log, fields, cli->is_exact);
         view_compaction(cli, cJSON_GetObjectItemCaseSensitive(log, "compaction"));
         view_part(cli, segments, "Segments", size_columns);
-        view_part(cli, segments, "Why they are there", why_columns);
-        view_part(cli, cJSON_GetObjectItemCaseSensitive(log, "damages"), "Damaged ranges", damage_columns);
-        view_part(cli, cJSON_GetObjectItemCaseSensitive(log, "events"), "What happened", event_columns);
+        view_part(cli, segments, "Rolls and retention", why_columns);
+        view_part(cli, cJSON_GetObjectItemCaseSensitive(log, "damages"), "Corrupt ranges", damage_columns);
+        view_part(cli, cJSON_GetObjectItemCaseSensitive(log, "events"), "Events", event_columns);
     }
 }
 
@@ -175,7 +175,7 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_NUMBER,
      .at = offsetof(struct explain, events),
      .max = INT32_MAX,
-     .help = "how many of the latest events to show in tables (20); cuts and damage are shown always"},
+     .help = "the number of recent events in the table (20); truncations and corruption are always shown"},
     {.name = NULL},
 };
 
@@ -184,11 +184,11 @@ const struct stele_cli_command stele_cmd_log_explain = {
     .arguments = "TOPIC[/PARTITION]",
     .words_min = 1,
     .words_max = 1,
-    .summary = "explain every segment of a partition: range, times, size, indexes, why it is there and when it goes",
-    .details = "Shows where the log stands, then each segment, then what was cut, damaged or rebuilt and the latest "
-               "rolls and deletions with their reasons. When a segment goes is told by the rules and rates of now. "
-               "For a compacted log it also shows the last pass of the cleaner, when the next one runs or why not, and "
-               "which replicas keep tombstones from being removed.",
+    .summary = "show a partition's segments, why each rolled, and when it will be deleted",
+    .details = "Shows the log's offsets, its segments, and its truncations, corrupt ranges, index rebuilds, rolls and "
+               "deletions with their reasons. DELETE AT is an estimate from the current settings and rates. For a "
+               "compacted log it also shows the last pass of the cleaner, when the next one runs or why not, and which "
+               "replicas keep tombstones from being removed.",
     .options = options,
     .line_bytes = sizeof(struct explain),
     .initial = &initial,

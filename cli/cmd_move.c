@@ -95,7 +95,7 @@ static int count_moving(const struct stele_cli *cli, const struct stele_placed_r
         enum where where = look_for(placed, &wishes->items[i]);
         *out_moving += where == IS_MOVING;
         if (where == IS_ELSEWHERE)
-            status = stele_cli_fail(cli, STELE_CLI_FAILED, "%s/%d: it does not move any more; the node's log says why",
+            status = stele_cli_fail(cli, STELE_CLI_FAILED, "%s/%d: the move has stopped; see the node's log",
                                     wishes->items[i].topic, wishes->items[i].partition);
     }
     return status;
@@ -120,7 +120,7 @@ static int wait_for(const struct stele_cli *cli, struct stele_client *client, in
             status = count_moving(cli, placed, wishes, &left);
         stele_placed_replicas_free(placed);
         if (left > 0 && stele_progress_is_due(&progress))
-            stele_progress_show(&progress, "%d of %zu replicas move", left, wishes->count);
+            stele_progress_show(&progress, "moving %d of %zu replicas", left, wishes->count);
         if (left > 0)
             (void)stele_client_poll(client, LOOK_MS);
     }
@@ -236,7 +236,7 @@ static int run_move(const struct stele_cli *cli, void *line)
     const struct move *options = line;
     int status = STELE_CLI_DONE;
     if (options->words.count == 0 && options->is_wait)
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "--wait: for which replica? TOPIC/PARTITION=DIRECTORY is missing");
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "--wait needs TOPIC/PARTITION=DIRECTORY");
     struct wishes *wishes = calloc(1, sizeof(*wishes));
     if (wishes == NULL)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
@@ -261,11 +261,11 @@ static int run_move(const struct stele_cli *cli, void *line)
     }
 
 static const struct stele_cli_option move_options[] = {
-    NODE_OPTION("whose replicas (the node that answers; without an argument, all nodes)"),
+    NODE_OPTION("the node (the bootstrap node; without an argument, all nodes)"),
     {.name = "--wait",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct move, is_wait),
-     .help = "come back when the replicas are where they shall be"},
+     .help = "wait until the moves have finished"},
     {.name = NULL},
 };
 
@@ -273,11 +273,12 @@ const struct stele_cli_command stele_cmd_partition_move = {
     .name = "partition move",
     .arguments = "[TOPIC/PARTITION=DIRECTORY...]",
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "move replicas to other log directories of their node, or show what moves",
-    .details = "DIRECTORY is one of the node's log.dirs, as stele node status shows them. The replica is copied beside "
-               "itself, no faster than replica.alter.log.dirs.io.max.bytes.per.second, and goes on from the copy once "
-               "that has everything; until then it can be sent elsewhere, or, with the directory where it lies, be "
-               "left there. Without an argument, what moves: LAG is how many records each copy lacks.",
+    .summary = "move replicas between a node's log directories, or list the moves in progress",
+    .details =
+        "DIRECTORY is one of the node's log.dirs; 'stele node status' lists them. The node copies the log to a future "
+        "replica, throttled by replica.alter.log.dirs.io.max.bytes.per.second, and switches to it when it has caught "
+        "up. Until then, another move changes the destination, and a move to the current directory cancels it. Without "
+        "an argument, lists the moves in progress; LAG is the number of records left to copy.",
     .options = move_options,
     .line_bytes = sizeof(struct move),
     .initial = &initial,
@@ -290,8 +291,8 @@ static int run_replicas(const struct stele_cli *cli, void *line)
 {
     static const struct stele_view_column columns[] = {
         {"topic", "TOPIC", STELE_VIEW_TEXT}, {"partition", "PARTITION", STELE_VIEW_COUNT},
-        {"state", "STATE", STELE_VIEW_TEXT}, {"directory", "DIRECTORY", STELE_VIEW_TEXT},
-        {"bytes", "SIZE", STELE_VIEW_SIZE},  {"end_offset", "END", STELE_VIEW_COUNT},
+        {"state", "STATE", STELE_VIEW_TERM}, {"directory", "DIRECTORY", STELE_VIEW_TEXT},
+        {"bytes", "SIZE", STELE_VIEW_SIZE},  {"end_offset", "LOG END", STELE_VIEW_COUNT},
         {"lag", "LAG", STELE_VIEW_COUNT},    {NULL, NULL, STELE_VIEW_TEXT}};
     const struct move *options = line;
     struct stele_placed_replicas *placed = NULL;
@@ -319,7 +320,7 @@ static int run_replicas(const struct stele_cli *cli, void *line)
 }
 
 static const struct stele_cli_option replicas_options[] = {
-    NODE_OPTION("whose replicas (the node that answers)"),
+    NODE_OPTION("the node (the bootstrap node)"),
     {.name = NULL},
 };
 
@@ -327,9 +328,9 @@ const struct stele_cli_command stele_cmd_node_replicas = {
     .name = "node replicas",
     .arguments = "[TOPIC...]",
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "show in which log directory each replica of a node lies, how large it is, and how far its copy",
-    .details = "A replica that moves (stele partition move) has a line for its copy too: its LAG is what it lacks of "
-               "the log. That of a log is what it lacks of what is committed.",
+    .summary = "show the log directory, size and lag of each replica on a node",
+    .details = "A replica that is being moved (stele partition move) has a second row for its future replica, whose "
+               "LAG is the distance to the current one. Otherwise LAG is the distance to the high watermark.",
     .options = replicas_options,
     .line_bytes = sizeof(struct move),
     .initial = &initial,

@@ -77,18 +77,18 @@ static void view_node(const struct stele_cli *cli, const cJSON *root)
     static const struct stele_view_column fields[] = {{"node_id", "node", STELE_VIEW_TEXT},
                                                       {"cluster_id", "cluster", STELE_VIEW_TEXT},
                                                       {"version", "version", STELE_VIEW_TEXT},
-                                                      {"uptime_ms", "up for", STELE_VIEW_SPAN_MS},
+                                                      {"uptime_ms", "uptime", STELE_VIEW_SPAN_MS},
                                                       {"shards", "shards", STELE_VIEW_TEXT},
                                                       {"connections", "connections", STELE_VIEW_TEXT},
                                                       {"topics", "topics", STELE_VIEW_TEXT},
                                                       {"partitions", "partitions", STELE_VIEW_TEXT},
-                                                      {"offline_partitions", "of them offline", STELE_VIEW_TEXT},
+                                                      {"offline_partitions", "offline partitions", STELE_VIEW_TEXT},
                                                       {"memory_bytes", "memory", STELE_VIEW_SIZE},
                                                       {"memory_limit_bytes", "memory limit", STELE_VIEW_SIZE},
                                                       {"longest_stall_us", "longest stall", STELE_VIEW_SPAN_US},
                                                       {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column directory_columns[] = {
-        {"path", "DIRECTORY", STELE_VIEW_TEXT},         {"state", "STATE", STELE_VIEW_TEXT},
+        {"path", "DIRECTORY", STELE_VIEW_TEXT},         {"state", "STATE", STELE_VIEW_TERM},
         {"free_bytes", "FREE", STELE_VIEW_SIZE},        {"reserve_bytes", "RESERVE", STELE_VIEW_SIZE},
         {"partitions", "PARTITIONS", STELE_VIEW_COUNT}, {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column metric_columns[] = {
@@ -109,17 +109,18 @@ static int run_status(const struct stele_cli *cli, void *line)
 }
 
 static const struct stele_cli_option status_options[] = {
+    STELE_CLI_NODE_OPTION("the node (the bootstrap node)"),
     {.name = "--metrics",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct node, metrics),
-     .help = "every counter of the node too"},
+     .help = "also show the node's metrics"},
     {.name = NULL},
 };
 
 const struct stele_cli_command stele_cmd_node_status = {
     .name = "node status",
     .arguments = "",
-    .summary = "show how the node is that answers: memory, directories, partitions, stalls",
+    .summary = "show a node's memory, log directories, partitions and stalls",
     .options = status_options,
     .line_bytes = sizeof(struct node),
     .run = run_status,
@@ -161,7 +162,7 @@ static const struct stele_view_column slow_columns[] = {{"time", "TIME", STELE_V
                                                         {"bytes_scanned", "SCANNED", STELE_VIEW_SIZE},
                                                         {"reads", "READS", STELE_VIEW_TEXT},
                                                         {"client_id", "CLIENT", STELE_VIEW_TEXT},
-                                                        {"peer", "FROM", STELE_VIEW_TEXT},
+                                                        {"peer", "ADDRESS", STELE_VIEW_TEXT},
                                                         {NULL, NULL, STELE_VIEW_TEXT}};
 
 static void add_slowlog(struct stele_document *document, const struct stele_node_description *node)
@@ -185,6 +186,7 @@ static int run_slowlog(const struct stele_cli *cli, void *line)
 static const struct node slowlog_initial = {.slow_max = 20};
 
 static const struct stele_cli_option slowlog_options[] = {
+    STELE_CLI_NODE_OPTION("the node (the bootstrap node)"),
     {.name = "-n",
      .alias = "--count",
      .value = "COUNT",
@@ -192,15 +194,16 @@ static const struct stele_cli_option slowlog_options[] = {
      .at = offsetof(struct node, slow_max),
      .min = 1,
      .max = 1000,
-     .help = "how many at most (20)"},
+     .help = "show at most this many requests (20)"},
     {.name = NULL},
 };
 
 const struct stele_cli_command stele_cmd_node_slowlog = {
     .name = "node slowlog",
     .arguments = "",
-    .summary = "show the slowest requests of late, with where the time went",
-    .details = "The slowest first. READS tells whether what was read lay in memory (hot) or came from the disk (cold).",
+    .summary = "show a node's slowest recent requests, with the time of each stage",
+    .details =
+        "The slowest comes first. READS is hot if the data was in the page cache, and cold if it was read from disk.",
     .options = slowlog_options,
     .line_bytes = sizeof(struct node),
     .initial = &slowlog_initial,

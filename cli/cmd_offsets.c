@@ -44,12 +44,11 @@ static int compare_moments(const void *left, const void *right)
 static int take_moment(struct search *search, const char *text)
 {
     if (search->count == TIMES_MAX)
-        return stele_cli_fail(search->cli, STELE_CLI_USAGE, "%s is one more than the %d times that fit", text,
-                              TIMES_MAX);
+        return stele_cli_fail(search->cli, STELE_CLI_USAGE, "%s: at most %d times are allowed", text, TIMES_MAX);
     struct moment *moment = &search->moments[search->count];
     if (!stele_cli_time(text, stele_clock_wall_ms(), &moment->time_ms))
-        return stele_cli_fail(search->cli, STELE_CLI_USAGE, "%s is no time: want -1h, 2024-05-01T12:00, @MILLISECONDS",
-                              text);
+        return stele_cli_fail(search->cli, STELE_CLI_USAGE,
+                              "'%s' is not a time: want a form such as -1h, 2024-05-01T12:00 or @MILLISECONDS", text);
     moment->text = text;
     search->count++;
     return STELE_CLI_DONE;
@@ -242,7 +241,7 @@ static const struct stele_cli_option offsets_options[] = {
      .value = "TIME",
      .kind = STELE_CLI_LIST,
      .at = offsetof(struct offsets, at),
-     .help = "a time; further ones may follow the topic or come with --at of their own"},
+     .help = "a time; may be repeated, and times may also follow the topic"},
     {.name = NULL},
 };
 
@@ -251,11 +250,10 @@ const struct stele_cli_command stele_cmd_topic_offsets = {
     .arguments = "TOPIC [TIME...]",
     .words_min = 1,
     .words_max = 1 + TIMES_MAX,
-    .summary = "show the offset of each partition at times, and the span between them",
-    .details = "Asks the time indexes; no record is read for it. The offset at a time is that of the first record "
-               "with that time or a later one; a span counts the offsets between two times, which is the number of "
-               "records unless some were compacted away. Times are put in their order. Without TIME: beginning and "
-               "end.\n\n" STELE_CLI_TIME_HELP,
+    .summary = "look up each partition's offsets by time",
+    .details = "The offset at a time is that of the first record with that timestamp or a later one. A span is the "
+               "difference between the offsets at two times, which is the number of records unless some were compacted "
+               "away. The times are sorted. Without TIME, shows beginning and end.\n\n" STELE_CLI_TIME_HELP,
     .options = offsets_options,
     .line_bytes = sizeof(struct offsets),
     .run = run_offsets,
@@ -293,7 +291,7 @@ static int trim_one(const struct stele_cli *cli, struct stele_client *client, co
     if (result.code != 0)
         return stele_cli_fail(cli, stele_cli_exit_of(result.code), "%s/%d: %s%s", which->topic, which->partition,
                               result.text,
-                              result.code == STELE_OFFSET_OUT_OF_RANGE ? "; --before end deletes all there are" : "");
+                              result.code == STELE_OFFSET_OUT_OF_RANGE ? "; --before end deletes all records" : "");
     cJSON *row = stele_document_row(document, cJSON_GetObjectItemCaseSensitive(document->root, "partitions"));
     stele_document_number(document, row, "partition", which->partition);
     stele_document_number(document, row, "start", start);
@@ -320,7 +318,7 @@ static int trim_all(const struct stele_cli *cli, struct stele_client *client, co
 static int run_trim(const struct stele_cli *cli, void *line)
 {
     static const struct stele_view_column columns[] = {{"partition", "PARTITION", STELE_VIEW_COUNT},
-                                                       {"start", "BEGINS AT", STELE_VIEW_COUNT},
+                                                       {"start", "LOG START", STELE_VIEW_COUNT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
     const struct trim *trim = line;
     struct stele_cli_partition which;
@@ -331,7 +329,8 @@ static int run_trim(const struct stele_cli *cli, void *line)
     if (!stele_cli_partition(trim->words.items[0], &which))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want TOPIC or TOPIC/PARTITION", trim->words.items[0]);
     if (trim->before.is_offset && which.partition < 0)
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "--before %lld is of one partition: write %s/PARTITION",
+        return stele_cli_fail(cli, STELE_CLI_USAGE,
+                              "--before %lld is an offset, so it needs one partition: write %s/PARTITION",
                               (long long)trim->before.value, which.topic);
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
@@ -361,10 +360,10 @@ const struct stele_cli_command stele_cmd_topic_trim = {
     .arguments = "TOPIC[/PARTITION]",
     .words_min = 1,
     .words_max = 1,
-    .summary = "delete the oldest records of a topic or partition, for good",
-    .details = "What lies before the place is never read again, at once and after a restart; the disk gets the room of "
-               "whole segments back. Prints where each partition begins now. A partition that begins behind the place "
-               "already is left as it is.\n\n" STELE_CLI_TIME_HELP,
+    .summary = "delete the oldest records of a topic or partition",
+    .details = "Raises the log start offset, like kafka-delete-records, and prints the new one. This cannot be undone. "
+               "Disk space is freed by whole segments. A partition that already starts later is left "
+               "unchanged.\n\n" STELE_CLI_TIME_HELP,
     .options = trim_options,
     .line_bytes = sizeof(struct trim),
     .run = run_trim,

@@ -122,7 +122,7 @@ static int run_moves(const struct stele_cli *cli, struct stele_client *client)
 {
     static const struct stele_view_column columns[] = {
         {"topic", "TOPIC", STELE_VIEW_TEXT},       {"partition", "PARTITION", STELE_VIEW_COUNT},
-        {"replicas", "REPLICAS", STELE_VIEW_TEXT}, {"isr", "IN SYNC", STELE_VIEW_TEXT},
+        {"replicas", "REPLICAS", STELE_VIEW_TEXT}, {"isr", "ISR", STELE_VIEW_TEXT},
         {"adding", "ADDING", STELE_VIEW_TEXT},     {"adding_lag", "LAG", STELE_VIEW_TEXT},
         {"removing", "REMOVING", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
     struct stele_topic_descriptions *topics = NULL;
@@ -198,7 +198,7 @@ static int wait_for(const struct stele_cli *cli, struct stele_client *client, co
         left = status == STELE_CLI_DONE ? count_moving(topics, wishes) : 0;
         stele_topic_descriptions_free(topics);
         if (left > 0 && stele_progress_is_due(&progress))
-            stele_progress_show(&progress, "%d of %zu partitions under way", left, wishes->count);
+            stele_progress_show(&progress, "reassigning %d of %zu partitions", left, wishes->count);
         if (left > 0)
             (void)stele_client_poll(client, LOOK_MS);
     }
@@ -245,11 +245,12 @@ static int run_reassign(const struct stele_cli *cli, void *line)
     struct reassign *options = line;
     int status = STELE_CLI_DONE;
     if (options->rate != NULL && !stele_cli_number(options->rate, 1, INT64_MAX, &options->bytes_per_second))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "--throttle: '%s' is no number of bytes a second", options->rate);
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "--throttle: '%s' is not a number of bytes per second",
+                              options->rate);
     if (options->rate != NULL && (options->is_cancel || !options->is_wait))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "--throttle goes with --wait: it is taken away when all is done");
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "--throttle needs --wait, which removes the throttle at the end");
     if (options->words.count == 0 && (options->is_cancel || options->is_wait))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: which partition? TOPIC/PARTITION is missing",
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s needs TOPIC/PARTITION",
                               options->is_cancel ? "--cancel" : "--wait");
     struct wishes *wishes = calloc(1, sizeof(*wishes));
     if (wishes == NULL)
@@ -273,17 +274,17 @@ static const struct stele_cli_option reassign_options[] = {
     {.name = "--cancel",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct reassign, is_cancel),
-     .help = "end what is under way: the replicas are again those of before"},
+     .help = "cancel the reassignment and restore the original replicas"},
     {.name = "--wait",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct reassign, is_wait),
-     .help = "come back when the new replicas are in sync and the old ones gone"},
+     .help = "wait until the new replicas are in the ISR and the old ones are removed"},
     {.name = "--throttle",
      .value = "BYTES",
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct reassign, rate),
-     .help = "with --wait: no node sends or fetches more than so many bytes a second of what moves; the settings for "
-             "it are unset at the end (docs/cluster.md), but not when this is interrupted"},
+     .help = "with --wait: limit the reassignment's replication traffic per node, in bytes per second; the throttle is "
+             "removed at the end, but not after an interrupt"},
     {.name = NULL},
 };
 
@@ -291,10 +292,10 @@ const struct stele_cli_command stele_cmd_partition_reassign = {
     .name = "partition reassign",
     .arguments = "[TOPIC/PARTITION=NODE,NODE...]...",
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "move replicas of partitions to other nodes, or show what is under way",
-    .details = "The nodes named are those that shall have a replica, the preferred leader first. New replicas are "
-               "filled from the leader; once they are in sync the others go. Without an argument, what is under way: "
-               "LAG is how many records each new replica lacks.",
+    .summary = "reassign replicas to other nodes, or list the reassignments in progress",
+    .details = "List the target replicas, the preferred leader first. New replicas copy from the leader, and the old "
+               "ones are removed once the new ones are in the ISR. Without an argument, lists the reassignments in "
+               "progress; LAG is the number of records that each new replica has yet to copy.",
     .options = reassign_options,
     .line_bytes = sizeof(struct reassign),
     .run = run_reassign,
@@ -343,8 +344,7 @@ static int take_choice(const struct stele_cli *cli, struct stele_client *client,
     if (status == STELE_CLI_DONE && topics->topic_count == 1 && topics->topics[0]->code == 0)
         status = add_choices(cli, choices, name, topics->topics[0]);
     else if (status == STELE_CLI_DONE)
-        status = stele_cli_fail(cli, STELE_CLI_MISSING, "there is no topic '%s'; stele topic list shows those that are",
-                                name->topic);
+        status = stele_cli_fail(cli, STELE_CLI_MISSING, "there is no topic '%s'; see stele topic list", name->topic);
     stele_topic_descriptions_free(topics);
     return status;
 }
@@ -355,11 +355,11 @@ static int elect(const struct stele_cli *cli, struct stele_client *client, const
     static const struct stele_view_column columns[] = {{"topic", "TOPIC", STELE_VIEW_TEXT},
                                                        {"partition", "PARTITION", STELE_VIEW_COUNT},
                                                        {"leader", "LEADER", STELE_VIEW_COUNT},
-                                                       {"leader_epoch", "EPOCH", STELE_VIEW_COUNT},
+                                                       {"leader_epoch", "LEADER EPOCH", STELE_VIEW_COUNT},
                                                        {"elected", "ELECTED", STELE_VIEW_TEXT},
                                                        {"lost_records", "LOST", STELE_VIEW_COUNT},
-                                                       {"lost_first_offset", "FROM", STELE_VIEW_COUNT},
-                                                       {"lost_end_offset", "TO", STELE_VIEW_COUNT},
+                                                       {"lost_first_offset", "LOST FROM", STELE_VIEW_COUNT},
+                                                       {"lost_end_offset", "LOST TO", STELE_VIEW_COUNT},
                                                        {"note", "NOTE", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
     struct stele_partition_results *outcomes = NULL;
@@ -384,7 +384,7 @@ static int run_elect(const struct stele_cli *cli, void *line)
     struct choices choices = {.count = 0};
     int status = STELE_CLI_DONE;
     if (options->is_all == (options->words.count > 0))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "name the partitions, or --all for all that need it");
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "name the partitions, or give --all");
     for (int i = 0; i < options->words.count; i++) {
         if (!stele_cli_partition(options->words.items[i], &choices.names[i]))
             return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want TOPIC or TOPIC/PARTITION", options->words.items[i]);
@@ -403,11 +403,11 @@ static const struct stele_cli_option elect_options[] = {
     {.name = "--all",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct elect, is_all),
-     .help = "every partition that needs it"},
+     .help = "every partition that needs an election"},
     {.name = "--unclean",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct elect, is_unclean),
-     .help = "where no replica may lead without loss: the one that has the most leads, and the rest is lost"},
+     .help = "if no ISR or ELR member is available, elect the replica with the best log; may lose records"},
     {.name = NULL},
 };
 
@@ -415,13 +415,11 @@ const struct stele_cli_command stele_cmd_partition_elect = {
     .name = "partition elect",
     .arguments = "[TOPIC[/PARTITION]...]",
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "let the preferred replicas lead again, or force a leader where none may lead",
-    .details =
-        "The preferred leader is the first of a partition's replicas; it has to be in sync.\n\n"
-        "With --unclean, a partition without a leader, of whose replicas none in sync is left, gets the longest log "
-        "of the highest epoch among those that are back. Records that were acknowledged may be lost, for good: LOST "
-        "tells how many, and FROM and TO between which offsets. Bring the missing nodes back instead, if there is a "
-        "way.",
+    .summary = "run a preferred or unclean leader election",
+    .details = "The preferred leader is the first of a partition's replicas. It must be in the ISR.\n\nWith --unclean, "
+               "a partition that has no leader and no available ISR or ELR member gets the online replica with the "
+               "longest log of the highest leader epoch. Acknowledged records may be lost permanently: LOST is their "
+               "number, and LOST FROM and LOST TO are their offsets. If you can, start the missing nodes instead.",
     .options = elect_options,
     .line_bytes = sizeof(struct elect),
     .run = run_elect,

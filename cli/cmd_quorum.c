@@ -14,18 +14,18 @@ struct status {
 
 static void view_quorum(const struct stele_cli *cli, const cJSON *root)
 {
-    static const struct stele_view_column fields[] = {{"answered_by", "told by node", STELE_VIEW_TEXT},
-                                                      {"role", "which is", STELE_VIEW_TEXT},
+    static const struct stele_view_column fields[] = {{"answered_by", "reported by node", STELE_VIEW_TEXT},
+                                                      {"role", "its role", STELE_VIEW_TEXT},
                                                       {"leader", "leader", STELE_VIEW_TEXT},
-                                                      {"leader_epoch", "epoch", STELE_VIEW_TEXT},
+                                                      {"leader_epoch", "leader epoch", STELE_VIEW_TEXT},
                                                       {"high_watermark", "high watermark", STELE_VIEW_TEXT},
                                                       {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column columns[] = {{"node", "NODE", STELE_VIEW_COUNT},
                                                        {"role", "ROLE", STELE_VIEW_TEXT},
-                                                       {"log_end_offset", "LOG END", STELE_VIEW_COUNT},
+                                                       {"log_end_offset", "LOG END OFFSET", STELE_VIEW_COUNT},
                                                        {"lag", "LAG", STELE_VIEW_COUNT},
                                                        {"last_fetch_ms", "LAST FETCH", STELE_VIEW_SPAN_MS},
-                                                       {"last_caught_up_ms", "CAUGHT UP", STELE_VIEW_SPAN_MS},
+                                                       {"last_caught_up_ms", "LAST CAUGHT UP", STELE_VIEW_SPAN_MS},
                                                        {"address", "ADDRESS", STELE_VIEW_TEXT},
                                                        {"directory_id", "DIRECTORY ID", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
@@ -44,7 +44,7 @@ static int run_status(const struct stele_cli *cli, void *line)
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
-    struct stele_result result = stele_quorum_describe(client, options->is_local, &quorum);
+    struct stele_result result = stele_quorum_describe(client, options->is_local || cli->has_node, &quorum);
     status = stele_cli_report_controlled(cli, &result);
     stele_document_init(&document);
     if (status == STELE_CLI_DONE)
@@ -55,21 +55,22 @@ static int run_status(const struct stele_cli *cli, void *line)
 }
 
 static const struct stele_cli_option status_options[] = {
+    STELE_CLI_NODE_OPTION("show this node's own view"),
     {.name = "--local",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct status, is_local),
-     .help = "what the node that answers knows itself, also without a leader"},
+     .help = "show the bootstrap node's own view; works without a leader"},
     {.name = NULL},
 };
 
 const struct stele_cli_command stele_cmd_quorum_status = {
     .name = "quorum status",
     .arguments = "",
-    .summary = "show who leads the metadata quorum, who votes, and how far each is",
+    .summary = "show the leader, voters and observers of the metadata quorum",
     .details =
-        "The metadata of the cluster (its topics, settings, leaders) is a log of its own. A majority of its voters "
-        "has to have a record on disk before it counts; observers only follow. LAST FETCH is how long ago a node "
-        "asked the leader for more, CAUGHT UP how long ago it had all that there was.",
+        "The cluster's metadata (topics, settings, leaders) is a replicated log. A record is committed when a majority "
+        "of the voters has synced it; observers replicate it without voting. LAST FETCH is the time since the node "
+        "last fetched from the leader, and LAST CAUGHT UP the time since it last had the whole log.",
     .options = status_options,
     .line_bytes = sizeof(struct status),
     .run = run_status,
@@ -91,7 +92,7 @@ static int alter(const struct stele_cli *cli, const struct alter *options, alter
     int status = STELE_CLI_DONE;
     const char *word = options->words.items[0];
     if (!stele_cli_number(word, 0, NODE_ID_MAX, &node_id))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s is no number of a node", word);
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "'%s' is not a node id", word);
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
@@ -128,7 +129,7 @@ static const struct stele_cli_option alter_options[] = {
      .value = "ID",
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct alter, directory_id),
-     .help = "only with this directory, as stele quorum status shows it (the one that the node has now)"},
+     .help = "the node's directory id, as 'stele quorum status' shows it (its current one)"},
     {.name = NULL},
 };
 
@@ -137,8 +138,8 @@ const struct stele_cli_command stele_cmd_quorum_add = {
     .arguments = "NODE",
     .words_min = 1,
     .words_max = 1,
-    .summary = "let a node vote that follows the metadata",
-    .details = "It has to be running as an observer and to have caught up. One voter at a time is added or removed.",
+    .summary = "promote an observer to a voter of the metadata quorum",
+    .details = "The node must be running and caught up. Voters are added or removed one at a time.",
     .options = alter_options,
     .line_bytes = sizeof(struct alter),
     .run = run_add,
@@ -149,8 +150,8 @@ const struct stele_cli_command stele_cmd_quorum_remove = {
     .arguments = "NODE",
     .words_min = 1,
     .words_max = 1,
-    .summary = "let a voter vote no more; it goes on as an observer",
-    .details = "It may be down. The voters that are left have to be a majority that is up.",
+    .summary = "demote a voter to an observer",
+    .details = "The node may be down. A majority of the remaining voters must be up.",
     .options = alter_options,
     .line_bytes = sizeof(struct alter),
     .run = run_remove,
@@ -161,11 +162,10 @@ const struct stele_cli_command stele_cmd_quorum_readmit = {
     .arguments = "NODE",
     .words_min = 1,
     .words_max = 1,
-    .summary = "let a voter vote again that came back without its disk",
-    .details =
-        "A node that comes back with an empty directory does not vote: its votes of before are gone, and with them "
-        "the promise not to vote twice. It follows as an observer; once it has caught up, this makes its new "
-        "directory the voter in the place of the old one.",
+    .summary = "restore the vote of a node whose disk was replaced",
+    .details = "A voter that restarts with an empty log directory has lost the record of its votes, so it joins as an "
+               "observer. Once it has caught up, this command replaces its old directory id in the voter set with the "
+               "new one.",
     .options = alter_options,
     .line_bytes = sizeof(struct alter),
     .run = run_readmit,

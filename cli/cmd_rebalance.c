@@ -175,8 +175,7 @@ static void print_next_steps(const struct command *command, const struct standin
     else
         (void)printf("\nNode %d is decommissioned.\n", id);
     if (standing->is_voter && standing->other_voters < 3)
-        (void)printf(
-            "The remaining voters cannot bear the loss of one of them. Add one with 'stele quorum add NODE'.\n");
+        (void)printf("The remaining voters cannot tolerate a failure. Add one with 'stele quorum add NODE'.\n");
 }
 
 static int decommission(struct command *command)

@@ -218,8 +218,9 @@ static void view_buckets(const struct stele_cli *cli, const cJSON *histogram, en
 static void view_summary(const struct stele_cli *cli, const cJSON *histograms)
 {
     static const struct stele_view_column columns[] = {
-        {"name", "OF", STELE_VIEW_TEXT},     {"count", "COUNT", STELE_VIEW_COUNT}, {"mean", "MEAN", STELE_VIEW_COUNT},
-        {"p50", "P50 <=", STELE_VIEW_COUNT}, {"p99", "P99 <=", STELE_VIEW_COUNT},  {"max", "MAX", STELE_VIEW_COUNT},
+        {"name", "HISTOGRAM", STELE_VIEW_TEXT}, {"count", "COUNT", STELE_VIEW_COUNT},
+        {"mean", "MEAN", STELE_VIEW_COUNT},     {"p50", "P50 <=", STELE_VIEW_COUNT},
+        {"p99", "P99 <=", STELE_VIEW_COUNT},    {"max", "MAX", STELE_VIEW_COUNT},
         {NULL, NULL, STELE_VIEW_TEXT}};
     static const char *const keys[][2] = {
         {"mean", "mean"}, {"p50_at_most", "p50"}, {"p99_at_most", "p99"}, {"max", "max"}};
@@ -250,10 +251,10 @@ static void view_topics(const struct stele_cli *cli, const struct stats *stats, 
                                                       {"partitions", "partitions", STELE_VIEW_TEXT},
                                                       {"segments", "segments", STELE_VIEW_TEXT},
                                                       {"bytes", "size", STELE_VIEW_SIZE},
-                                                      {"index_bytes_a_gb", "index bytes a GB", STELE_VIEW_SIZE},
-                                                      {"bytes_a_day", "grows a day by", STELE_VIEW_SIZE},
-                                                      {"bytes_in_30_days", "in 30 days", STELE_VIEW_SIZE},
-                                                      {"bytes_at_most", "at most", STELE_VIEW_SIZE},
+                                                      {"index_bytes_a_gb", "index bytes per GB", STELE_VIEW_SIZE},
+                                                      {"bytes_a_day", "growth per day", STELE_VIEW_SIZE},
+                                                      {"bytes_in_30_days", "size in 30 days", STELE_VIEW_SIZE},
+                                                      {"bytes_at_most", "retained at most", STELE_VIEW_SIZE},
                                                       {NULL, NULL, STELE_VIEW_TEXT}};
     const cJSON *topic, *histogram;
     cJSON_ArrayForEach(topic, list)
@@ -391,7 +392,7 @@ static const struct stele_cli_option options[] = {
     {.name = "--buckets",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct stats, buckets),
-     .help = "draw the histograms, not only what they sum up to"},
+     .help = "also draw each histogram's buckets"},
     {.name = NULL},
 };
 
@@ -399,10 +400,10 @@ const struct stele_cli_command stele_cmd_log_stats = {
     .name = "log stats",
     .arguments = "[TOPIC[/PARTITION]]",
     .words_max = 1,
-    .summary = "show sizes of records, batches, segments and indexes, why segments roll, and how a topic grows",
-    .details = "The node reads every batch header for it. Percentiles are those of histograms with powers of two: the "
-               "true one is not above what is shown. Growth is what was appended since the node started; 'at most' is "
-               "what retention leaves at that rate.",
+    .summary = "show a topic's record, batch, segment and index sizes, roll reasons and growth",
+    .details =
+        "The node reads every batch header. Percentiles are upper bounds, rounded up to a power of two. Growth is "
+        "measured since the node started, and 'retained at most' is the size that retention keeps at that rate.",
     .options = options,
     .line_bytes = sizeof(struct stats),
     .run = run,

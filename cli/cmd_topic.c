@@ -28,7 +28,7 @@ static bool take_settings(const struct stele_cli *cli, const struct change *chan
         return false;
     }
     if (pairs->count + change->unset.count > STELE_CLI_LIST_MAX) {
-        (void)stele_cli_fail(cli, STELE_CLI_USAGE, "at most %d settings fit", STELE_CLI_LIST_MAX);
+        (void)stele_cli_fail(cli, STELE_CLI_USAGE, "at most %d settings are allowed", STELE_CLI_LIST_MAX);
         return false;
     }
     for (size_t i = 0; i < change->unset.count; i++)
@@ -65,7 +65,8 @@ static int run_create(const struct stele_cli *cli, void *line)
 #define CONFIG_OPTION                                                                                                  \
     {                                                                                                                  \
         .name = "--config", .alias = "-c", .value = "NAME=VALUE", .kind = STELE_CLI_LIST,                              \
-        .at = offsetof(struct change, settings), .help = "a setting of the topic; docs/settings.md lists them"         \
+        .at = offsetof(struct change, settings),                                                                       \
+        .help = "a setting of the topic; 'stele config describe --topic TOPIC' lists them"                             \
     }
 
 static const struct stele_cli_option create_options[] = {
@@ -76,20 +77,22 @@ static const struct stele_cli_option create_options[] = {
      .at = offsetof(struct change, partitions),
      .min = 1,
      .max = PARTITIONS_MAX,
-     .help = "how many (num.partitions of the cluster)"},
+     .help = "the number of partitions (the cluster's num.partitions)"},
     {.name = "-r",
      .alias = "--replicas",
+     .synonym = "--replication-factor",
      .value = "REPLICAS",
      .kind = STELE_CLI_NUMBER,
      .at = offsetof(struct change, replicas),
      .min = 1,
      .max = REPLICAS_MAX,
-     .help = "on how many nodes each partition lies (3, or as many as there are voters)"},
+     .help = "the replication factor (default.replication.factor: 3, or the number of voters if that is lower)"},
     CONFIG_OPTION,
     {.name = "--if-missing",
+     .synonym = "--if-not-exists",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct change, if_missing),
-     .help = "a topic that is there already is no failure"},
+     .help = "succeed if the topic already exists"},
     {.name = NULL},
 };
 
@@ -98,7 +101,7 @@ const struct stele_cli_command stele_cmd_topic_create = {
     .arguments = "NAME",
     .words_min = 1,
     .words_max = 1,
-    .summary = "make a topic",
+    .summary = "create a topic",
     .options = create_options,
     .line_bytes = sizeof(struct change),
     .initial = &change_initial,
@@ -118,7 +121,7 @@ static int run_alter(const struct stele_cli *cli, void *line)
     if (pairs.count == 0 && change->partitions < 0)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "nothing to change: -p, --config or --unset is missing");
     if (change->is_check && change->partitions >= 0)
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "--check is for settings; -p cannot be tried");
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "--check validates only settings, and cannot be used with -p");
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
@@ -146,17 +149,17 @@ static const struct stele_cli_option alter_options[] = {
      .at = offsetof(struct change, partitions),
      .min = 1,
      .max = PARTITIONS_MAX,
-     .help = "add partitions until there are so many; keys go elsewhere from then on, and there is no way back"},
+     .help = "raise the number of partitions to this; keys then map to other partitions, and it cannot be undone"},
     CONFIG_OPTION,
     {.name = "--unset",
      .value = "NAME",
      .kind = STELE_CLI_LIST,
      .at = offsetof(struct change, unset),
-     .help = "take a setting back to what the cluster says"},
+     .help = "remove the topic's override of a setting"},
     {.name = "--check",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct change, is_check),
-     .help = "only say whether the settings would be taken"},
+     .help = "validate the settings without applying them"},
     {.name = NULL},
 };
 
@@ -166,7 +169,7 @@ const struct stele_cli_command stele_cmd_topic_alter = {
     .words_min = 1,
     .words_max = 1,
     .summary = "change settings or the number of partitions of a topic",
-    .details = "Settings change first, all of them or none; then partitions are added.",
+    .details = "The settings change first, atomically. Then the partitions are added.",
     .options = alter_options,
     .line_bytes = sizeof(struct change),
     .initial = &change_initial,
@@ -257,9 +260,10 @@ static int run_delete(const struct stele_cli *cli, void *line)
 
 static const struct stele_cli_option delete_options[] = {
     {.name = "--if-there",
+     .synonym = "--if-exists",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct names, if_there),
-     .help = "a topic that is not there is no failure"},
+     .help = "succeed if a topic does not exist"},
     {.name = NULL},
 };
 
@@ -268,7 +272,7 @@ const struct stele_cli_command stele_cmd_topic_delete = {
     .arguments = "TOPIC...",
     .words_min = 1,
     .words_max = STELE_CLI_LIST_MAX,
-    .summary = "delete topics with all their records, for good",
+    .summary = "delete topics and all their records permanently",
     .options = delete_options,
     .line_bytes = sizeof(struct names),
     .run = run_delete,

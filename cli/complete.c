@@ -2,6 +2,7 @@
 
 #include "cli/help.h"
 #include "cli/options.h"
+#include "client/client_internal.h"
 #include "node/core/settings.h"
 
 #include <ctype.h>
@@ -94,6 +95,16 @@ static void offer_settings(const char *begun, bool is_of_node)
     }
 }
 
+static void offer_properties(const char *begun)
+{
+    int count = 0;
+    const struct stele_setting_row *rows = stele_client__setting_rows(&count);
+    for (int i = 0; i < count; i++) {
+        if (strncmp(rows[i].name, begun, strlen(begun)) == 0)
+            printf("%s\tproperty\n", rows[i].name);
+    }
+}
+
 void stele_complete(int count, char **words)
 {
     struct stele_completion completion;
@@ -114,6 +125,8 @@ void stele_complete(int count, char **words)
         offer_nodes(bootstrap, begun);
     if (completion.wants_setting)
         offer_settings(begun, is_of_node);
+    if (completion.wants_property)
+        offer_properties(begun);
     if (completion.wants_file)
         puts("\t");
 }

@@ -1,27 +1,12 @@
 #include "cli/document.h"
 
+#include "base/types.h"
 #include "cli/format.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 enum { CELL_BYTES = 1024, COLUMNS_MAX = 24, GAP = 2 };
-
-/* cJSON escapes only C0 characters. DEL and C1 can occur only inside strings, where an escape means the same. */
-static void put_json(const char *text)
-{
-    const char *from = text;
-    for (const char *at = text; *at != 0; at++) {
-        size_t bytes = (unsigned char)*at < 0x20 ? 0 : stele_format_control(at);
-        if (bytes == 0)
-            continue;
-        (void)fwrite(from, 1, (size_t)(at - from), stdout);
-        at += bytes - 1;
-        printf("\\u%04x", (unsigned char)*at);
-        from = at + 1;
-    }
-    puts(from);
-}
 
 bool stele_document_print(struct stele_document *document, const struct stele_cli *cli, int *inout_status)
 {
@@ -32,7 +17,7 @@ bool stele_document_print(struct stele_document *document, const struct stele_cl
         fprintf(stderr, "stele %s: out of memory\n", cli->command->name);
         *inout_status = STELE_CLI_FAILED;
     } else if (is_json)
-        put_json(text);
+        stele_format_json(text);
     cJSON_free(text);
     return is_json || is_bad;
 }
@@ -63,13 +48,25 @@ static size_t put_number(const cJSON *item, enum stele_view view, bool is_exact,
     return (size_t)snprintf(out_text, capacity, "%s", text);
 }
 
+static const char *term_of(const char *value)
+{
+    static const char *const terms[][2] = {
+        {"well", "online"}, {"cut", "truncate"}, {"damage", "corrupt"}, {"copy", "future"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(terms); i++) {
+        if (strcmp(value, terms[i][0]) == 0)
+            return terms[i][1];
+    }
+    return value;
+}
+
 static size_t put_value(const cJSON *item, enum stele_view view, bool is_exact, char *out_text, size_t capacity)
 {
     if (cJSON_IsRaw(item))
         return put_number(item, view, is_exact, out_text, capacity);
     if (cJSON_IsBool(item))
         return (size_t)snprintf(out_text, capacity, "%s", cJSON_IsTrue(item) ? "yes" : "no");
-    return (size_t)snprintf(out_text, capacity, "%s", cJSON_IsString(item) ? item->valuestring : "");
+    const char *text = cJSON_IsString(item) ? item->valuestring : "";
+    return (size_t)snprintf(out_text, capacity, "%s", view == STELE_VIEW_TERM ? term_of(text) : text);
 }
 
 /* Among others what is not known has a place. */
@@ -114,7 +111,7 @@ static size_t width_of(const char *text)
 
 static bool is_right(enum stele_view view)
 {
-    return view != STELE_VIEW_TEXT && view != STELE_VIEW_TIME;
+    return view != STELE_VIEW_TEXT && view != STELE_VIEW_TERM && view != STELE_VIEW_TIME;
 }
 
 static void put_padding(FILE *out, size_t count)

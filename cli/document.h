@@ -18,6 +18,7 @@ int stele_document_show(struct stele_document *document, const struct stele_cli 
 /* How a value is shown. */
 enum stele_view {
     STELE_VIEW_TEXT,
+    STELE_VIEW_TERM, /* a state or kind: JSON keeps the words of release 0.3.0, tables show Kafka's */
     STELE_VIEW_COUNT,
     STELE_VIEW_SIZE,    /* bytes */
     STELE_VIEW_TIME,    /* milliseconds since 1970 */

@@ -2,7 +2,7 @@
 
 #include "base/utf8.h"
 
-#include <stdio.h>
+#include <stdarg.h>
 #include <string.h>
 #include <time.h>
 
@@ -44,4 +44,31 @@ void stele_format_printable(char *text)
             text[end++] = '?';
     }
     text[end] = 0;
+}
+
+void stele_format_line(FILE *out, const char *format, ...)
+{
+    char text[1 << 14];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    stele_format_printable(text);
+    fprintf(out, "%s\n", text);
+}
+
+/* cJSON escapes only C0 characters. DEL and C1 can occur only inside strings, where an escape means the same. */
+void stele_format_json(const char *text)
+{
+    const char *from = text;
+    for (const char *at = text; *at != 0; at++) {
+        size_t bytes = (unsigned char)*at < 0x20 ? 0 : stele_format_control(at);
+        if (bytes == 0)
+            continue;
+        (void)fwrite(from, 1, (size_t)(at - from), stdout);
+        at += bytes - 1;
+        printf("\\u%04x", (unsigned char)*at);
+        from = at + 1;
+    }
+    puts(from);
 }

@@ -52,6 +52,13 @@ static void print_long(char *out_text, const struct stele_cli_option *option)
                    option->value == NULL ? "" : " ", option->value == NULL ? "" : option->value);
 }
 
+/* The help of an option, with its synonym. */
+static void print_help(char *out_text, const struct stele_cli_option *option)
+{
+    (void)snprintf(out_text, TEXT_BYTES, "%s%s%s", option->help, option->synonym == NULL ? "" : "; also spelled ",
+                   option->synonym == NULL ? "" : option->synonym);
+}
+
 static void print_synopsis(FILE *out, const struct stele_cli_command *command, size_t column)
 {
     char text[TEXT_BYTES];
@@ -94,7 +101,8 @@ static void print_options(FILE *out, const struct stele_cli_option *options)
         if (strlen(text) > width)
             fprintf(out, "\n  %*s", (int)width, "");
         fputs("  ", out);
-        wrap(out, option->help, width + 4, width + 4);
+        print_help(text, option);
+        wrap(out, text, width + 4, width + 4);
     }
 }
 
@@ -126,7 +134,8 @@ void stele_help_command(FILE *out, const struct stele_cli_command *command)
         fputc('\n', out);
         wrap(out, command->details, 0, 0);
     }
-    fputs("\noptions:\n", out);
+    if (command->options != NULL)
+        fputs("\noptions:\n", out);
     print_options(out, command->options);
     fputs("\noptions of every command:\n", out);
     print_options(out, stele_cli_common_options);
@@ -151,7 +160,7 @@ void stele_help_family(FILE *out, const char *family)
 {
     fprintf(out, "usage: stele %s COMMAND [ARGUMENTS]\n\ncommands:\n", family);
     print_commands(out, family);
-    fprintf(out, "\n'stele %s COMMAND --help' says more.\n", family);
+    fprintf(out, "\n'stele %s COMMAND --help' shows a command's options.\n", family);
 }
 
 void stele_help_all(FILE *out)
@@ -160,7 +169,7 @@ void stele_help_all(FILE *out)
     print_commands(out, NULL);
     fputs("\noptions of every command:\n", out);
     print_options(out, stele_cli_common_options);
-    fputs("\n'stele COMMAND --help' says more.\n\n", out);
+    fputs("\n'stele COMMAND --help' shows a command's options.\n\n", out);
     print_exits(out);
 }
 
@@ -192,7 +201,8 @@ static void put_roff_options(FILE *out, const struct stele_cli_option *options)
         fputs(".TP\n.B ", out);
         put_roff(out, text);
         fputc('\n', out);
-        put_roff(out, option->help);
+        print_help(text, option);
+        put_roff(out, text);
         fputc('\n', out);
     }
 }
@@ -224,10 +234,9 @@ static void put_roff_command(FILE *out, const struct stele_cli_command *command)
 
 void stele_help_manual(FILE *out)
 {
-    fputs(".TH STELE 1\n.SH NAME\nstele \\- command line of the Stele log\n.SH SYNOPSIS\n"
-          ".B stele\n.I COMMAND\n[\\fIARGUMENTS\\fR]\n.SH DESCRIPTION\n"
-          "Makes and shows topics, sends and prints records, explains what lies on disk and why, and measures.\n"
-          "Nodes are\n.BR steled (1).\n.SH COMMANDS\n",
+    fputs(".TH STELE 1\n.SH NAME\nstele \\- command line of the Stele log\n.SH SYNOPSIS\n.B stele\n.I "
+          "COMMAND\n[\\fIARGUMENTS\\fR]\n.SH DESCRIPTION\nProduces and consumes records, administers topics, groups "
+          "and the cluster, inspects logs, and runs benchmarks.\nNodes are\n.BR steled (1).\n.SH COMMANDS\n",
           out);
     for (const struct stele_cli_command *const *at = stele_cli_commands; *at != NULL; at++)
         put_roff_command(out, *at);
@@ -236,8 +245,8 @@ void stele_help_manual(FILE *out)
     fputs(".SH EXIT STATUS\n", out);
     for (const struct stele_cli_exit *code = stele_cli_exits; code->meaning != NULL; code++)
         fprintf(out, ".TP\n.B %d\n%s\n", code->code, code->meaning);
-    fputs(".SH ENVIRONMENT\n.TP\n.B STELE_BOOTSTRAP\nThe nodes to begin with, unless\n.B \\-b\nnames them.\n"
-          ".SH SEE ALSO\n.BR steled (1)\n",
+    fputs(".SH ENVIRONMENT\n.TP\n.B STELE_BOOTSTRAP\nThe bootstrap nodes, unless\n.B \\-b\nnames them.\n.SH SEE "
+          "ALSO\n.BR steled (1)\n",
           out);
 }
 
@@ -284,7 +293,8 @@ static void offer_kind(FILE *out, const char *begun, const char *kind, struct st
     completion->wants_topic = strncmp(kind, "TOPIC", 5) == 0;
     completion->wants_partition = strncmp(kind, "TOPIC/", 6) == 0 || strncmp(kind, "TOPIC[/", 7) == 0;
     completion->wants_setting = strncmp(kind, "NAME", 4) == 0;
-    completion->wants_node = strcmp(kind, "NODE") == 0;
+    completion->wants_node = strcmp(kind, "NODE") == 0 || strcmp(kind, "[NODE]") == 0;
+    completion->wants_property = strncmp(kind, "PROPERTY", 8) == 0;
     completion->wants_group = strncmp(kind, "GROUP", 5) == 0;
     completion->wants_file = strncmp(kind, "FILE", 4) == 0 || strncmp(kind, "DIR", 3) == 0;
     for (const char *at = kind; strchr(kind, '|') != NULL && *at >= 'a' && *at <= 'z'; at += *at == '|') {
@@ -294,7 +304,7 @@ static void offer_kind(FILE *out, const char *begun, const char *kind, struct st
         at += bytes;
     }
     if (strncmp(kind, "TIME", 4) == 0 || strncmp(kind, "PLACE", 5) == 0) {
-        static const char *const times[] = {"beginning", "end", "now", "-1h", "-1d", NULL};
+        static const char *const times[] = {"beginning", "end", "earliest", "latest", "now", "-1h", "-1d", NULL};
         for (int i = 0; times[i] != NULL; i++)
             offer(out, begun, times[i], "time");
     }

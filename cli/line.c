@@ -1,7 +1,10 @@
 #include "cli/line.h"
 
+#include "cli/format.h"
+#include "cli/option_hints.h"
 #include "cli/options.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -33,12 +36,16 @@ const struct stele_cli_command *stele_cli_find(int count, char **words, int *out
     return NULL;
 }
 
+static bool is_named(const char *spelling, const char *name, size_t bytes)
+{
+    return spelling != NULL && strlen(spelling) == bytes && memcmp(spelling, name, bytes) == 0;
+}
+
 static const struct stele_cli_option *find_in(const struct stele_cli_option *option, const char *name, size_t bytes)
 {
     for (; option != NULL && option->name != NULL; option++) {
-        if (strlen(option->name) == bytes && memcmp(option->name, name, bytes) == 0)
-            return option;
-        if (option->alias != NULL && strlen(option->alias) == bytes && memcmp(option->alias, name, bytes) == 0)
+        if (is_named(option->name, name, bytes) || is_named(option->alias, name, bytes) ||
+            is_named(option->synonym, name, bytes))
             return option;
     }
     return NULL;
@@ -75,15 +82,26 @@ struct reader {
     int at;
 };
 
-static void say_bad_option(const struct stele_cli *cli, const char *word)
+/* Always false. */
+__attribute__((format(printf, 2, 3))) static bool refuse(const struct stele_cli *cli, const char *format, ...)
 {
-    char name[NAME_BYTES_MAX];
-    (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(word, "="), word);
-    const char *nearest = stele_cli_nearest_option(cli->command, name);
-    fprintf(stderr, "stele%s%s: there is no option %s;%s%s%s see stele%s%s --help\n", cli->command == NULL ? "" : " ",
-            cli->command == NULL ? "" : cli->command->name, name, nearest[0] == 0 ? "" : " the nearest is ", nearest,
-            nearest[0] == 0 ? "" : ";", cli->command == NULL ? "" : " ",
-            cli->command == NULL ? "" : cli->command->name);
+    char text[1024];
+    const char *name = cli->command == NULL ? "" : cli->command->name, *space = name[0] == 0 ? "" : " ";
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    stele_format_line(stderr, "stele%s%s: %s; see stele%s%s --help", space, name, text, space, name);
+    return false;
+}
+
+static bool refuse_option(const struct stele_cli *cli, const char *name)
+{
+    const char *hint = stele_cli_option_hint(cli->command, name);
+    const char *nearest = strlen(name) > 2 ? stele_cli_nearest_option(cli->command, name) : "";
+    if (hint != NULL)
+        return refuse(cli, "there is no option %s; %s", name, hint);
+    return refuse(cli, "there is no option %s%s%s", name, nearest[0] == 0 ? "" : "; the nearest is ", nearest);
 }
 
 static bool is_choice(const char *choices, const char *value)
@@ -99,10 +117,11 @@ static bool is_choice(const char *choices, const char *value)
 }
 
 /* What the option may hold, for the one who gave it something else. */
-static void say_bad_value(const struct reader *reader, const struct stele_cli_option *option, const char *value)
+static bool refuse_value(const struct reader *reader, const struct stele_cli_option *option, const char *value)
 {
     char want[NAME_BYTES_MAX];
     switch (option->kind) {
+    case STELE_CLI_NODE:
     case STELE_CLI_NUMBER:
         (void)snprintf(want, sizeof(want), "want a number from %lld to %lld", (long long)option->min,
                        (long long)option->max);
@@ -110,20 +129,26 @@ static void say_bad_value(const struct reader *reader, const struct stele_cli_op
     case STELE_CLI_CHOICE:
         (void)snprintf(want, sizeof(want), "want one of %s", option->value);
         break;
+    case STELE_CLI_START:
     case STELE_CLI_PLACE:
-        (void)snprintf(want, sizeof(want), "want beginning, end, an offset, or a time");
+        (void)snprintf(want, sizeof(want), "want earliest, latest, an offset, or a time");
         break;
     case STELE_CLI_LIST:
-        (void)snprintf(want, sizeof(want), "that is one more than the %d that fit", STELE_CLI_LIST_MAX);
+        (void)snprintf(want, sizeof(want), "it can be given at most %d times", STELE_CLI_LIST_MAX);
         break;
     case STELE_CLI_FLAG:
     case STELE_CLI_TEXT:
         (void)snprintf(want, sizeof(want), "it takes no value");
         break;
     }
-    const char *name = reader->cli->command == NULL ? "" : reader->cli->command->name;
-    fprintf(stderr, "stele%s%s: %s %s: %s; see stele%s%s --help\n", name[0] == 0 ? "" : " ", name, option->name, value,
-            want, name[0] == 0 ? "" : " ", name);
+    struct stele_cli_place place;
+    int64_t number;
+    bool is_kcat_offset = strcmp(option->name, "-o") == 0 &&
+                          stele_cli_option_find(reader->cli->command, "--from", 6) != NULL &&
+                          (stele_cli_place(value, 0, &place) || stele_cli_number(value, INT64_MIN, -1, &number));
+    if (is_kcat_offset)
+        return refuse(reader->cli, "-o is the output format; use --from %s", value);
+    return refuse(reader->cli, "%s %s: %s", option->name, value, want);
 }
 
 static bool take_value(const struct reader *reader, const struct stele_cli_option *option, void *to, const char *value)
@@ -145,8 +170,17 @@ static bool take_value(const struct reader *reader, const struct stele_cli_optio
     case STELE_CLI_TEXT:
         *(const char **)to = value;
         return true;
+    case STELE_CLI_START:
+        if (!stele_cli_number(value, -INT64_MAX, -1, &number))
+            return stele_cli_place(value, reader->now_ms, to);
+        *(struct stele_cli_place *)to =
+            (struct stele_cli_place){.is_there = true, .is_from_end = true, .value = -number};
+        return true;
     case STELE_CLI_PLACE:
         return stele_cli_place(value, reader->now_ms, to);
+    case STELE_CLI_NODE:
+        reader->cli->has_node = true;
+        return value == NULL || stele_cli_number(value, option->min, option->max, &reader->cli->node_id);
     case STELE_CLI_LIST:
         if (list->count == STELE_CLI_LIST_MAX)
             return false;
@@ -156,30 +190,54 @@ static bool take_value(const struct reader *reader, const struct stele_cli_optio
     return false;
 }
 
-/* The option at reader->at, with its value from behind "=" or from the next argument. */
-static bool take_option(struct reader *reader)
+/* `value` is what was attached to the option, or NULL. Without it, the next argument is the value. */
+static bool take_named(struct reader *reader, const struct stele_cli_option *option, const char *name,
+                       const char *value)
 {
-    const char *word = reader->argv[reader->at];
-    size_t bytes = strcspn(word, "=");
-    const char *value = word[0] == '-' && word[1] == '-' && word[bytes] == '=' ? word + bytes + 1 : NULL;
-    const struct stele_cli_option *option =
-        stele_cli_option_find(reader->cli->command, word, value == NULL ? strlen(word) : bytes);
-    if (option == NULL) {
-        say_bad_option(reader->cli, word);
-        return false;
-    }
-    if (option->kind != STELE_CLI_FLAG && value == NULL && reader->at + 1 == reader->argc) {
-        fprintf(stderr, "stele%s%s: %s needs a value: %s\n", reader->cli->command == NULL ? "" : " ",
-                reader->cli->command == NULL ? "" : reader->cli->command->name, word, option->value);
-        return false;
-    }
-    if (option->kind != STELE_CLI_FLAG && value == NULL)
+    const char *next = reader->at + 1 < reader->argc ? reader->argv[reader->at + 1] : NULL;
+    bool needs_value = option->kind != STELE_CLI_FLAG && value == NULL;
+    if (option->kind == STELE_CLI_NODE && option->value[0] == '[')
+        needs_value = needs_value && next != NULL && next[0] >= '0' && next[0] <= '9';
+    if (needs_value && next == NULL)
+        return refuse(reader->cli, "%s needs a value: %s", name, option->value);
+    if (needs_value)
         value = reader->argv[++reader->at];
     void *to = (char *)(is_common(option) ? (void *)reader->cli : reader->line) + option->at;
-    if (take_value(reader, option, to, value))
-        return true;
-    say_bad_value(reader, option, value);
-    return false;
+    return take_value(reader, option, to, value) || refuse_value(reader, option, value);
+}
+
+/* As getopt does: "-Ze" is two flags, and "-K:" is an option with its value. */
+static bool take_short(struct reader *reader, const char *word)
+{
+    char name[NAME_BYTES_MAX];
+    (void)snprintf(name, sizeof(name), "-%.*s", (int)strcspn(word, "="), word);
+    if (word[2] != 0 && stele_cli_option_find(reader->cli->command, name, strlen(name)) != NULL)
+        return refuse(reader->cli, "there is no option %s; the nearest is %s", name + 1, name);
+    for (const char *at = word + 1; *at != 0; at++) {
+        (void)snprintf(name, sizeof(name), "-%c", *at);
+        const struct stele_cli_option *option = stele_cli_option_find(reader->cli->command, name, 2);
+        if (option == NULL)
+            return refuse_option(reader->cli, name);
+        if (option->kind != STELE_CLI_FLAG)
+            return take_named(reader, option, name, at[1] == 0 ? NULL : at + 1);
+        (void)take_named(reader, option, name, NULL);
+    }
+    return true;
+}
+
+/* The option at reader->at. */
+static bool take_option(struct reader *reader)
+{
+    char name[NAME_BYTES_MAX];
+    const char *word = reader->argv[reader->at];
+    size_t bytes = strcspn(word, "=");
+    if (word[1] != '-')
+        return take_short(reader, word);
+    (void)snprintf(name, sizeof(name), "%.*s", (int)bytes, word);
+    const struct stele_cli_option *option = stele_cli_option_find(reader->cli->command, word, bytes);
+    if (option == NULL)
+        return refuse_option(reader->cli, name);
+    return take_named(reader, option, name, word[bytes] == '=' ? word + bytes + 1 : NULL);
 }
 
 int stele_cli_parse_common(struct stele_cli *cli, int argc, char **argv)
@@ -192,12 +250,19 @@ int stele_cli_parse_common(struct stele_cli *cli, int argc, char **argv)
     return reader.at;
 }
 
+bool stele_cli_wants_properties(const struct stele_cli *cli)
+{
+    const char *first = cli->property_texts.items[0];
+    return first != NULL && (strcmp(first, "list") == 0 || strcmp(first, "help") == 0);
+}
+
 bool stele_cli_parse(struct stele_cli *cli, int argc, char **argv, int64_t now_ms, void *line)
 {
     struct reader reader = {.cli = cli, .line = line, .now_ms = now_ms, .argc = argc, .argv = argv};
     struct stele_cli_words *words = line;
-    const char *name = cli->command->name;
     bool is_only_words = false;
+    bool takes_node =
+        strncmp(cli->command->arguments, "NODE", 4) == 0 && find_in(cli->command->options, "--node", 6) == NULL;
     words->items = argv;
     words->count = 0;
     for (; reader.at < argc; reader.at++) {
@@ -206,20 +271,19 @@ bool stele_cli_parse(struct stele_cli *cli, int argc, char **argv, int64_t now_m
             is_only_words = true;
         else if (is_only_words || !stele_cli_is_option(word))
             argv[words->count++] = word;
+        else if (takes_node && strncmp(word, "--node=", 7) == 0)
+            argv[words->count++] = word + 7;
+        else if (takes_node && strcmp(word, "--node") == 0)
+            continue; /* its value is the argument */
         else if (!take_option(&reader))
             return false;
     }
-    if (cli->wants_help)
+    if (cli->wants_help || stele_cli_wants_properties(cli))
         return true;
-    if (words->count < cli->command->words_min) {
-        fprintf(stderr, "stele %s: %s is missing; see stele %s --help\n", name,
-                words->count == 0 ? cli->command->arguments : "an argument", name);
-        return false;
-    }
-    if (words->count > cli->command->words_max) {
-        fprintf(stderr, "stele %s: unexpected %s; see stele %s --help\n", name, argv[cli->command->words_max], name);
-        return false;
-    }
+    if (words->count < cli->command->words_min)
+        return refuse(cli, "%s is missing", words->count == 0 ? cli->command->arguments : "an argument");
+    if (words->count > cli->command->words_max)
+        return refuse(cli, "unexpected %s", argv[cli->command->words_max]);
     return true;
 }
 

@@ -17,6 +17,8 @@ bool stele_cli_is_option(const char *word);
 /** The common options at the beginning of the line; returns how many arguments they are, -1 when one is wrong, with the
  * reason on stderr. */
 int stele_cli_parse_common(struct stele_cli *cli, int argc, char **argv);
+/** Whether the line has -X list. */
+bool stele_cli_wants_properties(const struct stele_cli *cli);
 /** Parses what stands behind the command's name into `line`, whose words point into argv, which is rearranged. Times
  * are relative to now_ms. False with the reason on stderr. */
 bool stele_cli_parse(struct stele_cli *cli, int argc, char **argv, int64_t now_ms, void *line);

@@ -63,7 +63,7 @@ static int set_topic(const struct stele_cli *cli, struct stele_client *client,
 static int refuse(const struct stele_cli *cli, const char *of, const char *name, const char *how)
 {
     return stele_cli_fail(cli, STELE_CLI_FAILED,
-                          "--throttle: %s has %s already: 'stele config unset %s %s' takes it away", of, name, name,
+                          "--throttle: %s already has %s; remove it with 'stele config unset %s %s'", of, name, name,
                           how);
 }
 

@@ -1,6 +1,7 @@
 #include "cli/options.h"
 
 #include "base/err.h"
+#include "cli/connection.h"
 #include "cli/format.h"
 #include "cli/quorum_warning.h"
 
@@ -22,18 +23,9 @@ const char *stele_cli_default_bootstrap(void)
 static struct stele_client *new_client(const struct stele_cli *cli, const char *client_id, const char *timeout_ms,
                                        int *out_status)
 {
-    struct stele_result result;
     const struct stele_setting settings[] = {
         {"client.id", client_id}, {"request.timeout.ms", timeout_ms}, {NULL, NULL}};
-    struct stele_client *client = stele_client_new(cli->bootstrap, settings, &result);
-    if (client == NULL) {
-        *out_status = stele_cli_report(cli, &result);
-        if (result.code == STELE_INVALID_ARGUMENT) /* -b or STELE_BOOTSTRAP is no list of addresses */
-            *out_status = STELE_CLI_USAGE;
-        return NULL;
-    }
-    stele_quorum_warning_watch(cli, client);
-    return client;
+    return stele_cli_connect(cli, settings, out_status);
 }
 
 /* A person waits: less patience than the library's half minute. */
@@ -90,8 +82,7 @@ int stele_cli_report(const struct stele_cli *cli, const struct stele_result *res
                               result->text);
     }
     if (result->code != 0)
-        (void)stele_cli_fail(cli, status, "%s%s", result->text,
-                             has_no_way_out ? "; stele topic list shows those that are" : "");
+        (void)stele_cli_fail(cli, status, "%s%s", result->text, has_no_way_out ? "; see stele topic list" : "");
     return status;
 }
 
@@ -109,7 +100,7 @@ int stele_cli_report_controlled(const struct stele_cli *cli, const struct stele_
     static const struct stele_setting settings[] = {
         {"client.id", "stele"}, {"request.timeout.ms", "2000"}, {NULL, NULL}}; /* who waited waits no longer */
     bool is_late = result->code == STELE_NOT_CONTROLLER || (stele_cli_exit_of(result->code) == STELE_CLI_UNREACHABLE &&
-                                                            strstr(result->text, "no answer from") != NULL);
+                                                            strstr(result->text, "no response from") != NULL);
     struct stele_client *client = is_late ? stele_client_new(cli->bootstrap, settings, NULL) : NULL;
     struct stele_quorum_description *quorum = NULL;
     struct stele_result looked = {.code = -1};
@@ -122,11 +113,10 @@ int stele_cli_report_controlled(const struct stele_cli *cli, const struct stele_
     stele_client_free(client);
     if (looked.code != 0)
         return stele_cli_report(cli, result);
-    return stele_cli_fail(
-        cli, STELE_CLI_FAILED,
-        "no answer of the quorum's leader in time: a majority of the voters has to be up and to reach "
-        "each other; stele quorum status --local shows what node %d knows",
-        node_id);
+    return stele_cli_fail(cli, STELE_CLI_FAILED,
+                          "the quorum leader did not respond in time: a majority of the voters must be up and reach "
+                          "each other; stele quorum status --local shows the view of node %d",
+                          node_id);
 }
 
 int stele_cli_fail(const struct stele_cli *cli, int status, const char *format, ...)

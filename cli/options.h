@@ -42,7 +42,7 @@ bool stele_cli_place(const char *text, int64_t now_ms, struct stele_cli_place *o
 #define STELE_CLI_TIME_HELP                                                                                            \
     "TIME is beginning (or earliest), end (or latest), now, a span before now (-90s, -1h30m, -7d; units ms s m h d "   \
     "w), @MILLISECONDS since "                                                                                         \
-    "1970, or YYYY-MM-DD[THH:MM[:SS[.mmm]]] in UTC or with Z, +HH:MM or -HH:MM behind it."
+    "1970, or YYYY-MM-DD[THH:MM[:SS[.mmm]]] in UTC or followed by Z, +HH:MM or -HH:MM."
 
 /* TOPIC or TOPIC/PARTITION. */
 struct stele_cli_partition {

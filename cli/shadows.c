@@ -2,6 +2,8 @@
 
 #include "base/types.h"
 
+#include "cli/format.h"
+
 #include <string.h>
 
 enum { TEXT_BYTES = 1600 };
@@ -20,8 +22,7 @@ static void describe(const struct stele_config_shadow *shadow, bool is_set, char
                        "on topic %.250s; to remove it: stele config unset --topic %.250s %.128s", shadow->subject,
                        shadow->subject, shadow->name);
     else if (shadow->origin == STELE_CONFIG_OF_NODE)
-        (void)snprintf(source, sizeof(source),
-                       "on node %.16s; to remove it: stele -b NODE_%.16s_ADDRESS config unset --node %.128s",
+        (void)snprintf(source, sizeof(source), "on node %.16s; to remove it: stele config unset --node %.16s %.128s",
                        shadow->subject, shadow->subject, shadow->name);
     else if (shadow->origin == STELE_CONFIG_OF_CLUSTER)
         (void)snprintf(source, sizeof(source), "on the cluster; to remove it: stele config unset --cluster %.128s",
@@ -41,16 +42,16 @@ void stele_shadows_warn(const struct stele_config_shadows *shadows, bool is_set)
         const struct stele_config_shadow *shadow = shadows->shadows[i];
         char text[TEXT_BYTES];
         describe(shadow, is_set, text);
-        fprintf(stderr, "warning: %s: %s\n", shadow->changed, text);
+        stele_format_line(stderr, "warning: %s: %s", shadow->changed, text);
         if (shadow->more_topics > 0)
-            fprintf(stderr, "warning: %s: %d more topics set %s\n", shadow->changed, (int)shadow->more_topics,
-                    shadow->name);
+            stele_format_line(stderr, "warning: %s: %d more topics set %s", shadow->changed, (int)shadow->more_topics,
+                              shadow->name);
     }
     for (size_t i = 0; i < shadows->unchecked_count; i++)
         fprintf(stderr,
                 "warning: cannot check whether the start-up configuration of node %d shadows this change: the node is "
-                "unreachable or runs an older version; run stele config describe --node on it\n",
-                (int)shadows->unchecked_nodes[i]);
+                "unreachable or runs an older version; run stele config describe --node %d\n",
+                (int)shadows->unchecked_nodes[i], (int)shadows->unchecked_nodes[i]);
 }
 
 void stele_shadows_add(struct stele_document *document, cJSON *row, const struct stele_config_shadows *shadows,

@@ -1,5 +1,7 @@
 /* stele, the command line: finds the row of the command, parses its line, runs it. */
 #include "cli/complete.h"
+#include "cli/connection.h"
+#include "cli/format.h"
 #include "cli/help.h"
 #include "cli/line.h"
 #include "cli/options.h"
@@ -11,6 +13,22 @@
 #include <stdlib.h>
 #include <string.h>
 
+static int run_parsed(struct stele_cli *cli, void *line)
+{
+    if (cli->wants_help) {
+        stele_help_command(stdout, cli->command);
+        return STELE_CLI_DONE;
+    }
+    if (stele_cli_wants_properties(cli)) {
+        stele_cli_list_properties();
+        return STELE_CLI_DONE;
+    }
+    int status = stele_cli_take_properties(cli);
+    if (status == STELE_CLI_DONE && cli->node_id >= 0)
+        status = stele_cli_go_to_node(cli);
+    return status == STELE_CLI_DONE ? cli->command->run(cli, line) : status;
+}
+
 static int run(struct stele_cli *cli, int argc, char **argv)
 {
     void *line = calloc(1, cli->command->line_bytes);
@@ -19,13 +37,8 @@ static int run(struct stele_cli *cli, int argc, char **argv)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
     if (cli->command->initial != NULL)
         memcpy(line, cli->command->initial, cli->command->line_bytes);
-    if (stele_cli_parse(cli, argc, argv, stele_clock_wall_ms(), line)) {
-        if (cli->wants_help) {
-            stele_help_command(stdout, cli->command);
-            status = STELE_CLI_DONE;
-        } else
-            status = cli->command->run(cli, line);
-    }
+    if (stele_cli_parse(cli, argc, argv, stele_clock_wall_ms(), line))
+        status = run_parsed(cli, line);
     if (status == STELE_CLI_FAILED || status == STELE_CLI_UNREACHABLE)
         (void)stele_quorum_warning_applies(cli); /* for its warning */
     free(line);
@@ -50,9 +63,9 @@ static int refuse(int argc, char **argv, int words)
         (void)snprintf(name, sizeof(name), "%s %s", argv[0], argv[1]);
         nearest = stele_cli_nearest_command(name);
     }
-    fprintf(stderr, "stele: there is no command %s;%s%s%s see stele%s%s --help\n", name,
-            nearest[0] == 0 ? "" : " the nearest is '", nearest, nearest[0] == 0 ? "" : "';", words == 1 ? " " : "",
-            words == 1 ? argv[0] : "");
+    stele_format_line(stderr, "stele: there is no command %s;%s%s%s see stele%s%s --help", name,
+                      nearest[0] == 0 ? "" : " the nearest is '", nearest, nearest[0] == 0 ? "" : "';",
+                      words == 1 ? " " : "", words == 1 ? argv[0] : "");
     return STELE_CLI_USAGE;
 }
 
@@ -72,13 +85,17 @@ static int run_special(int argc, char **argv)
 
 static int dispatch(int argc, char **argv)
 {
-    struct stele_cli cli = {.bootstrap = stele_cli_default_bootstrap(), .output = "table"};
+    struct stele_cli cli = {.bootstrap = stele_cli_default_bootstrap(), .output = "table", .node_id = -1};
     int special = argc < 2 ? -1 : run_special(argc, argv), words = 0;
     if (special >= 0)
         return special;
     int first = stele_cli_parse_common(&cli, argc - 1, argv + 1) + 1;
     if (first == 0)
         return STELE_CLI_USAGE;
+    if (first == argc && stele_cli_wants_properties(&cli)) {
+        stele_cli_list_properties();
+        return STELE_CLI_DONE;
+    }
     if (first == argc) {
         stele_help_all(cli.wants_help ? stdout : stderr);
         return cli.wants_help ? STELE_CLI_DONE : STELE_CLI_USAGE;

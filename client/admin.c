@@ -76,12 +76,11 @@ enum stele_err stele_client__explain(struct stele_client *client, struct stele_w
     if (waited->error->text[0] != 0)
         return err;
     if (err == STELE_UNSUPPORTED_VERSION)
-        return stele_error_set(waited->error, err,
-                               "the node that answers does not serve this: it runs an older version");
+        return stele_error_set(waited->error, err, "the node does not support this request: it runs an older version");
     if (err != STELE_CLOSED && err != STELE_REQUEST_TIMED_OUT && err != STELE_UNREACHABLE)
         return stele_error_set(waited->error, err, "%s", stele_err_text(err));
     bool is_named = waited->node != NULL && waited->node->node_id >= 0;
-    return stele_error_set(waited->error, err, "no answer from %.150s (%.250s): is steled running there?",
+    return stele_error_set(waited->error, err, "no response from %.150s (%.250s): is steled running there?",
                            is_named ? waited->node->address : client->bootstrap,
                            client->group.trouble[0] != 0 ? client->group.trouble : stele_err_text(err));
 }
@@ -92,8 +91,10 @@ static enum stele_err tell_doubt(struct stele_waited *waited, const char *which)
 {
     char text[STELE_ERROR_TEXT_BYTES];
     (void)snprintf(text, sizeof(text), "%s", waited->error->text);
-    return stele_error_set(waited->error, waited->err, "%.300s; %s try got no answer and may have done it", text,
-                           which);
+    return stele_error_set(
+        waited->error, waited->err,
+        "the outcome is unknown, because %s attempt timed out or lost its connection; another attempt failed: %.400s",
+        which, text);
 }
 
 /* What the tries of one call came to. */
@@ -117,6 +118,16 @@ static void note_try(struct tries *tries, const struct stele_waited *waited, enu
     tries->told = *waited->error;
 }
 
+/* The node took longer to refuse a change than the time that is left. A retry would time out and turn a clear refusal
+ * into an unknown outcome. */
+static bool is_retry_hopeless(const struct stele_client *client, const struct stele_waited *waited, int64_t start_ms,
+                              int64_t until)
+{
+    int64_t now_ms = stele_client__now_ms(client);
+    return waited->is_change && waited->err == STELE_REQUEST_TIMED_OUT && waited->error->text[0] != 0 &&
+           now_ms - start_ms > until - now_ms;
+}
+
 enum stele_err stele_client__wait_for(struct stele_client *client, struct stele_waited *waited,
                                       struct stele_request *request)
 {
@@ -125,12 +136,13 @@ enum stele_err stele_client__wait_for(struct stele_client *client, struct stele_
     struct tries tries = {.told.text = ""};
     enum stele_err err;
     do {
+        int64_t start_ms = stele_client__now_ms(client);
         err = stele_client__wait_once(client, waited, request,
                                       stele_client__attempt_until(client, request, &backoff, until));
         if (err == STELE_OK)
             return err;
         note_try(&tries, waited, err);
-        if (waited->is_done && waited->is_final)
+        if ((waited->is_done && waited->is_final) || is_retry_hopeless(client, waited, start_ms, until))
             break;
     } while (stele_client__wait_to_retry(client, &backoff, err, until));
     if (tries.told.text[0] != 0) { /* what a node said is worth more than that time ran out */
@@ -153,9 +165,9 @@ void stele_waited_end(struct stele_waited *waited, enum stele_err err, const cha
 
 enum stele_err stele_client__no_topic(struct stele_error *error, const char *topic)
 {
-    return stele_error_set(
-        error, STELE_UNKNOWN_TOPIC_OR_PARTITION,
-        "there is no topic '%.200s'; stele topic list shows those that are, stele topic create makes one", topic);
+    return stele_error_set(error, STELE_UNKNOWN_TOPIC_OR_PARTITION,
+                           "there is no topic '%.200s'; see stele topic list, or create it with stele topic create",
+                           topic);
 }
 
 int64_t stele_client__until_ms(const struct stele_client *client)

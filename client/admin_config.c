@@ -57,8 +57,8 @@ static enum stele_err check_kind(int kind, struct stele_error *error)
 {
     if (kind >= STELE_CONFIG_NODE && kind <= STELE_CONFIG_TOPIC)
         return STELE_OK;
-    return stele_error_set(error, STELE_INVALID_ARGUMENT, "settings are of a node, the cluster or a topic, not of %d",
-                           kind);
+    return stele_error_set(error, STELE_INVALID_ARGUMENT,
+                           "settings belong to a node, the cluster or a topic; %d is none of these", kind);
 }
 
 struct stele_result stele_config_describe(struct stele_client *client, int kind, const char *subject,

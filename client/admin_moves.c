@@ -27,10 +27,9 @@ enum stele_err stele_client__find_node(struct stele_client *client, int32_t node
     if (err != STELE_OK)
         return err;
     *out_node = stele_client__node(client, node_id);
-    return *out_node != NULL
-               ? STELE_OK
-               : stele_error_set(error, STELE_BROKER_ID_NOT_REGISTERED,
-                                 "there is no node %d; stele cluster status shows those that are", (int)node_id);
+    return *out_node != NULL ? STELE_OK
+                             : stele_error_set(error, STELE_BROKER_ID_NOT_REGISTERED,
+                                               "there is no node %d online; see stele cluster status", (int)node_id);
 }
 
 /* Moving */

@@ -269,9 +269,9 @@ struct stele_result stele_records_delete(struct stele_client *client, const char
     struct stele_delete_records_partition wanted = {
         .partition = partition, .current_leader_epoch = -1, .offset = offset};
     int64_t start = -1;
-    enum stele_err err = offset < -1
-                             ? stele_error_set(&error, STELE_INVALID_ARGUMENT, "%lld is no offset", (long long)offset)
-                             : STELE_OK;
+    enum stele_err err =
+        offset < -1 ? stele_error_set(&error, STELE_INVALID_ARGUMENT, "%lld is not a valid offset", (long long)offset)
+                    : STELE_OK;
     if (err == STELE_OK) {
         struct stele_place place = {.topic = topic,
                                     .partition = partition,

@@ -160,8 +160,8 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
 {
     struct stele_mem *mem = driver->env->mem;
     if (!is_address_list(bootstrap))
-        return stele_error_set(error, STELE_INVALID_ARGUMENT, "'%.200s' names no node: write HOST:PORT[,HOST:PORT...]",
-                               bootstrap);
+        return stele_error_set(error, STELE_INVALID_ARGUMENT,
+                               "invalid bootstrap address '%.200s': expected HOST:PORT[,HOST:PORT...]", bootstrap);
     struct stele_client *client = stele_mem_alloc(mem, STELE_MEM_CLIENT, sizeof(*client));
     if (client == NULL)
         return stele_error_set(error, STELE_NO_MEMORY, "out of memory");

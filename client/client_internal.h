@@ -118,6 +118,7 @@ STELE_MUST_CHECK enum stele_err stele_client__topic(struct stele_client *client,
 STELE_MUST_CHECK enum stele_err stele_client__topic_to_use(struct stele_client *client, const char *topic,
                                                            struct stele_leaders *leaders, struct stele_error *error);
 /** All at their defaults; NULL without memory. */
+const struct stele_setting_row *stele_client__setting_rows(int *out_count);
 STELE_MUST_CHECK struct stele_settings *stele_client__settings_new(struct stele_mem *mem);
 STELE_MUST_CHECK enum stele_err stele_client__set_all(struct stele_settings *set, const struct stele_setting *settings,
                                                       struct stele_error *error);

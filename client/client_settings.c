@@ -19,38 +19,40 @@ static const struct stele_setting_row rows[] = {
     {                                                                                                                  \
         .name = (name_), .type = STELE_SETTING_STRING, .default_text = (default_), .doc = (doc_)                       \
     }
-    STRING_ROW("client.id", "stele", "Name told to the node."),
-    INT_ROW("request.timeout.ms", "30000", 1, INT32_MAX, MS, "Time for an answer."),
-    INT_ROW("socket.connection.setup.timeout.ms", "10000", 1, INT32_MAX, MS, "Time for a connection to come up."),
-    INT_ROW("reconnect.backoff.ms", "50", 0, INT32_MAX, MS, "Pause before the first new connection."),
-    INT_ROW("reconnect.backoff.max.ms", "1000", 0, INT32_MAX, MS, "To which it doubles with every failure."),
-    INT_ROW("retry.backoff.ms", "100", 0, INT32_MAX, MS, "Pause before the first repetition of a request."),
-    INT_ROW("retry.backoff.max.ms", "1000", 0, INT32_MAX, MS, "To which it doubles with every failure."),
-    INT_ROW("metadata.max.age.ms", "300000", 1, INT32_MAX, MS, "Time after which a topic is asked for again."),
-    BOOL_ROW("allow.auto.create.topics", "false", "Producers and consumers make a topic that is missing."),
+    STRING_ROW("client.id", "stele", "The name that nodes show for this client."),
+    INT_ROW("request.timeout.ms", "30000", 1, INT32_MAX, MS, "The time to wait for a response."),
+    INT_ROW("socket.connection.setup.timeout.ms", "10000", 1, INT32_MAX, MS, "The time to wait for a connection."),
+    INT_ROW("reconnect.backoff.ms", "50", 0, INT32_MAX, MS, "The first pause before reconnecting."),
+    INT_ROW("reconnect.backoff.max.ms", "1000", 0, INT32_MAX, MS, "The limit to which that pause doubles."),
+    INT_ROW("retry.backoff.ms", "100", 0, INT32_MAX, MS, "The first pause before a retry."),
+    INT_ROW("retry.backoff.max.ms", "1000", 0, INT32_MAX, MS, "The limit to which that pause doubles."),
+    INT_ROW("metadata.max.age.ms", "300000", 1, INT32_MAX, MS, "The time between metadata refreshes."),
+    BOOL_ROW("allow.auto.create.topics", "false", "Create a missing topic, if the node allows it."),
     INT_ROW("max.in.flight.requests.per.connection", "5", 1, 1000, COUNT,
-            "Requests that wait for an answer at the same time."),
-    ENUM_ROW("acks", "all", "all,-1,0,1", "Who must have a record before it is acknowledged."),
-    BOOL_ROW("enable.idempotence", "true", "No record is written twice."),
-    INT_ROW("retries", "2147483647", 0, INT32_MAX, COUNT, "Repetitions of a request that failed."),
-    INT_ROW("linger.ms", "5", 0, INT32_MAX, MS, "Time for which a batch waits for more records."),
-    INT_ROW("batch.size", "16384", 0, 1 << 30, BYTES, "Bytes from which a batch is sent at once."),
-    INT_ROW("max.request.size", "1048576", 1, 1 << 30, BYTES, "Most bytes of a record or a batch."),
-    ENUM_ROW("compression.type", "none", "none,gzip,snappy,lz4,zstd", "Codec of batches."),
-    INT_ROW("compression.gzip.level", "-1", -1, 9, COUNT, "-1 is the codec's own default."),
-    INT_ROW("compression.lz4.level", "9", 1, 17, COUNT, "Up to 9 the fast compressor."),
-    INT_ROW("compression.zstd.level", "3", -131072, 22, COUNT, "More is smaller and slower."),
-    INT_ROW("delivery.timeout.ms", "120000", 1, INT32_MAX, MS, "Time from send to delivery or failure."),
-    INT_ROW("buffer.memory", "33554432", 1024, INT64_MAX, BYTES, "Memory for records not yet delivered."),
-    STRING_ROW("auto.offset.reset", "latest", "Where to go on when the partition does not hold the position."),
-    INT_ROW("fetch.min.bytes", "1", 0, INT32_MAX, BYTES, "Bytes that a fetch waits for."),
-    INT_ROW("fetch.max.wait.ms", "500", 0, INT32_MAX, MS, "Time for which a fetch waits."),
-    INT_ROW("fetch.max.bytes", "52428800", 1, INT32_MAX, BYTES, "Most bytes of an answer to a fetch."),
-    INT_ROW("max.partition.fetch.bytes", "1048576", 1, INT32_MAX, BYTES, "Most bytes of one partition in it."),
-    BOOL_ROW("check.crcs", "true", "Verify the checksum of every batch read."),
-    STRING_ROW("client.rack", "", "Where it is: a consumer may be sent to a replica there."),
+            "The limit of unacknowledged requests on a connection."),
+    ENUM_ROW("acks", "all", "all,-1,0,1", "The replicas that must have a record: 0, 1 or all."),
+    BOOL_ROW("enable.idempotence", "true", "Retries do not write duplicates."),
+    INT_ROW("retries", "2147483647", 0, INT32_MAX, COUNT, "The limit of retries of a request."),
+    INT_ROW("linger.ms", "5", 0, INT32_MAX, MS, "The time that a batch waits for more records."),
+    INT_ROW("batch.size", "16384", 0, 1 << 30, BYTES, "The size at which a batch is sent at once."),
+    INT_ROW("max.request.size", "1048576", 1, 1 << 30, BYTES, "The size limit of a record or batch."),
+    ENUM_ROW("compression.type", "none", "none,gzip,snappy,lz4,zstd", "none, gzip, snappy, lz4 or zstd."),
+    INT_ROW("compression.gzip.level", "-1", -1, 9, COUNT, "1 to 9, or -1 for the codec's default."),
+    INT_ROW("compression.lz4.level", "9", 1, 17, COUNT, "1 to 17; up to 9 uses the fast compressor."),
+    INT_ROW("compression.zstd.level", "3", -131072, 22, COUNT, "Up to 22; a higher level is smaller and slower."),
+    INT_ROW("delivery.timeout.ms", "120000", 1, INT32_MAX, MS,
+            "The limit from sending a record to its acknowledgement."),
+    INT_ROW("buffer.memory", "33554432", 1024, INT64_MAX, BYTES, "The memory for unacknowledged records."),
+    STRING_ROW("auto.offset.reset", "latest", "earliest, latest, none or by_duration:DURATION."),
+    INT_ROW("fetch.min.bytes", "1", 0, INT32_MAX, BYTES, "The bytes that a fetch waits for."),
+    INT_ROW("fetch.max.wait.ms", "500", 0, INT32_MAX, MS, "The time that a fetch waits for fetch.min.bytes."),
+    INT_ROW("fetch.max.bytes", "52428800", 1, INT32_MAX, BYTES, "The size limit of a fetch response."),
+    INT_ROW("max.partition.fetch.bytes", "1048576", 1, INT32_MAX, BYTES,
+            "The size limit of one partition in a fetch response."),
+    BOOL_ROW("check.crcs", "true", "Verify the CRC of every fetched batch."),
+    STRING_ROW("client.rack", "", "The consumer's rack, for fetching from a follower."),
     ENUM_ROW("isolation.level", "read_uncommitted", "read_uncommitted,read_committed",
-             "Which records a consumer sees."),
+             "read_uncommitted or read_committed."),
     STRING_ROW("group.id", "", "The group of a group consumer."),
     STRING_ROW("group.instance.id", "", "Makes the member static: it keeps its partitions across a restart."),
     STRING_ROW("group.remote.assignor", "", "The coordinator's assignor: uniform or range."),
@@ -64,6 +66,12 @@ static const struct stele_setting_row rows[] = {
 #undef ENUM_ROW
 #undef STRING_ROW
 };
+
+const struct stele_setting_row *stele_client__setting_rows(int *out_count)
+{
+    *out_count = (int)STELE_ARRAY_LEN(rows);
+    return rows;
+}
 
 struct stele_settings *stele_client__settings_new(struct stele_mem *mem)
 {

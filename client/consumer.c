@@ -94,10 +94,10 @@ static enum stele_err topic_changed(struct stele_refresh *refresh, const struct 
         if (consumer->follows_coordinator)
             return STELE_UNKNOWN_TOPIC_ID; /* the node may be the one that lags: keep asking */
         consumer->failed = NULL;
-        consumer->failure = stele_client__failure(STELE_INCONSISTENT_TOPIC_ID,
-                                                  "topic '%.200s' was deleted and made anew: its offsets mean other "
-                                                  "records now; make a new consumer",
-                                                  consumer->topic);
+        consumer->failure = stele_client__failure(
+            STELE_INCONSISTENT_TOPIC_ID,
+            "topic '%.200s' was deleted and created again, so its offsets have changed; create a new consumer",
+            consumer->topic);
         return STELE_OK;
     }
     return consumer->follows_coordinator ? STELE_OK : stele_consumer__grow(consumer, partitions);
@@ -240,7 +240,7 @@ struct stele_result stele_consumer_assign(struct stele_consumer *consumer, int32
         return stele_client__failure(STELE_NOT_FOUND, "topic '%.200s' has partitions 0 to %d, not %d", consumer->topic,
                                      consumer->partitions - 1, partition);
     if (offset < 0)
-        return stele_client__failure(STELE_INVALID_ARGUMENT, "%lld is no offset; stele_offset_at gives one",
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "%lld is not a valid offset; see stele_offset_at",
                                      (long long)offset);
     stele_consumer__start(consumer, partition, offset, -1);
     return stele_client__result(STELE_OK, "");

@@ -90,7 +90,7 @@ void stele_consumer__out_of_range(struct stele_consumer *consumer, struct assign
 {
     if (consumer->reset_to == RESET_NEVER) {
         stele_consumer__fail(consumer, assigned, STELE_OFFSET_OUT_OF_RANGE,
-                             "the partition does not hold that offset (any more); read from its beginning or its end");
+                             "the offset is out of range; seek to the beginning or the end of the partition");
         return;
     }
     assigned->needs_reset = true;
@@ -105,10 +105,10 @@ void stele_consumer__diverged(struct stele_consumer *consumer, struct assigned *
 {
     char text[160];
     if (consumer->reset_to == RESET_NEVER) {
-        (void)snprintf(text, sizeof(text),
-                       "the partition was truncated: the records from offset %lld on that were read are not in it any "
-                       "more; read from there",
-                       (long long)result->diverging_end_offset);
+        (void)snprintf(
+            text, sizeof(text),
+            "the partition was truncated at offset %lld, below records that were already read; seek to that offset",
+            (long long)result->diverging_end_offset);
         stele_consumer__fail(consumer, assigned, STELE_OFFSET_OUT_OF_RANGE, text);
         return;
     }
@@ -140,17 +140,17 @@ static void tell(struct stele_consumer *consumer, const struct assigned *assigne
                                 .text = text};
     bool is_below = assigned->log_start < 0 || old < assigned->log_start;
     reset.reason = is_below ? STELE_RESET_BELOW_START : STELE_RESET_ABOVE_END;
-    const char *why = is_below ? "below the partition's start: its records were deleted"
-                               : "above the partition's end: its records were lost";
+    const char *why = is_below ? "below the log start offset: its records were deleted"
+                               : "above the log end offset: its records were lost";
     if (assigned->diverging_end >= 0) {
         reset.reason = STELE_RESET_TRUNCATED;
-        why = "not the one that follows what was read: the partition was truncated";
+        why = "in a diverged part of the log: the partition was truncated";
     }
     reset.skipped = stele_max_i64(reset.new_offset - old, 0);
     reset.repeated = stele_max_i64(stele_min_i64(old, reset.log_end) - reset.new_offset, 0);
     if (assigned->diverging_end >= 0)
         reset.repeated = old - reset.new_offset; /* with other records, as far as there are some yet */
-    (void)snprintf(text, sizeof(text), "%.100s-%d: offset %lld is %s; goes on at %lld (auto.offset.reset=%.40s)",
+    (void)snprintf(text, sizeof(text), "%.100s-%d: offset %lld is %s; continuing at %lld (auto.offset.reset=%.40s)",
                    consumer->topic, assigned->partition, (long long)old, why, (long long)reset.new_offset,
                    stele_settings_text(consumer->settings, "auto.offset.reset"));
     consumer->client->callbacks++;

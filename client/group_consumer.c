@@ -392,7 +392,7 @@ struct stele_result stele_group_consumer_next(struct stele_group_consumer *consu
         if (failure.code != 0)
             return failure;
         if (has_polled && now_ms >= until_ms)
-            return stele_client__result(STELE_REQUEST_TIMED_OUT, "no record came in time");
+            return stele_client__result(STELE_REQUEST_TIMED_OUT, "no record arrived in time");
         (void)stele_client_poll(client,
                                 (int)stele_max_i64(stele_min_i64(until_ms, next_deadline(consumer)) - now_ms, 0));
     }

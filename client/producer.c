@@ -359,7 +359,7 @@ struct stele_result stele_producer_flush(struct stele_producer *producer, int wa
     while (producer->pending > 0) {
         int64_t left = until - stele_client__now_ms(producer->client);
         if (left <= 0)
-            return stele_client__result(STELE_REQUEST_TIMED_OUT, "records are still on their way");
+            return stele_client__result(STELE_REQUEST_TIMED_OUT, "the flush timed out with records still pending");
         (void)stele_client_poll(producer->client, (int)stele_min_i64(left, 1000));
     }
     return stele_client__result(STELE_OK, "");

@@ -183,8 +183,8 @@ static void fail_first(struct sealed *sealed, enum stele_err err, const char *te
         return;
     }
     if (is_identity_error(err) && sealed->is_doubtful)
-        text = "an earlier request ended without an answer, and the log cannot say any more whether it wrote the "
-               "record: read the partition's end before sending it again";
+        text = "an earlier request got no response, and the log can no longer tell whether it stored the record; read "
+               "the end of the partition before you send it again";
     settle(queue, err, text);
     settle_acked(queue);
 }
@@ -518,7 +518,7 @@ static void expire(struct part_queue *queue, int64_t now_ms)
 {
     struct sealed *first = stele_producer__first(queue);
     for (; first != NULL && !first->is_calling && now_ms >= first->deadline_ms; first = stele_producer__first(queue)) {
-        settle(queue, STELE_REQUEST_TIMED_OUT, "delivery.timeout.ms passed before the node took the record");
+        settle(queue, STELE_REQUEST_TIMED_OUT, "delivery.timeout.ms expired before the record was acknowledged");
         settle_acked(queue);
     }
 }

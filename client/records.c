@@ -191,7 +191,7 @@ struct stele_result stele_consumer_next(struct stele_consumer *consumer, int wai
         int64_t now_ms = stele_client__now_ms(consumer->client);
         until = has_polled ? until : now_ms + wait_ms;
         if (has_polled && now_ms >= until)
-            return stele_client__result(STELE_REQUEST_TIMED_OUT, "no record came in time");
+            return stele_client__result(STELE_REQUEST_TIMED_OUT, "no record arrived in time");
         (void)stele_client_poll(consumer->client, (int)stele_max_i64(until - now_ms, 0));
     }
 }

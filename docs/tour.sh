@@ -56,7 +56,7 @@ expect() {
         "stele topic offsets "*) prints '^ +total +3$' ;;
         "stele config set "*) silent ;;
         "stele config describe "*) prints '^retention.ms +3600000 +topic ' ;;
-        "stele log explain "*) prints '^Segments$' '^FROM ' 'active' ;;
+        "stele log explain "*) prints '^Segments$' '^BASE OFFSET ' 'active' ;;
         "stele log stats "*) prints '^partitions +3$' '^record bytes +3 ' ;;
         "stele bench end-to-end "*) prints '^records +(1[0-9]{3}|2000)$' '^failed +0$' ' P50 .* P99 ' ;;
         "stele node slowlog "*) prints '^TIME ' 'hot|cold' ;;
@@ -87,7 +87,7 @@ expect() {
         "seq 1000 | stele produce orders") silent ;;
         "stele cluster status"*) prints '^ +1 +well ' '^ +2 +well ' '^ +3 +well ' ;;
         "stele quorum status"*) prints '^leader +[123]$' '127.0.0.1:7851' '127.0.0.1:7852' '127.0.0.1:7853' ;;
-        "stele topic describe orders"*) prints '^ +2 +[123] .* [123],[123],[123] ' ' CHANGE .* IN SYNC .* COMMITTED ' ;;
+        "stele topic describe orders"*) prints '^ +2 +[123] .* [123],[123],[123] ' ' PARTITION EPOCH .* ISR .* HIGH WATERMARK ' ;;
         "stele topic describe --ailing"*) silent ;;
         *) die "has no expectation in docs/tour.sh" ;;
     esac

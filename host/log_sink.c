@@ -1,8 +1,10 @@
 #include "host/log_sink.h"
 
+#include "base/utf8.h"
 #include "host/clock.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 enum { FLUSH_MS = 1000 };
@@ -22,6 +24,27 @@ static const char *level_name(enum stele_trace_level level)
     return "?";
 }
 
+/* Clients choose some of the text, so it must not steer a terminal or start a line. Unlike stele_utf8_printable, this
+ * leaves backslashes alone: parts of the text were already escaped by that function. Returns the new `used`. */
+static size_t append_printable(char line[STELE_LOG_LINE_BYTES], size_t used, const char *text)
+{
+    const uint8_t *at = (const uint8_t *)text;
+    for (size_t left = strlen(text), count = 0; left > 0; left -= count, at += count) {
+        bool is_valid = false;
+        count = stele_utf8_next(at, left, &is_valid);
+        bool is_plain = is_valid && at[0] >= 0x20 && at[0] != 0x7f && (at[0] != 0xc2 || at[1] >= 0xa0);
+        if (used + (is_plain ? count : 4 * count) > STELE_LOG_LINE_BYTES - 2)
+            break;
+        for (size_t i = 0; i < count; i++) {
+            if (is_plain)
+                line[used++] = (char)at[i];
+            else
+                used += (size_t)snprintf(line + used, 5, "\\x%02x", at[i]);
+        }
+    }
+    return used;
+}
+
 size_t stele_log_format(char out_line[STELE_LOG_LINE_BYTES], enum stele_trace_level level, const char *text)
 {
     int64_t now_ms = stele_clock_wall_ms();
@@ -29,13 +52,14 @@ size_t stele_log_format(char out_line[STELE_LOG_LINE_BYTES], enum stele_trace_le
     struct tm tm;
     if (gmtime_r(&seconds, &tm) == NULL)
         return 0;
-    int count = snprintf(out_line, STELE_LOG_LINE_BYTES, "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ %s %s\n",
-                         tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec,
-                         (int)(now_ms % 1000), level_name(level), text);
+    int count =
+        snprintf(out_line, STELE_LOG_LINE_BYTES, "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ %s ", tm.tm_year + 1900,
+                 tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec, (int)(now_ms % 1000), level_name(level));
     if (count <= 0)
         return 0;
-    size_t bytes = stele_min_size((size_t)count, STELE_LOG_LINE_BYTES - 1);
-    out_line[bytes - 1] = '\n';
+    size_t bytes = append_printable(out_line, (size_t)count, text);
+    out_line[bytes++] = '\n';
+    out_line[bytes] = 0;
     return bytes;
 }
 

@@ -262,6 +262,7 @@ static void connected(struct stele_conn *conn)
     int failure = 0;
     socklen_t bytes = sizeof(failure);
     if (getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &failure, &bytes) != 0 || failure != 0) {
+        conn->tcp->dial_errno = failure;
         if (stele_tcp__dial_next(conn) != STELE_OK)
             stele_tcp__conn_lost(conn, STELE_UNREACHABLE);
         return;

@@ -66,7 +66,9 @@ static int start(const union stele_sockaddr *to)
     int fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0 || connect(fd, &to->any, stele_sockaddr_bytes(to)) == 0 || errno == EINPROGRESS)
         return fd;
+    int failure = errno;
     close(fd);
+    errno = failure;
     return -1;
 }
 
@@ -94,8 +96,17 @@ enum stele_err stele_tcp__dial_next(struct stele_conn *conn)
         int fd = start(to);
         if (fd >= 0)
             return take_up(conn, fd);
+        conn->tcp->dial_errno = errno;
     }
+    if (dial->to.count == 0)
+        conn->tcp->dial_errno = 0;
     return STELE_UNREACHABLE;
+}
+
+const char *stele_tcp_dial_failure(struct stele_net *net)
+{
+    int failure = STELE_CONTAINER_OF(net, struct stele_tcp, net)->dial_errno;
+    return failure == 0 ? "the host name is unknown" : strerror(failure);
 }
 
 void stele_tcp__dial_end(struct stele_conn *conn)

@@ -36,6 +36,7 @@ struct stele_tcp {
     struct stele_list acceptors;
     struct stele_lookups *lookups; /* NULL: connect waits for names */
     struct stele_name_turn turns[STELE_NAME_TURNS];
+    int dial_errno;     /* of the last failed connection attempt; 0: its host name is unknown */
     unsigned next_turn; /* the entry that is replaced next */
 
     pthread_mutex_t arrivals_lock;

@@ -148,13 +148,17 @@ static void test_refusals(void **state)
         {"a -n", "-n needs a value: N"},
         {"a --choice three", "--choice three: want one of one|two"},
         {"a --choice tw", "want one of one|two"},
-        {"a --place nowhere", "want beginning, end, an offset, or a time"},
+        {"a --place nowhere", "want earliest, latest, an offset, or a time"},
         {"a --flag=x", "it takes no value"},
         {"a --txet t", "there is no option --txet; the nearest is --text; see stele some thing --help"},
         {"a --outptu json", "the nearest is --output;"},
         {"a --zzzzzzzz", "there is no option --zzzzzzzz; see stele some thing --help"},
         {"--flag", "FIRST [SECOND] is missing"},
         {"a b c", "unexpected c"},
+        {"a -n10", "-n 10: want a number from 1 to 9"},
+        {"a -hq", "there is no option -q; see"},
+        {"a -number 3", "there is no option -number; the nearest is --number"},
+        {"a --topic t", "give the topic as an argument"},
         {"a -o yaml", "-o yaml: want one of table|json"},
     };
     (void)state;

@@ -466,7 +466,7 @@ static void test_lost_answers(void **state)
                                          : i == 1 ? stele_topic_delete(client, "t")
                                                   : stele_topic_grow(client, "t", 3);
             assert_int_equal(result.code, errs[i]);
-            assert_int_equal(strstr(result.text, "may have done it") != NULL, is_lost);
+            assert_int_equal(strstr(result.text, "the outcome is unknown") != NULL, is_lost);
             assert_int_equal(peer->garbage, 0);
         }
     }

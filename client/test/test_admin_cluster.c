@@ -422,9 +422,10 @@ static void test_unanswered_try(void **state)
         script(peer, &asked);
         asked = tries[i].asked;
         struct stele_result result = stele_quorum_remove(client, 3, NULL);
-        char doubt[96] = "got no answer";
+        char doubt[96] = "the outcome is unknown";
         if (tries[i].doubt != NULL)
-            (void)snprintf(doubt, sizeof(doubt), "; %s try got no answer and may have done it", tries[i].doubt);
+            (void)snprintf(doubt, sizeof(doubt), "the outcome is unknown, because %s attempt timed out",
+                           tries[i].doubt);
         assert_int_equal(result.code, asked.err);
         assert_true((strstr(result.text, doubt) != NULL) == (tries[i].doubt != NULL));
         assert_true(asked.count > 0 && (asked.refusals == 0 || asked.count == asked.lost));

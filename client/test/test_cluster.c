@@ -632,7 +632,7 @@ static void test_divergence_without_reset(void **state)
     append(peer, 0, 10);
     struct stele_result result = stele_consumer_next(consumer, 5000, &record);
     assert_int_equal(result.code, STELE_OFFSET_OUT_OF_RANGE);
-    assert_non_null(strstr(result.text, "from offset 3 on"));
+    assert_non_null(strstr(result.text, "truncated at offset 3"));
     assert_int_equal(stele_consumer_assign(consumer, 0, 3).code, 0);
     read_next(consumer, 0, 3);
     stele_consumer_free(consumer);

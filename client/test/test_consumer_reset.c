@@ -339,7 +339,7 @@ static void test_made_anew(void **state)
     assert_int_equal(stele_consumer_assign(consumer, 0, 0).code, 0);
     struct stele_result result = stele_consumer_next(consumer, 10000, &view);
     assert_int_equal(result.code, STELE_INCONSISTENT_TOPIC_ID);
-    assert_non_null(strstr(result.text, "made anew"));
+    assert_non_null(strstr(result.text, "created again"));
     assert_true(peer->env.mono_us - began < 5000000);
     stele_producer_free(producer);
     stele_consumer_free(consumer);

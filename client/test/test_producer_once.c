@@ -260,7 +260,7 @@ static void test_unknown_fate(void **state)
     assert_int_equal(world->told.count, 12);
     assert_int_equal(world->told.failed, 8 - told - 1); /* the last one is known */
     assert_int_equal(world->told.last_failure.code, STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
-    assert_non_null(strstr(world->told.last_failure.text, "cannot say"));
+    assert_non_null(strstr(world->told.last_failure.text, "can no longer tell"));
     world_check_stored(world, 12);
     peer_check_once(peer, 12);
     stele_producer_free(producer);
@@ -429,7 +429,7 @@ static void test_memory_failures(void **state)
             world_send(client, producer, 0, 5, 30);
             assert_int_equal(stele_producer_flush(producer, -1).code, 0);
             assert_true(world->told.failed <= 5); /* what was under way when its connection went with the memory */
-            assert_true(world->told.failed == 0 || strstr(world->told.last_failure.text, "cannot say") != NULL);
+            assert_true(world->told.failed == 0 || strstr(world->told.last_failure.text, "can no longer tell") != NULL);
             world_check_stored(world, 30);
             peer_check_once(&world->peer, (int)world->peer.logs[0].end_offset);
         } else {

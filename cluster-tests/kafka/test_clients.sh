@@ -71,7 +71,7 @@ refused() { if says "$@" || ! grep -Pzq -- "$1" "$work/said"; then die "${*:2}: 
 groups=consumer.group.ConsumerGroupCommand reassign=reassign.ReassignPartitionsCommand
 
 expect 'Created topic a' TopicCommand --create --topic a --replica-assignment 1:2,2:3 --config retention.ms=3600000
-refused "topic 'a' exists already" TopicCommand --create --topic a
+refused "topic 'a' already exists" TopicCommand --create --topic a
 refused 'cannot be 4' TopicCommand --create --topic b --replication-factor 4
 refused 'Unknown topic config name' TopicCommand --create --topic b --config no.such.config=1
 expect '' TopicCommand --alter --topic a --partitions 3

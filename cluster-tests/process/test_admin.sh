@@ -48,7 +48,7 @@ grep -qE "^controller +$leader\$" "$work/said" && grep -qE '^ +3 +well ' "$work/
 for k in 1 2 3; do
     holds '[n["node"] for n in d["nodes"]] == [1, 2, 3] and d["level"] > 0' "$stele" -b "127.0.0.1:${ports[$((k - 1))]}" cluster status --local
 done
-gives 1 "a level never goes back" "$stele" cluster level 0
+gives 1 "cannot be downgraded" "$stele" cluster level 0
 [ "$("$stele" --complete quorum add '' | tr '\n' ' ')" = $'1\tnode 2\tnode 3\tnode ' ] || die "completion of nodes"
 
 # Partitions: they are moved, those who led lead again, and one is left without a leader.
@@ -70,10 +70,10 @@ json_is 'd["partitions"][0]["begun"] and d["partitions"][0]["error"] is None' "$
 holds "$well and $at['replicas'] == [$third, $first] and $at['high_watermark'] == 1000" "$stele" topic describe m
 json_is 'd == {"partitions": []}' "$stele" partition reassign
 # Moved under a throttle, which is gone when it is done; one that somebody else set is not overruled.
-gives 2 "goes with --wait" "$stele" partition reassign --throttle 1000000 "m/1=1,2"
-gives 2 "no number of bytes" "$stele" partition reassign --wait --throttle fast "m/1=1,2"
+gives 2 "needs --wait" "$stele" partition reassign --throttle 1000000 "m/1=1,2"
+gives 2 "not a number of bytes" "$stele" partition reassign --wait --throttle fast "m/1=1,2"
 gives 0 "" "$stele" config set leader.replication.throttled.rate=5000 --cluster
-gives 1 "the cluster has leader.replication.throttled.rate already" "$stele" partition reassign --wait --throttle 1000000 "m/1=1,2"
+gives 1 "the cluster already has leader.replication.throttled.rate" "$stele" partition reassign --wait --throttle 1000000 "m/1=1,2"
 gives 0 "" "$stele" config unset leader.replication.throttled.rate --cluster
 json_is 'd["partitions"][0]["begun"]' "$stele" partition reassign --wait --throttle 1000000 "m/0=$first,$second"
 json_is 'd["partitions"][0]["begun"]' "$stele" partition reassign --wait --throttle 1000000 "m/0=$third,$first"
@@ -124,10 +124,10 @@ other=$((leader % 3 + 1))
 roles() { echo '[(m["role"], m["lag"]) for m in d["members"] if m["node"] == '"$other"'][:1] == [("'"$1"'", 0)]'; }
 json_is 'd == {"node": '$other', "removed": True}' "$stele" quorum remove "$other"
 holds "$(roles observer)" "$stele" quorum status
-gives 3 "does not vote" "$stele" quorum remove "$other"
+gives 3 "is not a voter" "$stele" quorum remove "$other"
 gives 0 "" "$stele" quorum add "$other"
 holds "$(roles voter)" "$stele" quorum status
-gives 4 "votes already" "$stele" quorum add "$other"
+gives 4 "already a voter" "$stele" quorum add "$other"
 end "$other" KILL
 rm -rf "$work/data$other"
 begin "$other"; ready "$other"

@@ -41,7 +41,7 @@ export STELE_BOOTSTRAP=$address
 
 # topics
 gives 0 "" "$stele" topic create orders -p 3 --config retention.ms=86400000
-gives 4 "exists already" "$stele" topic create orders
+gives 4 "already exists" "$stele" topic create orders
 gives 0 "" "$stele" topic create orders --if-missing
 gives 1 "nearest is 'retention.ms'" "$stele" topic create other --config retention.mss=1
 gives 1 "the factor cannot be 2" "$stele" topic create other -r 2
@@ -94,7 +94,7 @@ json 'sum(p["spans"][0]["offsets"] for p in d["partitions"]) == 9000 and sum(p["
 gives 0 "" "$stele" topic offsets orders "@$middle" --at beginning end
 grep -qE '^ +total +9000 +1000$' "$work/said" || { cat "$work/said"; die "topic offsets"; }
 gives 0 "" "$stele" topic offsets orders
-gives 2 "no time" "$stele" topic offsets orders --at 17
+gives 2 "is not a time" "$stele" topic offsets orders --at 17
 gives 3 "" "$stele" topic offsets missing
 
 # the oldest records go
@@ -180,8 +180,8 @@ gives 0 "" "$stele" node slowlog
 json 'any(r["kind"] == "verified" and r["damages"] == 0 for r in (d if isinstance(d, list) else [d]))' "$stele" dump --verify "$work/data/empty-0"
 gives 2 "FILE|DIR... is missing" "$stele" dump
 
-gives 3 "there is no such thing" "$stele" dump --verify "$work/nowhere"
-gives 3 "there is no such thing" "$stele" dump "$work/nowhere/00000000000000000000.log"
+gives 3 "no such file or directory" "$stele" dump --verify "$work/nowhere"
+gives 3 "no such file or directory" "$stele" dump "$work/nowhere/00000000000000000000.log"
 gives 1 "want a file named by its offset" "$stele" dump "$work/numbers"
 
 # completion, help, wrong lines
@@ -209,23 +209,47 @@ gives 2 "want TOPIC/PARTITION=NODE,NODE..." "$stele" partition reassign orders/1
 gives 2 "want TOPIC/PARTITION=NODE,NODE..." "$stele" partition reassign orders=1,2
 gives 2 "want TOPIC/PARTITION=NODE,NODE..." "$stele" partition reassign orders/1=1,,2
 gives 2 "want TOPIC/PARTITION;" "$stele" partition reassign --cancel orders/1=1,2
-gives 2 "TOPIC/PARTITION is missing" "$stele" partition reassign --wait
-gives 2 "name the partitions, or --all" "$stele" partition elect
-gives 2 "name the partitions, or --all" "$stele" partition elect --unclean --all orders
+gives 2 "--wait needs TOPIC/PARTITION" "$stele" partition reassign --wait
+gives 2 "name the partitions, or give --all" "$stele" partition elect
+gives 2 "name the partitions, or give --all" "$stele" partition elect --unclean --all orders
 gives 2 "want TOPIC or TOPIC/PARTITION" "$stele" partition elect orders/x
 gives 2 "want TOPIC/PARTITION=DIRECTORY" "$stele" partition move orders/0=
-gives 2 "TOPIC/PARTITION=DIRECTORY is missing" "$stele" partition move --wait
+gives 2 "--wait needs TOPIC/PARTITION=DIRECTORY" "$stele" partition move --wait
 gives 1 "none of log.dirs" "$stele" partition move orders/0=/nowhere
 json 'd["partitions"][0]["begun"]' "$stele" partition move "orders/0=$work/data"
 json 'd["moves"] == []' "$stele" partition move
 json 'len(d["replicas"]) == 4 and all(r["state"] == "online" and r["directory"].endswith("/data") for r in d["replicas"])' "$stele" node replicas orders
 gives 2 "x is no NODE" "$stele" node unregister x
-gives 2 "is no number of a node" "$stele" quorum add -1
-gives 1 "is no directory id" "$stele" quorum add 1 --directory-id nonsense
+gives 2 "is not a node id" "$stele" quorum add -1
+gives 1 "is not a directory id" "$stele" quorum add 1 --directory-id nonsense
 gives 2 "want a number from" "$stele" topic create x -p +3
-gives 5 "steled" "$stele" -b 127.0.0.1:1 topic list
-gives 2 "names no node" "$stele" -b nonsense topic list
-gives 2 "names no node" env STELE_BOOTSTRAP=127.0.0.1 "$stele" topic list
+gives 5 "is steled running" "$stele" -b 127.0.0.1:1 topic list -X request.timeout.ms=300
+# A refused connection is reported long before the timeout, unless another bootstrap node responds.
+mkfifo "$work/refused"
+"$stele" -b 127.0.0.1:1 topic list -Xrequest.timeout.ms=3600000 2>"$work/refused" & waiting=$!
+read -r -t 120 first <"$work/refused" || true
+kill "$waiting"
+[[ $first = *"cannot connect to 127.0.0.1:1: Connection refused; retrying"* ]] || die "a refused connection: $first"
+gives 0 "" "$stele" --bootstrap-server "127.0.0.1:1,$address" topic list
+gives 0 "" "$stele" -b 127.0.0.1:1 topic list -X "bootstrap.servers=$address"
+gives 2 "is not a client property" "$stele" topic list -X linger=1
+gives 2 "linger.ms" "$stele" topic list -X linger.ms=soon
+"$stele" produce -X list | grep -q '^linger.ms ' || die "-X list"
+gives 2 "give the topic as an argument" "$stele" consume -t empty
+gives 2 "use --from beginning" "$stele" consume empty -o beginning
+gives 3 "there is no node 9" "$stele" node status --node 9
+json 'd["node_id"] == 1' "$stele" node status --node 1
+gives 1 "is not a directory id" "$stele" quorum add --node 1 --directory-id nonsense
+# Control characters reach no terminal.
+evil=$'a\e[2J\xc2\x9bb'
+for words in "$evil" "topic list --$evil" "topic list $evil" "topic list -o $evil" "topic create $evil" "dump $evil" \
+    "dump --verify $evil" "produce empty -l $evil" "group describe $evil" "config set --cluster $evil=1" "-b $evil topic list"; do
+    read -ra arguments <<<"$words"
+    "$stele" "${arguments[@]}" >"$work/said" 2>&1 && die "stele accepted a control character"
+    ! LC_ALL=C grep -qaP '\x1b|\x9b' "$work/said" || die "stele ${words@Q} printed a control character"
+done
+gives 2 "invalid bootstrap address" "$stele" -b nonsense topic list
+gives 2 "invalid bootstrap address" env STELE_BOOTSTRAP=127.0.0.1 "$stele" topic list
 status=0
 STELE_BOOTSTRAP='' "$stele" topic list >/dev/null 2>"$work/errors" || status=$? # as if it were not set: the usual port
 [ "$status" != 2 ] || die "an empty STELE_BOOTSTRAP is refused"

@@ -51,12 +51,12 @@ refused "no node setting 'port'" env STELED_PORT=7835 "$bin/steled" --check
 start
 refused "in use by another process" "$bin/steled" --data "$work/data" --listen 127.0.0.1:0
 refused "there is no topic" "$bin/stele" consume missing
-refused "no legal topic name" "$bin/stele" topic create 'a/b'
+refused "invalid topic name" "$bin/stele" topic create 'a/b'
 refused "nearest is 'retention.ms'" "$bin/stele" topic create t --config retention.mss=1
 
 # the tour
 "$bin/stele" topic create greetings -p 3
-refused "exists already" "$bin/stele" topic create greetings
+refused "already exists" "$bin/stele" topic create greetings
 printf 'fr:salut\nde:hallo\nfr:bonjour\n' | "$bin/stele" produce greetings -K : --report "$work/report"
 "$bin/stele" topic list | grep -qE '^greetings +3 ' || die "topic list"
 [ "$("$bin/stele" consume greetings --from beginning --to end -f '%k says %s\n' | sort | tr '\n' ,)" = "de says hallo,fr says bonjour,fr says salut," ] || die "consume"

@@ -114,7 +114,7 @@ static void test_no_leader(void **state)
     int64_t from_us = nodes.world.now_us;
     const struct stele_response *response = cluster_nodes_ask(&nodes, asked, &request);
     assert_int_equal(response->body.alter_settings.err, STELE_NOT_CONTROLLER);
-    assert_non_null(strstr(response->body.alter_settings.message, "nothing was done"));
+    assert_non_null(strstr(response->body.alter_settings.message, "was not forwarded"));
     assert_in_range(nodes.world.now_us - from_us, 9 * SECOND_US, 12 * SECOND_US);
     cluster_nodes_start(&nodes);
     response = cluster_nodes_ask(&nodes, asked, &request);
@@ -167,7 +167,7 @@ static void test_leader_dies(void **state)
                 assert_int_equal(err, STELE_REQUEST_TIMED_OUT);
         }
         if (err == STELE_REQUEST_TIMED_OUT)
-            assert_non_null(strstr(ask->response.body.alter_settings.message, "is not known"));
+            assert_non_null(strstr(ask->response.body.alter_settings.message, "may have been applied"));
         outcomes.done += err == STELE_OK;
         outcomes.unknown += err == STELE_REQUEST_TIMED_OUT;
         cluster_ask_end(ask);

@@ -713,7 +713,7 @@ static void test_strange_fetches(void **state)
     cluster_nodes_run(&cluster, SECOND_US);
     assert_true(ask->is_done);
     assert_int_equal(ask->err, STELE_CLOSED);
-    assert_non_null(strstr(closed_why, "no node"));
+    assert_non_null(strstr(closed_why, "from a client"));
     cluster_ask_end(ask);
     cluster.group.role = STELE_ROLE_NODE;
     const struct stele_registry *registry = &cluster_nodes_control(&cluster, controller)->active.registry;

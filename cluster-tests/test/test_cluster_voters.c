@@ -173,7 +173,7 @@ static void test_too_early(void **state)
     int64_t from_us = nodes.world.now_us;
     const char *message = alter_voters(leader, STELE_VOTER_REMOVE, other_than(down) == leader ? down : other_than(down),
                                        STELE_REQUEST_TIMED_OUT);
-    assert_non_null(strstr(message, "nothing was changed"));
+    assert_non_null(strstr(message, "the request was rejected"));
     assert_true(nodes.world.now_us - from_us > 7 * SECOND_US);
     assert_int_equal(stele_quorum_voters(quorum_of(leader))->count, CLUSTER_NODES);
     cluster_nodes_deinit(&nodes);
@@ -271,8 +271,8 @@ static void test_level_of_others(void **state)
         while (member->node_id != first)
             member = member->next;
         member->level_max = STELE_METADATA_LEVEL - 1;
-        assert_non_null(
-            strstr(ask_level(leader, STELE_METADATA_LEVEL, STELE_FEATURE_UPDATE_FAILED), "runs levels 1 to 3"));
+        assert_non_null(strstr(ask_level(leader, STELE_METADATA_LEVEL, STELE_FEATURE_UPDATE_FAILED),
+                               "supports feature levels 1 to 3"));
         member->level_max = STELE_METADATA_LEVEL;
         member->node_id = 99;
         assert_non_null(

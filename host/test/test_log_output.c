@@ -85,9 +85,23 @@ static void test_io_errors_are_limited(void **state)
     close_pipe();
 }
 
+static void test_control_characters_are_escaped(void **state)
+{
+    char text[2 * STELE_LOG_LINE_BYTES] = "";
+    (void)state;
+    open_pipe(0);
+    stele_log_sink_line(&sink, STELE_LEVEL_INFO, "\x1b[2J \xc2\x9b \x9b \x7f\r\nforged \xc3\xa4 \\x07");
+    assert_string_equal(read_line(), "INFO  \\x1b[2J \\xc2\\x9b \\x9b \\x7f\\x0d\\x0aforged \xc3\xa4 \\x07\n");
+    memset(text, '\a', sizeof(text) - 1);
+    stele_log_sink_line(&sink, STELE_LEVEL_INFO, text);
+    const char *line = read_line();
+    assert_string_equal(line + strlen(line) - 5, "\\x07\n");
+    close_pipe();
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_unread_pipe),
-                                       cmocka_unit_test(test_io_errors_are_limited)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_unread_pipe), cmocka_unit_test(test_io_errors_are_limited),
+                                       cmocka_unit_test(test_control_characters_are_escaped)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,7 @@ static void handle(struct stele_server_call *call)
 #include "proto/api.def"
 #undef STELE_API
     }
-    stele_server_call_fail(call, "a request of an api that is not served");
+    stele_server_call_fail(call, "unsupported API");
 }
 
 /* A handler takes over a kilobyte for each partition entry, and an empty entry is two bytes on the wire. A real one has
@@ -37,7 +37,7 @@ static bool has_too_many_entries(const struct stele_server_call *call)
 static void route_call(struct stele_server_call *call, const struct stele_route *route)
 {
     if (!stele_authorize(NULL, route->operation, NULL)) {
-        stele_server_call_fail(call, "it is not allowed");
+        stele_server_call_fail(call, "authorization failed");
         return;
     }
     if (has_too_many_entries(call)) {
@@ -49,7 +49,7 @@ static void route_call(struct stele_server_call *call, const struct stele_route 
     const struct stele_node_context *node = call->shard->node;
     bool is_ready = node->is_ready;
     if ((route->flags & STELE_ROUTE_PEER_ONLY) != 0 && !call->session->listener->is_peer)
-        stele_server_call_fail(call, "a request between nodes, on a listener that is not theirs");
+        stele_server_call_fail(call, "an inter-broker request on a client listener; check inter.broker.listener.name");
     else if (!is_ready && route->is_for_controller && call->session->is_of_node)
         stele_forward_refuse(call);
     else if (!is_ready && (route->flags & STELE_ROUTE_EARLY) == 0)
@@ -71,10 +71,9 @@ static void dispatch(struct stele_server_call *call)
                     "a string in the request contains a NUL byte", call->session->id, 0, 0);
     if (err != STELE_OK) {
         STELE_METRIC_ADD(call->shard->env->metrics, connections_refused, 1);
-        stele_server_call_fail(call, err == STELE_UNSUPPORTED_VERSION
-                                         ? "a request of an api or version that is not served"
-                                     : err == STELE_NO_MEMORY ? "a request needs more memory than there is for one"
-                                                              : "a message that does not decode");
+        stele_server_call_fail(call, err == STELE_UNSUPPORTED_VERSION ? "unsupported API or API version"
+                                     : err == STELE_NO_MEMORY ? "the request exceeds the memory limit for one request"
+                                                              : "the request cannot be decoded");
         return;
     }
     if (stele_session_depart(call, &call->request))
@@ -83,11 +82,11 @@ static void dispatch(struct stele_server_call *call)
     struct stele_route route = stele_route_of(&call->request);
     stele_observe_request(call);
     if (!call->session->is_greeted && api != STELE_API_HELLO) {
-        stele_server_call_fail(call, "a request before hello");
+        stele_server_call_fail(call, "the first request must be Hello");
         return;
     }
     if (call->records_bytes > 0 && (route.flags & STELE_ROUTE_HAS_RECORDS) == 0) {
-        stele_server_call_fail(call, "records behind a request that has none");
+        stele_server_call_fail(call, "record batches follow a request that takes none");
         return;
     }
     route_call(call, &route);

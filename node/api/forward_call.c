@@ -49,7 +49,7 @@ static void go_home(struct forwarded *forwarded, enum stele_forward_end how)
 static void refuse(struct stele_server_call *call)
 {
     stele_response_set_error(&call->response, call->request.header.api, STELE_NOT_CONTROLLER,
-                             "this node is not the controller, and nothing was done");
+                             "the request was rejected: this node is not the active controller");
     call->response.header.is_refused = true;
 }
 

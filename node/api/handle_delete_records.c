@@ -25,7 +25,7 @@ static void fill(struct stele_delete_records_result *result, const struct trim_p
     if (err == STELE_OK && part->wait_err != STELE_OK) {
         bool is_short = part->wait_err == STELE_NO_SPACE || part->wait_err == STELE_NO_MEMORY;
         err = is_short ? part->wait_err : STELE_KAFKA_STORAGE_ERROR;
-        message = "the new start could not be made durable: a crash may take it back; try again";
+        message = "the new log start offset could not be synced, so a crash may undo it; try again";
     }
     *result = (struct stele_delete_records_result){.err = err,
                                                    .message = message,

@@ -134,7 +134,7 @@ static void arrived(struct stele_task *task)
     struct stele_server_call *call = describe->call;
     const struct stele_image *image = &stele_services_of(call->session)->mlog->image;
     if (repeats_topics(&call->request.body.describe_topic, image))
-        describe->failure = "a request to describe topics names the same ones many times";
+        describe->failure = "the DescribeTopic request repeats topics too often";
     else if (!fill(call, image))
         describe->failure = "memory ran out";
     task->run = home;

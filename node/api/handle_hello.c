@@ -65,7 +65,7 @@ void stele_handle_hello(struct stele_server_call *call)
     if (is_other) {
         response->err = STELE_INVALID_REQUEST;
         response->message = "this node belongs to another cluster: check the addresses";
-        call->close_why = "it looked for another cluster";
+        call->close_why = "the client expects another cluster id";
         if (is_of_node)
             tell_stranger(call);
     } else if (!is_admitted(call, is_of_node)) {
@@ -77,7 +77,7 @@ void stele_handle_hello(struct stele_server_call *call)
         call->session->is_of_node = true;
     } else if (!node->is_ready && request->role != STELE_ROLE_ADMIN) {
         response->err = STELE_BROKER_NOT_AVAILABLE;
-        response->message = "this node waits for the others of its cluster: ask another, or later";
+        response->message = "this node is waiting for the rest of its cluster; use another node, or retry later";
         call->close_why = "clients are not served yet";
     }
     stele_server_call_done(call);

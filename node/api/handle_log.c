@@ -36,7 +36,7 @@ static void answer(struct describe *all)
 {
     struct stele_server_call *call = all->call;
     if (stele_server_call_is_too_large(call)) {
-        stele_server_call_fail(call, "a request needs more memory than there is for one");
+        stele_server_call_fail(call, "the request exceeds the memory limit for one request");
         return;
     }
     call->response.body.describe_log = (struct stele_describe_log_response){.logs = all->logs, .log_count = all->count};

@@ -96,7 +96,7 @@ static void respond(struct stele_task *task)
     if (metadata->has_no_memory || !fill(metadata))
         stele_server_call_fail(metadata->call, "memory ran out");
     else if (repeats_topics(metadata->call))
-        stele_server_call_fail(metadata->call, "a metadata request names the same topics many times");
+        stele_server_call_fail(metadata->call, "the Metadata request repeats topics too often");
     else
         stele_server_call_done(metadata->call);
 }

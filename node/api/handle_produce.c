@@ -65,7 +65,7 @@ static void answer(struct produce *all)
     if (call->request.body.produce.acks == 0) {
         /* There is no answer that could carry an error: closing tells the client to look again. */
         call->has_no_answer = true;
-        call->close_why = has_error ? "a produce without an answer failed" : NULL;
+        call->close_why = has_error ? "a Produce request with acks=0 failed" : NULL;
     }
     stele_server_call_done(call);
 }
@@ -98,7 +98,7 @@ void stele_handle_produce(struct stele_server_call *call)
     const struct stele_produce_request *request = &call->request.body.produce;
     struct produce *all = stele_arena_alloc(&call->arena, sizeof(*all));
     if (call->batches == NULL && !adds_up(call)) {
-        stele_server_call_fail(call, "the records of a produce do not add up to its frame");
+        stele_server_call_fail(call, "the record sizes of a Produce request do not match its frame");
         return;
     }
     if (all == NULL) {

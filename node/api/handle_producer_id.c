@@ -93,7 +93,7 @@ static void arrived(struct stele_task *task)
     struct asking *asking = STELE_CONTAINER_OF(task, struct asking, task);
     struct stele_services *services = stele_services_of(asking->call->session);
     if (services->node->phase != STELE_PHASE_SERVING) {
-        answer(asking, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back", -1);
+        answer(asking, STELE_NOT_CONTROLLER, "the node is shutting down; retry when it is back", -1);
         return;
     }
     stele_list_push(&services->producer_ids.asking, &asking->link);
@@ -122,7 +122,7 @@ void stele_handle_init_producer_id(struct stele_server_call *call)
         call->response.body.init_producer_id = (struct stele_init_producer_id_response){
             .err = STELE_UNSUPPORTED_VERSION,
             .message =
-                "this version has no transactions: leave transactional.id out, an idempotent producer needs none",
+                "transactions are not supported: remove transactional.id; an idempotent producer does not need it",
             .producer_id = -1,
             .producer_epoch = -1};
         stele_server_call_done(call);

@@ -333,7 +333,7 @@ void stele_handle_replica_fetch(struct stele_server_call *call)
     struct stele_session *connection = call->session;
     struct stele_replica_fetch *fetch = stele_arena_alloc(&call->arena, sizeof(*fetch));
     if (!connection->is_of_node) {
-        stele_server_call_fail(call, "a replica's fetch by who is no node, or by a listener that is not for nodes");
+        stele_server_call_fail(call, "a replica fetch from a client, or on a client listener");
         return;
     }
     if (request->cluster_id[0] != 0 && strcmp(request->cluster_id, call->shard->node->cluster_id) != 0) {

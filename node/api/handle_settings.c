@@ -95,7 +95,8 @@ static enum stele_err find_subject(struct settings_call *settings, const char *s
         settings->subject = settings->node_text;
         return subject[0] == 0 || strcmp(subject, settings->node_text) == 0
                    ? STELE_OK
-                   : stele_error_set(error, STELE_INVALID_REQUEST, "this is node %s, not node '%.100s': ask that one",
+                   : stele_error_set(error, STELE_INVALID_REQUEST,
+                                     "this is node %s, not node '%.100s'; send the request to that node",
                                      settings->node_text, subject);
     case STELE_SUBJECT_TOPIC:
         settings->topic = stele_image_topic_named(&services->mlog->image, subject);
@@ -353,7 +354,7 @@ static enum stele_err check_one(const struct settings_call *settings, size_t at,
         return STELE_INVALID_CONFIG;
     if (!row->is_dynamic)
         return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "%s cannot change at run time: set it in the node's configuration and start it again",
+                               "%s cannot change at run time: set it in the node's configuration and restart the node",
                                wanted->name);
     for (size_t i = 0; i < at; i++) {
         if (stele_settings_find(rows, count, request->settings[i].name, of_topic, NULL) == row)
@@ -557,7 +558,7 @@ static void turn_begins(struct stele_active_turn *turn)
     enum stele_err err =
         settings->services->node->phase == STELE_PHASE_SERVING
             ? find_subject(settings, request->subject, &error)
-            : stele_error_set(&error, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
+            : stele_error_set(&error, STELE_NOT_CONTROLLER, "the node is shutting down; retry when it is back");
     if (err == STELE_OK)
         err = check_alter(settings, &error);
     if (err == STELE_OK)

@@ -34,8 +34,8 @@ static enum stele_err check_voters(const struct level_call *level, struct stele_
     for (int32_t i = 0; i < voters->count && level->services->node->is_clustered; i++) {
         if (stele_image_member_of(&mlog->image, voters->keys[i].node_id) == NULL)
             return stele_error_set(error, STELE_FEATURE_UPDATE_FAILED,
-                                   "node %d votes and has not registered, so nobody knows which levels it runs: start "
-                                   "it, or take it out of the voters",
+                                   "voter %d has not registered, so its feature levels are unknown: start it, or "
+                                   "remove it with stele quorum remove",
                                    (int)voters->keys[i].node_id);
     }
     return STELE_OK;
@@ -46,17 +46,17 @@ static enum stele_err check(const struct level_call *level, int32_t wanted, stru
     const struct stele_image *image = &level->services->mlog->image;
     if (wanted < image->level)
         return stele_error_set(error, STELE_FEATURE_UPDATE_FAILED,
-                               "the cluster is at level %d: a level never goes back, not to %d", (int)image->level,
+                               "the cluster is at feature level %d and cannot be downgraded to %d", (int)image->level,
                                (int)wanted);
     if (wanted > STELE_METADATA_LEVEL)
         return stele_error_set(error, STELE_FEATURE_UPDATE_FAILED,
-                               "the controller's version runs levels up to %d: bring every node to a newer one first",
+                               "the controller supports feature levels up to %d: upgrade every node first",
                                (int)STELE_METADATA_LEVEL);
     for (const struct stele_image_member *member = image->members; member != NULL; member = member->next) {
         if (wanted < member->level_min || wanted > member->level_max)
             return stele_error_set(error, STELE_FEATURE_UPDATE_FAILED,
-                                   "node %d (version %.60s) runs levels %d to %d: bring it to another version, or "
-                                   "unregister it when it is gone",
+                                   "node %d (version %.60s) supports feature levels %d to %d: upgrade it, or "
+                                   "unregister it if it is gone for good",
                                    (int)member->node_id, member->software_version, (int)member->level_min,
                                    (int)member->level_max);
     }
@@ -89,7 +89,7 @@ static void arrived(struct stele_task *task)
 {
     struct level_call *level = STELE_CONTAINER_OF(task, struct level_call, task);
     if (level->services->node->phase != STELE_PHASE_SERVING)
-        answer(level, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
+        answer(level, STELE_NOT_CONTROLLER, "the node is shutting down; retry when it is back");
     else
         stele_active_take(level->services->active, &level->turn);
 }

@@ -74,15 +74,16 @@ static const char *text_of(enum stele_err err, bool is_written)
     case STELE_OK:
         return "";
     case STELE_REQUEST_TIMED_OUT:
-        return is_written ? "it was written, but no majority had it in time: it may still be done; look at the quorum"
-                          : "nothing was changed: the node has not registered or does not have all of the metadata "
-                            "log yet, too few voters are in touch, or another change is under way";
+        return is_written ? "the voter change was appended but not committed in time, and may still take effect; check "
+                            "stele quorum status"
+                          : "the request was rejected: the node has not registered or has not caught up with the "
+                            "metadata log, too few voters are reachable, or another voter change is in progress";
     case STELE_DUPLICATE_VOTER:
-        return "that node votes already, with the disk that it has";
+        return "the node is already a voter, with its current directory id";
     case STELE_VOTER_NOT_FOUND:
-        return "that node, or that disk of it, does not vote";
+        return "the node is not a voter, or not with that directory id";
     case STELE_INVALID_REQUEST:
-        return "the last voter cannot go, a leader cannot readmit itself, and there may be 16 voters at most";
+        return "cannot remove the last voter, readmit the leader, or have more than 16 voters";
     case STELE_NOT_CONTROLLER:
         return stele_metadata_log_why(err);
     }
@@ -132,7 +133,7 @@ static void feed(struct stele_voters_call *voters)
     struct stele_services *services = voters->services;
     struct stele_replica_key key;
     if (services->node->phase != STELE_PHASE_SERVING || !services->active->is_active) {
-        answer(voters, STELE_NOT_CONTROLLER, "this node is not the controller any more, and nothing was changed");
+        answer(voters, STELE_NOT_CONTROLLER, "the request was rejected: this node is no longer the active controller");
         return;
     }
     if (!find_key(voters, &key)) {

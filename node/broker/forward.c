@@ -18,11 +18,11 @@ enum {
     STOP_MS = 1000
 };
 
-static const char nothing_done[] = "no controller could be asked in time, and nothing was done: try again, or look why "
-                                   "the metadata quorum has no leader";
-static const char not_known[] = "the controller was asked and did not answer: whether it was done is not known; look, "
-                                "then try again";
-static const char stopping[] = "the node stops, and nothing was done: ask another";
+static const char nothing_done[] = "the request was not forwarded: no active controller was reachable in time; try "
+                                   "again, or see stele quorum status --local";
+static const char not_known[] =
+    "the controller did not respond, so the request may have been applied; check before you try again";
+static const char stopping[] = "the request was rejected: the node is shutting down; use another node";
 
 static int64_t now_ms_of(const struct stele_forward *forward)
 {
@@ -289,7 +289,7 @@ void stele_forward_take(struct stele_forward *forward, struct stele_forward_ask 
         finish(ask, STELE_FORWARD_HERE);
     } else if (forward->count > STELE_FORWARD_MAX) {
         finish_with(ask, STELE_THROTTLING_QUOTA_EXCEEDED,
-                    "too many requests wait for the controller, and nothing was done: try again later");
+                    "the request was rejected: too many requests are waiting for the controller; try again later");
     } else {
         stele_list_push(&forward->waiting, &ask->link);
         stele_forward_look(forward);

@@ -279,7 +279,7 @@ void stele_active_explain(const struct stele_active *active, enum stele_err err,
     const struct stele_quorum *quorum = &log_of(active)->quorum;
     if (err == STELE_NOT_CONTROLLER && quorum->role != STELE_QUORUM_LEADER &&
         quorum->election.leader_id != STELE_NO_NODE)
-        (void)stele_error_set(out_error, err, "node %d is the controller, not this one: ask that one",
+        (void)stele_error_set(out_error, err, "this node is not the active controller; node %d is",
                               (int)quorum->election.leader_id);
     else
         (void)stele_error_set(out_error, err, "%s", stele_metadata_log_why(err));

@@ -108,12 +108,13 @@ static enum stele_err check_new(struct stele_topic_make *make)
     struct stele_error *error = &make->error;
     if (!stele_topic_name_is_legal(make->name))
         return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
-                               "'%.100s' is no legal topic name: 1 to %d of a-z A-Z 0-9 . _ -, not . or ..", make->name,
-                               STELE_TOPIC_NAME_MAX);
+                               "invalid topic name '%.100s': use 1 to %d of a-z A-Z 0-9 . _ -, but not . or ..",
+                               make->name, STELE_TOPIC_NAME_MAX);
     if (strcmp(make->name, STELE_METADATA_TOPIC_NAME) == 0)
-        return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION, "%s is the node's own", make->name);
+        return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION, "%s is reserved for an internal topic",
+                               make->name);
     if (stele_image_topic_named(&active->mlog->image, make->name) != NULL)
-        return stele_error_set(error, STELE_TOPIC_ALREADY_EXISTS, "topic '%s' exists already", make->name);
+        return stele_error_set(error, STELE_TOPIC_ALREADY_EXISTS, "topic '%s' already exists", make->name);
     if (strcmp(make->name, STELE_OFFSETS_TOPIC_NAME) == 0 && !make->is_internal &&
         active->mlog->image.level >= STELE_FEATURE_GROUPS)
         return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
@@ -142,7 +143,7 @@ static enum stele_err check_growth(struct stele_topic_make *make, const struct s
                                (int)make->first);
     if (make->partition_count < make->first)
         return stele_error_set(error, STELE_INVALID_PARTITIONS,
-                               "topic '%s' has %d partitions: the number can only grow, not become %d", make->name,
+                               "topic '%s' has %d partitions, and the number cannot be reduced to %d", make->name,
                                (int)make->first, (int)make->partition_count);
     if (make->partition_count > STELE_PARTITIONS_MAX)
         return stele_error_set(error, STELE_INVALID_PARTITIONS, "a topic has at most %d partitions, not %d",
@@ -208,7 +209,7 @@ static enum stele_err work_out(struct stele_topic_make *make)
     const struct stele_image_topic *topic =
         make->is_growth ? stele_image_topic_named(&active->mlog->image, make->name) : NULL;
     if (active->node->phase != STELE_PHASE_SERVING)
-        return stele_error_set(&make->error, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
+        return stele_error_set(&make->error, STELE_NOT_CONTROLLER, "the node is shutting down; retry when it is back");
     count_partitions(make);
     enum stele_err err = make->is_internal ? shape_offsets_topic(make) : STELE_OK;
     if (err == STELE_OK)

@@ -21,7 +21,7 @@ static enum stele_err find(struct stele_topic_remove *remove, const struct stele
                                                 ? stele_image_topic_of(image, &remove->topic_id)
                                                 : stele_image_topic_named(image, remove->name);
     if (is_by_id && (topic == NULL || !stele_uuid_equal(&topic->topic_id, &remove->topic_id)))
-        return stele_error_set(&remove->error, STELE_UNKNOWN_TOPIC_ID, "there is no topic of that id");
+        return stele_error_set(&remove->error, STELE_UNKNOWN_TOPIC_ID, "there is no topic with that id");
     if (topic == NULL)
         return stele_error_set(&remove->error, STELE_UNKNOWN_TOPIC_OR_PARTITION, "there is no topic '%.249s'",
                                remove->name);
@@ -34,7 +34,8 @@ static enum stele_err work_out(struct stele_topic_remove *remove)
 {
     const struct stele_image_topic *topic = NULL;
     if (remove->active->node->phase != STELE_PHASE_SERVING)
-        return stele_error_set(&remove->error, STELE_NOT_CONTROLLER, "the node stops: ask again when it is back");
+        return stele_error_set(&remove->error, STELE_NOT_CONTROLLER,
+                               "the node is shutting down; retry when it is back");
     enum stele_err err = find(remove, &topic);
     if (err != STELE_OK)
         return err;
