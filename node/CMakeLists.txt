@@ -96,14 +96,15 @@ stele_module(node
         kafka/kafka_produce.c
         kafka/kafka_refetch.c
         kafka/kafka_topics.c
+        metadata/authorizer.c
         metadata/metadata_image.c
         metadata/metadata_image_cluster.c
         metadata/metadata_image_settings.c
         metadata/metadata_replay.c
+        metadata/metadata_security.c
         metadata/metadata_snapshot.c
         metadata/metadata_tail.c
         metadata/metadata_view.c
-        net/authorize.c
         net/departure.c
         net/identity.c
         net/session.c
@@ -185,6 +186,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
 endif()
 
 stele_test(test/test_active_partitions.c DEPS stele_node_world)
+stele_test(test/test_authorizer.c DEPS stele::node stele_test_support)
 stele_test(test/test_formation_file.c DEPS stele_node_world)
 stele_fuzz(test/fuzz_formation_file.c DEPS stele::node CORPUS test/corpus/formation_file)
 stele_test(test/test_listeners.c DEPS stele::node)

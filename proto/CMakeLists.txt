@@ -27,6 +27,7 @@ target_link_libraries(proto_messages PUBLIC PkgConfig::PROTOBUF_C)
 
 stele_module(proto
     SOURCES
+        acl.c
         batch_builder.c
         codec.c
         compress.c

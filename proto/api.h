@@ -18,6 +18,8 @@ struct stele_request_header {
     int32_t version;
     uint64_t correlation_id;
     const char *client_id; /* may be NULL */
+    /* Whom a node forwards the request for; otherwise NULL. */
+    const char *forwarded_principal, *forwarded_host;
 };
 
 struct stele_response_header {

@@ -95,6 +95,8 @@ static enum stele_err decode_request(struct stele_arena *arena, const uint8_t *b
         .version = (int32_t)message->version,
         .correlation_id = message->correlation_id,
         .client_id = message->client_id,
+        .forwarded_principal = message->forwarded_principal,
+        .forwarded_host = message->forwarded_host,
     };
     err = check_version(message->api, out->header.version);
     if (err == STELE_OK)
@@ -192,6 +194,8 @@ enum stele_err stele_request_encode(struct stele_arena *arena, const struct stel
     message.version = (uint32_t)request->header.version;
     message.correlation_id = request->header.correlation_id;
     message.client_id = stele_codec_borrow(request->header.client_id);
+    message.forwarded_principal = stele_codec_borrow(request->header.forwarded_principal);
+    message.forwarded_host = stele_codec_borrow(request->header.forwarded_host);
     enum stele_err err = request_body_put(arena, request, &message);
     return err == STELE_OK ? frame_of(arena, &message.base, records_bytes, out_frame) : err;
 }

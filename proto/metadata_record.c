@@ -17,7 +17,10 @@
     K(LEADER_CHANGE, leader_change)                                                                                    \
     K(VOTERS, voters)                                                                                                  \
     K(LEVEL_CHANGE, level)                                                                                             \
-    K(LOST_RANGE, lost_range)
+    K(LOST_RANGE, lost_range)                                                                                          \
+    K(ACL, acl)                                                                                                        \
+    K(SCRAM, scram)                                                                                                    \
+    K(QUOTA, quota)
 
 enum stele_err stele_metadata_record_decode(struct stele_arena *arena, const uint8_t *bytes, size_t count,
                                             struct stele_metadata_record *out_record)

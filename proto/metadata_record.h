@@ -21,6 +21,10 @@ enum stele_metadata_kind {
     STELE_METADATA_VOTERS = 10,
     STELE_METADATA_LEVEL_CHANGE = 11,
     STELE_METADATA_LOST_RANGE = 12,
+    /* of level 5 */
+    STELE_METADATA_ACL = 13,
+    STELE_METADATA_SCRAM = 14,
+    STELE_METADATA_QUOTA = 15,
 };
 
 struct stele_metadata_record {
@@ -38,6 +42,9 @@ struct stele_metadata_record {
         struct stele_voters_record voters;
         struct stele_level_record level;
         struct stele_lost_range_record lost_range;
+        struct stele_acl_record acl;
+        struct stele_scram_record scram;
+        struct stele_quota_record quota;
     } u;
 };
 

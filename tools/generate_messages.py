@@ -162,6 +162,12 @@ def optional_field(field: Descriptor, notes: Annotations, enums: dict[str, list[
             f"stele_codec_uuid_put(&{theirs}, &{has}, &{ours});",
             unless_failed(f"stele_codec_uuid_get(&{theirs}, {has}, &{ours})"),
         )
+    if kind == BYTES:
+        return Field(
+            [f"const uint8_t *{name}", f"size_t {name}_bytes"],
+            f"{has} = {ours}_bytes > 0, {theirs}.data = stele_codec_borrow({ours}), {theirs}.len = {ours}_bytes;",
+            f"{ours} = {theirs}.data, {ours}_bytes = {theirs}.len;",
+        )
     if kind == SINT32 and name == "err":
         return Field(
             ["enum stele_err err"],
@@ -179,7 +185,7 @@ def optional_field(field: Descriptor, notes: Annotations, enums: dict[str, list[
             f"    {ours} = ({c_type}){theirs};",
         )
     if kind not in SCALARS:
-        raise notes.error("the type must be bool, sint32, sint64, uint32, uint64, string, or bytes with @uuid")
+        raise notes.error("the type must be bool, sint32, sint64, uint32, uint64, string or bytes")
     # An omitted zero would be read as the default.
     is_present = f"{ours} != 0" if FIELD_DEFAULT not in field.blobs and notes.take("omit_zero") else "1"
     return Field([f"{SCALARS[kind]} {name}"], f"{has} = {is_present}, {theirs} = {ours};", f"{ours} = {theirs};")

@@ -1,6 +1,6 @@
 #include "node/api/failover_wait.h"
 #include "node/api/services.h"
-#include "node/net/authorize.h"
+#include "node/core/route.h"
 #include "node/observe/observe.h"
 #include "proto/record_batch.h"
 
@@ -36,10 +36,6 @@ static bool has_too_many_entries(const struct stele_server_call *call)
 
 static void route_call(struct stele_server_call *call, const struct stele_route *route)
 {
-    if (!stele_authorize(NULL, route->operation, NULL)) {
-        stele_server_call_fail(call, "authorization failed");
-        return;
-    }
     if (has_too_many_entries(call)) {
         STELE_METRIC_ADD(call->shard->env->metrics, connections_refused, 1);
         stele_server_call_fail(call, "a request has more partition entries than its frame has topic ids or batches");

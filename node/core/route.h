@@ -4,16 +4,6 @@
 
 #include "proto/codec.h"
 
-enum stele_operation {
-    STELE_OPERATION_READ,
-    STELE_OPERATION_WRITE,
-    STELE_OPERATION_CREATE,
-    STELE_OPERATION_DELETE,
-    STELE_OPERATION_ALTER,
-    STELE_OPERATION_DESCRIBE,
-    STELE_OPERATION_CLUSTER /* what nodes do among themselves */
-};
-
 /** proto/api.def explains the flags. */
 enum {
     STELE_ROUTE_PEER_ONLY = 1,

@@ -8,7 +8,7 @@
 #include <string.h>
 
 enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2, KEY_BATCH_VERSION = 4, MEMBER_TYPE_CONSUMER = 1 };
-enum { LIBRDKAFKA_VERSION = 2, TRANSACTIONAL_ID_AUTHORIZATION_FAILED = 53 };
+enum { LIBRDKAFKA_VERSION = 2 };
 
 const char *stele_kafka_client_host(struct stele_arena *arena, const char *host)
 {
@@ -52,7 +52,7 @@ static bool set_coordinator(struct kafka_call *kafka, const struct stele_find_co
     bool has_memory = stele_kafka_item_error(kafka, in->err, in->message, &out->error_code, &out->error_message);
     /* librdkafka, which sends these versions, retries every other error until its timeout. */
     if (kafka->request.find_coordinator.key_type == KEY_TRANSACTION && kafka->header.version <= LIBRDKAFKA_VERSION)
-        out->error_code = TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+        out->error_code = STELE_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     response->node_id = out->node_id = in->node_id;
     response->host = out->host = stele_arena_string(kafka->arena, in->host, strlen(in->host));
     response->port = out->port = in->err == STELE_OK ? in->port : -1;

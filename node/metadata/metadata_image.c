@@ -216,6 +216,7 @@ void stele_image_deinit(struct stele_image *image)
     }
     stele_image__settings_drop(image, &image->cluster);
     stele_image__cluster_drop(image);
+    stele_image_security_deinit(&image->security, image->mem);
     stele_mem_free(image->mem, image->cluster_id);
     stele_image_init(image, image->mem);
 }
@@ -447,6 +448,10 @@ enum stele_err stele_image_apply(struct stele_image *image, const struct stele_m
     case STELE_METADATA_LEVEL_CHANGE:
     case STELE_METADATA_LOST_RANGE:
         return stele_image__apply_cluster(image, record, time_ms);
+    case STELE_METADATA_ACL:
+    case STELE_METADATA_SCRAM:
+    case STELE_METADATA_QUOTA:
+        return stele_image_security_apply(&image->security, image->mem, record);
     }
     return STELE_UNSUPPORTED_VERSION;
 }

@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "node/core/table.h"
+#include "node/metadata/metadata_security.h"
 #include "proto/metadata_record.h"
 #include "replication/types.h"
 
@@ -145,6 +146,7 @@ struct stele_image {
     struct stele_image_lost *lost; /* oldest first */
     size_t lost_count;
     struct stele_image_tally tally;
+    struct stele_image_security security;
 
     /* What was not looked at. */
     bool is_new; /* nothing was: the lists are not kept */

@@ -190,6 +190,27 @@ static enum stele_err add_changes(struct making *making, const struct stele_imag
     return err;
 }
 
+static enum stele_err add_security(struct making *making, const struct stele_security_tables *tables)
+{
+    enum stele_err err = STELE_OK;
+    for (size_t i = 0; i < tables->acls.count && err == STELE_OK; i++) {
+        struct stele_metadata_record record = {.kind = STELE_METADATA_ACL,
+                                               .u.acl = {.acls = &tables->acls.entries[i]->acl, .acl_count = 1}};
+        err = add(making, &record, making->now_ms);
+    }
+    for (size_t i = 0; i < tables->verifiers.count && err == STELE_OK; i++) {
+        struct stele_metadata_record record = {.kind = STELE_METADATA_SCRAM,
+                                               .u.scram = tables->verifiers.entries[i]->scram};
+        err = add(making, &record, making->now_ms);
+    }
+    for (size_t i = 0; i < tables->quotas.count && err == STELE_OK; i++) {
+        struct stele_metadata_record record = {.kind = STELE_METADATA_QUOTA,
+                                               .u.quota = tables->quotas.entries[i]->quota};
+        err = add(making, &record, making->now_ms);
+    }
+    return err;
+}
+
 static enum stele_err add_all(struct making *making, const struct stele_image *image)
 {
     struct stele_metadata_record record = {
@@ -213,6 +234,8 @@ static enum stele_err add_all(struct making *making, const struct stele_image *i
         err = add_topic(making, topic);
     if (err == STELE_OK)
         err = add_cluster(making, image);
+    if (err == STELE_OK)
+        err = add_security(making, &image->security.tables);
     return err == STELE_OK ? add_changes(making, image) : err;
 }
 

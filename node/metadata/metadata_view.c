@@ -99,6 +99,11 @@ struct stele_metadata_view *stele_metadata_view_new(struct stele_image *image, s
     view->index = (void *)&view->topics[count];
     view->id_index = view->index + slots;
     view->index_mask = slots - 1;
+    view->security = stele_image_security_share(&image->security, image->mem);
+    if (view->security == NULL) {
+        stele_metadata_view_unref(view);
+        return NULL;
+    }
     for (struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
         if (topic->copy == NULL)
             topic->copy = copy_topic(image->mem, topic);
@@ -124,6 +129,7 @@ void stele_metadata_view_unref(struct stele_metadata_view *view)
     for (size_t i = 0; i < view->topic_count; i++)
         topic_unref(view->mem, view->topics[i]);
     stele_nodes_unref(view->nodes);
+    stele_security_unref(view->security);
     stele_mem_free(view->mem, view);
 }
 

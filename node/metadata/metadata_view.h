@@ -24,8 +24,9 @@ struct stele_metadata_view {
     int64_t offset;        /* of the metadata log, up to which it holds the records */
     int32_t controller_id; /* STELE_NO_NODE: not known */
     struct stele_nodes *nodes;
-    uint32_t *index;    /* open addressing by name: a position in `topics` plus one, or 0 */
-    uint32_t *id_index; /* the same by topic id */
+    struct stele_security *security; /* ACLs, SCRAM verifiers and quotas; never NULL */
+    uint32_t *index;                 /* open addressing by name: a position in `topics` plus one, or 0 */
+    uint32_t *id_index;              /* the same by topic id */
     size_t index_mask;
     uint64_t topics_hash; /* of the topics' ids and partition counts */
     size_t topic_count;

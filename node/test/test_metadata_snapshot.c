@@ -66,6 +66,19 @@ static void fill_cluster(struct stele_image *image)
     apply(image, &record, 880);
 }
 
+static void fill_security(struct stele_image *image)
+{
+    static const uint8_t key[] = {0, 1, 2};
+    static const struct stele_acl_binding acl = {
+        STELE_RESOURCE_TOPIC, "t", STELE_PATTERN_PREFIXED, "User:a", "*", STELE_OPERATION_READ, STELE_PERMISSION_DENY};
+    static const struct stele_metadata_record records[] = {
+        {.kind = STELE_METADATA_ACL, .u.acl = {&acl, 1, false}},
+        {.kind = STELE_METADATA_SCRAM, .u.scram = {"a", STELE_SCRAM_SHA_512, 4096, key, 1, key, 2, key, 3, false}},
+        {.kind = STELE_METADATA_QUOTA, .u.quota = {"", NULL, 1, 2}}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(records); i++)
+        apply(image, &records[i], 900);
+}
+
 /* An image with some of everything. `topics` of it. */
 static void fill(struct stele_image *image, uint8_t topics)
 {
@@ -125,6 +138,7 @@ static void fill(struct stele_image *image, uint8_t topics)
                                             .u.producer_ids = {.next_producer_id = 7000}};
     apply(image, &record, 800);
     fill_cluster(image);
+    fill_security(image);
 }
 
 static const struct stele_metadata_point at_20 = {.end_offset = 20, .epoch = 1};
@@ -229,6 +243,9 @@ static void test_round_trip(void **state)
     assert_true(stele_image_topic_named(&image, "t1")->partitions[2].state.is_unsynced);
     assert_false(stele_image_topic_named(&image, "t1")->partitions[1].state.is_unsynced);
     assert_int_equal(stele_image_member_of(&image, 3)->served_epoch, 33);
+    assert_string_equal(image.security.tables.acls.entries[0]->acl.principal, "User:a");
+    assert_int_equal(stele_security_verifier(&image.security.tables, "a", STELE_SCRAM_SHA_512)->server_key[2], 2);
+    assert_int_equal(stele_security_quota(&image.security.tables, "", NULL)->consumer_byte_rate, 2);
     stele_image_deinit(&image);
 }
 

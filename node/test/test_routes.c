@@ -14,7 +14,7 @@ static void test_cluster_actions_are_peer_only(void **state)
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(apis); i++) {
         struct stele_route route = stele_route_of(&(struct stele_request){.header.api = apis[i]});
-        assert_int_equal((route.flags & STELE_ROUTE_PEER_ONLY) != 0, route.operation == STELE_OPERATION_CLUSTER);
+        assert_int_equal((route.flags & STELE_ROUTE_PEER_ONLY) != 0, route.operation == STELE_OPERATION_CLUSTER_ACTION);
     }
 }
 

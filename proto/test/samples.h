@@ -356,8 +356,12 @@ static const struct stele_slow_request sample_slow_request[] = {{.time_ms = 1930
                                                                  .bytes_scanned = 219000001533,
                                                                  .was_cold = true}};
 
+#include "proto/test/samples_acl.h"
 #include "proto/test/samples_group.h"
 #include "proto/test/samples_peer.h"
+
+/* The samples give only the first fields of a request header. */
+#pragma GCC diagnostic ignored "-Wmissing-field-initializers"
 
 struct sample_request {
     const char *file;
@@ -673,6 +677,7 @@ static const struct sample_record sample_records[] = {
                        .leader_epoch = 9,
                        .first_offset = 5000000000,
                        .end_offset = 5000000010}}},
+    SAMPLE_SECURITY_RECORDS,
 };
 
 #endif

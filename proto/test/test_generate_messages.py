@@ -13,7 +13,8 @@ PROTOC, GENERATOR = sys.argv[1:3]
 
 # A schema, which starts on line 2, and the start of the error that it causes.
 INVALID = [
-    ("message M {\n optional bytes id = 1; // @uid\n}", "t.proto:3: M.id: the type must be"),
+    ("message M {\n optional bytes id = 1; // @uid\n}", "t.proto:3: M.id: @uid is unknown"),
+    ("message M {\n optional double x = 1;\n}", "t.proto:3: M.x: the type must be"),
     ("message M {\n optional sint32 n = 1; // @nullable\n}", "t.proto:3: M.n: @nullable is unknown"),
     ("message M {\n optional string s = 1; // @nullable @nullable\n}", "t.proto:3: M.s: @nullable is unknown"),
     ("message M {\n optional sint32 n = 1; // @enum(E)\n}", "t.proto:3: M.n: @enum(E) names no enum"),
