@@ -2,6 +2,7 @@
  * them. */
 #include "base/sort.h"
 #include "client/admin_internal.h"
+#include "client/admin_select.h"
 
 #include <string.h>
 
@@ -17,9 +18,11 @@ struct wanted {
 struct search {
     struct stele_client *client;
     struct stele_answer_memory *memory;
-    const char *topic;        /* NULL: every one */
-    int32_t partition_wanted; /* -1: every one */
-    struct wanted *wanted;    /* the caller's to free */
+    const char *topic;                 /* NULL: every one */
+    int32_t partition_wanted;          /* -1: every one */
+    stele_partition_filter *is_wanted; /* NULL: every one */
+    void *arg;
+    struct wanted *wanted; /* the caller's to free */
     size_t count;
 };
 
@@ -29,7 +32,8 @@ static void add_topic(struct search *search, const struct stele_metadata_topic *
     struct stele_client *client = search->client;
     for (size_t i = 0; i < topic->partition_count; i++) {
         int32_t partition = topic->partitions[i].partition, leader_id = topic->partitions[i].leader_id;
-        if (search->partition_wanted >= 0 && partition != search->partition_wanted)
+        if ((search->partition_wanted >= 0 && partition != search->partition_wanted) ||
+            (search->is_wanted != NULL && !search->is_wanted(search->arg, topic->name, partition)))
             continue;
         to[search->count++] =
             (struct wanted){.partition = {.topic_id = topic->topic_id, .partition = partition},
@@ -230,6 +234,7 @@ struct part {
     struct stele_log_description **to; /* one for each wanted; NULL: not yet */
     size_t at[LOGS_A_REQUEST];
     size_t count;
+    enum stele_err failure; /* why the leader did not describe them */
 };
 
 static void take_logs(struct stele_waited *waited, const struct stele_response *response)
@@ -301,6 +306,7 @@ static enum stele_err ask(struct stele_client *client, struct part *part, unsign
         waited.node == NULL ? STELE_LEADER_NOT_AVAILABLE : stele_client__wait_once(client, &waited, &request, until);
     if (err == STELE_OK || err == STELE_NO_MEMORY || !stele_client__may_retry(err))
         return err;
+    part->failure = err;
     make_unknown(part, err); /* the others are of interest all the same */
     return STELE_OK;
 }
@@ -358,6 +364,11 @@ static enum stele_err ask_all(struct search *search, unsigned with, struct stele
             continue;
         fill_part(&part, at, search->count);
         err = ask(search->client, &part, with, error);
+        /* A silent leader costs one timeout, however many partitions it leads. */
+        while (part.failure == STELE_REQUEST_TIMED_OUT && part.count > 0 && !search->memory->is_out_of_memory) {
+            fill_part(&part, part.at[part.count - 1], search->count);
+            make_unknown(&part, part.failure);
+        }
         if (err == STELE_OK && search->memory->is_out_of_memory)
             err = STELE_NO_MEMORY;
     }
@@ -366,16 +377,15 @@ static enum stele_err ask_all(struct search *search, unsigned with, struct stele
     return err;
 }
 
-struct stele_result stele_topic_logs(struct stele_client *client, const char *topic, int32_t partition, unsigned with,
-                                     struct stele_log_descriptions **out_logs)
+static struct stele_result describe_logs(struct search search, unsigned with, struct stele_log_descriptions **out_logs)
 {
+    struct stele_client *client = search.client;
     struct stele_error error = {.text = ""};
     struct stele_log_descriptions *logs = stele_answer_new(client, sizeof(*logs));
     enum stele_err err = logs == NULL ? STELE_NO_MEMORY : STELE_OK;
     void *made = NULL;
     if (err == STELE_OK) {
-        struct search search = {
-            .client = client, .memory = stele_answer_of(logs), .topic = topic, .partition_wanted = partition};
+        search.memory = stele_answer_of(logs);
         err = ask_all(&search, with, logs, &error);
         stele_mem_free(client->env->mem, search.wanted);
     }
@@ -383,6 +393,22 @@ struct stele_result stele_topic_logs(struct stele_client *client, const char *to
     if (result.code == STELE_OK)
         *out_logs = made;
     return result;
+}
+
+struct stele_result stele_topic_logs(struct stele_client *client, const char *topic, int32_t partition, unsigned with,
+                                     struct stele_log_descriptions **out_logs)
+{
+    return describe_logs((struct search){.client = client, .topic = topic, .partition_wanted = partition}, with,
+                         out_logs);
+}
+
+struct stele_result stele_client__selected_logs(struct stele_client *client, const char *topic,
+                                                stele_partition_filter *is_wanted, void *arg,
+                                                struct stele_log_descriptions **out_logs)
+{
+    struct search search = {
+        .client = client, .topic = topic, .partition_wanted = -1, .is_wanted = is_wanted, .arg = arg};
+    return describe_logs(search, 0, out_logs);
 }
 
 void stele_log_descriptions_free(struct stele_log_descriptions *logs)

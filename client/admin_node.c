@@ -1,5 +1,6 @@
 /* The admin call on a node's own state. */
 #include "client/admin_internal.h"
+#include "client/admin_select.h"
 
 static const char *api_name(int32_t api)
 {
@@ -96,6 +97,27 @@ struct stele_result stele_node_describe(struct stele_client *client, bool with_m
             .body.node_status = {.slow_requests_max = slow_max, .with_metrics = with_metrics}};
         err = stele_client__wait_for(client, &waited, &request);
     }
+    struct stele_result result = stele_answer_finish(err, &error, node, &made);
+    if (result.code == STELE_OK)
+        *out_node = made;
+    return result;
+}
+
+struct stele_result stele_client__node_metrics(struct stele_client *client, int32_t node_id, int timeout_ms,
+                                               struct stele_node_description **out_node)
+{
+    struct stele_error error = {.text = ""};
+    struct stele_node_description *node = stele_answer_new(client, sizeof(*node));
+    struct stele_waited waited = {
+        .node = stele_client__node(client, node_id), .take = take_node, .error = &error, .arg = node};
+    struct stele_request request = {.header.api = STELE_API_NODE_STATUS, .body.node_status.with_metrics = true};
+    enum stele_err err = node == NULL ? STELE_NO_MEMORY : STELE_OK;
+    void *made = NULL;
+    if (err == STELE_OK && waited.node == NULL)
+        err = stele_client__find_node(client, node_id, &waited.node, &error);
+    if (err == STELE_OK &&
+        stele_client__wait_once(client, &waited, &request, stele_client__now_ms(client) + timeout_ms) != STELE_OK)
+        err = stele_client__explain(client, &waited);
     struct stele_result result = stele_answer_finish(err, &error, node, &made);
     if (result.code == STELE_OK)
         *out_node = made;

@@ -1,0 +1,18 @@
+/* Admin calls for the web console, which must not wait for more than it shows. They follow the rules of the admin calls
+ * in stele.h, and are not exported. */
+#ifndef STELE_CLIENT_ADMIN_SELECT_H
+#define STELE_CLIENT_ADMIN_SELECT_H
+
+#include "client/stele.h"
+
+typedef bool stele_partition_filter(void *arg, const char *topic, int32_t partition);
+
+/** Like stele_topic_logs without details, for the partitions that `is_wanted` accepts. */
+struct stele_result stele_client__selected_logs(struct stele_client *client, const char *topic,
+                                                stele_partition_filter *is_wanted, void *arg,
+                                                struct stele_log_descriptions **out_logs);
+/** Like stele_node_describe with metrics, for the given node. It makes one attempt of at most `timeout_ms`. */
+struct stele_result stele_client__node_metrics(struct stele_client *client, int32_t node_id, int timeout_ms,
+                                               struct stele_node_description **out_node);
+
+#endif
