@@ -1,11 +1,11 @@
-/* doctor: runs doctor/gather.h on an event loop of its own, and prints the report. */
+/* doctor: runs the checks and prints the report. */
 #include "cli/doctor_text.h"
 #include "cli/document.h"
 #include "cli/options.h"
 #include "doctor/gather.h"
 #include "doctor/report_json.h"
+#include "host/doctor_run.h"
 #include "host/heap.h"
-#include "host/tcp.h"
 
 #include <string.h>
 
@@ -38,42 +38,24 @@ static int print(const struct stele_cli *cli, const struct doctor *options, cons
     return status;
 }
 
-static int examine(const struct stele_cli *cli, const struct doctor *options, struct stele_loop *loop,
-                   struct stele_tcp *tcp)
+static int run(const struct stele_cli *cli, void *line)
 {
-    struct stele_env *env = stele_loop_env(loop);
-    struct stele_doctor_gather *gather = NULL;
-    enum stele_err err = stele_doctor_gather_new(env, stele_tcp_net(tcp), cli->bootstrap, options->timeout_ms, &gather);
+    const struct doctor *options = line;
+    struct stele_mem mem;
+    struct stele_report report;
+    stele_mem_init(&mem, stele_heap_source(), 0);
+    const struct stele_doctor_options run_options = {.mem = &mem,
+                                                     .bootstrap = cli->bootstrap,
+                                                     .command_bootstrap = explicit_bootstrap(cli),
+                                                     .timeout_ms = options->timeout_ms};
+    enum stele_err err = stele_doctor_run(&run_options, &report);
     if (err == STELE_INVALID_ARGUMENT)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "'%.200s' is not a list of at most %d HOST:PORT addresses",
                               cli->bootstrap, STELE_DOCTOR_ENDPOINTS_MAX);
-    for (int64_t due_ms; err == STELE_OK && (due_ms = stele_doctor_gather_tick(gather)) != INT64_MAX;) {
-        stele_loop_flush(loop);
-        stele_loop_run_once(loop, stele_max_i64(due_ms - stele_env_mono_ms(env), 0));
-    }
-    const struct stele_doctor_facts *facts = err == STELE_OK ? stele_doctor_gather_facts(gather) : NULL;
-    struct stele_report report;
-    int status = facts != NULL && stele_report_init(&report, env->mem, facts, explicit_bootstrap(cli)) == STELE_OK
-                     ? print(cli, options, &report)
-                     : stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
-    if (facts != NULL)
-        stele_report_deinit(&report);
-    stele_doctor_gather_free(gather);
-    return status;
-}
-
-static int run(const struct stele_cli *cli, void *line)
-{
-    struct stele_mem mem;
-    stele_mem_init(&mem, stele_heap_source(), 0);
-    struct stele_loop *loop = stele_loop_new(&(struct stele_loop_options){.mem = &mem});
-    struct stele_tcp *tcp = loop != NULL ? stele_tcp_new(loop) : NULL;
-    /* A name server that does not respond must not extend the timeouts. */
-    int status = tcp != NULL && stele_tcp_look_up_aside(tcp, stele_addresses_find) == STELE_OK
-                     ? examine(cli, line, loop, tcp)
-                     : stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory or file descriptors");
-    stele_tcp_free(tcp);
-    stele_loop_free(loop);
+    if (err != STELE_OK)
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory or file descriptors");
+    int status = print(cli, options, &report);
+    stele_report_deinit(&report);
     return status;
 }
 

@@ -13,9 +13,11 @@ stele_module(host
         container.c
         crypto.c
         dirty_files.c
+        doctor_run.c
         fd_budget.c
         heap.c
         http.c
+        http_console.c
         http_head.c
         io_errors.c
         jobs.c
@@ -35,7 +37,7 @@ stele_module(host
         tcp_slots.c
         thread.c
         vfs_posix.c
-    DEPS stele::node stele::client PkgConfig::EVENT PkgConfig::OPENSSL)
+    DEPS stele::node stele::client stele::console stele::doctor PkgConfig::EVENT PkgConfig::OPENSSL)
 
 add_executable(steled steled.c)
 target_link_libraries(steled PRIVATE stele_flags stele::host)

@@ -14,6 +14,7 @@ enum {
     CLIENTS_MIN = 16,
     HTTP_MIN = 4,
     HTTP_MAX = 64,
+    CONSOLE_REQUESTS_MAX = 4,
 };
 
 /* Two other nodes, each with a replica fetcher per shard and five control connections. */
@@ -40,12 +41,16 @@ struct stele_fd_budget stele_fd_budget(const struct stele_fd_needs *needs, int64
     int64_t pending = stele_min_i64(spare / 32 / shards, PENDING_MAX - PENDING_MIN);
     int64_t peers = spare / 32;
     int64_t http = needs->has_http ? stele_min_i64(spare / 16, HTTP_MAX - HTTP_MIN) : 0;
-    return (struct stele_fd_budget){.shard_files = (int)(FILES_MIN + files),
-                                    .shard_pending = (int)(PENDING_MIN + pending),
-                                    .clients =
-                                        (int)(CLIENTS_MIN + spare - shards * (files + pending) - 2 * peers - http),
-                                    .peers = (int)(peers_min(needs) + peers),
-                                    .http = needs->has_http ? (int)(HTTP_MIN + http) : 0};
+    int64_t requests =
+        needs->has_console ? stele_min_i64(spare / 16 / STELE_FD_CONSOLE_REQUEST, CONSOLE_REQUESTS_MAX) : 0;
+    int64_t console = requests * STELE_FD_CONSOLE_REQUEST;
+    return (struct stele_fd_budget){
+        .shard_files = (int)(FILES_MIN + files),
+        .shard_pending = (int)(PENDING_MIN + pending),
+        .clients = (int)(CLIENTS_MIN + spare - shards * (files + pending) - 2 * peers - http - console),
+        .peers = (int)(peers_min(needs) + peers),
+        .http = needs->has_http ? (int)(HTTP_MIN + http) : 0,
+        .console = (int)console};
 }
 
 int64_t stele_fd_limit(void)

@@ -5,12 +5,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/** The event loops of one console request, and its connections to a few nodes. */
+enum { STELE_FD_CONSOLE_REQUEST = 16 };
+
 /** What the node is configured to run. */
 struct stele_fd_needs {
     int64_t open_at_start; /* inherited descriptors and listening sockets */
     int data_shards, job_threads, log_dirs;
     int open_files_max; /* open.files.max */
-    bool has_http;
+    bool has_http, has_console;
 };
 
 /** All values are descriptors. The rest of the limit is the reserve: event loops, directory locks, the metadata log,
@@ -21,6 +24,7 @@ struct stele_fd_budget {
     int clients;
     int peers; /* connections from other nodes; as many again are set aside for connections to them */
     int http;
+    int console; /* STELE_FD_CONSOLE_REQUEST for each console request that may run at a time */
 };
 
 /** The lowest limit under which the node can run. */

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "host/clock.h"
+#include "host/http_console.h"
 #include "host/http_head.h"
 #include "host/tcp.h"
 #include "node/node.h"
@@ -14,12 +15,20 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { DEADLINE_S = 10, HEAD_BYTES_MAX = 16384, ANSWER_HEAD_BYTES = 512 };
+enum { DEADLINE_S = 10, HEAD_BYTES_MAX = 16384, ANSWER_HEAD_BYTES = 1024 };
+
+/* The console runs only its own scripts and cannot turn a string into markup. No other site may embed or read it. */
+static const char console_fields[] =
+    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
+    "require-trusted-types-for 'script'; trusted-types 'none'\r\n"
+    "X-Content-Type-Options: nosniff\r\nCross-Origin-Resource-Policy: same-origin\r\nReferrer-Policy: no-referrer\r\n";
 
 struct stele_http {
     struct stele_mem *mem;
     struct stele_loop *loop;
     struct stele_node *node;
+    struct stele_http_console *console;
     struct stele_tcp *tcp;
     struct event *sweep; /* closes who is late; armed while there are connections */
     struct stele_list conns, questions;
@@ -31,13 +40,13 @@ struct http_conn {
     struct stele_http *http;
     struct stele_conn *conn;
     struct question *question; /* NULL: none is under way */
-    bool is_head;
+    bool is_head, is_for_console;
     int64_t deadline_us;
     size_t got;
     char bytes[HEAD_BYTES_MAX];
 };
 
-/* Metrics that are being gathered. */
+/* Metrics that are being gathered, or a request that the console serves. */
 struct question {
     struct stele_list link;
     struct http_conn *conn; /* NULL: nobody waits any more */
@@ -65,6 +74,8 @@ static const char *reason_of(int status)
         return "OK";
     case 400:
         return "Bad Request";
+    case 403:
+        return "Forbidden";
     case 404:
         return "Not Found";
     case 405:
@@ -92,8 +103,9 @@ static void answer(struct http_conn *conn, int status, const char *type, struct 
     if (head != NULL) {
         int bytes = snprintf((char *)head->bytes, head->capacity,
                              "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\nCache-Control: no-store\r\n"
-                             "%sConnection: close\r\n\r\n",
-                             status, reason_of(status), type, body->count, status == 405 ? "Allow: GET, HEAD\r\n" : "");
+                             "%s%sConnection: close\r\n\r\n",
+                             status, reason_of(status), type, body->count, status == 405 ? "Allow: GET, HEAD\r\n" : "",
+                             conn->is_for_console ? console_fields : "");
         head->count = (size_t)bytes;
         struct stele_piece pieces[2] = {{.buf = head, .at = head->bytes, .bytes = head->count},
                                         {.buf = body, .at = body->bytes, .bytes = body->count}};
@@ -120,35 +132,55 @@ static void answer_text(struct http_conn *conn, int status, const char *text)
     stele_buf_unref(body);
 }
 
-static void gathered(void *arg, struct stele_buf *text)
+/* `body` NULL: memory ran out. */
+static void question_done(void *arg, int status, const char *type, struct stele_buf *body)
 {
     struct question *question = arg;
     struct http_conn *conn = question->conn;
     question_free(question);
-    if (conn != NULL) {
-        conn->question = NULL;
-        if (text != NULL)
-            answer(conn, 200, "text/plain; version=0.0.4; charset=utf-8", text);
-        else
-            answer_text(conn, 503, "memory ran out");
+    if (conn == NULL)
+        return;
+    conn->question = NULL;
+    if (body != NULL)
+        answer(conn, status, type, body);
+    else
+        answer_text(conn, 503, "memory ran out");
+}
+
+/* NULL: memory ran out, and the connection has been answered. */
+static struct question *question_new(struct http_conn *conn)
+{
+    struct question *question = stele_mem_alloc(conn->http->mem, STELE_MEM_HOST, sizeof(*question));
+    if (question == NULL) {
+        answer_text(conn, 503, "memory ran out");
+        return NULL;
     }
+    *question = (struct question){.http = conn->http, .conn = conn};
+    stele_list_push(&conn->http->questions, &question->link);
+    conn->question = question;
+    return question;
+}
+
+static void gathered(void *arg, struct stele_buf *text)
+{
+    question_done(arg, 200, "text/plain; version=0.0.4; charset=utf-8", text);
     stele_buf_unref(text);
 }
 
 static void ask_metrics(struct http_conn *conn)
 {
-    struct stele_http *http = conn->http;
-    struct question *question = stele_mem_alloc(http->mem, STELE_MEM_HOST, sizeof(*question));
-    if (question != NULL) {
-        *question = (struct question){.http = http, .conn = conn};
-        stele_list_push(&http->questions, &question->link);
-        conn->question = question;
-        if (stele_node_metrics(http->node, gathered, question) == STELE_OK)
-            return;
-        conn->question = NULL;
-        question_free(question);
-    }
-    answer_text(conn, 503, "memory ran out");
+    struct question *question = question_new(conn);
+    if (question != NULL && stele_node_metrics(conn->http->node, gathered, question) != STELE_OK)
+        gathered(question, NULL);
+}
+
+static void ask_console(struct http_conn *conn, const struct stele_http_head *head)
+{
+    conn->is_for_console = true;
+    conn->deadline_us = stele_clock_mono_us() + (int64_t)STELE_HTTP_CONSOLE_DEADLINE_S * 1000000;
+    struct question *question = question_new(conn);
+    if (question != NULL)
+        stele_http_console_serve(conn->http->console, head, question_done, question);
 }
 
 static void dispatch(struct http_conn *conn, const struct stele_http_head *head)
@@ -161,8 +193,12 @@ static void dispatch(struct http_conn *conn, const struct stele_http_head *head)
         ask_metrics(conn);
     else if (strcmp(head->path, "/healthz") == 0)
         answer_text(conn, 200, "alive");
+    else if (conn->http->console != NULL && stele_http_console_has(head->path))
+        ask_console(conn, head);
     else if (strcmp(head->path, "/readyz") != 0)
-        answer_text(conn, 404, "there are /healthz, /readyz and /metrics");
+        answer_text(conn, 404,
+                    conn->http->console != NULL ? "there are /healthz, /readyz, /metrics, and the console at /"
+                                                : "there are /healthz, /readyz and /metrics");
     else if (stele_node_is_serving(conn->http->node, why))
         answer_text(conn, 200, "serving");
     else
@@ -254,6 +290,7 @@ enum stele_err stele_http_new(const struct stele_http_options *options, struct s
     http->mem = options->mem;
     http->loop = options->loop;
     http->node = options->node;
+    http->console = options->console;
     stele_list_init(&http->conns);
     stele_list_init(&http->questions);
     http->tcp = stele_tcp_new(options->loop);

@@ -1,6 +1,6 @@
 /* The port for machines that watch: /healthz (the process lives), /readyz (it serves, or why not), /metrics
- * (Prometheus' text format). It runs on the control shard's loop and changes nothing. A connection is good for one
- * request.
+ * (Prometheus' text format), and the web console (host/http_console.h). It runs on the control shard's loop and changes
+ * nothing. A connection is good for one request.
  *
  * Bounds: stele_http_limit connections, DEADLINE_S for each, heads of HEAD_BYTES_MAX, no bodies. libevent's own server
  * bounds neither the connections nor the time that a head may take to come, which is why it is not used. */
@@ -11,6 +11,7 @@
 #include "host/loop.h"
 
 struct stele_http;
+struct stele_http_console;
 struct stele_node;
 
 struct stele_http_options {
@@ -18,6 +19,7 @@ struct stele_http_options {
     struct stele_loop *loop; /* the control shard's */
     int fd;                  /* bound; stays the caller's */
     struct stele_node *node;
+    struct stele_http_console *console; /* borrowed; NULL: there is no console */
 };
 
 /** Serves from now on, also while the node starts and stops. Errors: NO_MEMORY, IO. */

@@ -72,20 +72,41 @@ static int read_request_line(struct span line, struct stele_http_head *head)
         return 414;
     memcpy(head->path, target.at, bytes);
     head->path[bytes] = 0;
+    head->query = query == NULL ? NULL : query + 1;
+    head->query_bytes = query == NULL ? 0 : target.count - bytes - 1;
     head->is_head = is_text(method, "HEAD");
     return head->is_head || is_text(method, "GET") ? 200 : 405;
 }
 
+static bool is_name(struct span span, const char *name)
+{
+    return span.count == strlen(name) && strncasecmp(span.at, name, span.count) == 0;
+}
+
+static void take_host(const char *at, const char *end, struct stele_http_head *head)
+{
+    while (at < end && (*at == ' ' || *at == '\t'))
+        at++;
+    while (at < end && (end[-1] == ' ' || end[-1] == '\t'))
+        end--;
+    head->host_bytes = head->host == NULL ? (size_t)(end - at) : 0;
+    head->host = at;
+}
+
 /* A body is announced by either of two fields. */
-static int read_field(struct span line)
+static int read_field(struct span line, struct stele_http_head *head)
 {
     const char *colon = memchr(line.at, ':', line.count);
     if (colon == NULL || colon == line.at)
         return 400;
-    size_t name = (size_t)(colon - line.at);
-    if (name == strlen("transfer-encoding") && strncasecmp(line.at, "transfer-encoding", name) == 0)
+    struct span name = {.at = line.at, .count = (size_t)(colon - line.at)};
+    if (is_name(name, "host"))
+        take_host(colon + 1, line.at + line.count, head);
+    if (is_name(name, "forwarded") || is_name(name, "x-forwarded-for"))
+        head->is_forwarded = true;
+    if (is_name(name, "transfer-encoding"))
         return 413;
-    if (name != strlen("content-length") || strncasecmp(line.at, "content-length", name) != 0)
+    if (!is_name(name, "content-length"))
         return 200;
     for (const char *at = colon + 1; at < line.at + line.count; at++) {
         if (*at != ' ' && *at != '0')
@@ -110,7 +131,7 @@ bool stele_http_head_read(const char *bytes, size_t count, struct stele_http_hea
             *out_head = head;
             return true;
         }
-        int status = read_field(line);
+        int status = read_field(line, &head);
         if (head.status == 200)
             head.status = status;
     }

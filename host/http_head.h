@@ -1,4 +1,4 @@
-/* The head of an HTTP/1 request, as far as the port for machines that watch needs it. Pure. */
+/* The head of an HTTP/1 request, as far as the HTTP listener needs it. Pure. */
 #ifndef STELE_HOST_HTTP_HEAD_H
 #define STELE_HOST_HTTP_HEAD_H
 
@@ -12,6 +12,11 @@ struct stele_http_head {
     int status; /* 200: GET or HEAD of `path`; else what is to be answered: 400, 405, 413, 414, 505 */
     bool is_head;
     char path[STELE_HTTP_PATH_BYTES]; /* without its query */
+    /* These point into the request's bytes, and are not terminated. */
+    const char *query; /* after the question mark */
+    const char *host;  /* the Host header; empty if there is none, or more than one */
+    size_t query_bytes, host_bytes;
+    bool is_forwarded; /* a proxy has added Forwarded or X-Forwarded-For */
 };
 
 /** False: more bytes are needed, there is no empty line yet. */

@@ -12,6 +12,7 @@
 #include "host/dirty_files.h"
 #include "host/fd_budget.h"
 #include "host/http.h"
+#include "host/http_console.h"
 #include "host/jobs.h"
 #include "host/log_sink.h"
 #include "host/loop.h"
@@ -63,7 +64,8 @@ struct server {
     int shard_count;
     struct stele_node *node;
     struct event *signals[3];
-    struct stele_http *http; /* NULL: there is no http.listener */
+    struct stele_http *http;            /* NULL: there is no http.listener */
+    struct stele_http_console *console; /* NULL: it is off */
     struct stele_tcp_sockets http_sockets;
     struct stele_listeners listeners;
     struct stele_tcp_sockets sockets[STELE_LISTENERS_MAX];
@@ -143,6 +145,8 @@ static void apply_budget(struct shard_thread *shard)
     if (shard->index == STELE_SHARD_CONTROL) {
         if (server->http != NULL)
             stele_http_limit(server->http, budget.http);
+        if (server->console != NULL) /* half of the connections stay free for probes and scrapes */
+            stele_http_console_limit(server->console, budget.http / 2, budget.console / STELE_FD_CONSOLE_REQUEST);
         return;
     }
     server->slots.clients.max = budget.clients;
@@ -401,6 +405,8 @@ static void signal_came(evutil_socket_t fd, short what, void *arg)
     if (server->is_stopping)
         return;
     server->is_stopping = true;
+    if (server->console != NULL)
+        stele_http_console_stop(server->console);
     for (int i = STELE_SHARD_DATA; i < server->shard_count && server->is_serving; i++) {
         struct shard_thread *shard = &server->shards[i];
         shard->unserve_task.run = unserve_run;
@@ -502,6 +508,21 @@ static bool start_threads(struct server *server)
     return is_good;
 }
 
+static enum stele_err make_console(struct server *server, const char *address)
+{
+    char host[STELE_HOST_BYTES];
+    int32_t port = 0;
+    if (!server->needs.has_console)
+        return STELE_OK;
+    enum stele_err err = stele_address_split(address, host, &port);
+    if (err != STELE_OK)
+        return err;
+    /* Only the addresses of the inter-broker listener are sure to be reachable from this node. */
+    server->console = stele_http_console_new(server->envs[STELE_SHARD_CONTROL], server->options->settings, host,
+                                             stele_listeners_peer(&server->listeners));
+    return server->console != NULL ? STELE_OK : STELE_NO_MEMORY;
+}
+
 /* The port for machines that watch. What is wrong with it is told, and ends the start. */
 static bool start_http(struct server *server)
 {
@@ -518,7 +539,11 @@ static bool start_http(struct server *server)
         err = stele_tcp_bind_all(address, &server->http_sockets, &port, &error);
     if (err == STELE_OK) {
         (void)stele_error_set(&error, STELE_NO_MEMORY, "the http port cannot be served: no memory or descriptors");
+        err = make_console(server, address);
+    }
+    if (err == STELE_OK) {
         options.fd = server->http_sockets.fds[0];
+        options.console = server->console;
         err = stele_http_new(&options, &server->http);
     }
     for (int i = 1; i < server->http_sockets.count && err == STELE_OK; i++)
@@ -529,7 +554,8 @@ static bool start_http(struct server *server)
     }
     apply_budget(&server->shards[STELE_SHARD_CONTROL]);
     char *colon = strrchr(address, ':');
-    (void)snprintf(text, sizeof(text), "http port at %.*s:%d", (int)(colon - address), address, (int)port);
+    (void)snprintf(text, sizeof(text), "http port at %.*s:%d%s", (int)(colon - address), address, (int)port,
+                   server->console != NULL ? ", with the web console" : "");
     say(server, STELE_LEVEL_INFO, text);
     return true;
 }
@@ -602,6 +628,7 @@ static bool plan_descriptors(struct server *server)
                                      .log_dirs = 1,
                                      .open_files_max = (int)stele_settings_int(settings, "open.files.max"),
                                      .has_http = stele_settings_text(settings, "http.listener")[0] != 0};
+    needs->has_console = needs->has_http && stele_settings_bool(settings, "http.console.enable");
     for (const char *at = stele_settings_text(settings, "log.dirs"); *at != 0; at++)
         needs->log_dirs += *at == ',';
     /* One shard per core must not use up a low limit on a large machine. */
@@ -644,6 +671,7 @@ static void tear_down(struct server *server)
     }
     stele_node_free(server->node);
     stele_http_free(server->http);
+    stele_http_console_free(server->console);
     stele_tcp_sockets_close(&server->http_sockets);
     for (size_t i = 0; i < STELE_ARRAY_LEN(server->signals); i++) {
         if (server->signals[i] != NULL)

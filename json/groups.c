@@ -132,11 +132,10 @@ static void add_partition(struct stele_document *document, cJSON *list, const st
     stele_document_text(document, row, "metadata", offset->metadata);
 }
 
-/* The totals are unknown if the lag of a committed partition is. */
-static void add_lag(struct stele_document *document, cJSON *row, const struct stele_group_description *group)
+void stele_json_group_lag(struct stele_document *document, cJSON *row, const struct stele_group_description *group)
 {
-    int64_t records = 0, lag_ms = 0;
-    for (size_t i = 0; i < group->offset_count; i++) {
+    int64_t records = group != NULL ? 0 : -1, lag_ms = records;
+    for (size_t i = 0; group != NULL && i < group->offset_count; i++) {
         const struct stele_committed_offset *offset = group->offsets[i];
         if (offset->offset < 0)
             continue;
@@ -149,8 +148,8 @@ static void add_lag(struct stele_document *document, cJSON *row, const struct st
     add_seconds(document, row, lag_ms);
 }
 
-cJSON *stele_json_group(struct stele_document *document, cJSON *list, const struct stele_group_description *group,
-                        stele_json_offset_filter *is_wanted, void *arg)
+void stele_json_group(struct stele_document *document, cJSON *list, const struct stele_group_description *group,
+                      stele_json_offset_filter *is_wanted, void *arg)
 {
     cJSON *row = stele_document_row(document, list);
     stele_document_text(document, row, "name", group->group_id);
@@ -160,13 +159,13 @@ cJSON *stele_json_group(struct stele_document *document, cJSON *list, const stru
     stele_document_text(document, row, "assignor", group->assignor[0] == 0 ? NULL : group->assignor);
     stele_document_number(document, row, "group_epoch", group->group_epoch);
     stele_document_number(document, row, "assignment_epoch", group->assignment_epoch);
-    add_lag(document, row, group);
+    stele_json_group_lag(document, row, group);
     cJSON *members = stele_document_list(document, row, "members");
     cJSON *partitions = stele_document_list(document, row, "partitions");
     size_t *owners = calloc(group->offset_count + 1, sizeof(*owners));
     if (owners == NULL) {
         document->is_short = true;
-        return row;
+        return;
     }
     for (size_t i = 0; i < group->member_count; i++) {
         const struct stele_group_member_description *member = group->members[i];
@@ -180,5 +179,4 @@ cJSON *stele_json_group(struct stele_document *document, cJSON *list, const stru
                           owners[i] == 0 ? NULL : group->members[owners[i] - 1]);
     }
     free(owners);
-    return row;
 }

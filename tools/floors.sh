@@ -15,9 +15,9 @@ complain() { echo "floors: $*"; bad=1; }
 declare -A below=(
     [base]="base" [proto]="base proto" [storage]="base proto storage" [replication]="base replication"
     [coordinator]="base proto coordinator" [client]="base proto client" [doctor]="base proto doctor"
-    [json]="base client json"
+    [json]="base client json" [console]="base client json console"
     [node]="base proto storage replication coordinator node"
-    [host]="base proto storage replication coordinator client doctor node host"
+    [host]="base proto storage replication coordinator client doctor console node host"
     [cli]="base proto storage client doctor json node host cli")
 for folder in "${!below[@]}"; do
     while IFS=: read -r file _ include; do
@@ -52,7 +52,7 @@ done
 
 while read -r file; do
     case $file in proto/codec*.[ch] | proto/metadata_record.c) ;; *) complain "$file knows generated protobuf types" ;; esac
-done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication coordinator client doctor node host cli 2>/dev/null)
+done < <(grep -rlE 'stele\.pb-c\.h|Stele__' --include='*.[ch]' base proto storage replication coordinator client doctor json console node host cli 2>/dev/null)
 
 # check_order FOLDER SUB-FOLDER...: "." stands for the files directly in FOLDER.
 check_order() {

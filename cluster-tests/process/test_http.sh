@@ -56,7 +56,7 @@ finish
 get /healthz; says "200 OK" healthz
 ask "HEAD /healthz HTTP/1.0\r\n\r\n"; says "200 OK" HEAD
 [ -z "$(body)" ] || die "a body after HEAD"
-get /; says "404 Not Found" "unknown page"
+get /nowhere; says "404 Not Found" "unknown page"
 ask 'POST /metrics HTTP/1.1\r\nContent-Length: 2\r\n\r\nhi'; says "405 Method Not Allowed" POST
 grep -qx "Allow: GET, HEAD" "$work/answer" || die "405 without Allow"
 ask 'GET /metrics HTTP/1.1\r\nContent-Length: 2\r\n\r\nhi'; says "413 Content Too Large" "a body"

@@ -19,6 +19,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     check(head.status >= 200 && head.status <= 505);
     check(head.status != 200 || head.path[0] == '/');
     check(memchr(head.path, 0, sizeof(head.path)) != NULL);
+    const char *end = (const char *)bytes + count;
+    check(head.query_bytes == 0 || (head.query > (const char *)bytes && head.query + head.query_bytes < end));
+    check(head.host_bytes == 0 || (head.host > (const char *)bytes && head.host + head.host_bytes < end));
     /* The shortest beginning that is a head says the same. */
     for (size_t part = 0; part < count; part++) {
         if (stele_http_head_read((const char *)bytes, part, &again)) {

@@ -7,7 +7,7 @@ static int64_t total(const struct stele_fd_needs *needs, int64_t limit)
     assert_true(budget.shard_files >= 16 && budget.shard_pending > 0 && budget.clients >= 16 && budget.peers > 0);
     assert_int_equal(budget.http > 0, needs->has_http);
     return (int64_t)needs->data_shards * (budget.shard_files + budget.shard_pending) + budget.clients +
-           2 * (int64_t)budget.peers + budget.http;
+           2 * (int64_t)budget.peers + budget.http + budget.console;
 }
 
 static void test_every_limit_leaves_the_same_reserve(void **state)
@@ -19,7 +19,8 @@ static void test_every_limit_leaves_the_same_reserve(void **state)
                                        .job_threads = 8,
                                        .log_dirs = 2,
                                        .open_files_max = shards % 3 == 0 ? 1000000 : 512,
-                                       .has_http = shards % 2 == 0};
+                                       .has_http = shards % 2 == 0,
+                                       .has_console = shards % 4 == 0};
         int64_t minimum = stele_fd_minimum(&needs), reserve = minimum - total(&needs, minimum);
         assert_true(reserve > 5 * (shards + 1) + needs.job_threads);
         assert_int_equal(total(&needs, 3), total(&needs, minimum));

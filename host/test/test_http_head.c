@@ -64,6 +64,30 @@ static void test_heads(void **state)
     }
 }
 
+static struct stele_http_head read_head(const char *bytes)
+{
+    struct stele_http_head head;
+    assert_true(stele_http_head_read(bytes, strlen(bytes), &head));
+    assert_int_equal(head.status, 200);
+    return head;
+}
+
+static void test_query_host_and_proxy(void **state)
+{
+    (void)state;
+    struct stele_http_head head = read_head("GET /a?b=1?c HTTP/1.1\r\nhOST: \tx:1 \r\nX-Host: y\r\n\r\n");
+    assert_int_equal(head.query_bytes, 5);
+    assert_memory_equal(head.query, "b=1?c", 5);
+    assert_int_equal(head.host_bytes, 3);
+    assert_memory_equal(head.host, "x:1", 3);
+    assert_false(head.is_forwarded);
+    head = read_head("GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\nHost: c\r\nForwarded: for=d\r\n\r\n");
+    assert_int_equal(head.query_bytes, 0);
+    assert_int_equal(head.host_bytes, 0);
+    assert_true(head.is_forwarded);
+    assert_true(read_head("GET / HTTP/1.1\r\nx-forwarded-for: d\r\n\r\n").is_forwarded);
+}
+
 /* Where the port is bound: on loopback when no host is named. */
 static void test_addresses(void **state)
 {
@@ -82,6 +106,7 @@ static void test_addresses(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_heads), cmocka_unit_test(test_addresses)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_heads), cmocka_unit_test(test_query_host_and_proxy),
+                                       cmocka_unit_test(test_addresses)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,9 +19,15 @@ struct metrics {
     bool has_no_memory;
 };
 
+static bool is_bucket(const struct stele_sample *sample)
+{
+    return strcmp(sample->suffix, "_bucket") == 0;
+}
+
+/* Of the buckets, only the bounded ones of the request time are sent: the console draws percentiles from them. */
 static bool is_shown(const struct stele_sample *sample)
 {
-    return strcmp(sample->suffix, "_bucket") != 0;
+    return !is_bucket(sample) || (strcmp(sample->name, "stele_request_seconds") == 0 && sample->bound != INT64_MAX);
 }
 
 static void count_metric(void *arg, const struct stele_sample *sample)
@@ -43,6 +49,8 @@ static void add_metric(void *arg, const struct stele_sample *sample)
     const char *after = seconds != NULL ? seconds + strlen("_seconds") : "";
     int bytes = snprintf(name, sizeof(name), sample->label[0] != 0 ? "%.*s%s%s%s{%s=\"%s\"}" : "%.*s%s%s%s", before,
                          base, micros, after, sample->suffix, sample->label, sample->label_value);
+    if (is_bucket(sample))
+        bytes += snprintf(name + bytes, sizeof(name) - (size_t)bytes, "{le=\"%lld\"}", (long long)sample->bound);
     struct stele_node_metric *out = &metrics->out[metrics->count++];
     out->name = stele_arena_string(metrics->arena, name, stele_min_size((size_t)bytes, sizeof(name) - 1));
     out->value = sample->value;

@@ -1,0 +1,25 @@
+file(GLOB assets CONFIGURE_DEPENDS assets/*.html assets/*.css assets/*.js assets/*.svg)
+set(embedded ${CMAKE_CURRENT_BINARY_DIR}/assets.c)
+add_custom_command(OUTPUT ${embedded}
+    COMMAND ${CMAKE_COMMAND} -DOUTPUT=${embedded} "-DFILES=${assets}" -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
+    DEPENDS ${assets} embed.cmake
+    VERBATIM)
+
+stele_module(console
+    SOURCES
+        api.c
+        api_cluster.c
+        api_groups.c
+        api_records.c
+        api_topics.c
+        host_check.c
+        query.c
+        ${embedded}
+    DEPS stele::json)
+
+if(NOT STELE_BUILD_TESTS)
+    return()
+endif()
+
+stele_test(test/test_request.c DEPS stele::console)
+stele_fuzz(test/fuzz_query.c DEPS stele::console CORPUS test/corpus/query)

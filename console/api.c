@@ -1,0 +1,115 @@
+#include "client/client_internal.h"
+#include "console/call.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { LIMIT_DEFAULT = 50, RESPONSE_BYTES_MAX = 8 << 20 };
+
+static const struct stele_console_route routes[] = {
+    {"/api/cluster", false, stele_console_cluster}, {"/api/quorum", false, stele_console_quorum},
+    {"/api/doctor", false, stele_console_doctor},   {"/api/metrics", false, stele_console_metrics},
+    {"/api/topics", false, stele_console_topics},   {"/api/partitions", false, stele_console_partitions},
+    {"/api/log", false, stele_console_log},         {"/api/groups", false, stele_console_groups},
+    {"/api/group", false, stele_console_group},     {"/api/positions", false, stele_console_positions},
+    {"/api/records", true, stele_console_records},
+};
+
+const struct stele_console_route *stele_console_route(const char *path)
+{
+    for (size_t i = 0; i < STELE_ARRAY_LEN(routes); i++) {
+        if (strcmp(routes[i].path, path) == 0)
+            return &routes[i];
+    }
+    return NULL;
+}
+
+bool stele_console_count(struct stele_console_call *call)
+{
+    int64_t index = call->total++;
+    return index >= call->first && index - call->first < call->limit;
+}
+
+void stele_console_add_page(struct stele_console_call *call)
+{
+    stele_document_number(call->document, call->document->root, "first", call->first);
+    stele_document_number(call->document, call->document->root, "total", call->total);
+}
+
+bool stele_console_matches(const struct stele_console_call *call, const char *name)
+{
+    return strcasestr(name, call->query->filter) != NULL;
+}
+
+bool stele_console_matches_partition(const struct stele_console_call *call, const char *topic, int32_t partition)
+{
+    char name[STELE_CONSOLE_TEXT_BYTES + 16];
+    if (call->query->filter[0] == 0)
+        return true;
+    (void)snprintf(name, sizeof(name), "%s-%d", topic, (int)partition);
+    return stele_console_matches(call, name);
+}
+
+struct stele_result stele_console_need_partition(const struct stele_console_call *call)
+{
+    if (call->query->topic[0] == 0 || call->query->partition < 0)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the parameters topic and partition are required");
+    return (struct stele_result){.code = 0};
+}
+
+struct stele_result stele_console_need_time(const struct stele_console_call *call)
+{
+    if (call->request->is_late(call->request))
+        return stele_client__failure(STELE_REQUEST_TIMED_OUT, "the cluster did not respond in time");
+    return (struct stele_result){.code = 0};
+}
+
+static int status_of(int code)
+{
+    if (code == STELE_INVALID_ARGUMENT || code == STELE_INVALID_GROUP_ID || code == STELE_INVALID_TOPIC_EXCEPTION)
+        return 400;
+    return code == STELE_UNKNOWN_TOPIC_OR_PARTITION || code == STELE_GROUP_ID_NOT_FOUND || code == STELE_NOT_FOUND
+               ? 404
+               : 503;
+}
+
+/* Consumes the document. */
+static struct stele_console_response print(int status, struct stele_document *document)
+{
+    char *json = document->is_short ? NULL : cJSON_PrintUnformatted(document->root);
+    stele_document_deinit(document);
+    return (struct stele_console_response){.status = status, .json = json};
+}
+
+struct stele_console_response stele_console_refusal(int status, const char *text)
+{
+    struct stele_document document;
+    stele_document_init(&document);
+    stele_document_text(&document, document.root, "error", text);
+    return print(status, &document);
+}
+
+struct stele_console_response stele_console_serve(struct stele_console_request *request)
+{
+    struct stele_document document;
+    struct stele_console_call call = {.request = request,
+                                      .query = &request->query,
+                                      .client = request->client,
+                                      .document = &document,
+                                      .first = stele_max_i64(request->query.first, 0),
+                                      .limit = request->query.limit > 0 ? request->query.limit : LIMIT_DEFAULT};
+    stele_document_init(&document);
+    struct stele_result result = stele_console_need_time(&call);
+    if (result.code == 0)
+        result = request->route->run(&call);
+    if (result.code != 0) {
+        stele_document_deinit(&document);
+        return stele_console_refusal(status_of(result.code), result.text);
+    }
+    struct stele_console_response response = print(200, &document);
+    if (response.json == NULL || strlen(response.json) <= RESPONSE_BYTES_MAX)
+        return response;
+    free(response.json);
+    return stele_console_refusal(503, "the response would exceed 8 MiB; use the stele command instead");
+}

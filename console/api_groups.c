@@ -1,0 +1,88 @@
+/* Pages of consumer groups and of one group's partitions, and the groups' positions in one partition. */
+#include "client/client_internal.h"
+#include "console/call.h"
+#include "json/groups.h"
+
+#include <string.h>
+
+enum { POSITION_GROUPS_MAX = 1000 };
+
+struct stele_result stele_console_groups(struct stele_console_call *call)
+{
+    struct stele_group_listings *groups = NULL;
+    struct stele_result result = stele_group_list(call->client, &groups);
+    cJSON *list = stele_document_list(call->document, call->document->root, "groups");
+    for (size_t i = 0; result.code == 0 && i < groups->group_count; i++) {
+        const struct stele_group_listing *listing = groups->groups[i];
+        struct stele_group_description *group = NULL;
+        if (!stele_console_matches(call, listing->group_id) || !stele_console_count(call))
+            continue;
+        if (stele_console_need_time(call).code == 0) /* without the description, the lag is null */
+            (void)stele_group_describe(call->client, listing->group_id, STELE_GROUP_WITH_LAG, &group);
+        stele_json_group_lag(call->document, stele_json_group_listing(call->document, list, listing), group);
+        stele_group_description_free(group);
+    }
+    stele_console_add_page(call);
+    stele_group_listings_free(groups);
+    return result;
+}
+
+static bool is_on_page(void *arg, const struct stele_committed_offset *offset)
+{
+    struct stele_console_call *call = arg;
+    return (call->query->state[0] == 0 || offset->lag_records > 0) &&
+           stele_console_matches_partition(call, offset->topic, offset->partition) && stele_console_count(call);
+}
+
+struct stele_result stele_console_group(struct stele_console_call *call)
+{
+    struct stele_document *document = call->document;
+    struct stele_group_description *group = NULL;
+    if (call->query->group[0] == 0)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the parameter group is required");
+    if (call->query->state[0] != 0 && strcmp(call->query->state, "lagging") != 0)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "state must be lagging");
+    struct stele_result result = stele_group_describe(call->client, call->query->group, STELE_GROUP_WITH_LAG, &group);
+    if (result.code != 0)
+        return result;
+    stele_json_group(document, stele_document_list(document, document->root, "groups"), group, is_on_page, call);
+    stele_json_rebalances(document, document->root, group);
+    stele_console_add_page(call);
+    stele_group_description_free(group);
+    return result;
+}
+
+/* False: the group's coordinator did not respond. */
+static bool add_position(struct stele_console_call *call, cJSON *list, const struct stele_group_listing *group)
+{
+    const struct stele_partition_choice partition = {call->query->topic, (int32_t)call->query->partition};
+    struct stele_committed_offsets *offsets = NULL;
+    if (stele_console_need_time(call).code != 0 ||
+        stele_group_offsets(call->client, group->group_id, &partition, 1, &offsets).code != 0)
+        return false;
+    if (offsets->offset_count == 1 && offsets->offsets[0]->offset >= 0) {
+        cJSON *row = stele_json_group_listing(call->document, list, group);
+        stele_document_number(call->document, row, "offset", offsets->offsets[0]->offset);
+        stele_document_known(call->document, row, "commit_time", offsets->offsets[0]->commit_time_ms);
+    }
+    stele_committed_offsets_free(offsets);
+    return true;
+}
+
+/* No index leads from a partition to its groups, so this costs one request for each group that has offsets. */
+struct stele_result stele_console_positions(struct stele_console_call *call)
+{
+    struct stele_group_listings *groups = NULL;
+    int64_t asked = 0, unchecked = 0;
+    struct stele_result result = stele_console_need_partition(call);
+    if (result.code == 0)
+        result = stele_group_list(call->client, &groups);
+    cJSON *list = stele_document_list(call->document, call->document->root, "groups");
+    for (size_t i = 0; groups != NULL && i < groups->group_count; i++) {
+        if (groups->groups[i]->offset_count > 0)
+            unchecked += ++asked > POSITION_GROUPS_MAX || !add_position(call, list, groups->groups[i]);
+    }
+    stele_document_number(call->document, call->document->root, "unchecked_groups", unchecked);
+    stele_group_listings_free(groups);
+    return result;
+}

@@ -1,0 +1,154 @@
+/* A page of a partition's records: from an offset or a time on, or the last ones before an offset or the end. */
+#include "client/client_internal.h"
+#include "console/call.h"
+#include "json/record.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    LIST_FIELD_BYTES = 1024,
+    SINGLE_FIELD_BYTES = 256 << 10, /* with limit=1 */
+    HEADERS_MAX = 64,
+    PAGE_BYTES = 2 << 20, /* no further record is added beyond this */
+    WAIT_MS = 20,         /* how soon a read notices that only gaps and markers are left */
+    SEARCH_GROWTH = 8,
+};
+
+struct reader {
+    struct stele_console_call *call;
+    struct stele_consumer *consumer;
+    int32_t partition;
+    int64_t log_start, high_watermark;
+    struct stele_result result; /* the first failure */
+};
+
+/* The next record below `end`. False: there is none, or reader->result says why not. */
+static bool next(struct reader *reader, int64_t end, struct stele_record_view *out_record)
+{
+    while (reader->result.code == 0 && stele_consumer_position(reader->consumer, reader->partition) < end) {
+        reader->result = stele_console_need_time(reader->call);
+        if (reader->result.code != 0)
+            break;
+        struct stele_result result = stele_consumer_next(reader->consumer, WAIT_MS, out_record);
+        if (result.code == 0)
+            return out_record->offset < end;
+        if (result.code != STELE_REQUEST_TIMED_OUT)
+            reader->result = result;
+    }
+    return false;
+}
+
+/* The offset from which `limit` records lead up to `end`. Compaction leaves gaps, so the search widens as needed. */
+static int64_t find_start(struct reader *reader, int64_t end)
+{
+    int64_t offsets[STELE_CONSOLE_LIMIT_MAX], limit = reader->call->limit, whole = end - reader->log_start;
+    for (int64_t span = limit; reader->result.code == 0 && whole > limit;
+         span = span < whole / SEARCH_GROWTH ? span * SEARCH_GROWTH : whole) {
+        struct stele_record_view record;
+        int64_t count = 0;
+        reader->result = stele_consumer_assign(reader->consumer, reader->partition, end - span);
+        while (next(reader, end, &record))
+            offsets[count++ % limit] = record.offset;
+        if (count >= limit)
+            return offsets[count % limit];
+        if (span == whole)
+            break;
+    }
+    return reader->log_start;
+}
+
+struct text {
+    char *bytes;
+    size_t count, capacity;
+    bool is_short;
+};
+
+static void put(void *arg, const void *bytes, size_t count)
+{
+    struct text *text = arg;
+    if (!text->is_short && count > text->capacity - text->count) {
+        size_t capacity = 2 * (text->count + count);
+        char *larger = realloc(text->bytes, capacity);
+        text->is_short = larger == NULL;
+        text->bytes = larger != NULL ? larger : text->bytes;
+        text->capacity = capacity;
+    }
+    if (text->is_short || count == 0)
+        return;
+    memcpy(text->bytes + text->count, bytes, count);
+    text->count += count;
+}
+
+static void add_records(struct reader *reader, int64_t start, int64_t end)
+{
+    struct stele_console_call *call = reader->call;
+    struct stele_document *document = call->document;
+    struct stele_record_view record;
+    struct text text = {.bytes = NULL};
+    const struct stele_json_writer writer = {.put = put,
+                                             .arg = &text,
+                                             .field_bytes_max =
+                                                 call->limit == 1 ? SINGLE_FIELD_BYTES : LIST_FIELD_BYTES,
+                                             .headers_max = HEADERS_MAX};
+    int64_t next_offset = start;
+    reader->result = stele_consumer_assign(reader->consumer, reader->partition, start);
+    put(&text, "[", 1);
+    for (int64_t count = 0; count < call->limit && text.count < PAGE_BYTES; count++) {
+        if (!next(reader, end, &record)) {
+            next_offset = end;
+            break;
+        }
+        put(&text, ",", count > 0);
+        stele_json_record(&writer, call->query->topic, &record);
+        next_offset = record.offset + 1;
+    }
+    put(&text, "]", sizeof("]"));
+    document->is_short |= text.is_short || cJSON_AddRawToObject(document->root, "records", text.bytes) == NULL;
+    stele_document_number(document, document->root, "first_offset", start);
+    stele_document_number(document, document->root, "next_offset", next_offset);
+    stele_document_number(document, document->root, "log_start_offset", reader->log_start);
+    stele_document_number(document, document->root, "high_watermark", reader->high_watermark);
+    free(text.bytes);
+}
+
+static int64_t offset_at(struct reader *reader, int64_t time_ms)
+{
+    int64_t offset = -1;
+    if (reader->result.code == 0)
+        reader->result = stele_console_need_time(reader->call);
+    if (reader->result.code == 0)
+        reader->result =
+            stele_offset_at(reader->call->client, reader->call->query->topic, reader->partition, time_ms, &offset);
+    return offset;
+}
+
+/* A negative offset stands for the end. */
+static int64_t clamp(const struct reader *reader, int64_t offset)
+{
+    return offset < 0 ? reader->high_watermark
+                      : stele_min_i64(stele_max_i64(offset, reader->log_start), reader->high_watermark);
+}
+
+struct stele_result stele_console_records(struct stele_console_call *call)
+{
+    static const struct stele_setting settings[] = {
+        {"auto.offset.reset", "earliest"}, {"max.partition.fetch.bytes", "262144"}, {NULL, NULL}};
+    const struct stele_console_query *query = call->query;
+    struct reader reader = {
+        .call = call, .partition = (int32_t)query->partition, .result = stele_console_need_partition(call)};
+    if ((query->offset >= 0) + (query->time >= 0) + (query->before >= 0) > 1)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "give only one of offset, time and before");
+    reader.log_start = offset_at(&reader, STELE_OFFSET_EARLIEST);
+    reader.high_watermark = offset_at(&reader, STELE_OFFSET_LATEST);
+    int64_t start = clamp(&reader, query->time >= 0 ? offset_at(&reader, query->time) : query->offset);
+    int64_t end = clamp(&reader, query->before);
+    if (reader.result.code == 0)
+        reader.consumer = stele_consumer_new(call->client, query->topic, settings, &reader.result);
+    if (reader.result.code == 0 && query->offset < 0 && query->time < 0)
+        start = find_start(&reader, end);
+    if (reader.result.code == 0)
+        add_records(&reader, start, end);
+    stele_consumer_free(reader.consumer);
+    return reader.result;
+}

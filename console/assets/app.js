@@ -1,0 +1,149 @@
+// Chooses the page for the address, and renders it after every change of the address or the data.
+
+import { dropUnused, isLoading, polling, watch } from './api.js';
+import { h, patch } from './dom.js';
+import { groupPage, groupsPage } from './groups.js';
+import { metricsPage } from './metrics.js';
+import { overviewPage } from './overview.js';
+import { partitionPage } from './partition.js';
+import { recordsPage } from './records.js';
+import { href, hrefWith, route } from './route.js';
+import { partitionsPage, topicsPage } from './topics.js';
+import { empty, heading, link, notice } from './widgets.js';
+
+/** @import {Child} from './dom.js' */
+
+const TYPING_MS = 200;
+const SECTIONS = { '': 'Overview', topics: 'Topics', partitions: 'Partitions', groups: 'Groups', metrics: 'Metrics' };
+
+const header = /** @type {HTMLElement} */ (document.querySelector('header'));
+const main = /** @type {HTMLElement} */ (document.querySelector('main'));
+let shownPath = '';
+let typingTimer = 0;
+
+/**
+ * @param {string[]} path
+ * @returns {Child}
+ */
+function page(path) {
+  const [section, name, partition, view] = path;
+  const isPartition = section === 'topics' && /^\d+$/.test(partition);
+  if (path.length === 0) return overviewPage();
+  if (section === 'topics' && path.length === 1) return topicsPage();
+  if (section === 'topics' && path.length === 2) return partitionsPage(name);
+  if (isPartition && path.length === 3) return partitionPage(name, Number(partition));
+  if (isPartition && path.length === 4 && view === 'records') return recordsPage(name, Number(partition));
+  if (section === 'partitions' && path.length === 1) return partitionsPage();
+  if (section === 'groups' && path.length <= 2) return path.length === 1 ? groupsPage() : groupPage(name);
+  if (section === 'metrics' && path.length === 1) return metricsPage();
+  return [heading('Page not found'), empty('The console has no such page. ', link('Go to the overview.', []))];
+}
+
+/** @param {string} section */
+function navigation(section) {
+  return [
+    h('button.skip', { 'data-action': 'skip' }, 'Skip to the content'),
+    h('a.brand', { href: '#/' }, h('img', { src: 'assets/icon.svg', alt: '' }), 'Stele'),
+    h(
+      'nav',
+      { 'aria-label': 'Sections' },
+      Object.entries(SECTIONS).map(([path, title]) =>
+        h('a', { href: href([path]), 'aria-current': path === section && 'page' }, title),
+      ),
+    ),
+    h(
+      'button',
+      { 'data-action': 'pause', 'aria-pressed': String(polling.isPaused) },
+      polling.isPaused ? 'Paused' : 'Pause',
+    ),
+    h('button', { 'data-action': 'theme' }, isDark() ? 'Light' : 'Dark'),
+  ];
+}
+
+function banner() {
+  const { error, status } = watch('readyz', {}, 2000);
+  if (error === undefined) return null;
+  return h(
+    'div',
+    { 'data-key': 'banner', id: 'banner' },
+    status === 0
+      ? notice(
+          'critical',
+          h('strong', {}, `No response from ${location.host}. `),
+          'What you see is out of date. The console keeps trying; you can also open the console of another node.',
+        )
+      : notice('critical', h('strong', {}, 'This node is not ready: '), `${error}.`),
+  );
+}
+
+function render() {
+  const { path } = route();
+  const isNewPage = href(path) !== shownPath;
+  if (isNewPage) dropUnused(); // another page must not show this one's data
+  shownPath = href(path);
+  patch(header, h('header', {}, navigation(path[0] ?? '')));
+  patch(main, h('main', {}, banner(), h('div.page', { 'data-key': shownPath }, page(path))));
+  dropUnused();
+  main.ariaBusy = String(isLoading());
+  document.title = `${main.querySelector('h1')?.textContent} · Stele`;
+  return isNewPage;
+}
+
+function isDark() {
+  const { theme } = document.documentElement.dataset;
+  return theme ? theme === 'dark' : matchMedia('(prefers-color-scheme: dark)').matches;
+}
+
+/** @param {string} [choice] is stored; without it, the stored one applies */
+function applyTheme(choice) {
+  let theme = choice;
+  try {
+    if (choice) localStorage.setItem('stele-theme', choice);
+    theme = localStorage.getItem('stele-theme') ?? undefined;
+  } catch {
+    // The browser blocks storage, so the choice lasts until the next reload.
+  }
+  if (theme) document.documentElement.dataset.theme = theme;
+}
+
+header.addEventListener('click', ({ target }) => {
+  const action = target instanceof HTMLElement && target.dataset.action;
+  if (action === 'skip') main.focus();
+  if (action === 'pause') polling.isPaused = !polling.isPaused;
+  if (action === 'theme') applyTheme(isDark() ? 'light' : 'dark');
+  if (action) render();
+});
+
+main.addEventListener('input', ({ target }) => {
+  if (!(target instanceof HTMLInputElement) || !target.dataset.parameter) return;
+  const address = hrefWith({ [target.dataset.parameter]: target.value, first: null });
+  clearTimeout(typingTimer);
+  typingTimer = setTimeout(() => location.replace(address), TYPING_MS);
+});
+
+// A form goes to the address in its data-target, in which "{}" stands for the value of its only input.
+main.addEventListener('submit', (event) => {
+  event.preventDefault();
+  const form = /** @type {HTMLFormElement} */ (event.target);
+  const input = /** @type {HTMLInputElement} */ (form.querySelector('input'));
+  location.hash = form.dataset.target?.replace('%7B%7D', String(input.valueAsNumber)) ?? '';
+});
+
+document.addEventListener('keydown', (event) => {
+  const filter = document.getElementById('filter');
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target instanceof HTMLInputElement || !filter)
+    return;
+  event.preventDefault();
+  filter.focus();
+});
+
+window.addEventListener('hashchange', () => {
+  if (!render()) return;
+  clearTimeout(typingTimer);
+  main.focus({ preventScroll: true });
+  window.scrollTo(0, 0);
+});
+
+applyTheme();
+polling.onResponse = render;
+render();

@@ -1,0 +1,123 @@
+// The list of topics, and lists of partitions: of one topic or of the whole cluster.
+
+import { watch } from './api.js';
+import { h } from './dom.js';
+import * as format from './format.js';
+import { hrefWith, route } from './route.js';
+import { badge, button, card, choice, filter, heading, link, loaded, pager, table } from './widgets.js';
+
+/** @import {Partition, Topic, TopicListing} from './types.js' */
+
+/** @param {TopicListing} topic */
+function topicState({ name, offline_partitions: offline, under_replicated_partitions: underReplicated }) {
+  if (offline > 0)
+    return link(badge(`${format.count(offline)} offline`, 'critical'), ['topics', name], { state: 'offline' });
+  if (underReplicated === 0) return badge('Online', 'good');
+  const text = `${format.count(underReplicated)} under-replicated`;
+  return link(badge(text, 'warning'), ['topics', name], { state: 'under-replicated' });
+}
+
+export function topicsPage() {
+  const { filter: text, first, internal } = route().parameters;
+  const source = watch('api/topics', { filter: text, first, internal }, 5000);
+  const none =
+    text || first
+      ? 'No topic matches.'
+      : ['There are no topics yet. Create one with ', h('code', {}, 'stele topic create orders')];
+  return [
+    heading('Topics'),
+    card(
+      'Topics',
+      [
+        loaded(source, ({ topics }) =>
+          table(
+            topics,
+            [
+              [
+                'Topic',
+                (topic) => [link(topic.name, ['topics', topic.name]), topic.internal && [' ', badge('internal')]],
+              ],
+              ['State', topicState],
+              ['Partitions', (topic) => format.count(topic.partitions), 'number'],
+              ['Replication factor', (topic) => format.count(topic.replication_factor), 'number'],
+              ['Records', (topic) => link('Browse', ['topics', topic.name, 0, 'records']), 'number'],
+            ],
+            none,
+            (topic) => topic.name,
+          ),
+        ),
+        pager(source.value),
+      ],
+      choice('internal', { 'Without internal': '', All: '1' }),
+      filter('Filter topics'),
+    ),
+  ];
+}
+
+/** @param {Partition} partition */
+export function partitionState(partition) {
+  if (partition.leader === null) return badge('Offline', 'critical');
+  if (partition.adding.length + partition.removing.length > 0) return badge('Reassigning', 'info');
+  if (partition.error) return h('span', { title: partition.error }, badge('Leader not responding', 'critical'));
+  return partition.isr.length < partition.replicas.length
+    ? badge('Under-replicated', 'warning')
+    : badge('Online', 'good');
+}
+
+/** @param {Partition} partition */
+function replicas(partition) {
+  return partition.replicas.map((node) => {
+    const isInSync = partition.isr.includes(node);
+    const kind = node === partition.leader ? 'leader' : isInSync ? '' : 'out';
+    return h(
+      `span.replica.${kind}`,
+      { title: kind === 'leader' ? 'leader' : isInSync ? 'in the ISR' : 'not in the ISR' },
+      node,
+    );
+  });
+}
+
+/** @param {Topic[]} topics */
+function partitionTable(topics) {
+  const rows = topics.flatMap(({ name, partitions }) => partitions.map((partition) => ({ name, ...partition })));
+  return table(
+    rows,
+    [
+      ['Partition', (row) => link(`${row.name}-${row.partition}`, ['topics', row.name, row.partition])],
+      ['State', partitionState],
+      ['Leader', (row) => row.leader ?? 'none', 'number'],
+      ['Epoch', (row) => format.count(row.leader_epoch), 'number'],
+      ['Replicas', replicas, 'nowrap'],
+      ['ISR', (row) => [row.isr.join(', '), row.elr.length > 0 && h('span.muted', {}, ` ELR ${row.elr.join(', ')}`)]],
+      ['Replica lag', (row) => row.lag.map(format.count).join(' / '), 'number'],
+      ['Log start', (row) => format.count(row.log_start_offset), 'number'],
+      ['High watermark', (row) => format.count(row.high_watermark), 'number'],
+      ['Records', (row) => link('Browse', ['topics', row.name, row.partition, 'records']), 'number'],
+    ],
+    'No partition matches.',
+    (row) => `${row.name}-${row.partition}`,
+  );
+}
+
+/** @param {string} [topic] without it, the partitions of all topics */
+export function partitionsPage(topic) {
+  const { filter: text, first, state, node, internal } = route().parameters;
+  const source = watch('api/partitions', { topic, filter: text, first, state, node, internal }, 3000);
+  const settings = topic ? (source.value?.topics[0]?.settings ?? []) : [];
+  return [
+    topic ? heading(topic, link('Topics', ['topics'])) : heading(node ? `Partitions on node ${node}` : 'Partitions'),
+    settings.length > 0 &&
+      h(
+        'p.settings',
+        {},
+        settings.map(({ name, value }) => h('code', {}, `${name}=${value}`)),
+      ),
+    card(
+      'Partitions',
+      [loaded(source, ({ topics }) => partitionTable(topics)), pager(source.value)],
+      node && button('All nodes', hrefWith({ node: null, first: null })),
+      choice('state', { All: '', 'Under-replicated': 'under-replicated', Offline: 'offline' }),
+      filter('Filter partitions'),
+    ),
+  ];
+}

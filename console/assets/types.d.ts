@@ -1,0 +1,207 @@
+// The parts of the API's responses that the pages use (docs/console.md). This file is not embedded.
+
+type Known = number | null;
+
+export interface Page {
+  first: number;
+  total: number;
+}
+
+export interface Member {
+  node: number;
+  state: string;
+  controller: boolean;
+  rack: string | null;
+  version: string | null;
+  last_heard_ms: Known;
+  listeners: string[];
+}
+export interface Cluster {
+  cluster_id: string;
+  controller: Known;
+  level: number;
+  topics: number;
+  partitions: number;
+  local: boolean;
+  leaderless_partitions: number;
+  lagging_partitions: number;
+  moving_partitions: number;
+  nodes: Member[];
+}
+export interface Quorum {
+  leader: Known;
+  leader_epoch: number;
+  members: { node: number; role: string; lag: Known }[];
+}
+
+export interface Finding {
+  check: string;
+  rule: string;
+  severity: string;
+  summary: string;
+  cause: string | null;
+  subjects: string[];
+  subject_count: number;
+  fixes: { text: string; command: string | null; on_node: boolean; loses_data: boolean }[];
+}
+export interface Report {
+  status: string;
+  findings: Finding[];
+  not_checked: { check: string; reason: string }[];
+}
+
+export interface NodeMetrics {
+  node: number;
+  error: string | null;
+  uptime_ms: Known;
+  metrics: Record<string, number>;
+}
+
+export interface TopicListing {
+  name: string;
+  internal: boolean;
+  partitions: number;
+  replication_factor: Known;
+  offline_partitions: number;
+  under_replicated_partitions: number;
+}
+export interface Partition {
+  partition: number;
+  leader: Known;
+  leader_epoch: Known;
+  replicas: number[];
+  isr: number[];
+  elr: number[];
+  adding: number[];
+  removing: number[];
+  log_start_offset: Known;
+  high_watermark: Known;
+  lag: Known[];
+  replica_states: { node: number; log_end_offset: Known; lag: Known; last_caught_up_ms: Known }[];
+  error: string | null;
+}
+export interface Topic {
+  name: string;
+  settings: { name: string; value: string }[];
+  partitions: Partition[];
+}
+
+export interface Segment {
+  base_offset: number;
+  next_offset: number;
+  bytes: number;
+  largest_timestamp: Known;
+  rolled_because: string;
+  kept_because: string;
+  delete_at: Known;
+}
+export interface Log {
+  directory: string;
+  leader_epoch: Known;
+  log_start_offset: number;
+  high_watermark: number;
+  log_end_offset: number;
+  bytes: number;
+  segment_count: number;
+  segments: Segment[];
+  epochs: { epoch: number; start_offset: number }[];
+  damages: { first_offset: number; last_offset: number }[];
+  events: { time: number; kind: string; offset: Known; bytes: number; reason: string }[];
+  compaction?: { explanation: string; cleaned_offset: number };
+}
+export interface Position {
+  name: string;
+  state: string;
+  offset: number;
+  commit_time: Known;
+}
+
+export interface GroupListing {
+  name: string;
+  state: string;
+  members: number;
+  offsets: number;
+  coordinator: Known;
+  lag_records: Known;
+  lag_seconds: Known;
+}
+export interface Group {
+  name: string;
+  state: string;
+  coordinator: Known;
+  assignor: string | null;
+  classic_protocol_type: string | null;
+  group_epoch: number;
+  lag_records: Known;
+  lag_seconds: Known;
+  members: {
+    member_id: string;
+    instance_id: string | null;
+    client_id: string;
+    host: string;
+    state: string;
+    assignment: { topic: string; partitions: number[] }[];
+  }[];
+  partitions: {
+    topic: string;
+    partition: number;
+    offset: Known;
+    high_watermark: Known;
+    lag_records: Known;
+    lag_seconds: Known;
+    owner: string | null;
+    client_id: string | null;
+  }[];
+}
+export interface Rebalance {
+  time: Known;
+  group_epoch: number;
+  cause: string;
+  detail: string;
+  members: Known;
+  duration_ms: Known;
+}
+
+export interface Pair {
+  key?: string | null;
+  key_base64?: string;
+  key_bytes?: number;
+  value?: string | null;
+  value_base64?: string;
+  value_bytes?: number;
+}
+export interface LogRecord extends Pair {
+  offset: number;
+  timestamp: number;
+  headers: Pair[];
+  header_count?: number;
+}
+export interface Records {
+  records: LogRecord[];
+  first_offset: number;
+  next_offset: number;
+  log_start_offset: number;
+  high_watermark: number;
+}
+
+export interface Responses {
+  readyz: string;
+  'api/cluster': Cluster;
+  'api/quorum': Quorum;
+  'api/doctor': Report;
+  'api/metrics': { nodes: NodeMetrics[] };
+  'api/topics': Page & { topics: TopicListing[] };
+  'api/partitions': Page & { topics: Topic[] };
+  'api/log': Page & { logs: Log[] };
+  'api/positions': { groups: Position[]; unchecked_groups: number };
+  'api/groups': Page & { groups: GroupListing[] };
+  'api/group': Page & { groups: Group[]; rebalances: Rebalance[] };
+  'api/records': Records;
+}
+
+/** The last response to a request. A value stays when a later refresh fails. */
+export interface Source<T> {
+  value?: T;
+  error?: string;
+  status?: number; // HTTP status of the error; 0: the node did not respond
+}

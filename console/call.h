@@ -1,0 +1,43 @@
+/* What the handlers of the console's API share. */
+#ifndef STELE_CONSOLE_CALL_H
+#define STELE_CONSOLE_CALL_H
+
+#include "console/api.h"
+#include "json/tree.h"
+
+struct stele_console_call {
+    struct stele_console_request *request;
+    const struct stele_console_query *query;
+    struct stele_client *client;
+    struct stele_document *document; /* the response, unless the handler fails */
+    int64_t first, limit;            /* the page, with the defaults applied */
+    int64_t total;                   /* rows that stele_console_count has seen */
+};
+
+/** Counts a row that matches the request. Returns whether it is on the page. */
+bool stele_console_count(struct stele_console_call *call);
+/** Adds "first" and "total" to the response. */
+void stele_console_add_page(struct stele_console_call *call);
+/** Whether the name contains the request's filter, in any case. */
+bool stele_console_matches(const struct stele_console_call *call, const char *name);
+/** The same for TOPIC-PARTITION. */
+bool stele_console_matches_partition(const struct stele_console_call *call, const char *topic, int32_t partition);
+/** Fails unless the request names a topic and a partition. */
+struct stele_result stele_console_need_partition(const struct stele_console_call *call);
+/** Fails if the request is out of time. Check it before each further call to the cluster. */
+struct stele_result stele_console_need_time(const struct stele_console_call *call);
+
+/* The handlers. Each fills the document's root. */
+struct stele_result stele_console_cluster(struct stele_console_call *call);
+struct stele_result stele_console_quorum(struct stele_console_call *call);
+struct stele_result stele_console_doctor(struct stele_console_call *call);
+struct stele_result stele_console_metrics(struct stele_console_call *call);
+struct stele_result stele_console_topics(struct stele_console_call *call);
+struct stele_result stele_console_partitions(struct stele_console_call *call);
+struct stele_result stele_console_log(struct stele_console_call *call);
+struct stele_result stele_console_groups(struct stele_console_call *call);
+struct stele_result stele_console_group(struct stele_console_call *call);
+struct stele_result stele_console_positions(struct stele_console_call *call);
+struct stele_result stele_console_records(struct stele_console_call *call);
+
+#endif

@@ -1,0 +1,23 @@
+# Writes the C table of console/assets.h:  cmake -DOUTPUT=FILE -DFILES=LIST -P embed.cmake
+set(type.html "text/html; charset=utf-8")
+set(type.css "text/css; charset=utf-8")
+set(type.js "text/javascript; charset=utf-8")
+set(type.svg "image/svg+xml")
+
+set(arrays "")
+set(rows "")
+foreach(file IN LISTS FILES)
+    get_filename_component(name ${file} NAME)
+    get_filename_component(extension ${file} LAST_EXT)
+    string(MAKE_C_IDENTIFIER ${name} id)
+    set(path /assets/${name})
+    if(name STREQUAL "index.html")
+        set(path /)
+    endif()
+    file(READ ${file} hex HEX)
+    string(REGEX REPLACE "(..)" "0x\\1," bytes "${hex}")
+    string(APPEND arrays "static const unsigned char ${id}[] = {${bytes}};\n")
+    string(APPEND rows "    {\"${path}\", \"${type${extension}}\", ${id}, sizeof(${id})},\n")
+endforeach()
+file(WRITE ${OUTPUT} "#include \"console/assets.h\"\n\n${arrays}\n"
+    "const struct stele_console_asset stele_console_assets[] = {\n${rows}    {NULL, NULL, NULL, 0}};\n")

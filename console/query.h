@@ -1,0 +1,27 @@
+/* The query string of a console request. Pure. */
+#ifndef STELE_CONSOLE_QUERY_H
+#define STELE_CONSOLE_QUERY_H
+
+#include "base/err.h"
+
+enum { STELE_CONSOLE_TEXT_BYTES = 256, STELE_CONSOLE_LIMIT_MAX = 200 };
+
+/** A parameter that is absent or empty is "" or -1. */
+struct stele_console_query {
+    char topic[STELE_CONSOLE_TEXT_BYTES]; /* has only the characters of a legal topic name */
+    char group[STELE_CONSOLE_TEXT_BYTES];
+    char filter[STELE_CONSOLE_TEXT_BYTES];
+    char state[STELE_CONSOLE_TEXT_BYTES];
+    int64_t partition, node;      /* at most INT32_MAX */
+    int64_t internal;             /* 1: include internal topics */
+    int64_t first, limit;         /* the page of a list; limit is 1 to STELE_CONSOLE_LIMIT_MAX */
+    int64_t offset, before, time; /* where to read records */
+};
+
+/** Decodes `count` bytes of application/x-www-form-urlencoded text, without the question mark.
+ * Errors: INVALID_ARGUMENT (an unknown or repeated name, a bad escape, a zero byte, a value out of range). */
+STELE_MUST_CHECK enum stele_err stele_console_query_read(const char *bytes, size_t count,
+                                                         struct stele_console_query *out_query,
+                                                         struct stele_error *error);
+
+#endif
