@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Checks the format of every C file, and lints every C, shell and Python file that tools/lint-exempt.txt does not list.
-# Covers untracked files too. Needs the generated headers and compile commands of a build.
+# Checks the format of every C, JavaScript and CSS file. Lints every C, shell, Python and JavaScript file that
+# tools/lint-exempt.txt does not list. Covers untracked files too. Needs a build's generated headers and compile commands.
 #   lint.sh [--changed] [BUILD DIRECTORY]      default: build/dev
 # --changed: only the files that changed since the last run that passed.
 set -euo pipefail
@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 only_changed=false
 [ "${1:-}" != --changed ] || { only_changed=true && shift; }
 build=${1:-build/dev}
-state=build/lint venv=build/lint-venv exempt_list=tools/lint-exempt.txt
+state=build/lint venv=build/lint-venv node_tools=build/lint-node exempt_list=tools/lint-exempt.txt
 status=0
 
 mkdir -p "$state"
@@ -27,10 +27,11 @@ if $only_changed && [ -f "$state/passed" ] &&
     mapfile -d '' files < <(find "${files[@]}" -maxdepth 0 -cnewer "$state/passed" -print0 2>/dev/null)
 fi
 
-formatted=() sources=() headers=() shell=() python=() typed=()
+formatted=() sources=() headers=() shell=() python=() typed=() javascript=() web=()
 for file in "${files[@]}"; do
     [ -f "$file" ] || continue
     [[ $file != *.[ch] ]] || formatted+=("$file")
+    [[ ! $file =~ \.([cm]?js|ts|css)$ ]] || web+=("$file")
     [ -z "${exempt[$file]:-}" ] || continue
     first_line=''
     IFS= read -r -n 100 first_line <"$file" || true
@@ -43,6 +44,8 @@ for file in "${files[@]}"; do
     elif [[ $file == *.py || $first_line == '#!'*python* ]]; then
         python+=("$file")
         [[ $file =~ ^cluster-tests/|(^|/)tests?[/_] ]] || typed+=("$file")
+    elif [[ $file == *.js || $file == *.[cm]js ]]; then
+        javascript+=("$file")
     fi
 done
 
@@ -58,6 +61,11 @@ if [ ${#python[@]} -gt 0 ] && [ ! -x "$venv/bin/mypy" ]; then
     python3 -m venv "$venv"
     "$venv/bin/pip" install --quiet ruff==0.6.9 mypy==1.11.2
 fi
+if [ ${#web[@]} -gt 0 ] && [ ! -x "$node_tools/node_modules/.bin/tsc" ]; then
+    mkdir -p "$node_tools"
+    npm install --silent --prefix "$node_tools" --ignore-scripts --no-audit --no-fund \
+        eslint@9.39.1 @eslint/js@9.39.1 prettier@3.6.2 typescript@5.9.3
+fi
 # clang-tidy analyzes a file once for each compile command. Keep the one that defines the most macros.
 python3 -c '
 import json, sys
@@ -69,6 +77,10 @@ each 100 clang-format --dry-run --Werror -- "${formatted[@]}"
 each 100 shellcheck --external-sources -- "${shell[@]}"
 each 100 "$venv/bin/ruff" check --no-cache --quiet -- "${python[@]}"
 each 1 "$venv/bin/mypy" --strict --no-error-summary --cache-dir=/dev/null -- "${typed[@]}"
+each 100 "$node_tools/node_modules/.bin/prettier" --check --log-level warn --print-width 120 --single-quote -- "${web[@]}"
+each 100 env NODE_PATH="$node_tools/node_modules" "$node_tools/node_modules/.bin/eslint" --max-warnings 0 \
+    --config tools/eslint.config.cjs -- "${javascript[@]}"
+[ ${#web[@]} -eq 0 ] || "$node_tools/node_modules/.bin/tsc" --project console/tsconfig.json || status=1
 # With its default budget of 225,000 nodes for each function, the analyzer spends minutes in uthash's macros.
 tidy=(clang-tidy --quiet --extra-arg=-fno-caret-diagnostics -p "$state"
     --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=20000})
@@ -77,6 +89,7 @@ each 1 "${tidy[@]}" -- "${sources[@]}"
 each 8 "${tidy[@]}" --extra-arg=-Wno-unused-function --checks=-clang-analyzer-optin.performance.Padding \
     -- "${headers[@]}"
 
-echo "lint: ${#sources[@]} sources, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files"
+echo "lint: ${#sources[@]} sources, ${#headers[@]} headers, ${#shell[@]} shell scripts, ${#python[@]} Python files," \
+    "${#javascript[@]} JavaScript files"
 [ $status -ne 0 ] || mv "$state/started" "$state/passed"
 exit $status
