@@ -123,7 +123,7 @@ static void check_addresses(struct stele_node_config *config)
         err = stele_own_place(&peers, &listeners, &place, &error);
     if (place > 0) {
         (void)snprintf(number, sizeof(number), "%d", (int)place);
-        stele_config_take(config, "node.id", number, "--peers");
+        stele_config_take(config, "node.id", number, STELE_ORIGIN_OF_PEERS);
         err = stele_listeners_read(config->settings, &listeners, &error);
     }
     if (err != STELE_OK)

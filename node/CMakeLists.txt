@@ -146,6 +146,7 @@ stele_module(node
         quorum/clock_monitor.c
         quorum/formation.c
         quorum/formation_file.c
+        quorum/growth.c
         quorum/leader_search.c
         quorum/metadata_install.c
         quorum/metadata_load.c
@@ -154,6 +155,7 @@ stele_module(node
         quorum/metadata_serve.c
         quorum/peer_address.c
         quorum/peers.c
+        quorum/quorum_recovery.c
     DEPS stele::storage stele::replication stele::coordinator)
 
 if(NOT STELE_BUILD_TESTS)

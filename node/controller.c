@@ -107,6 +107,7 @@ void stele_controller_deinit(struct stele_controller *control)
     if (control->shard == NULL)
         return;
     stele_broker_deinit(&control->broker);
+    stele_growth_end(&control->growth);
     stele_formation_end(&control->formation);
     stele_metadata_log_halt(&control->mlog);
     stele_isr_wishes_drop(&control->broker.wishes);

@@ -7,6 +7,7 @@
 #include "node/controller/active_recovery.h"
 #include "node/controller/active_scan.h"
 #include "node/quorum/clock_monitor.h"
+#include "node/quorum/growth.h"
 #include "node/quorum/leader_search.h"
 
 struct stele_controller {
@@ -16,6 +17,7 @@ struct stele_controller {
     bool is_leaving; /* stop came; it serves on until the cluster lets it go */
     struct stele_metadata_log mlog;
     struct stele_formation formation;
+    struct stele_growth growth;
     struct stele_peers peers;
     struct stele_clock_monitor clock;
     struct stele_leader_search search;

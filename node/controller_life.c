@@ -1,11 +1,13 @@
 /* Start: directories, metadata log, partitions. Stop: shards, checkpoints, markers. Each step is a job or a message to
  * the data shards, and the next one begins when it has ended. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/broker/setting_shadows.h"
 #include "node/controller.h"
 #include "node/coordinator/group_service.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
+#include "node/quorum/quorum_recovery.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -186,7 +188,8 @@ void stele_controller_formed(struct stele_controller *control)
 {
     struct stele_node_context *node = control->node;
     const struct stele_formation_file *file = &control->formation.file;
-    stele_uuid_text(&file->cluster_id, node->cluster_id);
+    if (!node->has_cluster_id) /* or other shards read it already */
+        stele_uuid_text(&file->cluster_id, node->cluster_id);
     node->has_cluster_id = true;
     stele_peers_set_identity(&control->peers, node->cluster_id, &file->directory_id);
     stele_leader_search_begin(&control->search, &control->peers, &control->formation.configured);
@@ -199,20 +202,77 @@ void stele_controller_formation_failed(struct stele_controller *control, enum st
     start_failed(control, err);
 }
 
-/* A directory of a node that was alone does not begin another cluster. */
-static bool may_form(struct stele_controller *control)
+static void growth_refused(struct stele_growth *growth, const struct stele_error *error)
+{
+    struct stele_controller *control = STELE_CONTAINER_OF(growth, struct stele_controller, growth);
+    control->error = *error;
+    control->is_joining = false;
+    start_failed(control, error->err);
+}
+
+/* Whether the directory has data but belongs to no cluster. */
+static bool was_single(const struct stele_controller *control)
 {
     struct stele_meta_properties properties;
-    const struct stele_formation_file *file = &control->formation.file;
     bool has_identity = stele_log_dirs_identity(control->node->log_dirs, &properties);
     bool is_used = has_identity || control->begin.has_election || stele_log_end_offset(control->mlog.log) > 0;
-    if (file->stage == STELE_FORM_FORMED || !is_used)
-        return true;
-    start_failed(control, stele_error_set(&control->error, STELE_FOREIGN,
-                                          "%s holds a node that was started without --peers: start it so, or give an "
-                                          "empty directory with --data",
-                                          stele_log_dirs_path(control->node->log_dirs, 0)));
-    return false;
+    return is_used && control->formation.file.stage != STELE_FORM_FORMED;
+}
+
+/* Only the metadata log will say that this node is the voter, and releases before 0.3 did not write that. */
+static enum stele_err prepare_growth(struct stele_controller *control)
+{
+    struct stele_growth *growth = &control->growth;
+    struct stele_node_context *node = control->node;
+    struct stele_meta_properties properties;
+    const struct stele_metadata_begin *begin = &control->begin;
+    const char *path = stele_log_dirs_path(node->log_dirs, 0);
+    if (control->formation.file.stage != STELE_FORM_EMPTY ||
+        (begin->history_count > 0 && begin->history[begin->history_count - 1].voters.count > 1))
+        return stele_error_set(&control->error, STELE_FOREIGN,
+                               "%.300s belongs to a cluster but has lost its file " STELE_FORMATION_FILE
+                               ": give an empty directory with --data, and readmit the node",
+                               path);
+    if (!stele_log_dirs_identity(node->log_dirs, &properties) || !voted_as(control, &growth->directory_id) ||
+        stele_uuid_parse(properties.cluster_id, strlen(properties.cluster_id), &growth->cluster_id) != STELE_OK)
+        return stele_error_set(&control->error, STELE_FOREIGN,
+                               "%.300s holds a single node that is not ready to grow: start it once without --peers, "
+                               "or give an empty directory with --data",
+                               path);
+    growth->formation = &control->formation;
+    growth->refused = growth_refused;
+    stele_uuid_text(&growth->cluster_id, node->cluster_id);
+    node->has_cluster_id = true;
+    return STELE_OK;
+}
+
+/* stele quorum recover changes the formation file first, and meta.properties last. */
+static enum stele_err check_recovery_ended(struct stele_controller *control)
+{
+    struct stele_meta_properties properties;
+    char cluster_id[STELE_UUID_TEXT_BYTES];
+    stele_uuid_text(&control->formation.file.cluster_id, cluster_id);
+    if (!stele_log_dirs_identity(control->node->log_dirs, &properties) ||
+        !stele_cluster_id_replaces(cluster_id, properties.cluster_id) || !STELE_GUARD(103))
+        return STELE_OK;
+    return stele_error_set(&control->error, STELE_FOREIGN,
+                           "the recovery of %.300s was interrupted: run stele quorum recover again",
+                           stele_log_dirs_path(control->node->log_dirs, 0));
+}
+
+/* Old nodes that went on together would accept writes that the recovered cluster never sees. */
+static void peer_greeted(const struct stele_link *link, const struct stele_hello_response *hello)
+{
+    struct stele_controller *control = STELE_CONTAINER_OF(link->group, struct stele_controller, peers.group);
+    struct stele_node_context *node = control->node;
+    struct stele_error error;
+    if (!stele_cluster_id_replaces(hello->cluster_id, control->peers.cluster_id) || !STELE_GUARD(109))
+        return;
+    (void)stele_error_set(&error, STELE_FOREIGN,
+                          "this node's cluster was replaced by stele quorum recover on the node at %.200s. Keep its "
+                          "data directory if you need records from it, and start it with an empty one",
+                          link->address);
+    node->options.fatal(node->options.arg, STELE_EXIT_DIR, &error);
 }
 
 static void peer_changed(struct stele_peers *peers, struct stele_peer *peer, bool was_up)
@@ -226,17 +286,25 @@ static void peer_changed(struct stele_peers *peers, struct stele_peer *peer, boo
 static void join_cluster(struct stele_controller *control)
 {
     struct stele_node_context *node = control->node;
-    if (!may_form(control))
+    bool is_growing = was_single(control);
+    enum stele_err err = is_growing ? prepare_growth(control) : check_recovery_ended(control);
+    if (err != STELE_OK) {
+        start_failed(control, err);
         return;
+    }
     node->is_clustered = true;
     stele_peers_init(&control->peers, control->shard, &control->mlog, &control->formation.file.peers);
     stele_isr_wishes_begin(&control->broker.wishes, &control->broker);
     stele_forward_open(&control->forward, &control->active);
     control->peers.changed = peer_changed;
+    control->peers.group.greeted = peer_greeted;
     if (node->options.open != NULL)
         node->options.open(node->options.arg);
     control->is_joining = true;
-    stele_formation_begin(&control->formation);
+    if (is_growing)
+        stele_growth_begin(&control->growth);
+    else
+        stele_formation_begin(&control->formation);
     if (control->wants_stop)
         stele_controller_stop(control);
 }
@@ -524,6 +592,7 @@ void stele_controller_stop(struct stele_controller *control)
         return;
     control->is_joining = false;
     control->is_leaving = true;
+    stele_growth_end(&control->growth);
     stele_formation_end(&control->formation);
     stele_trace(control->shard->env, STELE_TRACE_NODE_STOPPING, NULL, "it was asked to", node->node_id, 0, 0);
     stele_life_leave(&control->broker.life);

@@ -118,6 +118,16 @@ table='
 76  group_classic     1    quick
 76  group_sim         10   long
 77  group_offsets     1    quick
+100 membership        1    quick
+101 membership        1    quick
+102 membership        1    quick
+103 membership        1    quick
+104 membership        1    quick
+105 membership        1    quick
+106 membership        1    quick
+107 membership        1    quick
+108 membership        1    quick
+109 membership        1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -154,12 +164,13 @@ off() {
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
     compacted_repair) "$bin/compacted_repair_guarded" "$guard" ;;
+    membership) "$bin/membership_guarded" "$guard" ;;
     esac >"$work/off" 2>&1 || true
     case $program in
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
     node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
-    group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
+    membership | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | head -n 1 ;;
     esac
 }
@@ -181,6 +192,7 @@ on() {
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
     compacted_repair) "$bin/compacted_repair_guarded" ;;
+    membership) [ -e "$work/membership" ] || { "$bin/membership_guarded" && touch "$work/membership"; } ;;
     esac >"$work/on" 2>&1
 }
 
@@ -204,7 +216,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 77); do
+    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 77) $(seq 100 109); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -938,9 +938,9 @@ static void test_half_open_connections(void **state)
 {
     (void)state;
     int closed = 0;
-    for (int64_t which = 0; which < 4; which++) {
+    for (int64_t which = 0; which < 5; which++) {
         int64_t fenced[3], before = 0;
-        begin((uint64_t)which);
+        begin(0); /* the same run each time, so that every connection between the two has its turn */
         (void)await(all_serve, "all serve");
         run(SECOND_US);
         int leads = leader();

@@ -13,7 +13,7 @@ enum { SECOND_US = 1000000, SEEDS = 6, LAST_NODE = 7 };
 static struct cluster_nodes nodes;
 static struct sim_server added[LAST_NODE - CLUSTER_NODES];
 static int32_t awaited;
-static int refusals, warnings;
+static int warnings;
 
 static struct sim_server *server_of(int32_t id)
 {
@@ -34,7 +34,6 @@ static void set(int32_t id, const char *name, const char *value)
 static void count_traces(struct sim_server *server, const struct stele_trace_event *event)
 {
     (void)server;
-    refusals += event->kind == STELE_TRACE_PEER_REFUSES && strstr(event->text, "at another address") != NULL;
     warnings += event->kind == STELE_TRACE_QUORUM_NOT_FOUND;
 }
 
@@ -43,7 +42,7 @@ static void begin(uint64_t seed)
 {
     cluster_nodes_init(&nodes, seed);
     memset(added, 0, sizeof(added));
-    refusals = warnings = 0;
+    warnings = 0;
     for (int32_t id = CLUSTER_NODES + 1; id <= LAST_NODE; id++) {
         char name[16];
         (void)snprintf(name, sizeof(name), "n%d", (int)id);
@@ -270,21 +269,6 @@ static void test_join_through_observers(void **state)
     end();
 }
 
-/* Without --node, steled takes its position in the list as its id. */
-static void test_id_of_another_node_is_refused(void **state)
-{
-    (void)state;
-    begin(2);
-    replace(3);
-    kill_node(4);
-    set(7, "node.id", "4");
-    start(7, CURRENT ",n7:7835");
-    cluster_nodes_run(&nodes, 15 * SECOND_US);
-    assert_true(refusals > 0);
-    assert_int_equal(control_of(7)->formation.file.stage, STELE_FORM_EMPTY);
-    end();
-}
-
 /* A slow disk keeps the node from registering for a while after it has fetched the whole log. */
 static void test_voter_is_added_with_its_address(void **state)
 {
@@ -308,7 +292,6 @@ int main(void)
         cmocka_unit_test(test_lagging_observer),
         cmocka_unit_test(test_join_with_current_nodes),
         cmocka_unit_test(test_join_through_observers),
-        cmocka_unit_test(test_id_of_another_node_is_refused),
         cmocka_unit_test(test_voter_is_added_with_its_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 /* The messages of the metadata quorum between nodes. Each goes to the control shard, waits there for its turn with the
  * quorum's machine, and comes back with what the machine said. A fetch that finds nothing waits in a list there. */
 #include "node/api/services.h"
+#include "node/quorum/peer_address.h"
 
 #include <string.h>
 
@@ -312,10 +313,13 @@ static void prepare(struct stele_metadata_log *mlog, struct stele_quorum_input *
     const struct quorum_call *asked = STELE_CONTAINER_OF(input, struct quorum_call, input);
     struct stele_quorum_event *event = &input->event;
     const struct stele_quorum_request *request = &event->u.request.request;
-    if (request->kind == STELE_QUORUM_BEGIN && request->epoch >= mlog->quorum.election.epoch &&
-        stele_uuid_equal(&request->cluster_id, &mlog->quorum.cluster_id))
+    const bool is_ours = stele_uuid_equal(&request->cluster_id, &mlog->quorum.cluster_id);
+    if (is_ours && request->kind == STELE_QUORUM_BEGIN && request->epoch >= mlog->quorum.election.epoch)
         stele_peers_learn_leader(asked->services->peers, request->from.node_id,
                                  asked->call->request.body.begin_quorum_epoch.leader_address);
+    if (is_ours && request->kind == STELE_QUORUM_VOTE)
+        stele_peers_learn_voter(asked->services->peers, &request->from,
+                                asked->call->request.body.vote.candidate_address);
     if (request->kind != STELE_QUORUM_FETCH)
         return;
     stele_metadata_log_view(mlog, event->u.request.request.u.fetch.last_epoch, &event->u.request.view);
@@ -455,7 +459,7 @@ static struct stele_described_voter describe(struct quorum_call *asked, const st
                                         .last_fetch_ms = is_self ? 0 : -1,
                                         .last_caught_up_ms = is_self ? 0 : -1};
     char host[STELE_HOST_BYTES], address[STELE_ADDRESS_BYTES];
-    if (stele_formation_peer_address(asked->services->formation, key->node_id, address) &&
+    if (stele_peers_best_address(asked->services->peers, key->node_id, address) &&
         stele_address_split(address, host, &out.port) == STELE_OK) {
         const char *kept = stele_arena_string(&asked->call->arena, host, strlen(host));
         asked->has_no_memory = asked->has_no_memory || kept == NULL;

@@ -7,6 +7,9 @@
 #include "base/address.h"
 #include "replication/quorum_event.h"
 
+/** The origin of node.id when steled took it from the node's position in the list. */
+#define STELE_ORIGIN_OF_PEERS "--peers"
+
 enum { STELE_PEERS_TEXT_BYTES = STELE_VOTERS_MAX * STELE_ADDRESS_BYTES };
 
 struct stele_peer_list {

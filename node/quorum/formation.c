@@ -1,7 +1,9 @@
 #include "node/quorum/formation.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
+#include "node/quorum/peer_address.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -15,7 +17,8 @@ static const char *const troubles[] = {
     [OTHER_LIST] = "its list of peers is another: start both nodes with the same --peers",
     [OTHER_CLUSTER] = "its disk belongs to another cluster: give it an empty directory, or check --peers",
     [SAME_NODE] = "it has this node's number: check --node and --peers of both",
-    [ID_IN_USE] = "the cluster knows this node id at another address: check --peers, or give an unused id with --node",
+    [ID_IN_USE] =
+        "the cluster knows this node id, its position in --peers, at another address: choose the id with --node",
     [OTHER_NODE] = "another node serves at its address: check --peers",
     [OTHER_DISK] = "forming began with another disk of it: empty the directories of all nodes, nothing is stored yet",
     [REFUSES] = "it says no",
@@ -84,10 +87,9 @@ static void advance(struct stele_formation *formation);
 
 static void cancel_requests(struct stele_formation *formation)
 {
-    for (int i = 0; i < formation->file.peers.count; i++) {
-        struct stele_peer *peer = stele_peers_find(formation->peers, i + 1);
-        if (formation->heard[i].is_asking && peer != NULL)
-            stele_link_cancel(&peer->control, &formation->heard[i].call);
+    for (int i = 0; i < STELE_VOTERS_MAX; i++) {
+        if (formation->heard[i].is_asking)
+            stele_link_cancel(&stele_peers_find(formation->peers, i + 1)->control, &formation->heard[i].call);
         formation->heard[i].is_asking = false;
     }
 }
@@ -99,30 +101,32 @@ static void write_work(struct stele_job *job)
         stele_formation_file_write(job->env->vfs, stele_log_dir(formation->mlog->log), &formation->next);
 }
 
-static void write_done(struct stele_job *job)
+static const char *stage_text(const struct stele_formation *formation)
 {
-    struct stele_formation *formation = STELE_CONTAINER_OF(job, struct stele_formation, job);
     static const char *const texts[] = {[STELE_FORM_EMPTY] = "waits for its peers",
                                         [STELE_FORM_FORMING] = "has heard of all and begins to form it",
                                         [STELE_FORM_FORMED] = "is one of those that formed it"};
+    if (formation->file.stage != STELE_FORM_FORMED || formation->file.voters.count > 0)
+        return texts[formation->file.stage];
+    return formation->mlog->image.cluster_id != NULL
+               ? "was a single node and is now its only voter: other nodes can join it"
+               : "comes to it with a new disk, as an observer: it votes once it is readmitted";
+}
+
+static void write_done(struct stele_job *job)
+{
+    struct stele_formation *formation = STELE_CONTAINER_OF(job, struct stele_formation, job);
     char id[STELE_UUID_TEXT_BYTES] = "-";
     formation->is_writing = false;
     if (formation->job_err != STELE_OK) {
         formation->failed(formation, formation->job_err);
         return;
     }
-    if (formation->is_list_replaced && !formation->is_ended) {
-        cancel_requests(formation);
-        stele_peers_reset(formation->peers, &formation->next.peers);
-    }
     formation->file = formation->next;
-    bool has_come = formation->file.stage == STELE_FORM_FORMED && formation->file.voters.count == 0;
     if (formation->file.stage != STELE_FORM_EMPTY)
         stele_uuid_text(&formation->file.cluster_id, id);
-    stele_trace(formation->shard->env, STELE_TRACE_CLUSTER_FORMED, id,
-                has_come ? "comes to it with a new disk, as an observer: it votes once it is readmitted"
-                         : texts[formation->file.stage],
-                formation->file.node_id, 0, 0);
+    stele_trace(formation->shard->env, STELE_TRACE_CLUSTER_FORMED, id, stage_text(formation), formation->file.node_id,
+                0, 0);
     if (formation->is_ended)
         stele_node_check_stopped(formation->shard->node);
     else
@@ -215,6 +219,13 @@ static const struct stele_formation_heard *somebody_formed(const struct stele_fo
     return NULL;
 }
 
+/* Invariant 7. */
+static bool may_name_another_node(const struct stele_formation *formation)
+{
+    return formation->file.peers.count == 1 && stele_peers_find(formation->peers, 1) != NULL &&
+           !formation->heard[0].is_self;
+}
+
 static void advance_empty(struct stele_formation *formation)
 {
     const struct stele_formation_heard *formed = somebody_formed(formation);
@@ -226,7 +237,7 @@ static void advance_empty(struct stele_formation *formation)
         write_next(formation);
         return;
     }
-    if (!voters_heard(formation, &voters))
+    if (!voters_heard(formation, &voters) || may_name_another_node(formation))
         return;
     struct stele_uuid cluster_id = cluster_of(formation, &voters);
     for (int i = 0; i < voters.count; i++) {
@@ -279,8 +290,7 @@ static void advance(struct stele_formation *formation)
         advance_forming(formation);
         return;
     case STELE_FORM_FORMED:
-        stele_timer_cancel(formation->shard->wheel, &formation->timer);
-        formation->is_ended = true;
+        stele_formation_end(formation);
         formation->formed(formation);
         return;
     }
@@ -322,18 +332,18 @@ static enum trouble hear(struct stele_formation *formation, const struct said *s
 /* Asking. */
 
 /* Invariant 6. */
-static void join_with_original_list(struct stele_formation *formation, const struct stele_form_response *response)
+static void join(struct stele_formation *formation, const struct stele_form_response *response)
 {
     struct stele_formation_file *next = &formation->next;
     if (formation->is_writing || formation->file.stage != STELE_FORM_EMPTY || response->stage != STELE_FORM_FORMED)
         return;
     *next = formation->file;
     next->stage = STELE_FORM_FORMED;
-    if (stele_peer_list_parse(response->peers, &next->peers, NULL) != STELE_OK || next->peers.count == 0 ||
-        stele_uuid_parse(response->cluster_id, strlen(response->cluster_id), &next->cluster_id) != STELE_OK)
+    if (response->peers != NULL &&
+        (stele_peer_list_parse(response->peers, &next->peers, NULL) != STELE_OK || next->peers.count == 0))
         return;
-    formation->is_list_replaced = true;
-    write_next(formation);
+    if (stele_uuid_parse(response->cluster_id, strlen(response->cluster_id), &next->cluster_id) == STELE_OK)
+        write_next(formation);
 }
 
 static void form_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
@@ -347,10 +357,15 @@ static void form_done(struct stele_call *call, enum stele_err err, const struct 
     const struct stele_form_response *response = &answer->response->body.form;
     enum trouble trouble = REFUSES;
     const char *text = response->message[0] != 0 ? response->message : stele_err_text(response->err);
-    if (response->err == STELE_BROKER_NOT_AVAILABLE)
-        return; /* it only begins */
-    if (response->err == STELE_OK && response->peers != NULL) {
-        join_with_original_list(formation, response);
+    if (response->err == STELE_BROKER_NOT_AVAILABLE) { /* it only begins, or it is this node */
+        heard->is_self = stele_uuid_equal(&response->directory_id, &formation->file.directory_id);
+        advance(formation);
+        return;
+    }
+    bool is_moved = response->node_id != node_id && response->stage == STELE_FORM_FORMED &&
+                    formation->file.stage == STELE_FORM_EMPTY;
+    if (response->err == STELE_OK && (response->peers != NULL || is_moved)) {
+        join(formation, response);
         return;
     }
     if (response->err == STELE_OK) {
@@ -365,13 +380,19 @@ static void form_done(struct stele_call *call, enum stele_err err, const struct 
     advance(formation);
 }
 
+static bool is_id_explicit(const struct stele_formation *formation)
+{
+    const char *origin = NULL;
+    return stele_settings_given(formation->shard->node->options.settings, "node.id", &origin) != NULL &&
+           strcmp(origin, STELE_ORIGIN_OF_PEERS) != 0;
+}
+
 static void ask(struct stele_formation *formation, struct stele_formation_heard *heard, struct stele_peer *peer)
 {
     char peers[STELE_PEERS_TEXT_BYTES], cluster_id[STELE_UUID_TEXT_BYTES] = "";
     const struct stele_formation_file *file = &formation->file;
-    const struct stele_listener *listener = stele_listeners_peer(&formation->shard->node->listeners);
     char address[STELE_ADDRESS_BYTES];
-    stele_address_join(listener->told_host, listener->told_port, address);
+    stele_peers_own_address(formation->peers, address);
     stele_peer_list_text(&file->peers, peers);
     if (file->stage != STELE_FORM_EMPTY)
         stele_uuid_text(&file->cluster_id, cluster_id);
@@ -381,7 +402,8 @@ static void ask(struct stele_formation *formation, struct stele_formation_heard 
                                                   .peers = peers,
                                                   .stage = file->stage,
                                                   .cluster_id = cluster_id,
-                                                  .address = address}};
+                                                  .address = address,
+                                                  .is_id_explicit = is_id_explicit(formation)}};
     heard->formation = formation;
     heard->call.done = form_done;
     heard->is_asking = stele_peers_call(peer, &heard->call, &request) == STELE_OK;
@@ -393,10 +415,12 @@ static void tell_silent(struct stele_formation *formation)
     for (int i = 0; i < formation->file.peers.count; i++) {
         const struct stele_formation_heard *heard = &formation->heard[i];
         const struct stele_peer *peer = stele_peers_find(formation->peers, i + 1);
-        if (i + 1 == formation->file.node_id || heard->is_heard || peer == NULL)
+        if ((i + 1 == formation->file.node_id && !may_name_another_node(formation)) || heard->is_heard || peer == NULL)
             continue;
-        const char *text = heard->trouble != FINE ? troubles[heard->trouble]
-                           : peer->is_up          ? "it gives no answer"
+        const char *text = heard->is_self
+                               ? "this node listens there: in a new cluster, --node is its position in --peers"
+                           : heard->trouble != FINE ? troubles[heard->trouble]
+                           : peer->is_up            ? "it gives no answer"
                                          : "no connection to it could be made: does it run, and is --peers right?";
         stele_trace(formation->shard->env, STELE_TRACE_PEER_SILENT, address_of(formation, i + 1), text, i + 1, 0, 0);
     }
@@ -413,7 +437,7 @@ static void round_fired(struct stele_timer *timer)
     }
     for (int i = 0; i < formation->file.peers.count; i++) {
         struct stele_peer *peer = stele_peers_find(formation->peers, i + 1);
-        if (peer != NULL && !formation->heard[i].is_asking && !formation->is_writing)
+        if (peer != NULL && !formation->heard[i].is_asking && !formation->heard[i].is_self && !formation->is_writing)
             ask(formation, &formation->heard[i], peer);
     }
 }
@@ -440,6 +464,19 @@ void stele_formation_begin(struct stele_formation *formation)
     write_next(formation);
 }
 
+void stele_formation_adopt(struct stele_formation *formation, const struct stele_uuid *cluster_id,
+                           const struct stele_uuid *directory_id)
+{
+    stele_timer_init(&formation->timer, round_fired);
+    formation->is_begun = true;
+    formation->file.directory_id = (struct stele_uuid){.bytes = {0}}; /* FORM is not answered as an empty node */
+    formation->next = formation->file;
+    formation->next.stage = STELE_FORM_FORMED;
+    formation->next.cluster_id = *cluster_id;
+    formation->next.directory_id = *directory_id;
+    write_next(formation);
+}
+
 void stele_formation_end(struct stele_formation *formation)
 {
     formation->is_ended = true;
@@ -463,8 +500,9 @@ static enum trouble check_request(struct stele_formation *formation, const struc
         return hear(formation, &said);
     if (formation->file.stage != STELE_FORM_FORMED || request->stage != STELE_FORM_EMPTY || request->address == NULL)
         return OTHER_LIST;
-    /* A mistyped list, or an id taken from a position in it, must not replace a node of this cluster. */
-    if (stele_formation_peer_address(formation, request->node_id, known) && strcmp(known, request->address) != 0)
+    /* An id that is only a position in some list must not replace a node of this cluster. */
+    if (!request->is_id_explicit && STELE_GUARD(107) &&
+        stele_formation_peer_address(formation, request->node_id, known) && strcmp(known, request->address) != 0)
         return ID_IN_USE;
     return hear(formation, &said);
 }
@@ -480,8 +518,9 @@ void stele_formation_respond(struct stele_formation *formation, const struct ste
     *response = (struct stele_form_response){
         .message = "", .node_id = formation->file.node_id, .stage = formation->file.stage, .cluster_id = ""};
     /* A list of the current nodes may name the sender at any position. */
-    bool is_from_self = stele_uuid_equal(&request->directory_id, &formation->file.directory_id) &&
-                        request->node_id > formation->file.peers.count;
+    bool is_from_self = stele_uuid_equal(&request->directory_id, &formation->file.directory_id);
+    if (is_from_self)
+        response->directory_id = request->directory_id;
     if (!formation->is_begun || is_from_self || stele_uuid_is_zero(&formation->file.directory_id) ||
         (formation->is_writing && formation->next.stage == STELE_FORM_EMPTY)) {
         response->err = STELE_BROKER_NOT_AVAILABLE;

@@ -13,7 +13,11 @@
  *     observer. Disks that were wiped never make a second cluster beside the one they were of.
  *  5. FORMING and FORMED are never taken back.
  *  6. The file holds the list that formed the cluster, so a position in it is always a node id. An EMPTY node may join
- *     with another list, unless the cluster knows its id at another address; it stores the original list. */
+ *     with another list; it stores the original one. If the cluster knows its id at another address, the operator must
+ *     have chosen that id.
+ *  7. A list of one address forms a cluster only if that address is this node's. Otherwise it names a node to join.
+ *
+ * A single node with data skips all this and becomes FORMED at once (node/quorum/growth.h). */
 #ifndef STELE_NODE_FORMATION_H
 #define STELE_NODE_FORMATION_H
 
@@ -23,6 +27,7 @@
 /** What a peer said last. */
 struct stele_formation_heard {
     bool is_heard, is_asking;
+    bool is_self; /* this node answered at that position */
     struct stele_uuid directory_id, cluster_id;
     enum stele_form_stage stage;
     int trouble; /* what of it was traced last; 0: nothing */
@@ -37,7 +42,6 @@ struct stele_formation {
     struct stele_formation_file file;  /* as it is on the disk; no peers: a node that is alone */
     struct stele_peer_list configured; /* the `peers` setting */
     bool is_begun;
-    bool is_list_replaced; /* `next` has the list that formed the cluster instead of the configured one */
     struct stele_formation_heard heard[STELE_VOTERS_MAX]; /* of node i + 1 */
     struct stele_timer timer;
     int64_t tell_ms; /* when it is told next whom this node waits for */
@@ -57,6 +61,9 @@ STELE_MUST_CHECK enum stele_err stele_formation_load(struct stele_formation *for
 bool stele_formation_is_wanted(const struct stele_formation *formation);
 /** On the control shard, when there are links to the peers: goes on with forming until it is formed. */
 void stele_formation_begin(struct stele_formation *formation);
+/** In place of stele_formation_begin, for a single node that has a metadata log: stores that it is FORMED. */
+void stele_formation_adopt(struct stele_formation *formation, const struct stele_uuid *cluster_id,
+                           const struct stele_uuid *directory_id);
 void stele_formation_end(struct stele_formation *formation);
 
 /** The strings of a FORM request and its response. */
@@ -68,7 +75,7 @@ struct stele_form_texts {
 void stele_formation_respond(struct stele_formation *formation, const struct stele_form_request *request,
                              struct stele_form_texts *texts, struct stele_form_response *response);
 
-/** The HOST:PORT of a node's peer listener, also if --peers does not name the node. False: not known. */
+/** The recorded HOST:PORT of a node's peer listener (node/quorum/peer_address.h). False: not known. */
 bool stele_formation_peer_address(const struct stele_formation *formation, int32_t node_id,
                                   char out_address[STELE_ADDRESS_BYTES]);
 

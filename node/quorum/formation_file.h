@@ -23,7 +23,7 @@ struct stele_formation_file {
     int32_t node_id;
     struct stele_uuid directory_id, cluster_id; /* cluster zero: EMPTY */
     struct stele_peer_list peers;
-    struct stele_voters voters; /* with which it is formed; none: EMPTY, or the node came to a cluster that was there */
+    struct stele_voters voters; /* with which it is formed; none: EMPTY, or only the metadata log names them */
 };
 
 /** Durably. Errors: IO, NO_SPACE. */

@@ -32,6 +32,9 @@ static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS
 static bool leader_address(const struct stele_leader_search *search,
                            const struct stele_describe_quorum_response *response, char out_address[STELE_ADDRESS_BYTES])
 {
+    memcpy(out_address, search->link.address, STELE_ADDRESS_BYTES);
+    if (response->node_id == response->leader_id)
+        return true;
     for (size_t i = 0; i < response->voter_count; i++) {
         const struct stele_described_voter *voter = &response->voters[i];
         if (voter->node_id == response->leader_id && voter->host[0] != 0 && strlen(voter->host) < STELE_HOST_BYTES) {
@@ -39,9 +42,19 @@ static bool leader_address(const struct stele_leader_search *search,
             return true;
         }
     }
-    /* A leader that is removing itself is not among the voters. */
-    memcpy(out_address, search->link.address, STELE_ADDRESS_BYTES);
-    return response->node_id == response->leader_id;
+    return false;
+}
+
+/* Voters that have all moved know each other only by this. */
+static void learn_responder(const struct stele_leader_search *search,
+                            const struct stele_describe_quorum_response *response)
+{
+    for (size_t i = 0; i < response->voter_count && !response->is_observer; i++) {
+        const struct stele_replica_key key = {.node_id = response->voters[i].node_id,
+                                              .directory_id = response->voters[i].directory_id};
+        if (key.node_id == response->node_id)
+            stele_peers_learn_voter(search->peers, &key, search->link.address);
+    }
 }
 
 static void found_done(struct stele_quorum_input *input, const struct stele_quorum_answer *answer)
@@ -58,6 +71,7 @@ static void call_done(struct stele_call *call, enum stele_err err, const struct 
     if (err != STELE_OK || search->is_found_queued || !needs_leader(search))
         return;
     const struct stele_describe_quorum_response *response = &answer->response->body.describe_quorum;
+    learn_responder(search, response);
     if (response->err != STELE_OK || response->leader_epoch < search->peers->mlog->quorum.election.epoch ||
         !leader_address(search, response, address))
         return;

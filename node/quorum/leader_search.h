@@ -1,9 +1,10 @@
 /* Finds the leader of the metadata quorum when this node's metadata log is too old to name it: the node is new, or the
- * voters changed while it was down.
+ * voters changed or moved while it was down.
  *
  * While the node has no contact with a leader, it sends DescribeQuorum to one address after the other: those of the
- * `peers` setting, then those of the nodes it knows. A response gives the leader's id, epoch and address. The position
- * of an address in the setting has no meaning here, and the hello refuses a node of another cluster.
+ * `peers` setting, then those of the nodes it knows. A response gives the leader's id, epoch and address, and shows
+ * which voter is at the address. The position of an address in the setting has no meaning here, and the hello refuses a
+ * node of another cluster.
  *
  * A search that takes longer than an election is logged, and published in the node's `quorum_loss`. */
 #ifndef STELE_NODE_LEADER_SEARCH_H

@@ -96,17 +96,19 @@ static enum stele_err load_log(struct load *load)
     return err;
 }
 
-static enum stele_err apply_all(struct load *load, struct stele_image *image)
+enum stele_err stele_metadata_log_apply_tail(const struct stele_log *log, struct stele_env *env,
+                                             struct stele_image *image, struct stele_metadata_begin *begin,
+                                             struct stele_error *error)
 {
     struct stele_metadata_replay replay;
     enum stele_err err = STELE_OK;
-    stele_metadata_replay_init(&replay, load->env, image, stele_log_dir(load->log), load->error);
-    while (err == STELE_OK && !stele_list_is_empty(&load->begin->tail.batches)) {
-        const struct stele_metadata_batch *batch = stele_metadata_tail_first(&load->begin->tail);
+    stele_metadata_replay_init(&replay, env, image, stele_log_dir(log), error);
+    while (err == STELE_OK && !stele_list_is_empty(&begin->tail.batches)) {
+        const struct stele_metadata_batch *batch = stele_metadata_tail_first(&begin->tail);
         err = stele_metadata_replay_batch(&replay, batch->bytes, batch->count);
         if (err == STELE_OK) {
-            load->begin->applied_offset = batch->end_offset;
-            stele_metadata_tail_drop(&load->begin->tail);
+            begin->applied_offset = batch->end_offset;
+            stele_metadata_tail_drop(&begin->tail);
         }
     }
     stele_metadata_replay_deinit(&replay);
@@ -152,7 +154,7 @@ enum stele_err stele_metadata_log_replay(struct stele_log *log, struct stele_env
             err = load_log(&load);
     }
     if (err == STELE_OK && is_alone(begin, self_id))
-        err = apply_all(&load, image);
+        err = stele_metadata_log_apply_tail(log, env, image, begin, error);
     if (err == STELE_OK) {
         err = stele_election_file_read(env->vfs, env->mem, stele_log_dir(log), &begin->election, error);
         begin->has_election = err == STELE_OK;

@@ -162,6 +162,11 @@ STELE_MUST_CHECK enum stele_err stele_metadata_log_replay(struct stele_log *log,
                                                           struct stele_image *image, int32_t self_id,
                                                           struct stele_metadata_begin *out_begin,
                                                           struct stele_error *error);
+/** After replay: applies the rest of the log to the image, committed or not. Errors: as replay. */
+STELE_MUST_CHECK enum stele_err stele_metadata_log_apply_tail(const struct stele_log *log, struct stele_env *env,
+                                                              struct stele_image *image,
+                                                              struct stele_metadata_begin *begin,
+                                                              struct stele_error *error);
 /** What to say to who asked for a change that was not made. */
 const char *stele_metadata_log_why(enum stele_err err);
 /** Nothing is under way any more. */

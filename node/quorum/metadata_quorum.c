@@ -2,10 +2,12 @@
  * log, send, answer. */
 #include "base/address.h"
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
 #include "node/core/settings.h"
 #include "node/quorum/metadata_log.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static void persist_work(struct stele_job *job)
@@ -63,26 +65,46 @@ static void name_voters(struct stele_metadata_log *mlog, const struct stele_vote
         .kind = STELE_METADATA_VOTERS, .u.voters = {.voters = out->named, .voter_count = (size_t)voters->count}};
 }
 
+static struct stele_metadata_record setting_record(enum stele_subject_kind scope, const char *subject, const char *name,
+                                                   const char *value)
+{
+    return (struct stele_metadata_record){
+        .kind = STELE_METADATA_SETTING,
+        .u.setting = {.scope = (int32_t)scope, .subject = subject, .name = name, .value = value}};
+}
+
 /* Where a topic has no value of its own these hold for all nodes alike: of a partition they must mean the same to its
- * leader and to the controller. So the configuration of the node that makes the cluster becomes the cluster's. A node
- * that is alone goes by its own. */
+ * leader and to the controller. So the values of the node that makes the cluster become the cluster's, also when a
+ * single node grows. A node that is alone goes by its own. Adds at most two records for each setting. */
 static int add_shared_settings(const struct stele_metadata_log *mlog, struct stele_metadata_record *records)
 {
     const struct stele_node_context *node = mlog->shard->node;
+    char subject[16];
     int count = 0;
     if (!node->is_clustered)
         return 0;
+    (void)snprintf(subject, sizeof(subject), "%d", (int)node->node_id);
+    const struct stele_image_settings *of_node = stele_image_settings_of(&mlog->image, STELE_SUBJECT_NODE, subject);
     for (int i = 0; stele_node_shared_setting(i) != NULL; i++) {
         const char *name = stele_node_shared_setting(i);
-        if (stele_settings_is_set(node->options.settings, name))
-            records[count++] = (struct stele_metadata_record){
-                .kind = STELE_METADATA_SETTING,
-                .u.setting = {.scope = STELE_SUBJECT_CLUSTER,
-                              .subject = "",
-                              .name = name,
-                              .value = stele_settings_text(node->options.settings, name)}};
+        const struct stele_image_change *own = of_node != NULL ? stele_image_setting(of_node, name) : NULL;
+        if (own != NULL) {
+            records[count++] = setting_record(STELE_SUBJECT_CLUSTER, "", name, own->value);
+            records[count++] = setting_record(STELE_SUBJECT_NODE, own->subject, name, NULL);
+        } else if (stele_image_setting(&mlog->image.cluster, name) == NULL &&
+                   stele_settings_is_set(node->options.settings, name)) {
+            records[count++] =
+                setting_record(STELE_SUBJECT_CLUSTER, "", name, stele_settings_text(node->options.settings, name));
+        }
     }
     return count;
+}
+
+/* A single node does not register. With one voter, the image holds the whole log. */
+static bool has_been_single(const struct stele_metadata_log *mlog)
+{
+    return mlog->image.cluster_id != NULL && mlog->image.members == NULL &&
+           stele_quorum_voters(&mlog->quorum)->count == 1;
 }
 
 /* The quorum's records need level 2, so a standalone node moves to it automatically. Later levels are left to the
@@ -93,9 +115,7 @@ enum { LEVEL_QUORUM = 2 };
  * (node/api/handle_update_level.c looks whether all know it). */
 static bool raises_level(const struct stele_metadata_log *mlog)
 {
-    const struct stele_image *image = &mlog->image;
-    return image->level < LEVEL_QUORUM && image->cluster_id != NULL && image->members == NULL &&
-           stele_quorum_voters(&mlog->quorum)->count == 1;
+    return mlog->image.level < LEVEL_QUORUM && has_been_single(mlog);
 }
 
 /* What a new leader writes first: who leads, and what the log must say before that. */
@@ -104,7 +124,7 @@ static enum stele_err lead(struct stele_metadata_log *mlog)
     const struct stele_voters *voters = stele_quorum_voters(&mlog->quorum);
     struct stele_quorum_replica all[STELE_VOTERS_MAX], granting[STELE_VOTERS_MAX];
     struct voters_record named;
-    struct stele_metadata_record records[4 + STELE_SHARED_SETTINGS];
+    struct stele_metadata_record records[4 + 2 * STELE_SHARED_SETTINGS];
     size_t granting_count = 0;
     int count = 0;
     for (int32_t i = 0; i < voters->count; i++) {
@@ -117,11 +137,12 @@ static enum stele_err lead(struct stele_metadata_log *mlog)
         records[count++] = (struct stele_metadata_record){
             .kind = STELE_METADATA_FORMAT,
             .u.format = {.format = "stele", .level = STELE_METADATA_LEVEL, .cluster_id = mlog->new_cluster_id}};
-        count += add_shared_settings(mlog, records + count);
     } else if (raises_level(mlog)) {
         records[count++] =
             (struct stele_metadata_record){.kind = STELE_METADATA_LEVEL_CHANGE, .u.level = {.level = LEVEL_QUORUM}};
     }
+    if (stele_log_end_offset(mlog->log) == 0 || (has_been_single(mlog) && STELE_GUARD(108)))
+        count += add_shared_settings(mlog, records + count);
     records[count++] = (struct stele_metadata_record){.kind = STELE_METADATA_LEADER_CHANGE,
                                                       .u.leader_change = {.leader_id = mlog->quorum.self.node_id,
                                                                           .voters = all,

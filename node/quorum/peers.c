@@ -1,7 +1,9 @@
 #include "node/quorum/peers.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
+#include "node/quorum/peer_address.h"
 #include "proto/record_batch.h"
 
 #include <stdio.h>
@@ -45,6 +47,7 @@ static struct stele_peer *peer_of(struct stele_link *link)
 static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS_BYTES])
 {
     const struct stele_peer *peer = peer_of(link);
+    link->node_id = peer->peers->cluster_id[0] != 0 && STELE_GUARD(101) ? peer->node_id : STELE_NO_NODE;
     memcpy(out_address, peer->address, sizeof(peer->address));
 }
 
@@ -116,8 +119,12 @@ static void link_changed(struct stele_link *link, enum stele_err err)
     if (peers->is_ended)
         return;
     trace_senseless(peer, link, err);
+    if (err != STELE_CANCELLED && !(link == &peer->control ? peer->is_up : peer->is_fetch_up))
+        stele_peer_connect_ended(peer, link, err);
     if (link == &peer->control)
         tell_change(peer, err);
+    else
+        peer->is_fetch_up = err == STELE_OK;
     if (err == STELE_OK)
         return;
     struct stele_list *at = peers->calls.next;
@@ -336,7 +343,9 @@ static enum stele_err ask_peer(struct stele_peers *peers, struct peer_call *ask,
     char address[STELE_ADDRESS_BYTES];
     switch (from->kind) {
     case STELE_QUORUM_VOTE:
+        stele_peers_own_address(peers, address);
         out.body.vote = (struct stele_vote_request){.cluster_id = peers->cluster_id,
+                                                    .candidate_address = address,
                                                     .voter_id = from->to.node_id,
                                                     .voter_directory_id = from->to.directory_id,
                                                     .candidate_id = from->from.node_id,
@@ -347,8 +356,7 @@ static enum stele_err ask_peer(struct stele_peers *peers, struct peer_call *ask,
                                                     .is_pre_vote = from->u.vote.is_pre_vote};
         break;
     case STELE_QUORUM_BEGIN:
-        if (!peers->mlog->address_of(peers->mlog, from->from.node_id, address))
-            address[0] = 0;
+        stele_peers_own_address(peers, address);
         out.header.api = STELE_API_BEGIN_QUORUM_EPOCH;
         out.body.begin_quorum_epoch =
             (struct stele_begin_quorum_epoch_request){.cluster_id = peers->cluster_id,
@@ -455,6 +463,7 @@ static void make_peer(struct stele_peers *peers, struct stele_peer *peer, int32_
 {
     *peer = (struct stele_peer){.peers = peers, .node_id = node_id};
     (void)snprintf(peer->address, sizeof(peer->address), "%s", address);
+    memcpy(peer->recorded, peer->address, sizeof(peer->recorded));
     stele_list_init(&peer->closed.link);
     stele_link_init(&peer->control, &peers->group);
     stele_link_init(&peer->fetch, &peers->group);
@@ -462,10 +471,23 @@ static void make_peer(struct stele_peers *peers, struct stele_peer *peer, int32_
     peer->control.changed = peer->fetch.changed = link_changed;
 }
 
+/* A new node may be given any addresses of a cluster, so its own position can hold another node's. */
+static void make_listed_peers(struct stele_peers *peers)
+{
+    const struct stele_peer_list *list = peers->founders;
+    char own[STELE_ADDRESS_BYTES];
+    stele_peers_own_address(peers, own);
+    for (int i = 0; i < list->count; i++) {
+        bool may_be_other = peers->cluster_id[0] == 0 && strcmp(list->addresses[i], own) != 0 && STELE_GUARD(106);
+        if (i + 1 != peers->shard->node->node_id || may_be_other)
+            make_peer(peers, &peers->items[peers->count++], i + 1, list->addresses[i]);
+    }
+}
+
 void stele_peers_init(struct stele_peers *peers, struct stele_shard *shard, struct stele_metadata_log *mlog,
                       const struct stele_peer_list *list)
 {
-    *peers = (struct stele_peers){.shard = shard, .mlog = mlog};
+    *peers = (struct stele_peers){.shard = shard, .mlog = mlog, .founders = list};
     stele_list_init(&peers->calls);
     stele_list_init(&peers->answers);
     stele_timer_init(&peers->timer, tick);
@@ -480,20 +502,7 @@ void stele_peers_init(struct stele_peers *peers, struct stele_shard *shard, stru
     peers->group.backoff_ms = BACKOFF_MS;
     peers->group.backoff_max_ms = BACKOFF_MAX_MS;
     peers->group.in_flight_max = IN_FLIGHT_MAX;
-    stele_peers_reset(peers, list);
-}
-
-void stele_peers_reset(struct stele_peers *peers, const struct stele_peer_list *list)
-{
-    for (int i = 0; i < peers->count; i++) {
-        stele_link_close(&peers->items[i].control);
-        stele_link_close(&peers->items[i].fetch);
-    }
-    peers->count = 0;
-    for (int i = 0; i < list->count; i++) {
-        if (i + 1 != peers->shard->node->node_id)
-            make_peer(peers, &peers->items[peers->count++], i + 1, list->addresses[i]);
-    }
+    make_listed_peers(peers);
 }
 
 static bool votes(const struct stele_peers *peers, int32_t node_id)
@@ -537,13 +546,10 @@ static void look_at(struct stele_peers *peers, int32_t node_id)
 {
     char address[STELE_ADDRESS_BYTES];
     struct stele_peer *peer = stele_peers_find(peers, node_id);
-    if (peer != NULL && stele_metadata_log_is_current(peers->mlog))
-        peer->is_learned = false;
-    if (node_id == peers->shard->node->node_id || (peer != NULL && peer->is_learned) ||
-        !peers->mlog->address_of(peers->mlog, node_id, address))
+    if (node_id == peers->shard->node->node_id || !peers->mlog->address_of(peers->mlog, node_id, address))
         return;
     if (peer != NULL)
-        memcpy(peer->address, address, sizeof(peer->address));
+        stele_peer_set_recorded(peer, address);
     else if ((peer = place_for(peers, votes(peers, node_id))) != NULL)
         make_peer(peers, peer, node_id, address);
 }
@@ -560,28 +566,48 @@ void stele_peers_look(struct stele_peers *peers)
         look_at(peers, member->node_id);
 }
 
-void stele_peers_learn_leader(struct stele_peers *peers, int32_t leader_id, const char *address)
+static void learn(struct stele_peers *peers, int32_t node_id, const char *address, bool is_leader)
 {
-    char host[STELE_HOST_BYTES];
+    char host[STELE_HOST_BYTES], joined[STELE_ADDRESS_BYTES];
     int32_t port;
-    if (peers->shard == NULL || peers->is_ended || leader_id < 0 || leader_id == peers->shard->node->node_id ||
+    if (peers->shard == NULL || peers->is_ended || node_id < 0 || node_id == peers->shard->node->node_id ||
         address == NULL || stele_address_split(address, host, &port) != STELE_OK || host[0] == 0)
         return;
-    struct stele_peer *peer = stele_peers_find(peers, leader_id);
+    struct stele_peer *peer = stele_peers_find(peers, node_id);
     if (peer == NULL) {
         peer = place_for(peers, true);
         if (peer == NULL)
             return;
-        make_peer(peers, peer, leader_id, "");
+        make_peer(peers, peer, node_id, "");
+        peer->is_unreachable = true;
     }
-    stele_address_join(host, port, peer->address);
-    peer->is_learned = true;
+    stele_address_join(host, port, joined);
+    stele_peer_learn(peer, joined, is_leader);
+}
+
+void stele_peers_learn_leader(struct stele_peers *peers, int32_t leader_id, const char *address)
+{
+    learn(peers, leader_id, address, true);
+}
+
+void stele_peers_learn_voter(struct stele_peers *peers, const struct stele_replica_key *key, const char *address)
+{
+    const struct stele_quorum *quorum = peers->shard != NULL ? &peers->mlog->quorum : NULL;
+    if (quorum != NULL && quorum->role != STELE_QUORUM_LEADER && !quorum->has_heard_leader &&
+        stele_voters_has(stele_quorum_voters(quorum), key))
+        learn(peers, key->node_id, address, false);
 }
 
 void stele_peers_set_identity(struct stele_peers *peers, const char *cluster_id, const struct stele_uuid *directory_id)
 {
+    for (int i = 0; i < peers->count; i++) {
+        stele_link_close(&peers->items[i].control);
+        stele_link_close(&peers->items[i].fetch);
+    }
+    peers->count = 0;
     (void)snprintf(peers->cluster_id, sizeof(peers->cluster_id), "%s", cluster_id);
     peers->directory_id = *directory_id;
+    make_listed_peers(peers);
 }
 
 struct stele_peer *stele_peers_find(struct stele_peers *peers, int32_t node_id)

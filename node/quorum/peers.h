@@ -21,11 +21,13 @@ struct stele_peers;
 struct stele_peer {
     struct stele_peers *peers;
     int32_t node_id;
-    char address[STELE_ADDRESS_BYTES];
+    char address[STELE_ADDRESS_BYTES];  /* of the next connection; node/quorum/peer_address.h chooses it */
+    char recorded[STELE_ADDRESS_BYTES]; /* in the metadata log; "": none */
+    bool is_unreachable;                /* the last attempt to connect to `address` failed */
+    bool has_reached_recorded, is_fetch_up;
     struct stele_link control, fetch;
     struct stele_quorum_input closed; /* an event under way */
     bool is_closed_queued;
-    bool is_learned;     /* another node gave the address; it holds until the metadata log has caught up */
     bool is_up;          /* the control connection is there, and was greeted */
     bool is_gone;        /* the last attempt to connect failed, and not by a timeout */
     int64_t heard_ms;    /* its last response to the quorum or to a probe; 0: none */
@@ -36,6 +38,7 @@ struct stele_peer {
 struct stele_peers {
     struct stele_shard *shard; /* NULL: there are none */
     struct stele_metadata_log *mlog;
+    const struct stele_peer_list *founders; /* the list that formed the cluster; borrowed */
     struct stele_link_group group;
     struct stele_uuid directory_id;
     char cluster_id[STELE_UUID_TEXT_BYTES]; /* "" until it is known */
@@ -50,18 +53,22 @@ struct stele_peers {
     void (*changed)(struct stele_peers *peers, struct stele_peer *peer, bool was_up);
 };
 
-/** Makes a link to every node of the list but this one; none is connected before there is something to say. */
+/** Makes a link to every address of the list but this node's; none is connected before there is something to say.
+ * Until the cluster is known, a peer's `node_id` is only its position. `list` is borrowed, and holds the list that
+ * formed the cluster from stele_peers_set_identity on. */
 void stele_peers_init(struct stele_peers *peers, struct stele_shard *shard, struct stele_metadata_log *mlog,
                       const struct stele_peer_list *list);
-/** Makes links to the voters and the registered nodes that the list does not name, and takes up where the voters'
- * record says that nodes are. */
+/** Makes links to the voters and the registered nodes that the list does not name, and takes the addresses that the
+ * metadata log records. */
 void stele_peers_look(struct stele_peers *peers);
-/** Replaces all links with links to the nodes of `list`. Only before the quorum runs, with no request in flight. */
-void stele_peers_reset(struct stele_peers *peers, const struct stele_peer_list *list);
 /** Takes a leader's HOST:PORT from another node, because the local metadata log may be too old to hold it. The address
  * is copied and kept in memory only. A NULL or invalid address is ignored. */
 void stele_peers_learn_leader(struct stele_peers *peers, int32_t leader_id, const char *address);
-/** The cluster is known: every connection from now on names it. */
+/** The same for a voter that gave its own address. It is ignored while this node has a leader, with which the voter
+ * can register. */
+void stele_peers_learn_voter(struct stele_peers *peers, const struct stele_replica_key *key, const char *address);
+/** The cluster is known. Replaces all links; every connection from now on names the cluster and checks the node's id.
+ * No request may be in flight. */
 void stele_peers_set_identity(struct stele_peers *peers, const char *cluster_id, const struct stele_uuid *directory_id);
 /** Sends a request of the machine; its answer, or CLOSED, is fed to it. Never calls back. */
 void stele_peers_send(struct stele_peers *peers, const struct stele_quorum_request *request);

@@ -1,0 +1,625 @@
+/* Nodes move to other addresses, join through one address, grow from a single node, and recover from one survivor.
+ * In the build with guards that can be switched off, an argument names the guard. */
+#include "base/guard.h"
+#include "base/test/support.h"
+#include "cluster-tests/test/one_partition.h"
+#include "node/quorum/quorum_recovery.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ORIGINAL "n1:7835,n2:7835,n3:7835"
+
+enum { RECORDS = 10 };
+
+static const int everywhere[] = {0, 1, 2};
+static const enum sim_death deaths[] = {SIM_DEATH_KILL, SIM_DEATH_POWER_ORDERED, SIM_DEATH_POWER_ADVERSARIAL};
+static struct sim_server *awaited;
+static int peer_warnings;
+
+static struct sim_server *server_of(int32_t id)
+{
+    return &cluster.nodes[id - 1];
+}
+
+static struct stele_controller *control_of(int32_t id)
+{
+    return &server_of(id)->node->control;
+}
+
+static void set(struct sim_server *server, const char *name, const char *value)
+{
+    struct stele_error error = {.text = ""};
+    assert_ok(stele_settings_set(server->settings, name, value, "test", &error));
+}
+
+static void start(int32_t id, const char *peers)
+{
+    set(server_of(id), "peers", peers);
+    sim_server_start(server_of(id));
+}
+
+static void move(int32_t id, const char *host)
+{
+    (void)snprintf(server_of(id)->address, sizeof(server_of(id)->address), "%s:7835", host);
+}
+
+static bool is_down(struct cluster_nodes *unused)
+{
+    (void)unused;
+    return awaited->state == SIM_SERVER_DOWN;
+}
+
+static void await_exit(struct sim_server *server)
+{
+    awaited = server;
+    cluster_nodes_until(&cluster, is_down, "the node exits");
+}
+
+static void stop(int32_t id)
+{
+    sim_server_stop(server_of(id));
+    await_exit(server_of(id));
+}
+
+static void kill_all(enum sim_death death)
+{
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        if (server_of(id)->state != SIM_SERVER_DOWN)
+            sim_server_die(server_of(id), death);
+    }
+    cluster_nodes_run(&cluster, 1000);
+}
+
+static bool is_unfenced(struct cluster_nodes *unused)
+{
+    (void)unused;
+    return awaited->state == SIM_SERVER_SERVING &&
+           awaited->node->control.broker.life.machine.state == STELE_LIFE_RUNNING;
+}
+
+static void await_unfenced(int32_t id)
+{
+    awaited = server_of(id);
+    cluster_nodes_until(&cluster, is_unfenced, "the node is registered and unfenced");
+}
+
+static void await_all(void)
+{
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        await_unfenced(id);
+    cluster_nodes_until(&cluster, is_whole, "every replica is in the ISR");
+}
+
+static int64_t end_offset(int32_t id)
+{
+    return stele_log_end_offset(replica(id)->log);
+}
+
+static void begin_with_records(uint64_t seed)
+{
+    begin_nodes(seed, "metadata.log.max.record.bytes.between.snapshots", seed % 2 == 1 ? "1024" : "1000000");
+    set(server_of(1), "log.flush.before.ack", "true");
+    set(server_of(2), "log.flush.before.ack", "true");
+    set(server_of(3), "log.flush.before.ack", "true");
+    begin_topic(everywhere, 3, "2");
+    assert_ok(put(-1, RECORDS));
+}
+
+/* No node is fenced again and again, as it would be by a controller that cannot connect to it. */
+static void assert_settled(void)
+{
+    cluster_nodes_run(&cluster, 5 * SECOND_US);
+    const int32_t leader = cluster_nodes_leader(&cluster);
+    const int64_t offset = control_of(leader)->mlog.applied_offset;
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    assert_int_equal(control_of(leader)->mlog.applied_offset, offset);
+}
+
+static void assert_survives_loss_of(int32_t id)
+{
+    kill_node(id, SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 5 * SECOND_US);
+    cluster_nodes_until(&cluster, is_led, "the partition has a leader");
+    const int64_t before = end_offset(partition()->leader_id);
+    assert_true(before >= RECORDS);
+    assert_ok(put(-1, 1));
+}
+
+static void alter_voters(enum stele_voter_change change, int32_t id)
+{
+    const struct stele_request request = {.header.api = STELE_API_ALTER_VOTERS,
+                                          .body.alter_voters = {.change = change, .node_id = id, .timeout_ms = 25000}};
+    assert_ok(ask(&request)->body.alter_voters.err);
+}
+
+/* Nodes `first` and `second` start empty and join, vote, and take a replica each. */
+static void grow_to_three(int32_t first, int32_t second, const char *peers)
+{
+    static const int32_t all[] = {1, 2, 3};
+    const struct stele_reassigned_partition moved = {.topic = "t", .replicas = all, .replica_count = 3};
+    const struct stele_request request = {.header.api = STELE_API_REASSIGN,
+                                          .body.reassign = {.partitions = &moved, .partition_count = 1}};
+    start(first, peers);
+    start(second, peers);
+    await_all();
+    alter_voters(STELE_VOTER_ADD, first);
+    alter_voters(STELE_VOTER_ADD, second);
+    assert_ok(ask(&request)->body.reassign.results[0].err);
+    cluster_nodes_until(&cluster, is_whole, "the new replicas are in the ISR");
+    assert_int_equal(partition()->isr.count, 3);
+}
+
+/* Moving. */
+
+/* One, two or all nodes move. Only when all do must they be given the new addresses. */
+static void test_nodes_move(void **state)
+{
+    static const char *const hosts[] = {"m1", "m2", "m3"};
+    static const char *const lists[] = {"m1:7835,n2:7835,n3:7835", "n3:7835,m2:7835,m1:7835",
+                                        "m1:7835,m2:7835,m3:7835"};
+    (void)state;
+    for (uint64_t seed = 0; seed < 12; seed++) {
+        const int32_t moved = 1 + (int32_t)(seed % 3);
+        const char *list = moved == 3 || seed >= 6 ? lists[moved - 1] : ORIGINAL;
+        begin_with_records(seed);
+        for (int32_t id = 1; id <= moved; id++) {
+            kill_node(id, deaths[seed / 3 % 2]);
+            move(id, hosts[id - 1]);
+        }
+        for (int32_t id = 1; id <= moved; id++)
+            start(id, list);
+        await_all();
+        assert_settled();
+        kill_all(SIM_DEATH_KILL); /* the new addresses are durable */
+        for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+            start(id, "");
+        await_all();
+        assert_survives_loss_of(3);
+        end();
+    }
+}
+
+/* The node that stays has the longer log, so it must be elected by one that it cannot reach at first. */
+static void test_moved_voter_makes_the_majority(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 2; seed++) {
+        begin_with_records(seed);
+        kill_node(others[0], deaths[seed]);
+        assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "log.retention.ms", "123456789"));
+        kill_node(others[1], deaths[seed]);
+        cluster_nodes_run(&cluster, 10 * SECOND_US);
+        move(others[0], "moved");
+        start(others[0], "");
+        await_unfenced(others[0]);
+        assert_int_equal(cluster_nodes_leader(&cluster), controller);
+        end();
+    }
+}
+
+/* Every old address answers, but with another node. */
+static void test_nodes_exchange_addresses(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 2; seed++) {
+        begin_with_records(seed);
+        kill_all(SIM_DEATH_KILL);
+        move(1, "n2");
+        move(2, "n3");
+        move(3, "n1");
+        for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+            start(id, ORIGINAL);
+        await_all();
+        assert_settled();
+        assert_survives_loss_of(cluster_nodes_leader(&cluster));
+        end();
+    }
+}
+
+/* A node's advertised name may be one that only clients resolve. Its address in --peers still works. */
+static void test_advertised_address_is_unreachable(void **state)
+{
+    (void)state;
+    cluster_nodes_init(&cluster, 1);
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        start(id, ORIGINAL);
+        while (server_of(id)->node == NULL)
+            assert_true(sim_world_step(&cluster.world));
+        stele_node_set_advertised(server_of(id)->node, "outside", 7835 + id);
+    }
+    cluster_nodes_until(&cluster, all_registered, "all are unfenced");
+    assert_settled();
+    kill_node(cluster_nodes_leader(&cluster), SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 10 * SECOND_US);
+    assert_int_not_equal(cluster_nodes_leader(&cluster), 0);
+    assert_settled();
+    end();
+}
+
+/* The copy is as new as the disk, and the two processes start together. */
+static void test_one_of_two_copies_exits(void **state)
+{
+    static struct sim_server copy;
+    (void)state;
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        begin_with_records(seed);
+        stop(3);
+        sim_server_init(&copy, &cluster.world, "copy");
+        sim_server_restore(&copy, sim_disk_copy(server_of(3)->disk));
+        set(&copy, "node.id", "3");
+        set(&copy, "log.dirs", "a,b");
+        start(3, ORIGINAL);
+        if (seed >= 2)
+            await_all();
+        sim_server_start(&copy);
+        cluster_nodes_run(&cluster, 40 * SECOND_US);
+        assert_true((copy.state == SIM_SERVER_DOWN) != (server_of(3)->state == SIM_SERVER_DOWN));
+        assert_true(seed < 2 || copy.state == SIM_SERVER_DOWN);
+        assert_int_equal(partition()->isr.count, 3);
+        if (copy.state != SIM_SERVER_DOWN)
+            sim_server_die(&copy, SIM_DEATH_KILL);
+        await_exit(&copy);
+        sim_server_deinit(&copy);
+        end();
+    }
+}
+
+/* During an election, a copy of a voter's disk could otherwise cast that voter's vote a second time. */
+static void test_reachable_voter_keeps_its_address(void **state)
+{
+    (void)state;
+    begin_with_records(0);
+    struct stele_controller *voter = control_of(others[0]);
+    const struct stele_peer *peer = stele_peers_find(&voter->peers, others[1]);
+    sim_server_die(server_of(controller), SIM_DEATH_KILL);
+    while (voter->mlog.quorum.has_heard_leader)
+        assert_true(sim_world_step(&cluster.world));
+    stele_peers_learn_voter(&voter->peers, &control_of(others[1])->mlog.quorum.self, "copy:7835");
+    assert_string_equal(peer->address, server_of(others[1])->address);
+    end();
+}
+
+/* Joining. */
+
+static void count_peer_warnings(struct sim_server *server, const struct stele_trace_event *event)
+{
+    (void)server;
+    peer_warnings += event->kind == STELE_TRACE_PEER_REFUSED || event->kind == STELE_TRACE_PEER_REFUSES;
+}
+
+/* Node 1 has an empty disk. Node 2 is not a voter, and is at node 1's position in most of the lists. */
+static void test_joins_through_any_address(void **state)
+{
+    static const char *const lists[] = {"n2:7835", "n2:7835,gone:7835", "n2:7835,n1:7835,n3:7835", "n3:7835"};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++) {
+        begin_with_records(i);
+        alter_voters(STELE_VOTER_REMOVE, 1);
+        cluster_nodes_run(&cluster, 5 * SECOND_US);
+        alter_voters(STELE_VOTER_REMOVE, 2);
+        kill_node(1, SIM_DEATH_KILL);
+        cluster_nodes_run(&cluster, 5 * SECOND_US);
+        sim_server_wipe(server_of(1));
+        peer_warnings = 0;
+        server_of(1)->traced = count_peer_warnings;
+        start(1, lists[i]);
+        await_unfenced(1);
+        assert_string_equal(server_of(1)->node->context.cluster_id, server_of(3)->node->context.cluster_id);
+        assert_int_equal(peer_warnings, 0);
+        end();
+    }
+}
+
+static void test_list_of_itself_forms_a_cluster(void **state)
+{
+    (void)state;
+    cluster_nodes_init(&cluster, 1);
+    start(1, "n1:7835");
+    while (server_of(1)->node == NULL)
+        assert_true(sim_world_step(&cluster.world));
+    stele_node_set_advertised(server_of(1)->node, "another-name", 7835);
+    await_unfenced(1);
+    end();
+}
+
+/* An id that the operator did not set may be an accident, and the node's replicas would count as lost. */
+static void test_empty_node_takes_an_id_at_a_new_address(void **state)
+{
+    (void)state;
+    begin_with_records(0);
+    kill_node(1, SIM_DEATH_KILL);
+    sim_server_wipe(server_of(1));
+    move(1, "m1");
+    stele_settings_unset(server_of(1)->settings, "node.id");
+    start(1, "m1:7835,n2:7835");
+    cluster_nodes_run(&cluster, 15 * SECOND_US);
+    assert_int_equal(control_of(1)->formation.file.stage, STELE_FORM_EMPTY);
+    kill_node(1, SIM_DEATH_KILL);
+    set(server_of(1), "node.id", "1");
+    start(1, "m1:7835,n2:7835");
+    await_all();
+    alter_voters(STELE_VOTER_READMIT, 1);
+    assert_survives_loss_of(2);
+    end();
+}
+
+/* Growing. */
+
+static bool has_leader(struct cluster_nodes *nodes)
+{
+    return cluster_nodes_leader(nodes) != 0;
+}
+
+static void begin_single(uint64_t seed)
+{
+    const struct stele_request request = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "t", .partition_count = 1, .replication_factor = -1, .timeout_ms = 10000}};
+    begin_nodes(seed, "metadata.log.max.record.bytes.between.snapshots", seed % 2 == 1 ? "1024" : "1000000");
+    set(server_of(1), "log.flush.before.ack", "true");
+    start(1, "");
+    cluster_nodes_until(&cluster, has_leader, "the single node serves");
+    topic_id = ask(&request)->body.create_topic.topic_id;
+    cluster_nodes_until(&cluster, is_led, "the partition has a leader");
+    assert_ok(put(-1, RECORDS));
+    assert_ok(alter(STELE_SUBJECT_NODE, "1", "min.insync.replicas", "2"));
+    stop(1);
+}
+
+static const char *cluster_setting(const char *name)
+{
+    const struct stele_image_change *change = stele_image_setting(&control_of(2)->mlog.image.cluster, name);
+    assert_non_null(change);
+    return change->value;
+}
+
+static void test_single_node_grows(void **state)
+{
+    static const char *const lists[] = {ORIGINAL, "n1:7835"};
+    (void)state;
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        begin_single(seed);
+        start(1, lists[seed / 2]);
+        grow_to_three(2, 3, lists[seed / 2]);
+        assert_string_equal(cluster_setting("log.flush.before.ack"), "true");
+        assert_string_equal(cluster_setting("min.insync.replicas"), "2");
+        assert_survives_loss_of(1);
+        end();
+    }
+}
+
+static void test_crash_during_growth(void **state)
+{
+    (void)state;
+    begin_single(1);
+    struct sim_disk *single = sim_disk_copy(server_of(1)->disk);
+    for (int64_t at = 1, has_crashed = true; has_crashed; at += 3) {
+        sim_server_restore(server_of(1), sim_disk_copy(single));
+        sim_disk_arm(server_of(1)->disk, at, &(struct sim_disk_fault){.is_crash = true});
+        start(1, "n1:7835");
+        cluster_nodes_run(&cluster, SECOND_US);
+        has_crashed = server_of(1)->state == SIM_SERVER_DOWN;
+        kill_all(SIM_DEATH_KILL);
+        sim_disk_crash(server_of(1)->disk, SIM_DISK_ADVERSARIAL);
+        start(1, "n1:7835");
+        await_unfenced(1);
+        cluster_nodes_until(&cluster, is_led, "the partition has a leader");
+        assert_int_equal(end_offset(1), RECORDS);
+        kill_all(SIM_DEATH_KILL);
+    }
+    sim_disk_free(single);
+    end();
+}
+
+static void test_single_node_does_not_grow_beside_a_cluster(void **state)
+{
+    (void)state;
+    begin_single(0);
+    set(server_of(2), "node.id", "1");
+    start(2, "n2:7835");
+    await_unfenced(2);
+    start(1, "n1:7835,n2:7835");
+    await_exit(server_of(1));
+    stop(2);
+    start(1, "");
+    cluster_nodes_until(&cluster, is_led, "it serves as before");
+    assert_false(server_of(1)->node->context.is_clustered);
+    assert_int_equal(end_offset(1), RECORDS);
+    end();
+}
+
+/* Recovering. */
+
+struct outcome {
+    enum stele_err err;
+    enum stele_recovery_stage stage;
+    enum stele_survivor_copy copy;
+};
+
+static struct outcome recover(int32_t id)
+{
+    static const char *const paths[] = {"a", "b"};
+    static struct stele_quorum_recovery recovery;
+    struct stele_error error;
+    cluster.env.env.vfs = sim_disk_vfs(server_of(id)->disk);
+    struct outcome outcome = {.err = stele_quorum_recovery_open(&recovery, &cluster.env.env, paths, 2, &error)};
+    outcome.stage = recovery.stage;
+    if (outcome.err == STELE_OK && recovery.stage != STELE_RECOVERY_NOT_NEEDED) {
+        outcome.copy = stele_quorum_recovery_copy(&recovery, stele_image_topic_named(&recovery.image, "t"), 0);
+        outcome.err = stele_quorum_recovery_run(&recovery, &error);
+    }
+    assert_true(outcome.err == STELE_OK || error.text[0] != 0);
+    stele_quorum_recovery_close(&recovery);
+    cluster.env.env.vfs = NULL;
+    return outcome;
+}
+
+static void assert_serves_alone(int32_t id, int64_t records)
+{
+    await_unfenced(id);
+    cluster_nodes_until(&cluster, is_led, "the partition has a leader");
+    assert_int_equal(partition()->leader_id, id);
+    assert_int_equal(stele_log_high_watermark(replica(id)->log), records);
+    assert_ok(put(-1, 1));
+}
+
+/* The survivor is the leader or a follower of the quorum. A second disaster is recovered like the first. */
+static void test_recovers_from_one_survivor(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 6; seed++) {
+        begin_with_records(seed);
+        for (int32_t round = 0; round < 2; round++) {
+            const int32_t id = 1 + (controller + (int32_t)seed + round) % 3, first = 1 + id % 3, second = 1 + first % 3;
+            assert_int_equal(recover(id).err, STELE_LOCKED);
+            kill_all(deaths[seed / 2]);
+            sim_server_wipe(server_of(first));
+            sim_server_wipe(server_of(second));
+            assert_int_equal(recover(first).err, STELE_NOT_FOUND);
+            const struct outcome outcome = recover(id);
+            assert_ok(outcome.err);
+            assert_int_equal(outcome.copy, STELE_COPY_IN_SYNC);
+            assert_int_equal(recover(id).stage, STELE_RECOVERY_NOT_NEEDED);
+            start(id, ORIGINAL);
+            assert_serves_alone(id, RECORDS + round);
+            grow_to_three(first, second, ORIGINAL);
+            cluster_nodes_run(&cluster, SECOND_US);
+        }
+        assert_survives_loss_of(cluster_nodes_leader(&cluster));
+        end();
+    }
+}
+
+static void test_reports_what_the_survivor_lacks(void **state)
+{
+    (void)state;
+    begin(0, everywhere + 1, 2, "1");
+    kill_node(others[1], SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, lacks_second_other, "it leaves the ISR");
+    assert_ok(put(-1, RECORDS));
+    start(others[1], ORIGINAL);
+    cut(others[0], others[1], true);
+    await_unfenced(others[1]);
+    kill_all(SIM_DEATH_KILL);
+    assert_int_equal(recover(others[1]).copy, STELE_COPY_BEHIND);
+    assert_int_equal(recover(controller).copy, STELE_COPY_MISSING);
+    start(controller, ORIGINAL);
+    assert_serves_alone(controller, 0);
+    end();
+}
+
+static int64_t new_producer_id(void)
+{
+    const struct stele_request request = {.header.api = STELE_API_INIT_PRODUCER_ID};
+    const struct stele_init_producer_id_response *response = &ask(&request)->body.init_producer_id;
+    assert_ok(response->err);
+    return response->producer_id;
+}
+
+/* The other two went on after the survivor stopped. They come back with a newer epoch and longer logs. */
+static void test_old_nodes_are_fenced(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        begin_with_records(seed);
+        const int32_t id = controller;
+        assert_survives_loss_of(id);
+        assert_ok(put(-1, RECORDS));
+        const int64_t old_producer_id = new_producer_id();
+        const int32_t old_leader_epoch = partition()->leader_epoch;
+        kill_all(SIM_DEATH_KILL);
+        assert_ok(recover(id).err);
+        for (int i = 0; i < 2 && seed >= 2; i++) /* they have a quorum before it starts */
+            start(others[i], ORIGINAL);
+        cluster_nodes_run(&cluster, 10 * SECOND_US);
+        start(id, ORIGINAL);
+        for (int i = 0; i < 2 && seed < 2; i++)
+            start(others[i], ORIGINAL);
+        await_exit(server_of(others[0]));
+        await_exit(server_of(others[1]));
+        assert_serves_alone(id, RECORDS);
+        assert_true(new_producer_id() > old_producer_id);
+        assert_true(partition()->leader_epoch > old_leader_epoch);
+        assert_null(stele_image_member_of(&control_of(id)->mlog.image, others[0]));
+        end();
+    }
+}
+
+static bool has_new_cluster_id(struct sim_disk *disk, const struct stele_uuid *old_id)
+{
+    struct stele_formation_file file;
+    struct stele_error error;
+    assert_ok(
+        stele_formation_file_read(sim_disk_vfs(disk), &cluster.process.mem, "a/__cluster_metadata-0", &file, &error));
+    return !stele_uuid_equal(&file.cluster_id, old_id);
+}
+
+/* After a crash or an error at any call, the node is of the old cluster, refuses to start, or is recovered. */
+static void test_interrupted_recovery(void **state)
+{
+    static const enum sim_disk_crash_mode modes[] = {SIM_DISK_KILL, SIM_DISK_ORDERED, SIM_DISK_ADVERSARIAL};
+    (void)state;
+    for (uint64_t round = 0; round < 4; round++) {
+        const struct sim_disk_fault fault = {.is_crash = round < 3, .err = STELE_IO};
+        int refusals = 0;
+        begin_with_records(round);
+        const struct stele_uuid old_id = control_of(1)->formation.file.cluster_id;
+        if (round < 2)
+            stop(1);
+        kill_all(SIM_DEATH_KILL);
+        struct sim_disk *survivor = sim_disk_copy(server_of(1)->disk);
+        for (int64_t at = 1, has_struck = true; has_struck; at++) {
+            sim_server_restore(server_of(1), sim_disk_copy(survivor));
+            sim_disk_arm(server_of(1)->disk, at, &fault);
+            const enum stele_err err = recover(1).err;
+            has_struck = sim_disk_has_struck(server_of(1)->disk);
+            assert_true(has_struck || err == STELE_OK);
+            sim_disk_crash(server_of(1)->disk, modes[round % 3]);
+            start(1, ORIGINAL);
+            cluster_nodes_run(&cluster, SECOND_US);
+            const enum sim_server_state reached = server_of(1)->state;
+            refusals += reached == SIM_SERVER_DOWN;
+            kill_all(SIM_DEATH_KILL);
+            assert_int_equal(reached != SIM_SERVER_STARTING, has_new_cluster_id(server_of(1)->disk, &old_id));
+            assert_true(err != STELE_OK || reached == SIM_SERVER_SERVING);
+            assert_ok(recover(1).err);
+            start(1, ORIGINAL);
+            assert_serves_alone(1, RECORDS);
+            kill_all(SIM_DEATH_KILL);
+        }
+        assert_true(refusals > 0);
+        sim_disk_free(survivor);
+        end();
+    }
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_nodes_move),
+        cmocka_unit_test(test_moved_voter_makes_the_majority),
+        cmocka_unit_test(test_nodes_exchange_addresses),
+        cmocka_unit_test(test_advertised_address_is_unreachable),
+        cmocka_unit_test(test_one_of_two_copies_exits),
+        cmocka_unit_test(test_reachable_voter_keeps_its_address),
+        cmocka_unit_test(test_joins_through_any_address),
+        cmocka_unit_test(test_list_of_itself_forms_a_cluster),
+        cmocka_unit_test(test_empty_node_takes_an_id_at_a_new_address),
+        cmocka_unit_test(test_single_node_grows),
+        cmocka_unit_test(test_crash_during_growth),
+        cmocka_unit_test(test_single_node_does_not_grow_beside_a_cluster),
+        cmocka_unit_test(test_recovers_from_one_survivor),
+        cmocka_unit_test(test_reports_what_the_survivor_lacks),
+        cmocka_unit_test(test_old_nodes_are_fenced),
+        cmocka_unit_test(test_interrupted_recovery),
+    };
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
