@@ -21,6 +21,7 @@ stele_module(cli
         cmd_produce.c
         cmd_quorum.c
         cmd_rebalance.c
+        cmd_recover.c
         cmd_stats.c
         cmd_topic.c
         commands.c

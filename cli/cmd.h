@@ -130,6 +130,7 @@ extern const struct stele_cli_command stele_cmd_partition_reassign;
 extern const struct stele_cli_command stele_cmd_produce;
 extern const struct stele_cli_command stele_cmd_quorum_add;
 extern const struct stele_cli_command stele_cmd_quorum_readmit;
+extern const struct stele_cli_command stele_cmd_quorum_recover;
 extern const struct stele_cli_command stele_cmd_quorum_remove;
 extern const struct stele_cli_command stele_cmd_quorum_status;
 extern const struct stele_cli_command stele_cmd_topic_alter;

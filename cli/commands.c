@@ -30,6 +30,7 @@ const struct stele_cli_command *const stele_cli_commands[] = {
     &stele_cmd_quorum_readmit,
     &stele_cmd_quorum_add,
     &stele_cmd_quorum_remove,
+    &stele_cmd_quorum_recover,
     &stele_cmd_partition_reassign,
     &stele_cmd_partition_elect,
     &stele_cmd_partition_move,

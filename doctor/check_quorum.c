@@ -43,6 +43,22 @@ static const char *describe_voters(struct stele_survey *survey, const struct vot
                                 : "");
 }
 
+static void suggest_recovery(struct stele_survey *survey, struct stele_finding *finding)
+{
+    for (size_t i = 0; i < survey->member_count; i++) {
+        const struct stele_member *member = &survey->members[i];
+        if (!member->is_voter || !stele_member_is_up(member) || has_lost_disk(member))
+            continue;
+        stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                       stele_rule_text(survey,
+                                       "Only if most voters' disks are gone for good: stop node %d, and see what a "
+                                       "recovery from it would lose.",
+                                       (int)member->id),
+                       "stele quorum recover --dry-run DATA_DIRECTORY");
+        return;
+    }
+}
+
 static void report_lost(struct stele_survey *survey, const struct voters *voters)
 {
     struct stele_finding *finding =
@@ -55,9 +71,10 @@ static void report_lost(struct stele_survey *survey, const struct voters *voters
                                            : "");
     if (available >= majority)
         stele_rule_fix(survey, finding, STELE_FIX_STELE,
-                       "Make each voter reachable from the others at the address that this command lists.",
+                       "Make each voter reachable from the others at the address that this command lists. If all have "
+                       "moved, restart them with the new addresses in --peers.",
                        "quorum status --local");
-    for (size_t i = 0; i < survey->member_count; i++) {
+    for (size_t i = 0; i < survey->member_count && finding->fix_count < STELE_FIXES_MAX - 1; i++) {
         const struct stele_member *member = &survey->members[i];
         if (member->is_voter && !stele_member_is_up(member))
             stele_rule_fix_start(survey, finding, member->id);
@@ -69,6 +86,8 @@ static void report_lost(struct stele_survey *survey, const struct voters *voters
                                                    (int)member->id),
                                    "");
     }
+    if (available < majority)
+        suggest_recovery(survey, finding);
 }
 
 static void report_no_margin(struct stele_survey *survey, const struct voters *voters)
@@ -103,7 +122,7 @@ static void report_isolated(struct stele_survey *survey, const struct stele_memb
     stele_rule_fix(survey, finding, STELE_FIX_STELE, "Let the node reach the addresses that this command lists.",
                    "quorum status");
     stele_rule_fix_restart(survey, finding, member->id,
-                           "If the voters were replaced, restart the node with the current ones.",
+                           "If the voters were replaced or have moved, restart the node with the current ones.",
                            "--peers CURRENT_VOTERS");
 }
 

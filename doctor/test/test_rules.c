@@ -122,6 +122,8 @@ static void test_voters_that_run_but_do_not_vote(void **state)
     expect("c:quorum.lost");
     assert_contains(report.findings[0]->cause, "new disk, without a vote: 2, 3");
     assert_contains(report.findings[0]->fixes[0].text, "original disk");
+    assert_contains(report.findings[0]->fixes[2].text, "stop node 1");
+    assert_fix(0, 2, "stele quorum recover --dry-run DATA_DIRECTORY");
 
     sample.of[1].quorum.is_observer = sample.of[2].quorum.is_observer = 0;
     expect("c:quorum.lost");
