@@ -20,6 +20,7 @@ stele_module(cli
         cmd_partition.c
         cmd_produce.c
         cmd_quorum.c
+        cmd_quota.c
         cmd_rebalance.c
         cmd_recover.c
         cmd_stats.c

@@ -11,6 +11,7 @@ stele_module(client
         admin_offsets.c
         admin_partitions.c
         admin_quorum.c
+        admin_quotas.c
         admin_topics.c
         client.c
         client_settings.c

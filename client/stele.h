@@ -476,6 +476,26 @@ STELE_EXPORT struct stele_result stele_cluster_unregister(struct stele_client *c
 /** Lets features be used that nodes of an older version do not know: there is no way back. */
 STELE_EXPORT struct stele_result stele_cluster_set_level(struct stele_client *client, int32_t level);
 
+/* Client quotas. They need feature level 5. */
+
+/** The rates of a user, a client id, or a user's client id, in bytes per second on each node; 0: no limit. */
+struct stele_quota {
+    const char *user, *client_id; /* NULL: not part of the entity; "": the default for every name */
+    int64_t producer_byte_rate, consumer_byte_rate;
+};
+
+struct stele_quotas {
+    size_t quota_count;
+    const struct stele_quota *const *quotas; /* by user, then client id */
+};
+
+/** Lists the quotas that name `user`, or with NULL all. */
+STELE_EXPORT struct stele_result stele_quota_list(struct stele_client *client, const char *user,
+                                                  struct stele_quotas **out_quotas);
+STELE_EXPORT void stele_quotas_free(struct stele_quotas *quotas);
+/** Sets an entity's rates. A rate of -1 stays as it is. Code 44: the cluster has 10,000 quotas already. */
+STELE_EXPORT struct stele_result stele_quota_alter(struct stele_client *client, const struct stele_quota *quota);
+
 /* Where partitions lie, and who leads them. */
 
 struct stele_partition_wish {

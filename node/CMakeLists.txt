@@ -25,6 +25,7 @@ stele_module(node
         api/handle_produce.c
         api/handle_producer_id.c
         api/handle_quorum.c
+        api/handle_quotas.c
         api/handle_reassign.c
         api/handle_replica_fetch.c
         api/handle_replica_health.c
@@ -32,6 +33,7 @@ stele_module(node
         api/handle_status.c
         api/handle_update_level.c
         api/handle_voters.c
+        api/quota_gate.c
         api/turn_call.c
         broker/broker.c
         broker/broker_rounds.c
@@ -70,6 +72,7 @@ stele_module(node
         core/nodes.c
         core/peer_list.c
         core/quorum_loss.c
+        core/quota_buckets.c
         core/route.c
         core/setting_warnings.c
         core/settings.c
@@ -94,6 +97,7 @@ stele_module(node
         kafka/kafka_offsets.c
         kafka/kafka_partitions.c
         kafka/kafka_produce.c
+        kafka/kafka_quotas.c
         kafka/kafka_refetch.c
         kafka/kafka_topics.c
         metadata/authorizer.c
@@ -204,6 +208,7 @@ stele_test(test/test_node_faults.c DEPS stele_node_world)
 stele_test(test/test_node_fetch.c DEPS stele_node_world)
 stele_test(test/test_node_groups.c DEPS stele_node_world)
 stele_test(test/test_node_kafka.c DEPS stele_node_world)
+stele_test(test/test_node_quotas.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_admin.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_groups.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_memory.c DEPS stele_node_world)

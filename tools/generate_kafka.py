@@ -18,6 +18,7 @@ C_TYPES = {
     "u16": "uint16_t",
     "i32": "int32_t",
     "i64": "int64_t",
+    "f64": "double",
     "uuid": "struct stele_uuid",
     "str": "const char *",
     "bytes": "struct kafka_bytes",

@@ -69,6 +69,7 @@ public class Messages {
                 case "UINT16" -> (Object) (int) (number() & 0xffff);
                 case "INT32" -> (Object) (int) number();
                 case "INT64" -> (Object) number();
+                case "FLOAT64" -> (Object) (number() / 8.0);
                 case "UUID" -> new Uuid(number(), number());
                 case "STRING" -> text();
                 case "BYTES" -> bytes();

@@ -1,4 +1,5 @@
 #include "node/api/failover_wait.h"
+#include "node/api/quota_gate.h"
 #include "node/api/services.h"
 #include "node/core/route.h"
 #include "node/observe/observe.h"
@@ -54,6 +55,8 @@ static void route_call(struct stele_server_call *call, const struct stele_route 
         stele_forward_call(call, handle);
     else if (call->request.header.api == STELE_API_METADATA)
         stele_failover_wait(call, handle);
+    else if (call->request.header.api == STELE_API_PRODUCE || call->request.header.api == STELE_API_FETCH)
+        stele_quota_gate(call, handle);
     else
         handle(call);
 }

@@ -3,6 +3,7 @@
  *
  * States of a fetch: READING -> answered | PARKED, PARKED -> CANCELLING (woken, timer, hurried) -> READING. */
 #include "base/check.h"
+#include "node/api/quota_gate.h"
 #include "node/api/services.h"
 #include "node/core/route.h"
 #include "node/partition/fetch_hold.h"
@@ -65,7 +66,9 @@ static void cut_to_budget(struct fetch *all)
 {
     const struct stele_fetch_request *request = &all->call->request.body.fetch;
     int64_t left = stele_min_i64(request->max_bytes, all->call->shard->node->limits.fetch_bytes_max);
-    bool is_first = true;
+    bool is_first = !stele_quota_is_exceeded(all->call);
+    if (!is_first)
+        left = 0;
     for (size_t i = 0; i < all->count; i++) {
         struct stele_read_op *read = &all->parts[i].read;
         if (read->op.err != STELE_OK || read->slice.bytes == 0)
@@ -173,6 +176,7 @@ static void answer(struct fetch *all)
                              results[i].current_leader_id, &hints);
     call->response.body.fetch = (struct stele_fetch_response){
         .results = results, .result_count = all->count, .nodes = hints.items, .node_count = hints.count};
+    stele_quota_settle(call, call->piece_bytes);
     stele_server_call_done(call);
 }
 

@@ -1,4 +1,5 @@
 /* Produce: one operation a batch, each to the shard of its partition; answered when the last one is back. */
+#include "node/api/quota_gate.h"
 #include "node/api/services.h"
 #include "node/partition/operation.h"
 
@@ -62,6 +63,7 @@ static void answer(struct produce *all)
     }
     call->response.body.produce = (struct stele_produce_response){
         .results = results, .result_count = all->count, .nodes = hints.items, .node_count = hints.count};
+    stele_quota_settle(call, 0);
     if (call->request.body.produce.acks == 0) {
         /* There is no answer that could carry an error: closing tells the client to look again. */
         call->has_no_answer = true;

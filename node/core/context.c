@@ -130,6 +130,7 @@ void stele_node_context_deinit(struct stele_node_context *node)
         stele_settings_free(node->settings);
     stele_mem_free(node->mem, node->dir_paths);
     stele_mem_free(node->mem, node->dirs);
+    stele_mem_free(node->mem, node->quota_buckets);
     stele_mem_free(node->mem, node->shards);
 }
 

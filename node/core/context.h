@@ -10,6 +10,7 @@
 #include "replication/clock_check.h"
 
 struct stele_log_dirs;
+struct stele_quota_buckets;
 
 #define STELE_METADATA_TOPIC_NAME "__cluster_metadata"
 
@@ -109,6 +110,7 @@ struct stele_node_context {
     struct stele_settings *settings; /* that hold now; the control shard's, once the node has started */
     struct stele_node_limits limits;
     struct stele_throttle throttle;
+    struct stele_quota_buckets *_Atomic quota_buckets; /* NULL until a client quota applies to a request */
     int32_t node_id;
     _Atomic int64_t node_epoch; /* the broker epoch; -1: not registered */
     struct stele_shard *shards;

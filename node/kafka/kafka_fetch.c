@@ -78,6 +78,7 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_server_ca
     struct kafka_fetch_response *response = &kafka->response.fetch;
     struct kafka_fetch_response_partitions *out = stele_arena_array(kafka->arena, plan->count, sizeof(*out));
     struct stele_hints hints = {.count = 0};
+    response->throttle_time_ms = native->response.header.throttle_time_ms;
     response->session_id = plan->session_id;
     response->responses = stele_arena_array(kafka->arena, plan->count, sizeof(*response->responses));
     if (out == NULL || response->responses == NULL)

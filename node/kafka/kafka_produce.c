@@ -51,6 +51,7 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_server_ca
     const struct kafka_produce_request *request = &kafka->request.produce;
     struct kafka_produce_response *response = &kafka->response.produce;
     struct stele_hints hints = {.count = 0};
+    response->throttle_time_ms = native->response.header.throttle_time_ms;
     if (!KAFKA_ARRAY(kafka->arena, response->responses, request->topic_data_count))
         return false;
     for (size_t i = 0; i < request->topic_data_count; i++) {

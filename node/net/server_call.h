@@ -3,6 +3,7 @@
 #ifndef STELE_NODE_SERVER_CALL_H
 #define STELE_NODE_SERVER_CALL_H
 
+#include "node/core/quota_buckets.h"
 #include "node/core/shard.h"
 #include "node/core/stages.h"
 #include "proto/codec.h"
@@ -45,6 +46,7 @@ struct stele_server_call {
 
     int64_t came_us, done_us; /* monotonic */
     struct stele_stages stages;
+    struct stele_quota_ticket quota; /* of a produce or fetch */
 
     bool is_understood; /* it was decoded */
     bool is_done, has_no_answer;

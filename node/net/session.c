@@ -130,7 +130,7 @@ static void cut(struct stele_session *session, const char *why)
         close_conn(session, why, true);
 }
 
-static void unpause(struct stele_session *session, unsigned reasons)
+void stele_session_resume(struct stele_session *session, unsigned reasons)
 {
     session->paused &= ~reasons;
     if (session->paused == 0 && session->is_waiting && session->conn != NULL) {
@@ -166,7 +166,7 @@ static void memory_fired(struct stele_timer *timer)
     if (session->frame == NULL && session->got == sizeof(session->header) && !session->is_cut)
         begin_frame(session); /* a large frame has waited, and may wait again */
     if (!stele_timer_is_armed(timer))
-        unpause(session, STELE_PAUSE_MEMORY);
+        stele_session_resume(session, STELE_PAUSE_MEMORY);
     stele_session_unref(session);
 }
 
@@ -239,7 +239,7 @@ static void send_answers(struct stele_session *session)
     }
     session->is_flushing = false;
     if (session->call_count < CALLS_MAX && session->call_bytes < CALL_BYTES_MAX)
-        unpause(session, STELE_PAUSE_CALLS);
+        stele_session_resume(session, STELE_PAUSE_CALLS);
     if (session->is_cut && stele_list_is_empty(&session->calls))
         close_conn(session, session->close_why, true);
     stele_session_unref(session);
@@ -465,7 +465,7 @@ static void session_sent(void *arg, size_t queued_bytes)
     session->active_ms = stele_env_mono_ms(session->shard->env);
     session->queued_bytes = queued_bytes;
     if (queued_bytes < QUEUED_BYTES_MAX)
-        unpause(session, STELE_PAUSE_SENDS);
+        stele_session_resume(session, STELE_PAUSE_SENDS);
     else
         session->paused |= STELE_PAUSE_SENDS;
 }
@@ -535,7 +535,7 @@ void stele_session_arrive(struct stele_session *session, const struct stele_fram
         session->frame = NULL;
     } else {
         whole_frame(session);
-        unpause(session, STELE_PAUSE_ARRIVAL);
+        stele_session_resume(session, STELE_PAUSE_ARRIVAL);
     }
     stele_session_unref(session);
 }

@@ -13,6 +13,7 @@ enum stele_session_pause {
     STELE_PAUSE_SENDS = 2,   /* enough bytes that the peer has not taken */
     STELE_PAUSE_MEMORY = 4,  /* memory is short */
     STELE_PAUSE_STOP = 8,    /* the node stops, or the connection is to be closed */
+    STELE_PAUSE_QUOTA = 64,  /* a produce waits for its quota */
     STELE_PAUSE_ARRIVAL = 16 /* the request that it came with to this shard is first */
 };
 
@@ -102,6 +103,8 @@ void stele_departures_free(struct stele_shard *shard);
 void stele_session_stop(struct stele_session *session);
 /** Closes the connection of a session of the shard, and what is queued for it is not sent. False: there is none. */
 bool stele_session_drop(struct stele_shard *shard, int64_t id, const char *why);
+/** Ends the pause for `reasons`. Reading goes on later, not inside this call, if no other reason is left. */
+void stele_session_resume(struct stele_session *session, unsigned reasons);
 /** Gives a reference back. */
 void stele_session_unref(struct stele_session *session);
 /** Drops it and its calls, whatever is under way: at the end of the node. */

@@ -147,6 +147,10 @@ static bool fill(int key, union kafka_request *out)
     case KAFKA_LIST_PARTITION_REASSIGNMENTS:
         NAMED(out->list_partition_reassignments.topics, name, NUMBERS(one->partition_indexes));
         return true;
+    case KAFKA_ALTER_CLIENT_QUOTAS:
+        FILL(out->alter_client_quotas.entries, name_count, entry, i,
+             FILL(entry->entity, 1, part, k, part->entity_type = "user"; part->entity_name = names[i]));
+        return true;
     case KAFKA_DESCRIBE_QUORUM:
         NAMED(out->describe_quorum.topics, topic_name, NUMBERED(one->partitions, partition_index));
         if (name_count == 1)

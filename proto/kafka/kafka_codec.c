@@ -13,6 +13,7 @@ enum kind {
     KIND_U16,
     KIND_I32,
     KIND_I64,
+    KIND_F64, /* handled as its 64 bits */
     KIND_UUID,
     KIND_STR,
     KIND_BYTES,
@@ -63,7 +64,7 @@ const struct kafka_api *stele_kafka_api(int16_t key)
 
 static bool is_number(const struct field *field)
 {
-    return field->kind <= KIND_I64;
+    return field->kind <= KIND_F64;
 }
 
 static bool is_struct_pointer(const struct field *field)
@@ -85,6 +86,7 @@ static size_t item_bytes(const struct field *field)
                                     2,
                                     4,
                                     8,
+                                    8,
                                     sizeof(struct stele_uuid),
                                     sizeof(char *),
                                     sizeof(struct kafka_bytes),
@@ -96,8 +98,8 @@ static void store_number(const struct field *field, void *at, int64_t value)
 {
     if (field->kind == KIND_I32)
         *(int32_t *)at = (int32_t)value;
-    else if (field->kind == KIND_I64)
-        *(int64_t *)at = value;
+    else if (field->kind >= KIND_I64)
+        memcpy(at, &value, sizeof(value));
     else if (field->kind == KIND_BOOL)
         *(bool *)at = value != 0;
     else if (field->kind == KIND_I8)
@@ -110,8 +112,11 @@ static int64_t load_number(const struct field *field, const void *at)
 {
     if (field->kind == KIND_I32)
         return *(const int32_t *)at;
-    if (field->kind == KIND_I64)
-        return *(const int64_t *)at;
+    if (field->kind >= KIND_I64) {
+        int64_t value;
+        memcpy(&value, at, sizeof(value));
+        return value;
+    }
     if (field->kind == KIND_BOOL)
         return *(const bool *)at;
     return field->kind == KIND_I8 ? *(const int8_t *)at : *(const int16_t *)at;

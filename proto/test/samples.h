@@ -477,8 +477,12 @@ static const struct sample_request sample_requests[] = {
       {.describe_log_dirs = {.node_id = 1802, .topics = sample_topics, .topic_count = 2}}}},
     {"replica_health_request",
      {{STELE_API_REPLICA_HEALTH, 1, 1013, "admin"}, {.replica_health = {.recent_ms = 900000}}}},
+    {"describe_quotas_request", {{STELE_API_DESCRIBE_QUOTAS, 1, 48, "admin"}, {.describe_quotas = {"alice"}}}},
+    {"alter_quota_request", {{STELE_API_ALTER_QUOTA, 1, 49, "admin"}, {.alter_quota = {"alice", "", 1024, 0, true}}}},
     SAMPLE_GROUP_REQUESTS,
     SAMPLE_PEER_REQUESTS};
+
+static const struct stele_quota_record sample_quotas[] = {{"alice", NULL, 1024, 5000000000}};
 
 static const struct sample_response sample_responses[] = {
     {"produce_response",
@@ -588,6 +592,11 @@ static const struct sample_response sample_responses[] = {
      {{STELE_API_HELLO, 1, 1014, 0, 0, false}, {.hello = {.quorum_warning = "no leader", .is_starting = 1}}}},
     {"describe_quorum_of_observer_response",
      {{STELE_API_DESCRIBE_QUORUM, 1, 1015, 0, 0, false}, {.describe_quorum = {.node_id = 4, .is_observer = 1}}}},
+    {"describe_quotas_response",
+     {{STELE_API_DESCRIBE_QUOTAS, 1, 48, 0, 0, false},
+      {.describe_quotas = {.message = "", .quotas = sample_quotas, .quota_count = 1}}}},
+    {"alter_quota_response",
+     {{STELE_API_ALTER_QUOTA, 1, 49, 0, 0, false}, {.alter_quota = {STELE_INVALID_REQUEST, "no entity"}}}},
     SAMPLE_GROUP_RESPONSES,
     SAMPLE_PEER_RESPONSES};
 

@@ -1,0 +1,176 @@
+#include "node/api/quota_gate.h"
+
+#include "node/core/context.h"
+#include "node/metadata/metadata_view.h"
+#include "node/net/session.h"
+
+#include <string.h>
+
+enum { FETCH_HOLD_MS_MIN = 100 }; /* so that a consumer without max_wait_ms does not spin */
+
+struct hold {
+    struct stele_timer timer;
+    struct stele_server_call *call;
+    void (*handle)(struct stele_server_call *call);
+    bool is_admitted; /* false: the wait was too long to reserve a turn */
+};
+
+/* NULL: no memory. */
+static struct stele_quota_buckets *buckets_of(struct stele_shard *shard)
+{
+    struct stele_quota_buckets *buckets = shard->node->quota_buckets;
+    if (buckets != NULL)
+        return buckets;
+    struct stele_quota_buckets *created = stele_quota_buckets_new(shard->env->mem, shard->env->ops->random(shard->env));
+    if (created == NULL || atomic_compare_exchange_strong(&shard->node->quota_buckets, &buckets, created))
+        return created;
+    stele_mem_free(shard->env->mem, created);
+    return buckets;
+}
+
+/* Kafka's precedence: the named user, the default user, no user; and for each, likewise the client id. A default gives
+ * every name a bucket of its own. False: no memory. */
+static bool find_quota(struct stele_server_call *call, const struct stele_security_tables *tables)
+{
+    const bool is_produce = call->request.header.api == STELE_API_PRODUCE;
+    const char *user = stele_server_call_principal(call) + strlen(STELE_PRINCIPAL_PREFIX);
+    const char *client_id = call->request.header.client_id != NULL ? call->request.header.client_id : "";
+    const char *const users[] = {user, "", NULL}, *const client_ids[] = {client_id, "", NULL};
+    for (size_t i = 0; i < 8; i++) {
+        const struct stele_quota_record *quota = stele_security_quota(tables, users[i / 3], client_ids[i % 3]);
+        const int64_t rate = quota == NULL ? 0 : is_produce ? quota->producer_byte_rate : quota->consumer_byte_rate;
+        if (rate == 0)
+            continue;
+        const struct stele_quota_buckets *buckets = buckets_of(call->shard);
+        if (buckets != NULL)
+            call->quota = stele_quota_ticket(buckets, is_produce, quota->user != NULL ? user : NULL,
+                                             quota->client_id != NULL ? client_id : NULL, rate);
+        return buckets != NULL;
+    }
+    return true;
+}
+
+static int64_t debt_ms(const struct stele_server_call *call)
+{
+    return stele_quota_debt_ms(call->shard->node->quota_buckets, call->quota, stele_env_mono_us(call->shard->env));
+}
+
+static void charge(struct stele_server_call *call, size_t bytes)
+{
+    stele_quota_charge(call->shard->node->quota_buckets, call->quota, (int64_t)bytes,
+                       stele_env_mono_us(call->shard->env));
+}
+
+static void release(struct stele_server_call *call)
+{
+    struct hold *hold = call->state;
+    stele_timer_cancel(call->shard->wheel, &hold->timer);
+}
+
+/* `is_hurried`: the connection is closing, or a request waits behind a fetch. */
+static void end_hold(struct stele_server_call *call, bool is_hurried)
+{
+    const struct hold *hold = call->state;
+    struct stele_session *session = call->session;
+    const bool is_produce = call->request.header.api == STELE_API_PRODUCE;
+    release(call);
+    call->state = NULL;
+    call->hurry = call->release = NULL;
+    call->stages.wait_us = stele_env_mono_us(call->shard->env) - call->came_us;
+    if (!is_produce) {
+        hold->handle(call);
+    } else if (is_hurried || (!hold->is_admitted && call->request.body.produce.acks != 0)) {
+        stele_server_call_fail(call, "the client is far above its producer_byte_rate");
+    } else {
+        stele_session_resume(session, STELE_PAUSE_QUOTA);
+        if (hold->is_admitted)
+            hold->handle(call);
+        else
+            stele_quota_gate(call, hold->handle);
+    }
+}
+
+static void hurry(struct stele_server_call *call)
+{
+    end_hold(call, true);
+}
+
+static void timer_fired(struct stele_timer *timer)
+{
+    end_hold(STELE_CONTAINER_OF(timer, struct hold, timer)->call, false);
+}
+
+static void begin_hold(struct stele_server_call *call, struct hold plan, int64_t ms)
+{
+    struct stele_shard *shard = call->shard;
+    struct hold *hold = stele_arena_alloc(&call->arena, sizeof(*hold));
+    if (hold == NULL) {
+        stele_server_call_fail(call, "memory ran out");
+        return;
+    }
+    *hold = plan;
+    call->state = hold;
+    call->hurry = hurry;
+    call->release = release;
+    if (call->request.header.api == STELE_API_PRODUCE)
+        call->session->paused |= STELE_PAUSE_QUOTA;
+    STELE_METRIC_ADD(shard->env->metrics, quota_holds, 1);
+    stele_timer_init(&hold->timer, timer_fired);
+    stele_shard_arm(shard, &hold->timer, stele_env_mono_ms(shard->env) + ms);
+}
+
+/* These two return how long the request waits. */
+
+static int64_t admit_produce(struct stele_server_call *call, bool *out_is_admitted)
+{
+    const int64_t wait_ms = debt_ms(call);
+    *out_is_admitted = wait_ms <= STELE_QUOTA_HOLD_MS_MAX;
+    if (*out_is_admitted)
+        charge(call, call->frame->count);
+    return stele_min_i64(wait_ms, STELE_QUOTA_HOLD_MS_MAX);
+}
+
+static int64_t admit_fetch(struct stele_server_call *call)
+{
+    struct stele_fetch_request *request = &call->request.body.fetch;
+    const int64_t wait_ms =
+        call->is_hurried ? 0 : stele_min_i64(debt_ms(call), stele_max_i64(request->max_wait_ms, FETCH_HOLD_MS_MIN));
+    request->max_wait_ms = (int32_t)stele_max_i64(request->max_wait_ms - wait_ms, 0);
+    request->max_bytes = (int32_t)stele_min_i64(request->max_bytes, call->quota.bytes_per_s);
+    return wait_ms;
+}
+
+void stele_quota_gate(struct stele_server_call *call, void (*handle)(struct stele_server_call *call))
+{
+    struct hold hold = {.call = call, .handle = handle};
+    int64_t wait_ms = 0;
+    call->quota = (struct stele_quota_ticket){0};
+    if (!call->session->is_of_node) {
+        const struct stele_security_tables *tables = &stele_shard_view(call->shard)->security->tables;
+        if (tables->quotas.count > 0 && !find_quota(call, tables)) {
+            stele_server_call_fail(call, "memory ran out");
+            return;
+        }
+    }
+    if (call->quota.key != 0)
+        wait_ms =
+            call->request.header.api == STELE_API_PRODUCE ? admit_produce(call, &hold.is_admitted) : admit_fetch(call);
+    if (wait_ms > 0)
+        begin_hold(call, hold, wait_ms);
+    else
+        handle(call);
+}
+
+bool stele_quota_is_exceeded(const struct stele_server_call *call)
+{
+    return call->quota.key != 0 && debt_ms(call) > 0;
+}
+
+void stele_quota_settle(struct stele_server_call *call, size_t fetched_bytes)
+{
+    if (call->quota.key == 0)
+        return;
+    if (fetched_bytes > 0)
+        charge(call, fetched_bytes);
+    call->response.header.throttle_time_ms = (int32_t)debt_ms(call);
+}

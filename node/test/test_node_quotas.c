@@ -1,0 +1,238 @@
+/* Client quotas on one node, on virtual time. */
+#include "node/api/quota_gate.h"
+#include "node/test/node_world_kafka.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { RATE = 100000, BATCH = 10000, KEEP = -1 };
+
+static struct node_world *world;
+static struct node_conn *admin;
+static struct stele_uuid topic_id;
+
+static int begin(void **state)
+{
+    (void)state;
+    world = node_world_new(1, 2);
+    world->is_calm = true;
+    node_world_start(world);
+    node_world_pass(world, 5000);
+    admin = node_world_greet(world, STELE_SHARD_DATA);
+    assert_ok(node_conn_create_topic(admin, "t", 1, &topic_id));
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    assert_ok(node_world_stop(world));
+    node_world_free(world);
+    return 0;
+}
+
+static enum stele_err alter(const char *user, const char *client_id, int64_t produce, int64_t consume)
+{
+    struct node_answer answer;
+    struct stele_request request = {.header.api = STELE_API_ALTER_QUOTA,
+                                    .body.alter_quota = {user, client_id, produce, consume, false}};
+    (void)node_conn_send(admin, &request, NULL, 0);
+    node_conn_take(admin, &answer);
+    return answer.response.body.alter_quota.err;
+}
+
+static void send_batch(struct node_conn *conn, const char *client_id, size_t bytes, int acks)
+{
+    struct stele_buf *batch = node_world_batch(world, &(struct node_shape){.count = 1, .value_bytes = bytes}, 0);
+    struct stele_produce_partition partition = {.topic_id = topic_id, .records_bytes = (uint32_t)batch->count};
+    struct stele_request request = {
+        .header = {.api = STELE_API_PRODUCE, .client_id = client_id},
+        .body.produce = {.acks = (int16_t)acks, .timeout_ms = 1000, .partitions = &partition, .partition_count = 1}};
+    (void)node_conn_send(conn, &request, batch->bytes, batch->count);
+    stele_buf_unref(batch);
+    node_world_run(world);
+}
+
+static int64_t end_offset(void)
+{
+    struct node_answer answer;
+    node_conn_send_list(admin, &topic_id, 0, STELE_TIME_LATEST);
+    node_conn_take(admin, &answer);
+    return answer.response.body.list_offsets.results[0].offset;
+}
+
+/* The throttle time of one batch of 3 * RATE bytes from an idle client, rounded to seconds. */
+static int seconds_of_debt(const char *client_id)
+{
+    struct node_answer answer;
+    send_batch(admin, client_id, (size_t)3 * RATE, 1);
+    node_conn_take(admin, &answer);
+    return (answer.response.header.throttle_time_ms + 500) / 1000;
+}
+
+static void test_connections_on_all_shards_share_the_produce_rate(void **state)
+{
+    (void)state;
+    struct node_conn *conns[] = {node_world_greet(world, STELE_SHARD_DATA), node_world_greet(world, 2)};
+    struct node_answer answer;
+    assert_ok(alter("ANONYMOUS", NULL, RATE, KEEP));
+    for (int i = 0; i < 100; i++)
+        send_batch(conns[i % 2], i % 2 == 0 ? "a" : "b", BATCH, 1);
+    assert_in_range(end_offset(), 10, 11); /* the burst */
+    node_world_pass(world, 5000);
+    assert_in_range(end_offset(), 58, 61);
+    node_world_pass(world, 5000);
+    assert_int_equal(end_offset(), 100);
+    for (int i = 0; i < 100; i++) {
+        node_conn_take(conns[i % 2], &answer);
+        assert_ok(answer.response.body.produce.results[0].err);
+    }
+}
+
+static void test_the_most_specific_quota_applies(void **state)
+{
+    static const char *const entities[][2] = {{"ANONYMOUS", "c"}, {"ANONYMOUS", ""}, {"ANONYMOUS", NULL}, {"", "c"},
+                                              {"", ""},           {"", NULL},        {NULL, "c"},         {NULL, ""}};
+    (void)state;
+    assert_ok(alter("other", NULL, 1, KEEP));
+    assert_ok(alter(NULL, "other", 1, KEEP));
+    for (int i = 0; i < 8; i++)
+        assert_ok(alter(entities[i][0], entities[i][1], 3 * RATE / (i + 2), RATE));
+    for (int i = 0; i < 8; i++) {
+        assert_int_equal(seconds_of_debt("c"), i + 1);
+        assert_ok(alter(entities[i][0], entities[i][1], 0, KEEP));
+    }
+    assert_int_equal(seconds_of_debt("c"), 0);
+}
+
+static void test_a_default_gives_each_name_its_own_bucket(void **state)
+{
+    (void)state;
+    assert_ok(alter(NULL, "", RATE, KEEP));
+    assert_int_equal(seconds_of_debt("a"), 2);
+    assert_int_equal(seconds_of_debt("b"), 2);
+}
+
+static void test_a_producer_far_above_its_rate_gains_nothing_by_reconnecting(void **state)
+{
+    (void)state;
+    assert_ok(alter(NULL, "slow", 200, KEEP));
+    send_batch(node_world_greet(world, STELE_SHARD_DATA), "slow", BATCH, 1); /* 50 s of debt */
+    struct node_conn *refused = node_world_greet(world, STELE_SHARD_DATA), *patient = node_world_greet(world, 2);
+    struct node_conn *aborted = node_world_greet(world, STELE_SHARD_DATA);
+    send_batch(refused, "slow", 16, 1);
+    send_batch(aborted, "slow", 16, 1);
+    send_batch(patient, "slow", 16, 0);
+    node_conn_drop(aborted);
+    node_world_pass(world, 45000);
+    assert_true(refused->is_closed);
+    assert_int_equal(end_offset(), 1);
+    node_world_pass(world, 10000);
+    assert_false(patient->is_closed);
+    assert_int_equal(end_offset(), 2);
+    send_batch(patient, "slow", BATCH, 0);
+    send_batch(patient, "slow", BATCH, 0); /* The node stops while this one is held. */
+}
+
+static void test_a_consumer_gets_its_rate_and_prompt_responses(void **state)
+{
+    (void)state;
+    struct node_conn *conn = node_world_greet(world, 2);
+    int64_t bytes = 0;
+    for (int i = 0; i < 50; i++)
+        send_batch(conn, "c", BATCH, 0);
+    assert_ok(alter("", NULL, KEEP, RATE));
+    const int64_t until_us = world->mono_us + 20000000;
+    while (world->mono_us < until_us) {
+        struct stele_fetch_partition partition = node_fetch_at(&topic_id, 0, 0);
+        struct node_answer answer;
+        node_conn_send_fetch(conn, &(struct stele_fetch_request){STELE_FETCH_OF_CONSUMER, .max_wait_ms = 300,
+                                                                 .min_bytes = 1, .max_bytes = 1 << 20,
+                                                                 .partitions = &partition, .partition_count = 1});
+        node_world_run(world);
+        for (int waited_ms = 0; !node_conn_poll(conn, &answer); waited_ms += 10) {
+            assert_in_range(waited_ms, 0, 310);
+            node_world_pass(world, 10);
+        }
+        assert_in_range(answer.records_bytes, 0, RATE);
+        bytes += (int64_t)answer.records_bytes;
+    }
+    assert_in_range(bytes, 20 * RATE, 22 * RATE);
+}
+
+static int16_t kafka_alter(struct node_conn *conn, const char *type, const char *name, const char *key, double value)
+{
+    struct kafka_alter_client_quotas_request_entity entity = {type, name};
+    struct kafka_alter_client_quotas_request_ops op = {key, value, value == 0};
+    struct kafka_alter_client_quotas_request_entries entry = {&entity, 1, &op, 1};
+    union kafka_request request = {.alter_client_quotas = {.entries = &entry, .entries_count = 1}};
+    return node_kafka_call(conn, KAFKA_ALTER_CLIENT_QUOTAS, 1, &request).alter_client_quotas.entries[0].error_code;
+}
+
+static struct kafka_describe_client_quotas_response kafka_users(struct node_conn *conn, int8_t match, const char *name,
+                                                                bool is_strict)
+{
+    struct kafka_describe_client_quotas_request_components component = {"user", match, name};
+    union kafka_request request = {.describe_client_quotas = {&component, 1, is_strict}};
+    return node_kafka_call(conn, KAFKA_DESCRIBE_CLIENT_QUOTAS, 1, &request).describe_client_quotas;
+}
+
+static void test_kafka_clients_manage_quotas(void **state)
+{
+    (void)state;
+    struct node_conn *conn = node_world_connect(world, STELE_SHARD_DATA);
+    assert_ok(kafka_alter(conn, "user", "alice", "producer_byte_rate", 1024));
+    assert_ok(kafka_alter(conn, "user", "alice", "consumer_byte_rate", 2048));
+    assert_ok(kafka_alter(conn, "user", NULL, "consumer_byte_rate", 0x1p63));
+    assert_ok(alter("alice", "c", 1, KEEP));
+    assert_int_equal(kafka_alter(conn, "ip", "::1", "producer_byte_rate", 1), STELE_INVALID_REQUEST);
+    assert_int_equal(kafka_alter(conn, "user", "", "producer_byte_rate", 1), STELE_INVALID_REQUEST);
+    assert_int_equal(kafka_alter(conn, "user", "\xff", "producer_byte_rate", 1), STELE_INVALID_REQUEST);
+    assert_int_equal(kafka_alter(conn, "user", "bob", "request_percentage", 1), STELE_INVALID_REQUEST);
+    assert_int_equal(kafka_alter(conn, "user", "bob", "producer_byte_rate", NAN), STELE_INVALID_REQUEST);
+    assert_int_equal(kafka_alter(conn, "user", "bob", "producer_byte_rate", -5), STELE_INVALID_REQUEST);
+
+    assert_int_equal(kafka_users(conn, 2, NULL, false).entries_count, 3);
+    assert_int_equal(kafka_users(conn, 0, "alice", false).entries_count, 2);
+    assert_null(kafka_users(conn, 1, NULL, true).entries[0].entity[0].entity_name);
+    assert_int_equal(kafka_users(conn, 0, NULL, true).error_code, STELE_INVALID_REQUEST);
+    assert_ok(kafka_alter(conn, "user", "alice", "producer_byte_rate", 0));
+    const struct kafka_describe_client_quotas_response alice = kafka_users(conn, 0, "alice", true);
+    assert_int_equal(alice.entries_count, 1);
+    assert_int_equal(alice.entries[0].values_count, 1);
+    assert_string_equal(alice.entries[0].values[0].key, "consumer_byte_rate");
+    assert_int_equal((int64_t)alice.entries[0].values[0].value, 2048);
+}
+
+static void test_busy_buckets_stay_apart_and_idle_ones_are_reused(void **state)
+{
+    (void)state;
+    struct stele_quota_buckets *buckets = stele_quota_buckets_new(&world->own.mem, 1);
+    for (int round = 1; round <= 10; round++) {
+        const int64_t now_us = (int64_t)round * 10000000;
+        for (int i = 0; i < 8000; i++) {
+            char name[32];
+            (void)snprintf(name, sizeof(name), "%d-%d", round, i);
+            const struct stele_quota_ticket ticket = stele_quota_ticket(buckets, true, NULL, name, RATE);
+            stele_quota_charge(buckets, ticket, (int64_t)3 * RATE, now_us);
+            assert_int_equal(stele_quota_debt_ms(buckets, ticket, now_us), 2000);
+        }
+    }
+    stele_mem_free(&world->own.mem, buckets);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+    const struct CMUnitTest tests[] = {
+        TEST(test_connections_on_all_shards_share_the_produce_rate),
+        TEST(test_the_most_specific_quota_applies),
+        TEST(test_a_default_gives_each_name_its_own_bucket),
+        TEST(test_a_producer_far_above_its_rate_gains_nothing_by_reconnecting),
+        TEST(test_a_consumer_gets_its_rate_and_prompt_responses),
+        TEST(test_kafka_clients_manage_quotas),
+        TEST(test_busy_buckets_stay_apart_and_idle_ones_are_reused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
