@@ -42,6 +42,7 @@ stele_module(cli
         output.c
         places.c
         printer.c
+        profile.c
         progress.c
         quorum_warning.c
         rates.c
@@ -62,3 +63,4 @@ stele_test(test/test_line.c DEPS stele::cli)
 stele_test(test/test_output.c DEPS stele::cli)
 stele_test(test/test_rates.c DEPS stele::cli)
 stele_test(test/test_replica_plan.c DEPS stele::cli)
+stele_test(test/test_profile.c DEPS stele::cli)

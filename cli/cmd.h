@@ -92,10 +92,11 @@ struct stele_cli {
     const char *output;    /* "table" or "json" */
     bool is_exact;
     bool wants_help;
-    bool has_node;                        /* --node was given */
-    int64_t node_id;                      /* its number; -1: none */
-    struct stele_cli_list property_texts; /* of -X */
-    struct stele_cli_property properties[STELE_CLI_LIST_MAX];
+    bool has_node;                                                /* --node was given */
+    int64_t node_id;                                              /* its number; -1: none */
+    struct stele_cli_list property_texts;                         /* of -X */
+    const char *profile;                                          /* --profile, or NULL */
+    struct stele_cli_property properties[2 * STELE_CLI_LIST_MAX]; /* the profile's, then those of -X */
     size_t property_count;
 };
 

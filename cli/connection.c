@@ -1,6 +1,7 @@
 #include "cli/connection.h"
 
 #include "cli/options.h"
+#include "cli/profile.h"
 #include "cli/quorum_warning.h"
 #include "client/admin_internal.h"
 #include "host/tcp.h"
@@ -21,6 +22,9 @@ int stele_cli_take_properties(struct stele_cli *cli)
 {
     int count = 0;
     const struct stele_setting_row *rows = stele_client__setting_rows(&count);
+    const int status = stele_cli_read_profile(cli);
+    if (status != STELE_CLI_DONE)
+        return status;
     for (size_t i = 0; i < cli->property_texts.count; i++) {
         const char *text = cli->property_texts.items[i], *equals = strchr(text, '=');
         struct stele_error error = {.text = ""};

@@ -7,11 +7,11 @@
 
 /** Room for a command's own client properties and those of -X. A row of NULLs ends them. */
 struct stele_cli_properties {
-    struct stele_setting rows[3 * STELE_CLI_LIST_MAX];
+    struct stele_setting rows[4 * STELE_CLI_LIST_MAX];
 };
 
-/** Validates -X and fills cli->properties; bootstrap.servers replaces cli->bootstrap. Returns the exit code. The values
- * point into the arguments. */
+/** Reads the profile, validates -X and fills cli->properties; bootstrap.servers replaces cli->bootstrap. Returns the
+ * exit code. The values point into the arguments. */
 int stele_cli_take_properties(struct stele_cli *cli);
 /** The value that -X gave last for `name`, or NULL. */
 const char *stele_cli_property(const struct stele_cli *cli, const char *name);

@@ -245,7 +245,8 @@ void stele_help_manual(FILE *out)
     fputs(".SH EXIT STATUS\n", out);
     for (const struct stele_cli_exit *code = stele_cli_exits; code->meaning != NULL; code++)
         fprintf(out, ".TP\n.B %d\n%s\n", code->code, code->meaning);
-    fputs(".SH ENVIRONMENT\n.TP\n.B STELE_BOOTSTRAP\nThe bootstrap nodes, unless\n.B \\-b\nnames them.\n.SH SEE "
+    fputs(".SH ENVIRONMENT\n.TP\n.B STELE_BOOTSTRAP\nThe bootstrap nodes, unless\n.B \\-b\nor a profile names "
+          "them.\n.TP\n.B STELE_PROFILE\nThe profile, unless\n.B \\-\\-profile\nnames one.\n.SH SEE "
           "ALSO\n.BR steled (1)\n",
           out);
 }

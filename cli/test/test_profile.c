@@ -1,0 +1,93 @@
+#include "base/test/support.h"
+#include "cli/connection.h"
+#include "cli/options.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static char home[] = "/tmp/stele-profile-XXXXXX", directory[64], path[128], errors_path[128], errors[4096];
+static struct stele_cli cli;
+
+static int begin(void **state)
+{
+    (void)state;
+    assert_non_null(mkdtemp(home));
+    (void)snprintf(directory, sizeof(directory), "%s/stele", home);
+    (void)snprintf(path, sizeof(path), "%s/prod.properties", directory);
+    (void)snprintf(errors_path, sizeof(errors_path), "%s/errors", home);
+    return mkdir(directory, 0700) | setenv("XDG_CONFIG_HOME", home, 1) | unsetenv("STELE_PROFILE");
+}
+
+static int end(void **state)
+{
+    (void)state;
+    return unlink(path) | unlink(errors_path) | rmdir(directory) | rmdir(home);
+}
+
+static void write_profile(const char *text, mode_t mode)
+{
+    FILE *file = fopen(path, "we");
+    assert_non_null(file);
+    assert_true(fputs(text, file) >= 0 && fclose(file) == 0 && chmod(path, mode) == 0);
+    cli = (struct stele_cli){.command = &stele_cmd_topic_list, .bootstrap = stele_cli_default_bootstrap()};
+    cli.profile = "prod";
+}
+
+/* Leaves standard error in `errors`. */
+static int take(void)
+{
+    FILE *file = fopen(errors_path, "w+e");
+    const int saved = dup(STDERR_FILENO);
+    assert_true(file != NULL && saved >= 0 && dup2(fileno(file), STDERR_FILENO) >= 0);
+    const int status = stele_cli_take_properties(&cli);
+    assert_true(dup2(saved, STDERR_FILENO) >= 0 && close(saved) == 0 && fseek(file, 0, SEEK_SET) == 0);
+    errors[fread(errors, 1, sizeof(errors) - 1, file)] = 0;
+    assert_int_equal(fclose(file), 0);
+    return status;
+}
+
+static void test_the_command_line_wins_over_the_profile(void **state)
+{
+    (void)state;
+    const char *text = "\xef\xbb\xbf# prod\r\nbootstrap.servers = a:1,b:2 \r\nclient.id: me\r\nlinger.ms=7\r\n";
+    write_profile(text, 0644);
+    cli.property_texts = (struct stele_cli_list){.items = {"linger.ms=9"}, .count = 1};
+    assert_int_equal(take(), STELE_CLI_DONE);
+    assert_string_equal(errors, "");
+    assert_string_equal(cli.bootstrap, "a:1,b:2");
+    assert_string_equal(stele_cli_property(&cli, "client.id"), "me");
+    assert_string_equal(stele_cli_property(&cli, "linger.ms"), "9");
+
+    write_profile(text, 0644);
+    cli.profile = NULL;
+    cli.bootstrap = "c:3";
+    assert_int_equal(setenv("STELE_PROFILE", path, 1), 0);
+    assert_int_equal(take(), STELE_CLI_DONE);
+    assert_string_equal(cli.bootstrap, "c:3");
+    assert_string_equal(stele_cli_property(&cli, "linger.ms"), "7");
+}
+
+static void test_errors_name_every_line_and_no_value(void **state)
+{
+    (void)state;
+    write_profile("sasl.pasword=hunter2\nlinger.ms=1\nhunter2\n", 0600);
+    assert_int_equal(take(), STELE_CLI_FAILED);
+    assert_non_null(strstr(errors, "prod.properties:1: sasl.pasword: not a client property"));
+    assert_non_null(strstr(errors, "prod.properties:3: not a client property"));
+    assert_null(strstr(errors, "hunter2"));
+    cli.profile = "absent";
+    assert_int_equal(take(), STELE_CLI_FAILED);
+    assert_non_null(strstr(errors, "stele/absent.properties: No such file"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_command_line_wins_over_the_profile),
+        cmocka_unit_test(test_errors_name_every_line_and_no_value),
+    };
+    return cmocka_run_group_tests(tests, begin, end);
+}
