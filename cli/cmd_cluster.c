@@ -25,6 +25,7 @@ static void view_cluster(const struct stele_cli *cli, const cJSON *root)
         {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column columns[] = {{"node", "NODE", STELE_VIEW_COUNT},
                                                        {"state", "STATE", STELE_VIEW_TEXT},
+                                                       {"disk", "DISK", STELE_VIEW_TEXT},
                                                        {"rack", "RACK", STELE_VIEW_TEXT},
                                                        {"version", "VERSION", STELE_VIEW_TEXT},
                                                        {"last_heard_ms", "LAST HEARD", STELE_VIEW_SPAN_MS},
@@ -73,9 +74,11 @@ const struct stele_cli_command stele_cmd_cluster_status = {
     .name = "cluster status",
     .arguments = "",
     .summary = "show the nodes of the cluster and how its partitions are",
-    .details = "A node that is fenced leads nothing: it has just started, or the controller has not heard of it for "
-               "broker.session.timeout.ms. One that is leaving hands over what it leads before it stops. 'stele topic "
-               "describe --ailing' names the partitions that are counted here, 'stele quorum status' those who vote.",
+    .details =
+        "A node that is fenced leads nothing: it has just started, or the controller has not heard of it for "
+        "broker.session.timeout.ms, or its disk hangs. One that is full has a log directory without room, and hands "
+        "over the partitions in it. One that is leaving hands over what it leads before it stops. 'stele topic "
+        "describe --ailing' names the partitions that are counted here, 'stele quorum status' those who vote.",
     .options = status_options,
     .line_bytes = sizeof(struct status),
     .run = run_status,

@@ -25,7 +25,9 @@ static void make_member(struct stele_answer_memory *memory, const struct stele_d
                                             .contact_ms = from->last_contact_ms,
                                             .listener_count = from->listener_count,
                                             .directory_count = from->directory_count,
-                                            .directory_ids = ids};
+                                            .directory_ids = ids,
+                                            .full_directory_count = from->full_directory_count,
+                                            .is_disk_hung = from->is_disk_hung};
     for (size_t i = 0; i < from->directory_count && ids != NULL; i++)
         ids[i] = stele_answer_uuid(memory, &from->directories[i].directory_id);
     STELE_ANSWER_LIST(memory, to->listeners, from->listener_count, from->listeners, struct stele_listener_description,

@@ -456,6 +456,8 @@ struct stele_member_description {
     size_t listener_count, directory_count;
     const struct stele_listener_description *const *listeners;
     const char *const *directory_ids;
+    int32_t full_directory_count; /* its log directories that are full; 0 also if the responding node does not know */
+    bool is_disk_hung;            /* the reason why it is fenced */
 };
 
 struct stele_cluster_description {

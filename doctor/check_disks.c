@@ -1,4 +1,4 @@
-/* Log directories that are offline or full, and when the others will be full.
+/* Disks that hang, log directories that are offline or full, and when the others will be full.
  *
  * The forecast lets each replica grow at its partition's recent rate until retention holds its size. It leaves out
  * compacted topics, and it extends no rate beyond 100 times the period over which it was measured. */
@@ -127,22 +127,18 @@ static void fix_by_deleting(const struct disk *disk, struct stele_finding *findi
         return;
     if (is_full && replica->segments < 3) /* retention.bytes would keep the segment */
         stele_rule_fix(
-            survey, finding, STELE_FIX_STELE_LOSSY,
-            stele_rule_text(survey, "Delete all records of the largest partition. Space returns within %s.",
-                            stele_rule_span(survey, disk->check_ms + DELETE_DELAY_MS)),
+            survey, finding, STELE_FIX_STELE_LOSSY, "Delete all records of the largest partition.",
             "topic trim --before end %s",
             stele_rule_argument(survey, stele_rule_text(survey, "%s/%d", replica->topic, (int)replica->partition)));
     else
         stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
-                       stele_rule_text(survey, "Keep only %s of each partition of %s. Retention runs every %s.",
-                                       stele_rule_size(survey, budget), replica->topic,
-                                       stele_rule_span(survey, disk->check_ms)),
-                       "config set --topic %s retention.bytes=%lld%s%s", stele_rule_quote(survey, replica->topic),
+                       stele_rule_text(survey, "Keep only %s of each partition of %s.", stele_rule_size(survey, budget),
+                                       replica->topic),
+                       "config set --topic %s retention.bytes=%lld%s", stele_rule_quote(survey, replica->topic),
                        (long long)budget,
                        segment_bytes < replica->segment_bytes
                            ? stele_rule_text(survey, " segment.bytes=%lld", (long long)segment_bytes)
-                           : "",
-                       is_full ? " file.delete.delay.ms=0" : "");
+                           : "");
 }
 
 static void add_fixes(const struct disk *disk, struct stele_finding *finding, const struct share *share, bool is_full)
@@ -169,13 +165,14 @@ static void report_space(const struct disk *disk)
     struct stele_finding *finding = stele_rule_finding(
         survey, STELE_CHECK_DISKS, directory->is_full ? "full" : "nearly_full",
         directory->is_full ? STELE_SEVERITY_CRITICAL : STELE_SEVERITY_WARNING, disk->node->id, "%s on node %d is %s",
-        directory->path, (int)disk->node->id, directory->is_full ? "full and refuses writes" : "nearly full");
-    stele_rule_cause(survey, finding, "%s are free, and log.dir.reserve.bytes keeps %s back.%s",
+        directory->path, (int)disk->node->id, directory->is_full ? "full and takes no records" : "nearly full");
+    stele_rule_cause(survey, finding, "%s are free, and log.dir.reserve.bytes keeps %s back.%s%s",
                      stele_rule_size(survey, directory->free_bytes), stele_rule_size(survey, directory->reserve_bytes),
                      share.count == 0
                          ? ""
                          : stele_rule_text(survey, " The largest topic there is %s, with %s.",
-                                           share.largest->health->topic, stele_rule_size(survey, whole(share.bytes))));
+                                           share.largest->health->topic, stele_rule_size(survey, whole(share.bytes))),
+                     directory->is_full ? " Partitions with enough other replicas continue without it." : "");
     add_fixes(disk, finding, &share, directory->is_full);
 }
 
@@ -214,6 +211,27 @@ static void report_offline(const struct disk *disk)
                            "");
 }
 
+bool stele_disk_hangs(const struct stele_doctor_node *node)
+{
+    for (size_t i = 0; node != NULL && node->cluster != NULL && i < node->cluster->node_count; i++) {
+        if (node->cluster->nodes[i].node_id == node->id)
+            return node->cluster->nodes[i].is_disk_hung;
+    }
+    return false;
+}
+
+static void report_hung(struct stele_survey *survey, const struct stele_doctor_node *node)
+{
+    struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_DISKS, "hung", STELE_SEVERITY_CRITICAL,
+                                                       node->id, "A disk of node %d hangs", (int)node->id);
+    stele_rule_cause(survey, finding,
+                     "An operation has not returned within log.dir.io.timeout.ms, so the node has given up its "
+                     "partitions. It rejoins when the disk responds.");
+    stele_rule_fix(survey, finding, STELE_FIX_ON_NODE,
+                   stele_rule_text(survey, "Look for I/O errors and blocked tasks on node %d.", (int)node->id),
+                   "dmesg --level=err,warn");
+}
+
 static void check_disk(struct disk *disk)
 {
     const struct stele_survey *survey = disk->survey;
@@ -240,6 +258,8 @@ void stele_check_disks(struct stele_survey *survey)
     for (size_t i = 0; replicas != NULL && i < survey->facts->node_count; i++) {
         const struct stele_doctor_node *node = &survey->facts->nodes[i];
         int64_t check_ms = stele_survey_number(node, "log.retention.check.interval.ms", CHECK_INTERVAL_MS);
+        if (stele_disk_hangs(node))
+            report_hung(survey, node);
         for (size_t k = 0; node->status != NULL && k < node->status->directory_count; k++)
             check_disk(&(struct disk){.survey = survey,
                                       .node = node,

@@ -118,7 +118,8 @@ void stele_check_nodes(struct stele_survey *survey)
             report_unresponsive(survey, member);
         else if (node != NULL && node->hello->is_starting)
             report_starting(survey, node);
-        else if (survey->facts->quorum != NULL && member->registration != NULL && member->registration->is_fenced)
+        else if (survey->facts->quorum != NULL && member->registration != NULL && member->registration->is_fenced &&
+                 !stele_disk_hangs(node))
             report_fenced(survey, member);
         if (stele_member_is_up(member) && (node == NULL || node->status == NULL))
             stele_rule_skip(survey, STELE_CHECK_NODES,

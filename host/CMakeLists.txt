@@ -20,6 +20,7 @@ stele_module(host
         http_console.c
         http_head.c
         io_errors.c
+        io_watch.c
         jobs.c
         log_output.c
         log_sink.c
@@ -29,6 +30,7 @@ stele_module(host
         own_place.c
         process_stats.c
         server.c
+        spare_space.c
         tcp.c
         tcp_dial.c
         tcp_listen.c

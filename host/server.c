@@ -13,10 +13,12 @@
 #include "host/fd_budget.h"
 #include "host/http.h"
 #include "host/http_console.h"
+#include "host/io_watch.h"
 #include "host/jobs.h"
 #include "host/log_sink.h"
 #include "host/loop.h"
 #include "host/process_stats.h"
+#include "host/spare_space.h"
 #include "host/tcp.h"
 #include "host/thread.h"
 #include "host/vfs_posix.h"
@@ -33,6 +35,8 @@
 #include <unistd.h>
 
 enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, DATA_SHARDS_MAX = 64, SHORTAGE_RETRY_MS = 50, SHORTAGE_LOG_MS = 5000 };
+
+enum { SPARES_MAX = 16 }; /* as many log directories as a node can register */
 
 static _Thread_local struct shard_thread *current_data_shard; /* NULL on other threads */
 
@@ -74,6 +78,7 @@ struct server {
     struct stele_conn_slots slots;
     _Atomic int64_t shortage_log_ms; /* monotonic time from which the next shortage is logged */
     struct stele_job sync_job;
+    struct stele_spare_space spares[SPARES_MAX]; /* by log directory */
     bool is_syncing, has_synced;
     bool is_serving, is_stopping;
     int exit_code;
@@ -456,6 +461,19 @@ static struct stele_uuid cache_id(struct server *server)
     return id;
 }
 
+static int64_t node_oldest_io_us(void *arg)
+{
+    (void)arg;
+    return stele_io_watch_oldest_us();
+}
+
+static void node_space_measured(void *arg, int dir, const char *path, int64_t free_bytes, int64_t reserve_bytes)
+{
+    struct server *server = arg;
+    if (dir < SPARES_MAX)
+        stele_spare_space_adjust(&server->spares[dir], path, free_bytes, reserve_bytes);
+}
+
 static bool make_node(struct server *server)
 {
     struct stele_node_options options = {.envs = server->envs,
@@ -470,6 +488,8 @@ static bool make_node(struct server *server)
                                          .host_stats = node_host_stats,
                                          .check_settings = node_check_settings,
                                          .settings_changed = node_settings_changed,
+                                         .oldest_io_us = node_oldest_io_us,
+                                         .space_measured = node_space_measured,
                                          .arg = server};
     if (stele_node_new(&options, &server->node) != STELE_OK)
         return false;
@@ -663,6 +683,8 @@ static void tear_down(struct server *server)
         pthread_join(server->shards[i].thread, NULL);
     }
     stele_jobs_free(server->jobs);
+    for (int i = 0; i < SPARES_MAX; i++)
+        stele_spare_space_release(&server->spares[i]);
     stele_vfs_posix_on_shortage(server->options->vfs, NULL, NULL);
     for (int i = 0; i < server->shard_count && server->shards != NULL; i++) {
         if (server->shards[i].budget_timer != NULL)

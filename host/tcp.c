@@ -1,3 +1,4 @@
+#include "host/io_watch.h"
 #include "host/tcp_struct.h"
 
 #include "base/check.h"
@@ -203,7 +204,7 @@ static ssize_t send_file(struct stele_conn *conn)
     struct stele_file *file = piece->file->file;
     int descriptor = file->vfs->ops->descriptor(file);
     off_t pos = (off_t)piece->pos;
-    return sendfile(conn->fd, descriptor, &pos, stele_min_size(piece->bytes, SEND_BYTES_ROUND));
+    return STELE_WATCHED(sendfile(conn->fd, descriptor, &pos, stele_min_size(piece->bytes, SEND_BYTES_ROUND)));
 }
 
 static void sent(struct stele_conn *conn, size_t count)

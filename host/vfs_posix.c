@@ -3,6 +3,7 @@
 
 #include "base/sort.h"
 #include "host/dirty_files.h"
+#include "host/io_watch.h"
 #include "host/map_guard.h"
 
 #include <dirent.h>
@@ -132,7 +133,7 @@ static int open_retried(struct posix_vfs *vfs, const char *path, int mode)
 {
     int fd;
     do
-        fd = open(path, mode | O_CLOEXEC, 0644);
+        fd = STELE_WATCHED(open(path, mode | O_CLOEXEC, 0644));
     while (fd < 0 && should_retry(vfs, path));
     return fd;
 }
@@ -141,7 +142,7 @@ static int sync_retried(int fd)
 {
     int status;
     do
-        status = fsync(fd);
+        status = STELE_WATCHED(fsync(fd));
     while (status != 0 && errno == EINTR);
     return status;
 }
@@ -200,7 +201,7 @@ static enum stele_err posix_pread(struct stele_file *file, void *out_bytes, size
 {
     ssize_t count;
     do
-        count = pread(fd_of(file), out_bytes, bytes, pos);
+        count = STELE_WATCHED(pread(fd_of(file), out_bytes, bytes, pos));
     while (count < 0 && errno == EINTR);
     if (count < 0)
         return file_failed(file, "read", errno);
@@ -247,7 +248,7 @@ static enum stele_err posix_pwritev(struct stele_file *file, const struct iovec 
 {
     ssize_t count;
     do
-        count = pwritev(fd_of(file), iov, iov_count > IOV_MAX ? IOV_MAX : iov_count, pos);
+        count = STELE_WATCHED(pwritev(fd_of(file), iov, iov_count > IOV_MAX ? IOV_MAX : iov_count, pos));
     while (count < 0 && errno == EINTR);
     if (count <= 0)
         return file_failed(file, "write", count < 0 ? errno : EIO);
@@ -270,14 +271,14 @@ static enum stele_err posix_sync(struct stele_file *file)
 
 static void posix_sync_range(struct stele_file *file, int64_t pos, int64_t bytes)
 {
-    (void)!sync_file_range(fd_of(file), pos, bytes, SYNC_FILE_RANGE_WRITE);
+    (void)!STELE_WATCHED(sync_file_range(fd_of(file), pos, bytes, SYNC_FILE_RANGE_WRITE));
 }
 
 static enum stele_err posix_truncate(struct stele_file *file, int64_t bytes)
 {
     int status;
     do
-        status = ftruncate(fd_of(file), bytes);
+        status = STELE_WATCHED(ftruncate(fd_of(file), bytes));
     while (status != 0 && errno == EINTR);
     if (status != 0)
         return file_failed(file, "truncate", errno);
@@ -371,7 +372,7 @@ static int posix_descriptor(struct stele_file *file)
 static enum stele_err posix_stat(struct stele_vfs *vfs, const char *path, struct stele_stat *out_stat)
 {
     struct stat stat_;
-    if (stat(path, &stat_) != 0)
+    if (STELE_WATCHED(stat(path, &stat_)) != 0)
         return path_failed(vfs, "stat", path, errno);
     *out_stat = (struct stele_stat){.bytes = stat_.st_size,
                                     .mtime_ms = (int64_t)stat_.st_mtim.tv_sec * 1000 + stat_.st_mtim.tv_nsec / 1000000,
@@ -383,9 +384,10 @@ static enum stele_err posix_stat(struct stele_vfs *vfs, const char *path, struct
 static enum stele_err remove_name(struct posix_vfs *vfs, const char *path, const char *replacement)
 {
     struct stat old;
-    bool is_last_name = lstat(path, &old) == 0 && old.st_nlink == 1;
-    enum stele_err err = replacement != NULL ? result(&vfs->vfs, "rename", replacement, rename(replacement, path))
-                                             : result(&vfs->vfs, "delete", path, unlink(path));
+    bool is_last_name = STELE_WATCHED(lstat(path, &old)) == 0 && old.st_nlink == 1;
+    enum stele_err err = replacement != NULL
+                             ? result(&vfs->vfs, "rename", replacement, STELE_WATCHED(rename(replacement, path)))
+                             : result(&vfs->vfs, "delete", path, STELE_WATCHED(unlink(path)));
     if (err == STELE_OK && is_last_name)
         (void)stele_dirty_files_take(&vfs->dirty, &old);
     return err;
@@ -403,7 +405,7 @@ static enum stele_err posix_unlink(struct stele_vfs *vfs, const char *path)
 
 static enum stele_err posix_mkdir(struct stele_vfs *vfs, const char *path)
 {
-    return result(vfs, "create the directory", path, mkdir(path, 0755));
+    return result(vfs, "create the directory", path, STELE_WATCHED(mkdir(path, 0755)));
 }
 
 static enum stele_err posix_rmdir(struct stele_vfs *vfs, const char *path)
@@ -528,7 +530,7 @@ static enum stele_err posix_free_bytes(struct stele_vfs *vfs, const char *path, 
                                        int64_t *out_total_bytes)
 {
     struct statvfs stat;
-    if (statvfs(path, &stat) != 0)
+    if (STELE_WATCHED(statvfs(path, &stat)) != 0)
         return path_failed(vfs, "get the free space of", path, errno);
     *out_bytes = (int64_t)(stat.f_bavail * stat.f_frsize);
     if (out_total_bytes != NULL)

@@ -28,9 +28,15 @@ static void add_member(struct stele_document *document, cJSON *list, const struc
     cJSON *row = stele_document_row(document, list);
     stele_document_number(document, row, "node", member->node_id);
     stele_document_text(document, row, "state",
-                        member->is_fenced          ? "fenced"
-                        : member->is_shutting_down ? "leaving"
-                                                   : "well");
+                        member->is_fenced                  ? "fenced"
+                        : member->is_shutting_down         ? "leaving"
+                        : member->full_directory_count > 0 ? "full"
+                                                           : "well");
+    stele_document_text(document, row, "disk",
+                        member->is_disk_hung               ? "hung"
+                        : member->full_directory_count > 0 ? "full"
+                                                           : "ok");
+    stele_document_number(document, row, "full_directories", member->full_directory_count);
     stele_document_flag(document, row, "controller", member->node_id == cluster->controller_id);
     stele_document_text(document, row, "rack", member->rack[0] == 0 ? NULL : member->rack);
     stele_document_text(document, row, "version", member->software_version[0] == 0 ? NULL : member->software_version);

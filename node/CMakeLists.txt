@@ -39,6 +39,7 @@ stele_module(node
         broker/broker_rounds.c
         broker/broker_settings.c
         broker/broker_views.c
+        broker/disk_monitor.c
         broker/forward.c
         broker/isr_wishes.c
         broker/life.c
@@ -141,6 +142,7 @@ stele_module(node
         partition/partition_repair.c
         partition/partition_repair_prefix.c
         partition/partition_replica.c
+        partition/partition_retention.c
         partition/partition_suspend.c
         partition/partition_truncate.c
         partition/partitions.c

@@ -426,7 +426,8 @@ static void open_work(struct stele_job *job)
     struct stele_log_dirs_options options = {.env = control->shard->env,
                                              .paths = (const char *const *)node->dir_paths,
                                              .count = node->dir_count,
-                                             .reserve_bytes = node->limits.reserve_bytes,
+                                             .reserve_bytes =
+                                                 stele_settings_int(node->settings, "log.dir.reserve.bytes"),
                                              .node_id = node->node_id};
     control->error.text[0] = 0;
     control->job_err = stele_log_dirs_open(&options, &control->node->log_dirs, &control->error);
@@ -604,7 +605,7 @@ void stele_controller_left(struct stele_broker *broker)
     struct stele_node_context *node = control->node;
     control->node->phase = STELE_PHASE_STOPPING;
     stele_timer_cancel(control->shard->wheel, &control->broker.checkpoint_timer);
-    stele_timer_cancel(control->shard->wheel, &control->broker.space_timer);
+    stele_disk_monitor_stop(&control->broker.disks);
     stele_forward_stop(&control->forward);
     stele_timer_cancel(control->shard->wheel, &control->broker.settings_timer);
     control->stopping_shards = node->shard_count - 1;

@@ -65,7 +65,10 @@ bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERR
         return false;
     switch (node->context.phase) {
     case STELE_PHASE_SERVING:
-        return true;
+        if (!node->context.is_disk_hung)
+            return true;
+        why = "a disk operation has not returned within log.dir.io.timeout.ms";
+        break;
     case STELE_PHASE_NEW:
         why = "it has not begun to start";
         break;

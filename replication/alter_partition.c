@@ -71,6 +71,17 @@ static enum stele_err check_damaged(const struct stele_partition_state *state,
     return STELE_OK;
 }
 
+static void take_successors(const struct stele_alter_partition *request, struct stele_partition_change *change)
+{
+    for (int32_t i = 0; i < request->successor_count; i++) {
+        const int32_t node_id = request->successors[i];
+        if (node_id != request->sender_id && stele_node_set_has(&change->isr, node_id) &&
+            !stele_node_set_has(&change->successors, node_id)) {
+            change->successors.ids[change->successors.count++] = node_id;
+        }
+    }
+}
+
 enum stele_err stele_alter_partition(const struct stele_partition_state *state,
                                      const struct stele_alter_partition *request,
                                      const struct stele_partition_view *view,
@@ -93,6 +104,7 @@ enum stele_err stele_alter_partition(const struct stele_partition_state *state,
     if (err != STELE_OK) {
         return err;
     }
+    take_successors(request, &change);
     struct stele_partition_outcome outcome;
     err = stele_partition_change(state, &change, view, &outcome);
     if (err != STELE_OK) {

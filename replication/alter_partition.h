@@ -21,6 +21,8 @@ struct stele_alter_partition {
     int32_t isr_count;
     const int32_t *damaged; /* borrowed; nodes that lost records that they had: not to be eligible either */
     int32_t damaged_count;
+    const int32_t *successors; /* borrowed; as in struct stele_partition_change. Those outside `isr` are ignored */
+    int32_t successor_count;
     bool is_recovering, is_synced;
 };
 

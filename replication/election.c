@@ -36,6 +36,12 @@ bool stele_partition_view_accepts(const struct stele_partition_view *view, int32
     return node != NULL && node->is_active && !node->is_offline;
 }
 
+static bool has_room(const struct stele_partition_view *view, int32_t node_id)
+{
+    const struct stele_replica_view *node = stele_partition_view_find(view, node_id);
+    return node == NULL || !node->is_disk_full || !STELE_GUARD(115);
+}
+
 /* Adds those of `from` that are in `within` and not in `without`; the result never outgrows `within`. */
 static void set_take(struct stele_node_set *set, const struct stele_node_set *from, const struct stele_node_set *within,
                      const struct stele_node_set *without)
@@ -156,22 +162,46 @@ static bool is_valid_leader(const struct work *work, int32_t node_id)
     return stele_node_set_has(&work->eligible, node_id) && accepts(work, node_id);
 }
 
+/* The first candidate that may lead and has room, or else the first that may lead; NO_NODE: none may. */
+static int32_t first_valid(const struct work *work, const struct stele_node_set *candidates)
+{
+    int32_t fallback = STELE_NO_NODE;
+    for (int32_t i = 0; i < candidates->count; i++) {
+        if (!is_valid_leader(work, candidates->ids[i])) {
+            continue;
+        }
+        if (has_room(work->view, candidates->ids[i])) {
+            return candidates->ids[i];
+        }
+        fallback = fallback == STELE_NO_NODE ? candidates->ids[i] : fallback;
+    }
+    return fallback;
+}
+
 /* 4.5.2 and 4.5.3: NO_NODE when nobody may lead cleanly. */
 static int32_t clean_leader(const struct work *work)
 {
     const struct stele_node_set *replicas = &work->next.replicas;
-    if (work->change->mode == STELE_ELECT_PREFERRED && is_valid_leader(work, replicas->ids[0])) {
+    if (work->change->mode == STELE_ELECT_PREFERRED && is_valid_leader(work, replicas->ids[0]) &&
+        has_room(work->view, replicas->ids[0])) {
         return replicas->ids[0];
     }
-    if (is_valid_leader(work, work->state->leader_id)) {
-        return work->state->leader_id;
+    const int32_t successor = first_valid(work, &work->change->successors);
+    if (successor != STELE_NO_NODE) {
+        return successor;
     }
-    for (int32_t i = 0; i < replicas->count; i++) {
-        if (is_valid_leader(work, replicas->ids[i])) {
-            return replicas->ids[i];
-        }
+    return is_valid_leader(work, work->state->leader_id) ? work->state->leader_id : first_valid(work, replicas);
+}
+
+/* The old leader may have no room even for the metadata that makes it a follower. It then never tells its successor
+ * that it is full. */
+static void drop_predecessor(struct work *work)
+{
+    const struct stele_node_set *successors = &work->change->successors;
+    if (stele_node_set_has(successors, work->next.leader_id) && stele_node_set_is_subset(successors, &work->next.isr) &&
+        successors->count >= stele_partition_min_isr(work->view->min_isr, &work->next)) {
+        stele_node_set_remove(&work->next.isr, work->state->leader_id);
     }
-    return STELE_NO_NODE;
 }
 
 /* 4.5.5: whom the caller named, or the first that is there. */
@@ -325,6 +355,7 @@ enum stele_err stele_partition_change(const struct stele_partition_state *state,
     work.next.is_recovering = state->is_recovering && !change->has_recovered;
     (void)reassignment_settle(&work);
     elect(&work);
+    drop_predecessor(&work);
     if (reassignment_settle(&work)) {
         /* The one that was just elected is the only target. */
         STELE_ASSERT(work.next.isr.count == 1);
@@ -372,10 +403,15 @@ enum stele_err stele_partition_create(const struct stele_node_set *replicas, con
                                       struct stele_partition_state *out_state)
 {
     struct stele_partition_state state = {.leader_id = STELE_NO_NODE, .replicas = *replicas};
+    struct stele_node_set full = {.count = 0};
     for (int32_t i = 0; i < replicas->count; i++) {
+        struct stele_node_set *set = has_room(view, replicas->ids[i]) ? &state.isr : &full;
         if (stele_partition_view_accepts(view, replicas->ids[i])) {
-            state.isr.ids[state.isr.count++] = replicas->ids[i];
+            set->ids[set->count++] = replicas->ids[i];
         }
+    }
+    if (state.isr.count == 0) {
+        state.isr = full;
     }
     if (state.isr.count == 0) {
         return STELE_INVALID_REPLICA_ASSIGNMENT;
@@ -397,7 +433,7 @@ bool stele_partition_wants_preferred(const struct stele_partition_state *state, 
 {
     const int32_t preferred = state->replicas.ids[0];
     return state->leader_id != preferred && stele_node_set_has(&state->isr, preferred) &&
-           stele_partition_view_accepts(view, preferred);
+           stele_partition_view_accepts(view, preferred) && has_room(view, preferred);
 }
 
 bool stele_partition_wants_unclean(const struct stele_partition_state *state, const struct stele_partition_view *view)

@@ -32,6 +32,7 @@ struct stele_replica_view {
     int64_t node_epoch; /* of its registration */
     bool is_active;     /* registered, not fenced, not in controlled shutdown (4.4.1) */
     bool is_offline;    /* its directory, or this replica alone, failed */
+    bool is_disk_full;  /* a log directory of the node is full: it is elected only if no other replica may lead */
 };
 
 /** All that a change looks at beside the state. A node that is not listed is not registered. */
@@ -58,6 +59,9 @@ struct stele_partition_change {
     int64_t start_offset;      /* modes UNCLEAN, COMPARED: for the state's start_offset */
     bool has_isr;              /* from the leader, checked by stele_alter_partition */
     struct stele_node_set isr;
+    /* With has_isr: the leader's disk is full, and one of these members of `isr` is to lead instead. If they are at
+     * least min.insync.replicas, the old leader also leaves the ISR. */
+    struct stele_node_set successors;
     bool fences_fetches; /* start a new leader epoch, so that no earlier fetch can bring a replica into the ISR */
     bool has_recovered;  /* the leader says that it is no longer recovering */
     bool is_unsynced;    /* what was committed before need not be on any disk: flush.before.ack is switched on */
@@ -108,14 +112,15 @@ STELE_MUST_CHECK enum stele_err stele_partition_change(const struct stele_partit
 /** An election that somebody asked for; mode ONLINE is not one. `leader_id` as unclean_leader_id above.
  * Errors:
  *   ELECTION_NOT_NEEDED             PREFERRED: it leads; UNCLEAN: somebody does
- *   PREFERRED_LEADER_NOT_AVAILABLE  it is not eligible
+ *   PREFERRED_LEADER_NOT_AVAILABLE  it is not eligible, or its node has a full disk
  *   ELIGIBLE_LEADERS_NOT_AVAILABLE  no replica, or not the named one, is there */
 STELE_MUST_CHECK enum stele_err stele_partition_elect(const struct stele_partition_state *state,
                                                       enum stele_elect_mode mode, int32_t leader_id,
                                                       const struct stele_partition_view *view,
                                                       struct stele_partition_outcome *out_outcome);
 
-/** The first state of a partition (4.10.2, 4.10.3): its ISR are the replicas that are active; the first of them leads.
+/** The first state of a partition (4.10.2, 4.10.3): its ISR are the replicas that are active, without
+ * those on a node with a full disk unless there are no others; the first of them leads.
  * Errors: INVALID_REPLICA_ASSIGNMENT (none is, or there are no replicas). */
 STELE_MUST_CHECK enum stele_err stele_partition_create(const struct stele_node_set *replicas,
                                                        const struct stele_partition_view *view,

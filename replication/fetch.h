@@ -30,6 +30,7 @@ struct stele_log_view {
     int32_t last_epoch; /* the latest entry of the epoch index, -1: it is empty */
     struct stele_compaction_marks marks;
     int64_t cleaned_offset; /* at least marks.tombstone_horizon */
+    bool is_disk_full;      /* nothing can be appended */
 };
 
 /** A fetch of one partition. */
@@ -45,6 +46,7 @@ struct stele_fetch_line {
      * fetches), so a follower asks for it only while somebody reads from it. */
     int64_t known_high_watermark;
     int64_t cleaned_offset; /* of a replica; else 0 */
+    bool is_disk_full;      /* of a replica: it cannot append, and wants no records */
 };
 
 struct stele_fetch_answer {

@@ -446,6 +446,7 @@ bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const
         .damaged_offset = follower->damaged_offset,
         .known_high_watermark = follower->is_read_from ? log->high_watermark : STELE_HIGH_WATERMARK_NO_WAKE,
         .cleaned_offset = log->cleaned_offset,
+        .is_disk_full = log->is_disk_full,
     };
     return true;
 }

@@ -126,6 +126,7 @@ static void begin_followers(struct stele_leader *leader, bool is_kept)
             fresh.start_offset = replica->start_offset;
             fresh.damaged_offset = replica->damaged_offset;
             fresh.cleaned_offset = replica->cleaned_offset;
+            fresh.is_disk_full = replica->is_disk_full;
             fresh.fetch_mark_offset = leader->log.end_offset;
             fresh.fetch_mark_ms = since_ms;
             fresh.sync_mark_offset = leader->log.end_offset;
@@ -163,6 +164,7 @@ static void begin_epoch(struct stele_leader *leader, const struct stele_leader_e
     leader->has_elr = state->elr.count > 0;
     leader->min_isr_floor = 0;
     leader->retry_after_ms = INT64_MIN;
+    leader->handover_after_ms = INT64_MIN;
     leader->scan_ms = leader->now_ms + stele_max_i64(leader->settings.replica_lag_ms / 2, 1);
     update->has_epoch_start = true;
     update->has_high_watermark = leader->high_watermark != event->log.high_watermark;
@@ -330,6 +332,7 @@ static void believe(struct stele_leader *leader, const struct stele_leader_event
     replica->synced_offset = synced_offset;
     replica->start_offset = line->log_start_offset;
     replica->cleaned_offset = line->cleaned_offset;
+    replica->is_disk_full = line->is_disk_full;
     replica->damaged_offset = line->damaged_offset >= 0 ? line->damaged_offset : STELE_OFFSET_NONE;
     replica->node_epoch = fetch->fetcher_epoch;
     replica->has_fetched = true;
@@ -598,8 +601,8 @@ int32_t stele_leader_read_replica(const struct stele_leader *leader, uint32_t ra
             return node_id;
         }
         if (stele_node_set_has(&leader->isr, node_id) && replica->status.is_active && replica->start_offset >= 0 &&
-            replica->start_offset <= offset && replica->damaged_offset < 0 && replica->end_offset >= offset &&
-            replica->end_offset > best_offset) {
+            replica->start_offset <= offset && replica->damaged_offset < 0 && !replica->is_disk_full &&
+            replica->end_offset >= offset && replica->end_offset > best_offset) {
             best_id = node_id;
             best_offset = replica->end_offset;
         }

@@ -28,7 +28,9 @@
  *    reason a follower that may join is looked for after every event, not only after its fetch.
  *  - Records of earlier epochs that end where the leader's log begins are not believed: there is nothing to validate
  *    them by, and a replica that joined with them could lead by what was never committed.
- *  - A follower that reports damage is proposed for removal at once, named so that it does not become eligible. */
+ *  - A follower that reports damage is proposed for removal at once, named so that it does not become eligible.
+ *  - A replica on a full disk is in the ISR only while fewer than min.insync.replicas members have room. A leader on a
+ *    full disk asks the controller to elect a member that has room and every record. */
 #ifndef STELE_REPLICATION_LEADER_H
 #define STELE_REPLICATION_LEADER_H
 
@@ -50,8 +52,9 @@ struct stele_leader_settings {
 };
 
 enum {
-    STELE_ISR_RESEND_MS = 50,  /* after an answer that leaves the outcome open */
-    STELE_ISR_BACKOFF_MS = 250 /* before another try after INELIGIBLE_REPLICA */
+    STELE_ISR_RESEND_MS = 50,      /* after an answer that leaves the outcome open */
+    STELE_ISR_BACKOFF_MS = 250,    /* before another try after INELIGIBLE_REPLICA */
+    STELE_HANDOVER_RETRY_MS = 1000 /* between two requests for a successor; a 0.3 controller ignores them */
 };
 
 /** A wish for the controller (Kafka's AlterPartition). Answered by an event, once; also when it was lost on the way.
@@ -65,6 +68,7 @@ struct stele_isr_change {
         node_epochs[STELE_REPLICAS_MAX]; /* of isr's members, from the fetch that says what they have; -1: none yet */
     struct stele_node_set damaged;       /* not in isr because they lost records: not to be eligible either (KIP-966) */
     bool is_synced;                      /* all that was ever committed is on the disks of isr */
+    struct stele_node_set successors;    /* members of isr that should lead instead; empty: the leader stays */
 };
 
 struct stele_isr_answer {
@@ -80,7 +84,7 @@ enum stele_isr_state {
     STELE_ISR_COMMITTED,
     STELE_ISR_EXPAND,
     STELE_ISR_SHRINK,
-    STELE_ISR_RECOVER /* the set stays; the partition is no longer recovering, or all that counts is synced */
+    STELE_ISR_RECOVER /* the set stays: recovery has ended, all that counts is synced, or a successor is wanted */
 };
 
 /** What the leader knows of a replica; of the leader itself only the first group is used. */
@@ -92,6 +96,7 @@ struct stele_leader_replica {
     int64_t end_offset, synced_offset, start_offset, damaged_offset;
     int64_t cleaned_offset; /* of its last fetch; 0: not known */
     bool has_fetched;       /* in this leader epoch */
+    bool is_disk_full;      /* of its last fetch */
 
     /* The leader's end at the last fetch and when that was; a mark for the synced offset, left when it is reached. */
     int64_t fetch_mark_offset, fetch_mark_ms;
@@ -155,6 +160,7 @@ struct stele_leader {
     bool is_change_open;             /* its answer told nothing: wait for metadata */
     int64_t resend_ms;               /* INT64_MAX: its answer is awaited */
     int64_t scan_ms, retry_after_ms; /* the next look for laggards; no new change before */
+    int64_t handover_after_ms;       /* no request for a successor before */
     int32_t expand_from;             /* index of the replica that is looked at first: no refused one starves others */
     int32_t min_isr_floor;           /* 0: none */
     int32_t default_min_isr;         /* what STELE_MIN_ISR_DEFAULT means for `replicas` */
@@ -218,6 +224,11 @@ int32_t stele_leader_min_isr(const struct stele_leader *leader);
 
 /** Whether a produce may be appended. Errors: NOT_LEADER_OR_FOLLOWER, INVALID_REQUIRED_ACKS, NOT_ENOUGH_REPLICAS. */
 STELE_MUST_CHECK enum stele_err stele_leader_admits(const struct stele_leader *leader, int32_t acks);
+
+/** A live follower whose disk is full, or NO_NODE. */
+int32_t stele_leader_full_follower(const struct stele_leader *leader);
+/** The same, but only if full disks are the reason why fewer than min.insync.replicas replicas can take a write. */
+int32_t stele_leader_blocking_follower(const struct stele_leader *leader);
 
 /** How far an acknowledged batch had got (the numbers of the wire's enum stele_durability). */
 enum stele_ack_level {

@@ -59,6 +59,56 @@ bool stele_leader__is_caught_up(const struct stele_leader *leader, const struct 
     return caught_up_ms >= leader->now_ms - leader->settings.replica_lag_ms;
 }
 
+/* What an earlier incarnation reported, or a node that is fenced since, may no longer be true. */
+static bool is_full(const struct stele_leader *leader, int32_t index)
+{
+    const struct stele_leader_replica *replica = &leader->followers[index];
+    if (leader->replicas.ids[index] == leader->node_id) {
+        return leader->log.is_disk_full;
+    }
+    return replica->is_disk_full && stele_leader__is_eligible(replica);
+}
+
+/* How many more ISR members with room an acks=all write needs; 0 or less: none. */
+static int32_t missing_with_room(const struct stele_leader *leader)
+{
+    int32_t missing = stele_leader_min_isr(leader);
+    for (int32_t i = 0; i < leader->replicas.count; i++) {
+        missing -= stele_node_set_has(&leader->isr, leader->replicas.ids[i]) && !is_full(leader, i);
+    }
+    return missing;
+}
+
+/* A full replica that the ISR needs stays: without it the high watermark would stop, and retention with it. */
+static bool is_dispensable(const struct stele_leader *leader, int32_t index)
+{
+    return is_full(leader, index) && (!STELE_GUARD(110) || missing_with_room(leader) <= 0);
+}
+
+int32_t stele_leader_full_follower(const struct stele_leader *leader)
+{
+    for (int32_t i = 0; i < leader->replicas.count && leader->is_leading; i++) {
+        if (leader->replicas.ids[i] != leader->node_id && is_full(leader, i)) {
+            return leader->replicas.ids[i];
+        }
+    }
+    return STELE_NO_NODE;
+}
+
+int32_t stele_leader_blocking_follower(const struct stele_leader *leader)
+{
+    const int32_t node_id = stele_leader_full_follower(leader);
+    if (node_id == STELE_NO_NODE) {
+        return STELE_NO_NODE;
+    }
+    const int32_t missing = missing_with_room(leader);
+    int32_t full = 0;
+    for (int32_t i = 0; i < leader->replicas.count; i++) {
+        full += is_full(leader, i);
+    }
+    return missing > 0 && missing <= full ? node_id : STELE_NO_NODE;
+}
+
 /* A shrink's proposed set is part of the committed one, an expansion's holds it: the union is one of the two. */
 static const struct stele_node_set *maximal_isr(const struct stele_leader *leader)
 {
@@ -162,7 +212,8 @@ static bool holds_watermark(struct stele_leader *leader, int32_t index)
                         : stele_node_set_has(&leader->isr, node_id)) {
         return true;
     }
-    if (stele_leader__is_eligible(replica) && stele_leader__is_caught_up(leader, replica)) {
+    if (stele_leader__is_eligible(replica) && stele_leader__is_caught_up(leader, replica) &&
+        (!STELE_GUARD(111) || !replica->is_disk_full)) {
         STELE_REACHED(leader, STELE_LEADER_REACHED_JOINER_WAITED);
         return true;
     }
@@ -228,6 +279,7 @@ static void begin_change(struct stele_leader *leader, enum stele_isr_state state
     change->leader_epoch = leader->leader_epoch;
     change->partition_epoch = leader->partition_epoch;
     change->isr = *isr;
+    change->successors.count = 0;
     change->is_synced = is_synced(leader, isr);
     for (int32_t i = 0; i < isr->count; i++) {
         const struct stele_leader_replica *replica = stele_leader__replica(leader, isr->ids[i]);
@@ -252,6 +304,10 @@ static bool may_expand(const struct stele_leader *leader, int32_t index, int32_t
     int64_t counted = stele_leader__counted(leader, replica);
     if ((STELE_GUARD(5) && counted < leader->high_watermark) ||
         (STELE_GUARD(6) && counted < leader->epoch_start_offset)) {
+        return false;
+    }
+    if (STELE_GUARD(112) && replica->is_disk_full &&
+        (is_dispensable(leader, index) || counted < leader->log.end_offset)) {
         return false;
     }
     return node_id == fetcher_id || stele_leader__is_caught_up(leader, replica);
@@ -288,7 +344,8 @@ static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct ste
         const struct stele_leader_replica *replica = stele_leader__replica(leader, node_id);
         if (node_id != leader->node_id && replica->damaged_offset >= 0) {
             damaged.ids[damaged.count++] = node_id;
-        } else if (node_id == leader->node_id || !is_scan || stele_leader__is_caught_up(leader, replica)) {
+        } else if (node_id == leader->node_id || (!is_dispensable(leader, (int32_t)(replica - leader->followers)) &&
+                                                  (!is_scan || stele_leader__is_caught_up(leader, replica)))) {
             isr.ids[isr.count++] = node_id;
         }
     }
@@ -298,6 +355,33 @@ static bool propose_shrink(struct stele_leader *leader, bool is_scan, struct ste
     leader->change.damaged = damaged;
     STELE_REACHED(leader, STELE_LEADER_REACHED_SHRINK);
     begin_change(leader, STELE_ISR_SHRINK, &isr, update);
+    return true;
+}
+
+/* A successor has every record, so that a handover loses none that acks=1 acknowledged. A full leader appends nothing,
+ * so its followers catch up. */
+static bool propose_handover(struct stele_leader *leader, struct stele_leader_update *update)
+{
+    if (!leader->log.is_disk_full || leader->now_ms < leader->handover_after_ms) {
+        return false;
+    }
+    struct stele_node_set successors = {.count = 0};
+    for (int32_t i = 0; i < leader->replicas.count; i++) {
+        const struct stele_leader_replica *replica = &leader->followers[i];
+        const int32_t node_id = leader->replicas.ids[i];
+        if (node_id != leader->node_id && stele_node_set_has(&leader->isr, node_id) &&
+            stele_leader__is_eligible(replica) && (!STELE_GUARD(113) || !replica->is_disk_full) &&
+            (!STELE_GUARD(114) || stele_leader__counted(leader, replica) >= leader->log.end_offset)) {
+            successors.ids[successors.count++] = node_id;
+        }
+    }
+    if (successors.count == 0) {
+        return false;
+    }
+    leader->change.damaged.count = 0;
+    leader->handover_after_ms = leader->now_ms + STELE_HANDOVER_RETRY_MS;
+    begin_change(leader, STELE_ISR_RECOVER, &leader->isr, update);
+    leader->change.successors = update->isr_change.successors = successors;
     return true;
 }
 
@@ -323,7 +407,8 @@ void stele_leader__propose(struct stele_leader *leader, int32_t fetcher_id, stru
         begin_change(leader, STELE_ISR_RECOVER, &leader->isr, update);
         return;
     }
-    if (propose_shrink(leader, is_scan, update) || propose_expand(leader, fetcher_id, update)) {
+    if (propose_shrink(leader, is_scan, update) || propose_expand(leader, fetcher_id, update) ||
+        propose_handover(leader, update)) {
         return;
     }
     if (leader->is_unsynced && !leader->has_elr && is_synced(leader, &leader->isr)) {
@@ -358,6 +443,9 @@ int64_t stele_leader__deadline(const struct stele_leader *leader)
     }
     if (leader->isr_state == STELE_ISR_COMMITTED && leader->retry_after_ms > leader->now_ms) {
         deadline_ms = stele_min_i64(deadline_ms, leader->retry_after_ms);
+    }
+    if (leader->log.is_disk_full && leader->handover_after_ms > leader->now_ms) {
+        deadline_ms = stele_min_i64(deadline_ms, leader->handover_after_ms);
     }
     return deadline_ms;
 }

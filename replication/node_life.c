@@ -5,7 +5,7 @@
  *
  *   STARTING -> FENCED     registered
  *   FENCED   -> RUNNING    a heartbeat's answer
- *   RUNNING  -> FENCED     a heartbeat's answer: its session had ended
+ *   RUNNING  -> FENCED     a heartbeat's answer: its session had ended, or its disk hangs
  *   any      -> STARTING   the controller does not know this life any more
  *   any      -> LEAVING    leave_begin; STARTING goes to STOPPED
  *   LEAVING  -> STOPPED    a heartbeat's answer, or leave_ms_max */
@@ -195,12 +195,14 @@ static void send(struct stele_node_life *life, struct stele_life_update *update)
     update->request_id = life->request_id;
     update->sends_registration = life->state == STELE_LIFE_STARTING;
     update->sends_heartbeat = !update->sends_registration;
-    update->heartbeat = (struct stele_heartbeat){.node_id = life->settings.node_id,
-                                                 .node_epoch = life->node_epoch,
-                                                 .metadata_offset = life->metadata_offset,
-                                                 .wants_fence = !life->is_recovered && !life->is_leaving,
-                                                 .wants_shutdown = life->is_leaving,
-                                                 .offline_directories = life->offline_directories};
+    update->heartbeat =
+        (struct stele_heartbeat){.node_id = life->settings.node_id,
+                                 .node_epoch = life->node_epoch,
+                                 .metadata_offset = life->metadata_offset,
+                                 .wants_fence = (!life->is_recovered || life->disks.is_hung) && !life->is_leaving,
+                                 .wants_shutdown = life->is_leaving,
+                                 .offline_directories = life->offline_directories,
+                                 .disks = life->disks};
 }
 
 void stele_node_life_step(struct stele_node_life *life, const struct stele_life_event *event,
@@ -228,6 +230,10 @@ void stele_node_life_step(struct stele_node_life *life, const struct stele_life_
             life->offline_directories |= event->offline_directories;
             hurry(life, event->now_ms, 0);
         }
+        break;
+    case STELE_LIFE_EVENT_DISKS:
+        life->disks = event->disks;
+        hurry(life, event->now_ms, 0);
         break;
     case STELE_LIFE_EVENT_SHAKEN:
         if (life->state != STELE_LIFE_STARTING && life->request_id == 0) {

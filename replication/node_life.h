@@ -41,6 +41,7 @@ enum stele_life_event_kind {
     STELE_LIFE_EVENT_METADATA,   /* applied up to an offset */
     STELE_LIFE_EVENT_RECOVERED,  /* the logs are open: it can serve */
     STELE_LIFE_EVENT_OFFLINE,    /* directories failed */
+    STELE_LIFE_EVENT_DISKS,      /* they became full or hung, or recovered */
     STELE_LIFE_EVENT_LEAVE,
     STELE_LIFE_EVENT_SHAKEN,     /* a connection with the controller closed: it may doubt this node */
     STELE_LIFE_EVENT_REGISTERED, /* answers */
@@ -51,10 +52,11 @@ struct stele_life_event {
     enum stele_life_event_kind kind;
     int64_t now_ms;
     uint64_t random;
-    int32_t controller_id;        /* CONTROLLER */
-    int64_t metadata_offset;      /* METADATA */
-    bool is_awaited;              /* METADATA: a node that leaves waits until all have applied it (4.3.6) */
-    uint32_t offline_directories; /* OFFLINE: all that are */
+    int32_t controller_id;          /* CONTROLLER */
+    int64_t metadata_offset;        /* METADATA */
+    bool is_awaited;                /* METADATA: a node that leaves waits until all have applied it (4.3.6) */
+    uint32_t offline_directories;   /* OFFLINE: all that are */
+    struct stele_disk_report disks; /* DISKS */
     /* Answers. */
     uint64_t request_id;
     enum stele_err err;
@@ -79,6 +81,7 @@ struct stele_node_life {
     int32_t controller_id;
     int64_t metadata_offset;
     uint32_t offline_directories;
+    struct stele_disk_report disks; /* with a hung one the node asks to be fenced */
     bool is_recovered, is_leaving;
     int64_t leave_deadline_ms, leave_end_ms; /* as far as is known; at the latest */
     int64_t duplicate_since_ms;              /* -1: the last registration was not answered so */

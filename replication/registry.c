@@ -22,6 +22,7 @@ struct stele_registry_entry {
     int64_t shutdown_offset;
     int64_t request_number; /* of the last request that was admitted */
     int64_t contact_ms;     /* -1: this controller has not heard of it */
+    struct stele_disk_report disks;
 };
 
 void stele_registry_init(struct stele_registry *registry, struct stele_mem *mem,
@@ -76,6 +77,7 @@ static void soft_reset(struct stele_registry_entry *entry)
     entry->session_end_ms = INT64_MAX;
     entry->metadata_offset = entry->shutdown_offset = -1;
     entry->request_number = 0;
+    entry->disks = (struct stele_disk_report){.is_hung = false};
     entry->contact_ms = -1;
 }
 
@@ -299,6 +301,7 @@ enum stele_err stele_registry_heartbeat(struct stele_registry *registry, const s
         return STELE_STALE_BROKER_EPOCH;
     }
     entry->metadata_offset = stele_max_i64(entry->metadata_offset, heartbeat->metadata_offset);
+    entry->disks = heartbeat->disks;
     verdict_make(entry, state_after(registry, entry, heartbeat, leads), heartbeat->offline_directories, out_verdict);
     out_verdict->answer_is_caught_up = heartbeat->metadata_offset >= entry->node.node_epoch;
     return STELE_OK;
@@ -359,6 +362,12 @@ int64_t stele_registry_contact_ms(const struct stele_registry *registry, int32_t
     return entry != NULL ? entry->contact_ms : -1;
 }
 
+struct stele_disk_report stele_registry_disks(const struct stele_registry *registry, int32_t node_id)
+{
+    const struct stele_registry_entry *entry = entry_of(registry, node_id);
+    return entry != NULL ? entry->disks : (struct stele_disk_report){.is_hung = false};
+}
+
 bool stele_registry_is_heard(const struct stele_registry *registry, int32_t node_id, int64_t now_ms)
 {
     const int64_t contact_ms = stele_registry_contact_ms(registry, node_id);
@@ -389,9 +398,11 @@ void stele_registry_view(const struct stele_registry *registry, const struct ste
         const struct stele_registry_entry *entry = entry_of(registry, set->ids[i]);
         if (entry != NULL && stele_partition_view_find(view, set->ids[i]) == NULL) {
             STELE_ASSERT(view->count < (int32_t)STELE_ARRAY_LEN(view->nodes));
-            view->nodes[view->count++] = (struct stele_replica_view){.node_id = entry->node.node_id,
-                                                                     .node_epoch = entry->node.node_epoch,
-                                                                     .is_active = is_active_entry(entry)};
+            view->nodes[view->count++] =
+                (struct stele_replica_view){.node_id = entry->node.node_id,
+                                            .node_epoch = entry->node.node_epoch,
+                                            .is_active = is_active_entry(entry),
+                                            .is_disk_full = entry->disks.full_directory_count > 0};
         }
     }
 }

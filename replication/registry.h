@@ -89,12 +89,19 @@ enum stele_node_state {
     STELE_NODE_SHUTDOWN_NOW
 };
 
+/** What a node reports of its disks. It is not stored: a new controller learns it from the next heartbeat. */
+struct stele_disk_report {
+    int32_t full_directory_count;
+    bool is_hung; /* an operation has not returned within log.dir.io.timeout.ms */
+};
+
 struct stele_heartbeat {
     int32_t node_id;
     int64_t node_epoch;
     int64_t metadata_offset; /* up to which it applied metadata, that record included */
     bool wants_fence, wants_shutdown;
     uint32_t offline_directories; /* bit i: directories[i] of its registration */
+    struct stele_disk_report disks;
 };
 
 struct stele_heartbeat_verdict {
@@ -168,8 +175,8 @@ STELE_MUST_CHECK enum stele_err stele_registry_register(const struct stele_regis
 /** A heartbeat or another request of the node has arrived; before it is queued. Nothing when it is of another life. */
 void stele_registry_touch(struct stele_registry *registry, int32_t node_id, int64_t node_epoch, int64_t now_ms);
 
-/** What to do with a heartbeat (4.3). `leads`: it leads a partition now. Remembers the metadata offset.
- * Errors: BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH. */
+/** What to do with a heartbeat (4.3). `leads`: it leads a partition now. Remembers the metadata offset and
+ * the disk report. Errors: BROKER_ID_NOT_REGISTERED, STALE_BROKER_EPOCH. */
 STELE_MUST_CHECK enum stele_err stele_registry_heartbeat(struct stele_registry *registry,
                                                          const struct stele_heartbeat *heartbeat, bool leads,
                                                          struct stele_heartbeat_verdict *out_verdict);
@@ -208,6 +215,8 @@ STELE_MUST_CHECK enum stele_err stele_registry_admit(struct stele_registry *regi
 const struct stele_node_registration *stele_registry_find(const struct stele_registry *registry, int32_t node_id);
 /** When it was touched last; -1: not since this controller is active, since it registered, or since it was fenced. */
 int64_t stele_registry_contact_ms(const struct stele_registry *registry, int32_t node_id);
+/** As of its last heartbeat to this controller; all zero if there was none. */
+struct stele_disk_report stele_registry_disks(const struct stele_registry *registry, int32_t node_id);
 /** It lives: its life was heard of within the time of a session, though it may be fenced for as long as it starts. */
 bool stele_registry_is_heard(const struct stele_registry *registry, int32_t node_id, int64_t now_ms);
 /** In the order of ids; NULL: no more. */

@@ -12,6 +12,7 @@ stele_module(storage
         dirs/log_dirs_delete.c
         dirs/log_dirs_move.c
         dirs/log_dirs_open.c
+        dirs/log_dirs_space.c
         files/checkpoint.c
         files/compaction_file.c
         files/election_file.c

@@ -211,7 +211,6 @@ def full_disk(cluster: Cluster) -> None:
     cluster.stele("produce", "orders", stdin="\n".join(RECORDS * 24))
     leader = cluster.leader("orders")
     leader.volume.fill(leave_bytes=4 << 20)
-    cluster.spawn(cluster.command("bench", "produce", "orders", "-r", 10, "-s", 120), stdout=subprocess.DEVNULL)
     doctor_says(cluster, "disks.full")
     with procedure(cluster, "Freeing a full disk") as steps:
         assert "largest topic there is orders" in " ".join(steps.run("stele doctor", code=7).split())
@@ -221,8 +220,8 @@ def full_disk(cluster: Cluster) -> None:
 
 
 QUICK_STOP = {"controlled.shutdown.max.wait.ms": 2000}
-QUICK_RETENTION = {"log.retention.check.interval.ms": 200, "log.dir.reserve.bytes": 8 << 20}
+SMALL_RESERVE = {"log.dir.reserve.bytes": 8 << 20}
 run_test(restart_add_and_remove, replace_disk_then_node, lost_quorum_then_backup, start=False, settings=QUICK_STOP)
 run_test(upgrade, start=False)
-run_test(full_disk, features=[Feature.VOLUMES], settings=QUICK_RETENTION)
+run_test(full_disk, features=[Feature.VOLUMES], settings=SMALL_RESERVE)
 assert tested == set(PROCEDURES), f"no test runs {set(PROCEDURES) - tested}"

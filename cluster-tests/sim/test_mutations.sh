@@ -128,6 +128,12 @@ table='
 107 membership        1    quick
 108 membership        1    quick
 109 membership        1    quick
+110 disks             1    quick
+111 disks             1    quick
+112 disks             1    quick
+113 disks             1    quick
+114 disks             1    quick
+115 disks             1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -161,6 +167,7 @@ off() {
     membership_model) "$bin/replication_membership_model" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
+    disks) "$bin/disks_guarded" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
     compacted_repair) "$bin/compacted_repair_guarded" "$guard" ;;
@@ -169,8 +176,8 @@ off() {
     case $program in
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
+    membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
     node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
-    membership | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | head -n 1 ;;
     esac
 }
@@ -189,6 +196,7 @@ on() {
     membership_model) "$bin/replication_membership_model" ;;
     node_node) "$bin/node_node_guarded" ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
+    disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
     compacted_repair) "$bin/compacted_repair_guarded" ;;
@@ -216,7 +224,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 77) $(seq 100 109); do
+    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 77) $(seq 100 115); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -75,7 +75,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.directory }} on {{ $labels.instance }} is full and refuses writes."
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} is full, and its replicas take no records."
           description: Free space. stele doctor names the largest topic.
       - alert: SteleDiskFillingUp
         expr: |
@@ -87,6 +87,13 @@ groups:
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} will be full within 6 hours."
           description: Add space or lower retention. stele doctor names the topic that grows.
+      - alert: SteleDiskHung
+        expr: stele_disk_hung == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "A disk of {{ $labels.instance }} hangs, and the node has given up its partitions."
+          description: Check the disk and the kernel log. The node rejoins when the disk responds.
       - alert: SteleDiskOffline
         expr: stele_directory_offline == 1
         labels:

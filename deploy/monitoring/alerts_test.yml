@@ -143,6 +143,19 @@ tests:
             value: 1
           - labels: 'ALERTS{alertname="SteleDiskOffline", alertstate="firing", severity="critical", job="stele", instance="a", directory="/data"}'
             value: 1
+  # A disk hangs for a while.
+  - interval: 1m
+    input_series:
+      - series: stele_disk_hung{job="stele", instance="a"}
+        values: 0x4 1x2 0x5
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 6m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleDiskHung", alertstate="firing", severity="critical", job="stele", instance="a"}'
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
   # Corruption that is repaired, then corruption that is not.
   - interval: 1m
     input_series:

@@ -241,6 +241,15 @@ static void test_isr(void **state)
     assert_skipped(STELE_CHECK_GROUPS, "1 group");
 }
 
+static void test_hung_disk(void **state)
+{
+    (void)state;
+    sample.members[1].is_fenced = true;
+    expect("w:nodes.fenced@2");
+    sample.members[1].is_disk_hung = true;
+    expect("c:disks.hung@2");
+}
+
 static void test_full_and_offline_disks(void **state)
 {
     struct sample_node *node = &sample.of[0];
@@ -255,7 +264,7 @@ static void test_full_and_offline_disks(void **state)
     node->status.directory_count = 2;
     expect("c:disks.full@1");
     assert_fix(0, 0, "stele partition move --node 1 'orders/0=/big disk'");
-    assert_fix(0, 2, "stele config set --topic orders retention.bytes=6442450944 file.delete.delay.ms=0");
+    assert_fix(0, 2, "stele config set --topic orders retention.bytes=6442450944");
     assert_true(report.findings[0]->fixes[2].loses_data);
     node->directories[1].is_offline = true;
     expect("c:disks.full@1 c:disks.offline@1");
@@ -548,6 +557,7 @@ int main(void)
         TEST(test_a_running_node_behind_a_wrong_address_is_not_down),
         TEST(test_a_stale_bootstrap_address),
         TEST(test_isr),
+        TEST(test_hung_disk),
         TEST(test_full_and_offline_disks),
         TEST(test_time_until_full),
         TEST(test_limits),

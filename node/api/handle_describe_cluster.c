@@ -40,6 +40,9 @@ static void fill_member(struct described *described, const struct stele_image_me
     bool is_local = described->call->request.body.describe_cluster.is_local;
     int64_t contact_ms =
         active->is_active && !is_local ? stele_registry_contact_ms(&active->registry, member->node_id) : -1;
+    const struct stele_disk_report disks = member->node_id == active->node->node_id
+                                               ? described->services->broker->disks.report
+                                               : stele_registry_disks(&active->registry, member->node_id);
     struct stele_listener_address *listeners = array(described, member->listener_count, sizeof(*listeners));
     struct stele_node_directory_id *directories = array(described, member->directory_count, sizeof(*directories));
     for (size_t i = 0; i < member->listener_count && listeners != NULL; i++)
@@ -59,13 +62,16 @@ static void fill_member(struct described *described, const struct stele_image_me
         .is_fenced = member->is_fenced,
         .is_shutting_down = member->is_shutting_down,
         .last_contact_ms = contact_ms < 0 ? -1 : stele_env_mono_ms(described->services->shard->env) - contact_ms,
-        .software_version = copy(described, member->software_version)};
+        .software_version = copy(described, member->software_version),
+        .full_directory_count = disks.full_directory_count,
+        .is_disk_hung = disks.is_hung};
 }
 
 /* A node that is alone is not registered. */
 static void fill_self(struct described *described, struct stele_described_node *out)
 {
     const struct stele_node_context *node = described->services->node;
+    const struct stele_disk_report *disks = &described->services->broker->disks.report;
     struct stele_listener_address *listeners = array(described, (size_t)node->listeners.count, sizeof(*listeners));
     for (int i = 0; i < node->listeners.count && listeners != NULL; i++)
         listeners[i] = (struct stele_listener_address){.name = node->listeners.items[i].name,
@@ -76,7 +82,9 @@ static void fill_self(struct described *described, struct stele_described_node *
                                          .rack = "",
                                          .listeners = listeners,
                                          .listener_count = (size_t)node->listeners.count,
-                                         .software_version = STELE_VERSION};
+                                         .software_version = STELE_VERSION,
+                                         .full_directory_count = disks->full_directory_count,
+                                         .is_disk_hung = disks->is_hung};
 }
 
 static void fill_nodes(struct described *described, struct stele_describe_cluster_response *response)

@@ -203,11 +203,13 @@ void stele_handle_node_heartbeat(struct stele_server_call *call)
     call->session->life_node_id = request->node_id;
     call->session->life_node_epoch = request->node_epoch;
     ask->kind = STELE_ASK_HEARTBEAT;
-    ask->heartbeat = (struct stele_heartbeat){.node_id = request->node_id,
-                                              .node_epoch = request->node_epoch,
-                                              .metadata_offset = request->metadata_offset,
-                                              .wants_fence = request->wants_fence,
-                                              .wants_shutdown = request->wants_shutdown};
+    ask->heartbeat = (struct stele_heartbeat){
+        .node_id = request->node_id,
+        .node_epoch = request->node_epoch,
+        .metadata_offset = request->metadata_offset,
+        .wants_fence = request->wants_fence,
+        .wants_shutdown = request->wants_shutdown,
+        .disks = {.full_directory_count = request->full_directory_count, .is_hung = request->is_disk_hung}};
     /* More than a node may have are none of its. */
     for (size_t i = 0; i < request->offline_directory_count && i < STELE_NODE_DIRECTORIES_MAX; i++)
         ask->offline[ask->offline_count++] = request->offline_directories[i].directory_id;

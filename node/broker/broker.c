@@ -40,18 +40,19 @@ enum stele_err stele_broker_init(struct stele_broker *broker, struct stele_activ
     stele_moves_init(&broker->moves);
     broker->notes = stele_mem_array(node->mem, STELE_MEM_NODE, (size_t)node->dir_count * (size_t)node->shard_count,
                                     sizeof(*broker->notes));
-    return broker->notes != NULL ? STELE_OK : STELE_NO_MEMORY;
+    return broker->notes != NULL ? stele_disk_monitor_init(&broker->disks, broker) : STELE_NO_MEMORY;
 }
 
 void stele_broker_deinit(struct stele_broker *broker)
 {
     stele_reconcile_deinit(&broker->reconcile);
     stele_broker_round_free(broker);
+    stele_disk_monitor_deinit(&broker->disks);
     stele_nodes_unref(broker->nodes);
     stele_mem_free(broker->node->mem, broker->notes);
 }
 
 bool stele_broker_is_idle(const struct stele_broker *broker)
 {
-    return broker->round == NULL && !broker->is_measuring && stele_reconcile_is_idle(&broker->reconcile);
+    return broker->round == NULL && !broker->disks.is_measuring && stele_reconcile_is_idle(&broker->reconcile);
 }

@@ -3,6 +3,7 @@
 #ifndef STELE_NODE_BROKER_BROKER_H
 #define STELE_NODE_BROKER_BROKER_H
 
+#include "node/broker/disk_monitor.h"
 #include "node/broker/isr_wishes.h"
 #include "node/broker/life.h"
 #include "node/broker/moves.h"
@@ -32,6 +33,7 @@ struct stele_broker {
     struct stele_isr_wishes wishes;
     struct stele_reconcile reconcile;
     struct stele_moves moves;
+    struct stele_disk_monitor disks;
 
     /* broker_views.c */
     struct stele_nodes *nodes; /* NULL: not built yet */
@@ -44,11 +46,9 @@ struct stele_broker {
     struct stele_timer settings_timer; /* retries after an allocation failure */
 
     /* broker_rounds.c */
-    struct stele_timer checkpoint_timer, space_timer;
-    struct stele_round *round; /* under way, or NULL */
-    struct stele_list waits;   /* for the next round */
-    struct stele_job space_job;
-    bool is_measuring;
+    struct stele_timer checkpoint_timer;
+    struct stele_round *round;    /* under way, or NULL */
+    struct stele_list waits;      /* for the next round */
     struct stele_dir_note *notes; /* one for each directory and shard; each is sent once */
 };
 

@@ -1,12 +1,10 @@
-/* The rounds of the control shard: checkpoints of all logs, free space of all directories. */
+/* The rounds of the control shard: checkpoints of all logs. */
 #include "base/check.h"
 #include "node/broker/broker.h"
 #include "node/broker/removal.h"
 #include "node/partition/partitions.h"
 
 #include <string.h>
-
-enum { SPACE_MS = 1000 };
 
 /* One shard's part of a checkpoint round. */
 struct gather {
@@ -254,41 +252,9 @@ static void checkpoint_fired(struct stele_timer *timer)
     (void)stele_broker_checkpoint(broker, NULL); /* one that is under way is as good */
 }
 
-/* Free space. */
-
-static void space_work(struct stele_job *job)
-{
-    struct stele_broker *broker = STELE_CONTAINER_OF(job, struct stele_broker, space_job);
-    for (int i = 0; i < broker->node->dir_count; i++)
-        stele_log_dirs_measure(broker->node->log_dirs, i);
-}
-
-static void space_done(struct stele_job *job)
-{
-    struct stele_broker *broker = STELE_CONTAINER_OF(job, struct stele_broker, space_job);
-    broker->is_measuring = false;
-    stele_node_check_stopped(broker->node);
-}
-
-static void space_fired(struct stele_timer *timer)
-{
-    struct stele_broker *broker = STELE_CONTAINER_OF(timer, struct stele_broker, space_timer);
-    struct stele_node_context *node = broker->node;
-    bool is_due = false;
-    stele_shard_arm(broker->shard, timer, stele_env_mono_ms(broker->shard->env) + SPACE_MS);
-    for (int i = 0; i < node->dir_count; i++)
-        is_due = is_due || stele_log_dirs_is_measure_due(broker->node->log_dirs, i);
-    if (!is_due || broker->is_measuring)
-        return;
-    broker->is_measuring = true;
-    broker->space_job = (struct stele_job){.work = space_work, .done = space_done};
-    stele_node_dirs_job(broker->node, &broker->space_job);
-}
-
 void stele_broker_init_rounds(struct stele_broker *broker)
 {
     stele_timer_init(&broker->checkpoint_timer, checkpoint_fired);
-    stele_timer_init(&broker->space_timer, space_fired);
 }
 
 void stele_broker_begin_rounds(struct stele_broker *broker)
@@ -296,7 +262,7 @@ void stele_broker_begin_rounds(struct stele_broker *broker)
     struct stele_node_context *node = broker->node;
     int64_t now_ms = stele_env_mono_ms(broker->shard->env);
     stele_shard_arm(broker->shard, &broker->checkpoint_timer, now_ms + node->limits.checkpoint_ms);
-    stele_shard_arm(broker->shard, &broker->space_timer, now_ms + SPACE_MS);
+    stele_disk_monitor_begin(&broker->disks);
     for (int i = STELE_SHARD_DATA; i < node->shard_count; i++)
         stele_shard_begin_rounds(&node->shards[i]);
 }

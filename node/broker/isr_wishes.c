@@ -205,6 +205,8 @@ static enum stele_err fill_one(struct stele_isr_wishes *wishes, const struct ste
                                                   .damaged = change->damaged.ids,
                                                   .damaged_count = (size_t)change->damaged.count,
                                                   .is_synced = change->is_synced,
+                                                  .successors = change->successors.ids,
+                                                  .successor_count = (size_t)change->successors.count,
                                                   .report = (int32_t)wish->report};
     return STELE_OK;
 }

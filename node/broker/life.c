@@ -149,14 +149,17 @@ static enum stele_err send_heartbeat(struct life_call *call, const struct stele_
         if ((heartbeat->offline_directories & UINT32_C(1) << i) != 0)
             offline[offline_count++] = (struct stele_node_directory_id){.directory_id = node->directories[i]};
     }
-    struct stele_request request = {.header.api = STELE_API_NODE_HEARTBEAT,
-                                    .body.node_heartbeat = {.node_id = heartbeat->node_id,
-                                                            .node_epoch = heartbeat->node_epoch,
-                                                            .metadata_offset = heartbeat->metadata_offset,
-                                                            .wants_fence = heartbeat->wants_fence,
-                                                            .wants_shutdown = heartbeat->wants_shutdown,
-                                                            .offline_directories = offline,
-                                                            .offline_directory_count = offline_count}};
+    struct stele_request request = {
+        .header.api = STELE_API_NODE_HEARTBEAT,
+        .body.node_heartbeat = {.node_id = heartbeat->node_id,
+                                .node_epoch = heartbeat->node_epoch,
+                                .metadata_offset = heartbeat->metadata_offset,
+                                .wants_fence = heartbeat->wants_fence,
+                                .wants_shutdown = heartbeat->wants_shutdown,
+                                .offline_directories = offline,
+                                .offline_directory_count = offline_count,
+                                .full_directory_count = heartbeat->disks.full_directory_count,
+                                .is_disk_hung = heartbeat->disks.is_hung}};
     return stele_peers_call(call->peer, &call->call, &request);
 }
 
@@ -389,6 +392,11 @@ void stele_life_look_at_directories(struct stele_life *life)
     }
     if (offline != 0)
         step(life, (struct stele_life_event){.kind = STELE_LIFE_EVENT_OFFLINE, .offline_directories = offline});
+}
+
+void stele_life_report_disks(struct stele_life *life, struct stele_disk_report disks)
+{
+    step(life, (struct stele_life_event){.kind = STELE_LIFE_EVENT_DISKS, .disks = disks});
 }
 
 void stele_life_serve(struct stele_life *life)

@@ -41,6 +41,8 @@ void stele_life_serve(struct stele_life *life);
 void stele_life_look(struct stele_life *life);
 /** A directory failed. */
 void stele_life_look_at_directories(struct stele_life *life);
+/** Sends a heartbeat with this report at once. While a disk hangs, the node asks to be fenced. */
+void stele_life_report_disks(struct stele_life *life, struct stele_disk_report disks);
 /** A connection with that node closed: when it is the controller, it may doubt this one. */
 void stele_life_shaken(struct stele_life *life, int32_t node_id);
 /** Asks the controller to let this node go, while it serves on; then calls the broker's `left`, perhaps inside. */

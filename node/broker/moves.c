@@ -478,6 +478,16 @@ void stele_moves_free(struct stele_broker *broker)
         move_free(move_at(broker->moves.all.next));
 }
 
+void stele_moves_hurry(struct stele_broker *broker)
+{
+    struct stele_list *all = &broker->moves.all;
+    for (struct stele_list *at = all->next; at != all; at = at->next) {
+        struct stele_move *move = move_at(at);
+        if (move->state == LEFT && broker->node->dirs[move->how.from].is_low)
+            stele_shard_arm(broker->shard, &move->timer, stele_env_mono_ms(broker->shard->env));
+    }
+}
+
 void stele_moves_stop(struct stele_broker *broker)
 {
     struct stele_list *all = &broker->moves.all, *at = all->next;

@@ -45,6 +45,8 @@ void stele_moves_resume(struct stele_broker *broker);
 /** The partition is to leave this node: true while a move of it is in the way. It ends, and then the reconciliation is
  * stirred. */
 bool stele_moves_hold(struct stele_local *local);
+/** Skips the rest of the delay for old replicas in a log directory that is low on space. */
+void stele_moves_hurry(struct stele_broker *broker);
 /** Gives up what waits for its time: the next start does it. */
 void stele_moves_stop(struct stele_broker *broker);
 /** None is under way, but for those that wait for their time. */

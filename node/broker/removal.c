@@ -100,6 +100,19 @@ static void timer_fired(struct stele_timer *timer)
         condemn(removal);
 }
 
+void stele_removals_hurry(struct stele_broker *broker)
+{
+    struct stele_list *all = &broker->reconcile.removals;
+    for (struct stele_list *at = all->next; at != all; at = at->next) {
+        struct stele_removal *removal = removal_at(at);
+        bool is_low = false;
+        for (int i = 0; i < removal->part_count && !is_low; i++)
+            is_low = removal->parts[i].dir >= 0 && broker->node->dirs[removal->parts[i].dir].is_low;
+        if (is_low && removal->is_condemned && stele_timer_is_armed(&removal->timer))
+            stele_shard_arm(broker->shard, &removal->timer, stele_env_mono_ms(broker->shard->env));
+    }
+}
+
 /* Step 2: the directories are renamed, and it lasts. */
 
 static bool has_offline_dir(const struct stele_broker *broker)

@@ -20,6 +20,8 @@ const struct stele_uuid *stele_removal_topic(const struct stele_removal *removal
 bool stele_removals_hold(const struct stele_broker *broker, const char *topic);
 /** No round of checkpoints is under way any more. */
 void stele_removals_go_on(struct stele_broker *broker);
+/** Skips the rest of the delay for files in a log directory that is low on space. */
+void stele_removals_hurry(struct stele_broker *broker);
 /** Gives up what waits for its time: the next start does it. */
 void stele_removals_stop(struct stele_broker *broker);
 /** None is under way, but for those that wait for their time. */

@@ -450,7 +450,10 @@ static void tell_heartbeat(const struct stele_active *active, const struct stele
         trace(active, STELE_TRACE_NODE_LEAVING, NULL, node_id, node_epoch);
     else
         trace(active, STELE_TRACE_NODE_FENCED,
-              verdict->to == STELE_NODE_SHUTDOWN_NOW ? "it leaves in order" : "it asked for it", node_id, node_epoch);
+              verdict->to == STELE_NODE_SHUTDOWN_NOW ? "it leaves in order"
+              : ask->heartbeat.disks.is_hung         ? "its disk hangs"
+                                                     : "it asked for it",
+              node_id, node_epoch);
 }
 
 static void ask_done(struct stele_active_turn *turn, enum stele_err err)

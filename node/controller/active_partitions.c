@@ -48,12 +48,14 @@ static enum stele_err change_one(struct stele_partition_alter *alter, const stru
                                             .partition_epoch = asked->partition_epoch,
                                             .isr = isr,
                                             .damaged = asked->damaged,
+                                            .successors = asked->successors,
                                             .is_recovering = asked->is_recovering,
                                             .is_synced = asked->is_synced};
     struct stele_partition_view view;
     struct stele_partition_outcome outcome;
     struct stele_partition_answer answer;
     if (asked->isr_count > STELE_REPLICAS_MAX || asked->damaged_count > STELE_REPLICAS_MAX ||
+        asked->successor_count > STELE_REPLICAS_MAX ||
         partition->is_in_turn) { /* named twice: the second rests on what the first changes */
         result->err = STELE_INVALID_REQUEST;
         return STELE_OK;
@@ -62,6 +64,7 @@ static enum stele_err change_one(struct stele_partition_alter *alter, const stru
         isr[i] = (struct stele_isr_candidate){.node_id = asked->isr[i].node_id, .node_epoch = asked->isr[i].node_epoch};
     request.isr_count = (int32_t)asked->isr_count;
     request.damaged_count = (int32_t)asked->damaged_count;
+    request.successor_count = (int32_t)asked->successor_count;
     stele_active_view(alter->turn.active, topic, &partition->state, NULL, NULL, &view);
     result->err = stele_alter_partition(&partition->state, &request, &view, &outcome);
     if (result->err != STELE_OK && result->err != STELE_NEW_LEADER_ELECTED)

@@ -22,6 +22,21 @@ static enum stele_err no_memory(struct stele_topic_make *make)
     return stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
 }
 
+static bool has_room(const struct stele_topic_make *make, const struct stele_image_member *member)
+{
+    const int32_t full = stele_registry_disks(&make->active->registry, member->node_id).full_directory_count;
+    return full <= 0 || (size_t)full + member->offline_directory_count < member->directory_count;
+}
+
+/* A node whose log directories are all full is then a last resort, like a fenced one. */
+static bool is_any_with_room(const struct stele_topic_make *make)
+{
+    const struct stele_image_member *member = make->active->mlog->image.members;
+    while (member != NULL && (member->is_fenced || member->is_shutting_down || !has_room(make, member)))
+        member = member->next;
+    return member != NULL;
+}
+
 /* Who is in controlled shutdown gets nothing, unless somebody wrote it down so. */
 static enum stele_err find_candidates(struct stele_topic_make *make, bool with_leaving, struct candidates *out)
 {
@@ -35,11 +50,14 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool with_l
         out->active_count = 1;
         return STELE_OK;
     }
+    const bool avoids_full = is_any_with_room(make);
     for (; member != NULL && out->count < STELE_NODES_MAX; member = member->next) {
         if (member->is_shutting_down && !with_leaving)
             continue;
-        out->nodes[out->count++] = (struct stele_placement_node){
-            .node_id = member->node_id, .is_fenced = member->is_fenced, .rack = member->rack};
+        out->nodes[out->count++] =
+            (struct stele_placement_node){.node_id = member->node_id,
+                                          .is_fenced = member->is_fenced || (avoids_full && !has_room(make, member)),
+                                          .rack = member->rack};
         out->active_count += !member->is_fenced;
     }
     return STELE_OK;

@@ -53,7 +53,6 @@ static void read_limits(struct stele_node_context *node)
     limits->frame_bytes_max = (uint32_t)stele_settings_int(settings, "socket.request.max.bytes");
     limits->fetch_bytes_max = stele_settings_int(settings, "fetch.max.bytes");
     limits->idle_ms = bounded_ms(settings, "connections.max.idle.ms");
-    limits->reserve_bytes = stele_settings_int(settings, "log.dir.reserve.bytes");
     limits->retain_ms = bounded_ms(settings, "log.retention.check.interval.ms");
     limits->expire_ms = bounded_ms(settings, "producer.id.expiration.check.interval.ms");
     /* One round writes all three. */

@@ -47,7 +47,6 @@ struct stele_node_limits {
     uint32_t frame_bytes_max;
     int64_t fetch_bytes_max;
     int64_t idle_ms;
-    int64_t reserve_bytes;
     int64_t retain_ms, expire_ms, checkpoint_ms;
     _Atomic int64_t slow_us; /* slow.request.ms */
     _Atomic bool auto_creates_topics;
@@ -66,6 +65,7 @@ struct stele_node_limits {
 struct stele_dir_state {
     _Atomic bool has_failed_log; /* gets no clean marker */
     bool is_failed;              /* the control shard's: its partitions were taken offline */
+    bool is_full, is_low;        /* the control shard's: as last told to the data shards */
 };
 
 /** Waits for a round of checkpoints that begins after it was asked for: what moved before is durable then. */
@@ -118,6 +118,7 @@ struct stele_node_context {
     const struct stele_root_hooks *root;
     struct stele_cluster_hooks hooks; /* the control shard's */
     enum stele_phase phase;           /* the control shard's */
+    bool is_disk_hung;                /* the control shard's */
     int64_t began_us;                 /* monotonic, when the node was created */
 
     /* Constant from `ready` on. */

@@ -244,7 +244,7 @@ static void take_directories(struct stele_observation *observation, const struct
     for (int i = 0; i < node->dir_count; i++) {
         struct stele_directory_view *view = &observation->directories[i];
         view->path = node->dir_paths[i];
-        view->reserve_bytes = node->limits.reserve_bytes;
+        view->reserve_bytes = stele_settings_int(node->settings, "log.dir.reserve.bytes");
         view->free_bytes = -1;
         if (dirs == NULL)
             continue;
@@ -262,6 +262,7 @@ static void take_control(struct stele_observation *observation, struct stele_sha
     views->build_info = 1;
     views->uptime = stele_env_mono_us(shard->env) - node->began_us;
     views->is_serving = node->phase == STELE_PHASE_SERVING;
+    views->is_disk_hung = node->is_disk_hung;
     views->shards = node->shard_count - STELE_SHARD_DATA;
     views->memory = node->mem->total_bytes;
     views->memory_limit = node->mem->limit_bytes;

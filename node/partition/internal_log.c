@@ -17,5 +17,7 @@ struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard,
                                        .gaps_below = stele_log_compaction(partition->log)->gaps_below,
                                        .rewrites = partition->generation + stele_log_cut_count(partition->log),
                                        .is_under_min_isr = stele_leader_admits(leader, -1) != STELE_OK,
-                                       .is_disk_full = stele_log_dirs_is_full(shard->node->log_dirs, partition->dir)};
+                                       .is_disk_full =
+                                           stele_log_dirs_is_full(shard->node->log_dirs, partition->dir) ||
+                                           stele_leader_blocking_follower(&partition->replica.leader) != STELE_NO_NODE};
 }

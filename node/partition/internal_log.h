@@ -11,7 +11,7 @@ struct stele_internal_log {
     int64_t gaps_below;    /* from here on offsets are consecutive */
     int64_t rewrites;      /* changes when stored batches are removed or replaced */
     bool is_under_min_isr; /* the high watermark stands still */
-    bool is_disk_full;     /* appends are refused */
+    bool is_disk_full;     /* this replica's, or that of a follower which min.insync.replicas needs */
 };
 
 /** On the partition's shard. */

@@ -256,13 +256,31 @@ static void set_message(struct stele_produce_op *produce, const char *text)
 static void refuse_full(struct stele_produce_op *produce)
 {
     struct stele_error error;
-    struct stele_node_context *node = produce->op.shard->node;
+    const struct stele_node_context *node = produce->op.shard->node;
     (void)stele_error_set(&error, STELE_NO_SPACE,
-                          "the disk under %s is full or has less than log.dir.reserve.bytes (%lld) free: make room, "
-                          "the node goes on by itself",
-                          produce->op.partition->name, (long long)node->limits.reserve_bytes);
+                          "the disk of node %d is full: %s has too little space above log.dir.reserve.bytes (%lld) for "
+                          "%s; make room, and the node resumes by itself",
+                          (int)node->node_id, node->dir_paths[produce->op.partition->dir],
+                          (long long)stele_log_dirs_reserve(node->log_dirs), produce->op.partition->name);
     set_message(produce, error.text);
     stele_op__finish(&produce->op, STELE_NO_SPACE);
+}
+
+/* NO_SPACE: full followers keep an acks=all write from being committed. */
+static enum stele_err check_followers(struct stele_produce_op *produce)
+{
+    struct stele_error error;
+    const struct stele_partition *partition = produce->op.partition;
+    const int32_t node_id = stele_leader_blocking_follower(&partition->replica.leader);
+    if (produce->acks != -1 || node_id == STELE_NO_NODE)
+        return STELE_OK;
+    (void)stele_error_set(
+        &error, STELE_NO_SPACE,
+        "the disk of node %d is full, and %s needs its replica for min.insync.replicas=%d; make room, "
+        "and the node resumes by itself",
+        (int)node_id, partition->name, (int)stele_leader_min_isr(&partition->replica.leader));
+    set_message(produce, error.text);
+    return STELE_NO_SPACE;
 }
 
 static void validate_work(struct stele_job *job)
@@ -333,7 +351,8 @@ static enum stele_err admit(struct stele_produce_op *produce)
     /* A timestamp from a clock that is far behind would make the record expire at once. */
     if (stele_log_config(partition->log)->log_append_time && stele_partition__clock(partition).is_pending)
         return STELE_NOT_LEADER_OR_FOLLOWER;
-    return stele_leader_admits(&partition->replica.leader, produce->acks);
+    err = check_followers(produce);
+    return err != STELE_OK ? err : stele_leader_admits(&partition->replica.leader, produce->acks);
 }
 
 /* No coordinator writes the marker that ends a transaction, so it would pin the last stable offset for ever. The

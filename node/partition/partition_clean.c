@@ -266,7 +266,8 @@ void stele_partition__clean(struct stele_partition *partition)
     const struct stele_clean_options options = {.map_bytes_max = map_budget(partition->shard),
                                                 .step_bytes = limits->step_bytes,
                                                 .load_percent = limits->load_percent > 0 ? limits->load_percent : 1,
-                                                .reserve_bytes = partition->shard->node->limits.reserve_bytes / 2};
+                                                .reserve_bytes =
+                                                    stele_log_dirs_reserve(partition->shard->node->log_dirs) / 2};
     struct stele_error error = {.err = STELE_OK};
     STELE_ASSERT(cleaning->pass == NULL);
     cleaning->is_cancelled = false;

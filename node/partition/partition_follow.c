@@ -376,6 +376,7 @@ static void raise(struct stele_partition *partition, const struct stele_follower
         enum stele_err err = stele_log_set_start_offset(partition->log, update->start_offset);
         (void)err; /* the next answer says it again */
         partition->shard->is_changed = true;
+        stele_partition__retain_soon(partition);
         stele_repair_look(partition); /* what was damaged may be deleted */
     }
 }
@@ -383,9 +384,11 @@ static void raise(struct stele_partition *partition, const struct stele_follower
 /* A follower that cannot append still takes the leader's log start offset: nothing else frees its full disk. */
 static void raise_start_only(struct stele_partition *partition, const struct stele_follower_update *update)
 {
-    struct stele_follower_update start = {
-        .has_start = update->has_start,
-        .start_offset = stele_min_i64(update->start_offset, stele_log_high_watermark(partition->log))};
+    const int64_t end_offset = stele_log_end_offset(partition->log);
+    struct stele_follower_update start = {.has_high_watermark = update->has_high_watermark,
+                                          .high_watermark = stele_min_i64(update->high_watermark, end_offset),
+                                          .has_start = update->has_start,
+                                          .start_offset = stele_min_i64(update->start_offset, end_offset)};
     if (!stele_log_is_failed(partition->log))
         raise(partition, &start);
 }

@@ -163,6 +163,10 @@ static void open_failed(struct stele_partition *partition)
 
 static void use_config(struct stele_partition *partition, const struct stele_log_config *config)
 {
+    const struct stele_log_config *old = stele_log_config(partition->log);
+    if (config->retention_ms != old->retention_ms || config->retention_bytes != old->retention_bytes ||
+        config->cleanup_delete != old->cleanup_delete)
+        stele_partition__retain_soon(partition);
     stele_log_set_config(partition->log, config);
     stele_clean_queue_configured(partition);
     stele_replica__configured(partition);
@@ -191,6 +195,8 @@ static void use_opened(struct stele_partition *partition)
     stele_partition__advance(partition);
     stele_partition__arm_flush(partition);
     stele_partition__arm_unlink(partition);
+    if (stele_log_dirs_is_low(shard->node->log_dirs, partition->dir))
+        stele_partition__retain_soon(partition);
 }
 
 static void open_done(struct stele_job *job)
@@ -385,6 +391,7 @@ void stele_partition_free(struct stele_partition *partition)
     struct stele_mem *mem = shard->env->mem;
     stele_timer_cancel(shard->wheel, &partition->flush_timer);
     stele_timer_cancel(shard->wheel, &partition->unlink_timer);
+    stele_timer_cancel(shard->wheel, &partition->retain_timer);
     stele_timer_cancel(shard->wheel, &partition->replica.timer);
     stele_timer_cancel(shard->wheel, &partition->replica.fetch_timer);
     if (partition->mover != NULL)
@@ -440,6 +447,7 @@ static void remove_arrived(struct stele_task *task)
         table_remove(shard, partition);
     stele_timer_cancel(shard->wheel, &partition->flush_timer);
     stele_timer_cancel(shard->wheel, &partition->unlink_timer);
+    stele_timer_cancel(shard->wheel, &partition->retain_timer);
     if (!stele_list_is_empty(&partition->opening_link)) {
         stele_list_remove(&partition->opening_link);
         partition->job_count--;

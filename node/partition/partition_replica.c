@@ -6,6 +6,7 @@
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
+#include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
 #include "replication/guard.h"
 #include "storage/dirs/log_dirs.h"
@@ -21,12 +22,14 @@ struct stele_log_view stele_replica__view(const struct stele_partition *partitio
 {
     const struct stele_log *log = partition->log;
     int64_t start_offset = stele_log_start_offset(log);
-    struct stele_log_view view = {.start_offset = start_offset,
-                                  .end_offset = stele_log_end_offset(log),
-                                  /* Bytes under a name that is not synced are as good as not synced. */
-                                  .synced_offset = partition->is_named ? stele_log_recovery_point(log) : start_offset,
-                                  .high_watermark = stele_log_high_watermark(log),
-                                  .last_epoch = stele_epoch_cache_latest(stele_log_epochs(log))};
+    struct stele_log_view view = {
+        .start_offset = start_offset,
+        .end_offset = stele_log_end_offset(log),
+        /* Bytes under a name that is not synced are as good as not synced. */
+        .synced_offset = partition->is_named ? stele_log_recovery_point(log) : start_offset,
+        .high_watermark = stele_log_high_watermark(log),
+        .last_epoch = stele_epoch_cache_latest(stele_log_epochs(log)),
+        .is_disk_full = stele_log_dirs_is_measured_full(partition->shard->node->log_dirs, partition->dir)};
     stele_replica__view_compaction(partition, &view);
     return view;
 }
@@ -402,6 +405,14 @@ void stele_replica__synced(struct stele_partition *partition)
         stele_replica__follow_synced(partition);
 }
 
+void stele_replica__space_changed(struct stele_partition *partition)
+{
+    if (partition->replica.role == STELE_REPLICA_LEADER)
+        lead_event(partition, STELE_LEADER_LOG);
+    else if (partition->replica.line != NULL)
+        stele_replica_fetcher_touch(partition);
+}
+
 void stele_replica__configured(struct stele_partition *partition)
 {
     struct stele_replica *replica = &partition->replica;
@@ -541,6 +552,8 @@ struct stele_fetch_answer stele_replica__fetched(struct stele_partition *partiti
                                        .epoch_end = stele_replica__epoch_end(partition, line->last_fetched_epoch),
                                        .is_at_first_batch = is_at_first_batch(partition, line->fetch_offset)};
     lead_step(partition, &event, &update);
+    if (line->is_disk_full)
+        stele_partition__retain_soon(partition);
     return spare_lost_epoch(partition, line, update.answer);
 }
 

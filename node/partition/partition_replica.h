@@ -94,6 +94,8 @@ void stele_replica__end(struct stele_partition *partition);
 void stele_replica__appended(struct stele_partition *partition, int64_t bytes);
 void stele_replica__synced(struct stele_partition *partition);
 void stele_replica__configured(struct stele_partition *partition);
+/** Whether its log directory is full may have changed. */
+void stele_replica__space_changed(struct stele_partition *partition);
 /** The nodes that are known changed. */
 void stele_replica__nodes_changed(struct stele_partition *partition);
 void stele_replica__wish_answered(struct stele_partition *partition, const struct stele_isr_answer *answer);

@@ -58,7 +58,8 @@ struct stele_partition {
     enum stele_err name_err;
     bool is_named, is_naming, is_named_first;
 
-    /* unlinking */
+    /* retention and unlinking */
+    struct stele_timer retain_timer; /* a check ahead of the shard's next one */
     struct stele_timer unlink_timer;
     struct stele_job unlink_job;
     int64_t *unlink_bases;
@@ -199,6 +200,10 @@ enum stele_retention_scope stele_partition__retention_scope(const struct stele_p
                                                             struct stele_clock_reading clock);
 /** After an append: keeps a wrong clock from ageing a segment that retention judges by its modification time. */
 void stele_partition__correct_mtime(struct stele_partition *partition);
+/** Checks retention within a second, and repeats that while this replica's disk or a follower's is full. */
+void stele_partition__retain_soon(struct stele_partition *partition);
+/** Its log directory may have become full or low on space, or has room again. */
+void stele_partition__space_changed(struct stele_partition *partition);
 /** Arms the timer of flush.ms. */
 void stele_partition__arm_flush(struct stele_partition *partition);
 /** Arms the timer of unlinking. */
@@ -237,6 +242,7 @@ void stele_partition__job_done(struct stele_partition *partition);
 void stele_partition__check_removed(struct stele_partition *partition);
 /** Makes the timers. */
 void stele_partition__init_timers(struct stele_partition *partition);
+void stele_partition__init_retention(struct stele_partition *partition);
 
 /** Empties a shard's table; the partitions live on in the node's list. */
 void stele_partition_forget_all(struct stele_shard *shard);

@@ -131,6 +131,13 @@ void stele_partitions_fail_dir(struct stele_shard *shard, int dir)
     }
 }
 
+void stele_partitions_space_changed(struct stele_shard *shard)
+{
+    struct stele_partition *partition, *next;
+    HASH_ITER(hh, shard->partitions, partition, next)
+    stele_partition__space_changed(partition);
+}
+
 /* The node list, from the control shard to the others. */
 
 static void send_nodes(struct stele_shard *shard, struct stele_nodes *nodes);

@@ -24,6 +24,8 @@ void stele_partitions_stop(struct stele_shard *shard);
 bool stele_partitions_close(struct stele_shard *shard);
 /** Takes the replicas of a failed log directory offline. */
 void stele_partitions_fail_dir(struct stele_shard *shard, int dir);
+/** A log directory became full or low on space, or has room again. */
+void stele_partitions_space_changed(struct stele_shard *shard);
 
 /** The checkpoint entries of the shard's logs. The caller frees the array. NULL: no memory. */
 STELE_MUST_CHECK struct stele_log_points *stele_partitions_points(struct stele_shard *shard, int *out_count);

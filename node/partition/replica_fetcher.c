@@ -271,7 +271,7 @@ static bool is_said(const struct stele_replica_line *line, const struct stele_fo
     return line->entry.is_known && !line->is_used_up && is_same_ticket(&line->asked[0].ticket, &question->ticket) &&
            a->synced_offset == b->synced_offset && a->log_start_offset == b->log_start_offset &&
            a->damaged_offset == b->damaged_offset && a->known_high_watermark == b->known_high_watermark &&
-           a->cleaned_offset == b->cleaned_offset;
+           a->cleaned_offset == b->cleaned_offset && a->is_disk_full == b->is_disk_full;
 }
 
 static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica_line *line)
@@ -298,6 +298,7 @@ static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica
                                        .known_high_watermark = question.line.known_high_watermark,
                                        .damaged_offset = question.line.damaged_offset,
                                        .cleaned_offset = question.line.cleaned_offset,
+                                       .is_disk_full = question.line.is_disk_full,
                                        .doubted_offset = stele_replica__doubted_offset(partition)};
     for (int i = STELE_FETCHES_IN_FLIGHT - 1; i > 0; i--)
         line->asked[i] = line->asked[i - 1];

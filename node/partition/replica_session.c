@@ -146,7 +146,8 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
                                     .log_start_offset = in->log_start_offset,
                                     .damaged_offset = in->damaged_offset,
                                     .known_high_watermark = in->known_high_watermark,
-                                    .cleaned_offset = stele_max_i64(in->cleaned_offset, 0)};
+                                    .cleaned_offset = stele_max_i64(in->cleaned_offset, 0),
+                                    .is_disk_full = in->is_disk_full};
     struct stele_partition *partition = stele_partition_find(part->shard, &key);
     if (partition == NULL)
         return refuse_line(part, &key, STELE_UNKNOWN_TOPIC_ID);
@@ -296,7 +297,8 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
                             .bound = look->answer.read_end_offset,
                             .max_bytes = (size_t)stele_max_i64(stele_min_i64(entry->entry.max_bytes, bytes_left), 0),
                             .min_one = is_first};
-    if (line->fetch_offset >= look->answer.read_end_offset || entry->awaits_line || entry->is_loading)
+    if (line->fetch_offset >= look->answer.read_end_offset || line->is_disk_full || entry->awaits_line ||
+        entry->is_loading)
         return;
     look->is_put_off = (in.max_bytes == 0 && !is_first) || is_held_back(part, partition);
     if (look->is_put_off || is_cold(entry, in.max_bytes))

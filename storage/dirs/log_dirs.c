@@ -91,11 +91,16 @@ enum stele_err stele_log_dirs_format(struct stele_log_dirs *dirs, const char *cl
     return STELE_OK;
 }
 
+static bool is_better(const struct stele_log_dir *dir, const struct stele_log_dir *than)
+{
+    return dir->is_full != than->is_full ? than->is_full : dir->partitions < than->partitions;
+}
+
 int stele_log_dirs_pick(const struct stele_log_dirs *dirs)
 {
     int best = -1;
     for (int i = 0; i < dirs->count; i++) {
-        if (!dirs->dirs[i].is_offline && (best < 0 || dirs->dirs[i].partitions < dirs->dirs[best].partitions))
+        if (!dirs->dirs[i].is_offline && (best < 0 || is_better(&dirs->dirs[i], &dirs->dirs[best])))
             best = i;
     }
     return best;
@@ -159,64 +164,6 @@ void stele_log_dirs_fail(struct stele_log_dirs *dirs, int dir, const char *reaso
 {
     if (!atomic_exchange(&dirs->dirs[dir].is_offline, true))
         stele_trace(dirs->env, STELE_TRACE_DIR_FAILED, dirs->dirs[dir].path, reason, 0, 0, 0);
-}
-
-bool stele_log_dirs_is_full(const struct stele_log_dirs *dirs, int dir)
-{
-    return dirs->dirs[dir].room < 0;
-}
-
-int64_t stele_log_dirs_free_bytes(const struct stele_log_dirs *dirs, int dir)
-{
-    return dirs->dirs[dir].room + dirs->reserve_bytes;
-}
-
-int64_t stele_log_dirs_total_bytes(const struct stele_log_dirs *dirs, int dir)
-{
-    int64_t bytes = dirs->dirs[dir].total_bytes;
-    return bytes > 0 ? bytes : -1;
-}
-
-void stele_log_dirs_take(struct stele_log_dirs *dirs, int at, int64_t bytes)
-{
-    struct stele_log_dir *dir = &dirs->dirs[at];
-    dir->is_taken = true;
-    if (bytes == INT64_MAX) {
-        dir->has_refused = true;
-        dir->room = -1;
-    } else {
-        dir->room -= bytes;
-    }
-}
-
-bool stele_log_dirs_is_measure_due(const struct stele_log_dirs *dirs, int dir)
-{
-    return dirs->dirs[dir].is_taken || stele_log_dirs_is_full(dirs, dir);
-}
-
-void stele_log_dirs_measure(struct stele_log_dirs *dirs, int at)
-{
-    struct stele_log_dir *dir = &dirs->dirs[at];
-    int64_t bytes = 0, total_bytes = 0;
-    bool has_refused = atomic_exchange(&dir->has_refused, false);
-    dir->is_taken = false;
-    if (dir->is_offline || vfs_of(dirs)->ops->free_bytes(vfs_of(dirs), dir->path, &bytes, &total_bytes) != STELE_OK)
-        return;
-    dir->total_bytes = total_bytes;
-    dir->room = bytes - dirs->reserve_bytes;
-    /* A disk that refused a write is full, whatever it says is free. */
-    bool is_full = dir->room < 0 || has_refused;
-    if (is_full != dir->is_told_full)
-        stele_trace(dirs->env, is_full ? STELE_TRACE_DIR_FULL : STELE_TRACE_DIR_FREED, dir->path, NULL, bytes,
-                    dirs->reserve_bytes, 0);
-    dir->is_told_full = is_full;
-}
-
-void stele_log_dirs_set_reserve(struct stele_log_dirs *dirs, int64_t bytes)
-{
-    dirs->reserve_bytes = bytes;
-    for (int i = 0; i < dirs->count; i++)
-        dirs->dirs[i].is_taken = true; /* a measurement is due */
 }
 
 static enum stele_err write_one(struct stele_log_dirs *dirs, int dir, const char *name,

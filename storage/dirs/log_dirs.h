@@ -71,7 +71,7 @@ void stele_log_dirs_set_id(struct stele_log_dirs *dirs, int dir, const struct st
 STELE_MUST_CHECK enum stele_err stele_log_dirs_format(struct stele_log_dirs *dirs, const char *cluster_id,
                                                       int32_t node_id);
 
-/** The live directory with the fewest partitions; -1 when all are offline. */
+/** The live directory with the fewest partitions, a full one only if all are; -1 when all are offline. */
 int stele_log_dirs_pick(const struct stele_log_dirs *dirs);
 /** Makes DIR/topic-partition with partition.metadata and counts it. Nothing is synced: the file, its directory and DIR
  * are to be synced before the first flush of the log ends. Leaves nothing behind when it fails. Errors: EXISTS, IO,
@@ -149,20 +149,26 @@ bool stele_log_dirs_is_offline(const struct stele_log_dirs *dirs, int dir);
 /** Takes a directory offline: its logs must not be used any more, it gets no checkpoint and no marker. Any thread, as
  * is_offline. */
 void stele_log_dirs_fail(struct stele_log_dirs *dirs, int dir, const char *reason);
-/** Free space is below the reserve, or the disk has refused a write: produces are to be refused with a retriable
- * error. It is known from the last measurement, which asks the disk (job), and from what was taken since: `take` is
- * told of every append, with INT64_MAX of one that the disk refused. A measurement is due when something was taken or
- * the disk was full. Any thread, but for measure. */
+
+/* Free space (log_dirs_space.c). Any thread may call these, but for measure. */
+
+/** Appends are to be refused with a retriable error: the directory was measured as full, or has since been given more
+ * than its room or refused a write. `take` is told of every append, with INT64_MAX of one that the disk refused. */
 bool stele_log_dirs_is_full(const struct stele_log_dirs *dirs, int dir);
+/** The last measurement found it full. That begins below the reserve, and lasts until a margin above it is free. */
+bool stele_log_dirs_is_measured_full(const struct stele_log_dirs *dirs, int dir);
+/** One of the last 60 measurements found it full, or less than twice the reserve free. */
+bool stele_log_dirs_is_low(const struct stele_log_dirs *dirs, int dir);
 /** As last measured, less what was taken since; may be below 0. */
 int64_t stele_log_dirs_free_bytes(const struct stele_log_dirs *dirs, int dir);
 /** The size of the volume as last measured; -1: not known. */
 int64_t stele_log_dirs_total_bytes(const struct stele_log_dirs *dirs, int dir);
 void stele_log_dirs_take(struct stele_log_dirs *dirs, int dir, int64_t bytes);
-bool stele_log_dirs_is_measure_due(const struct stele_log_dirs *dirs, int dir);
+/** Asks the disk (job). To be called about once a second. */
 void stele_log_dirs_measure(struct stele_log_dirs *dirs, int dir);
 /** From the next measurement on. */
 void stele_log_dirs_set_reserve(struct stele_log_dirs *dirs, int64_t bytes);
+int64_t stele_log_dirs_reserve(const struct stele_log_dirs *dirs);
 
 /** What a checkpoint round writes for one log. */
 struct stele_log_points {

@@ -10,15 +10,18 @@
 struct stele_log_dir {
     char *path;
     struct stele_file *lock;
-    _Atomic bool is_offline;       /* with the next two: jobs and shards ask and tell too */
-    _Atomic int64_t room;          /* free bytes above the reserve as last measured, less what was taken since */
-    _Atomic bool is_taken;         /* something was */
-    _Atomic bool has_refused;      /* the disk, a write */
-    _Atomic int64_t total_bytes;   /* of the volume; 0: not measured */
-    bool is_told_full;             /* the trace said so */
-    enum stele_err checkpoint_err; /* of the last round */
-    bool is_stale;                 /* its checkpoints may name partitions that are gone */
-    uint32_t cleaner_crc;          /* of the entries of cleaner-offset-checkpoint as last written; 0: not known */
+    _Atomic bool is_offline;          /* with the next two: jobs and shards ask and tell too */
+    _Atomic int64_t room;             /* free bytes above the reserve as last measured, less what was taken since */
+    _Atomic bool has_refused;         /* the disk, a write */
+    _Atomic int64_t total_bytes;      /* of the volume; 0: not measured */
+    _Atomic bool is_full;             /* as of the last measurement */
+    _Atomic int low_count;            /* measurements for which it still counts as low on space */
+    _Atomic int64_t measured_reserve; /* the reserve at the last measurement */
+    int refusal_age;                  /* measurements since the last unexplained refusal, counted down to 0 */
+    int hold_length, hold_count;      /* measurements for which that refusal keeps it full; those that are left */
+    enum stele_err checkpoint_err;    /* of the last round */
+    bool is_stale;                    /* its checkpoints may name partitions that are gone */
+    uint32_t cleaner_crc;             /* of the entries of cleaner-offset-checkpoint as last written; 0: not known */
     bool has_properties;
     struct stele_meta_properties properties;
     int64_t clean_epoch; /* of the marker that was taken; -1: none */

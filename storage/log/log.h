@@ -268,6 +268,9 @@ STELE_MUST_CHECK enum stele_err stele_log_retain(struct stele_log *log, int *out
 /** The same with only the rules of `scope`, and with `wall_ms` (Unix time) in place of the local clock. */
 STELE_MUST_CHECK enum stele_err stele_log_retain_by(struct stele_log *log, enum stele_retention_scope scope,
                                                     int64_t wall_ms, int *out_deleted);
+/** The same. In addition, if only the high watermark keeps a segment, the log start offset is raised to it. */
+STELE_MUST_CHECK enum stele_err stele_log_retain_committed(struct stele_log *log, enum stele_retention_scope scope,
+                                                           int64_t wall_ms, int *out_deleted);
 /** True if no record of the active segment has a timestamp, so that retention uses the file's modification time. */
 bool stele_log_ages_by_mtime(const struct stele_log *log);
 /** Sets the active segment's modification time (Unix time). If the file refuses it, it holds until the log is closed.

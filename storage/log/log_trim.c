@@ -410,12 +410,13 @@ static enum stele_err summarize(struct stele_log *log, struct stele_retention_se
 static enum stele_err delete_oldest(struct stele_log *log, int count, const enum stele_reason *reasons,
                                     int *out_deleted)
 {
-    enum stele_err err = STELE_OK;
-    if (count == log->segment_count) {
-        err = stele_log_roll(log, STELE_REASON_RETENTION_ALL);
-        if (err != STELE_OK || count == log->segment_count)
-            return err;
-    }
+    enum stele_err err = STELE_OK, roll_err = STELE_OK;
+    if (count == log->segment_count)
+        roll_err = stele_log_roll(log, STELE_REASON_RETENTION_ALL);
+    if (roll_err == STELE_NO_SPACE && count > 1)
+        count--; /* the others make room for the next attempt */
+    else if (roll_err != STELE_OK || count == log->segment_count)
+        return roll_err;
     int64_t start = log->segments[count]->base_offset;
     if (start > log->log_start_offset)
         err = stele_log_set_start_offset(log, start);
@@ -423,7 +424,7 @@ static enum stele_err delete_oldest(struct stele_log *log, int count, const enum
         err = stele_log__drop_segments(log, 0, count, reasons);
     if (err == STELE_OK)
         *out_deleted = count;
-    return err;
+    return err == STELE_OK ? roll_err : err;
 }
 
 bool stele_log_ages_by_mtime(const struct stele_log *log)
@@ -446,8 +447,9 @@ enum stele_err stele_log_retain(struct stele_log *log, int *out_deleted)
     return stele_log_retain_by(log, STELE_RETENTION_FULL, stele_env_wall_ms(log->env), out_deleted);
 }
 
-enum stele_err stele_log_retain_by(struct stele_log *log, enum stele_retention_scope scope, int64_t wall_ms,
-                                   int *out_deleted)
+/* `expires_committed`: as stele_log_retain_committed. */
+static enum stele_err retain(struct stele_log *log, enum stele_retention_scope scope, int64_t wall_ms,
+                             bool expires_committed, int *out_deleted)
 {
     enum stele_err err = stele_log__usable(log);
     *out_deleted = 0;
@@ -468,14 +470,29 @@ enum stele_err stele_log_retain_by(struct stele_log *log, enum stele_retention_s
                                         .wall_ms = wall_ms,
                                         .scope = scope};
         int gone = stele_retention_decide(&in, reasons);
+        const bool raises_start = expires_committed && stele_retention_waits_for_watermark(&in);
         if (gone > 0)
             err = delete_oldest(log, gone, reasons, out_deleted);
+        if (err == STELE_OK && raises_start)
+            err = stele_log_set_start_offset(log, log->high_watermark);
     }
     stele_mem_free(mem, segments);
     stele_mem_free(mem, reasons);
     if (err == STELE_OK || err == STELE_NO_MEMORY || err == STELE_NO_SPACE || log->is_failed)
         return err;
     return stele_log__fail(log, err, "a deletion that failed");
+}
+
+enum stele_err stele_log_retain_by(struct stele_log *log, enum stele_retention_scope scope, int64_t wall_ms,
+                                   int *out_deleted)
+{
+    return retain(log, scope, wall_ms, false, out_deleted);
+}
+
+enum stele_err stele_log_retain_committed(struct stele_log *log, enum stele_retention_scope scope, int64_t wall_ms,
+                                          int *out_deleted)
+{
+    return retain(log, scope, wall_ms, true, out_deleted);
 }
 
 int64_t stele_log_unlink_due(const struct stele_log *log)

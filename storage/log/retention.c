@@ -111,3 +111,14 @@ int stele_retention_decide(const struct stele_retention_in *in, enum stele_reaso
     }
     return in->count;
 }
+
+bool stele_retention_waits_for_watermark(const struct stele_retention_in *in)
+{
+    for (struct walk walk = walk_begin(in); walk.at < in->count;) {
+        struct stele_retention_verdict verdict = judge(&walk);
+        if (verdict.keeper != STELE_KEPT_BY_NOTHING)
+            return verdict.keeper == STELE_KEPT_BY_WATERMARK && verdict.reason != STELE_REASON_COUNT;
+        walk_on(&walk, &verdict);
+    }
+    return false;
+}

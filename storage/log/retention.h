@@ -52,4 +52,7 @@ void stele_retention_judge(const struct stele_retention_in *in, struct stele_ret
  * room for `count`. All of them means: roll first. An empty last segment is never counted. */
 int stele_retention_decide(const struct stele_retention_in *in, enum stele_reason *reasons);
 
+/** True if the oldest segment that stays would be deleted, were the high watermark past its end. */
+bool stele_retention_waits_for_watermark(const struct stele_retention_in *in);
+
 #endif

@@ -680,7 +680,7 @@ static void test_checkpoint_of_a_compacted_log(void **state)
     }
 }
 
-/* Space below the reserve is told once, and its return too. */
+/* Space below the reserve is told once, and its return too, which needs a margin. */
 static void test_reserve(void **state)
 {
     struct fixture *f = *state;
@@ -691,7 +691,8 @@ static void test_reserve(void **state)
         int64_t space;
         bool is_full;
         int full, freed;
-    } cases[] = {{1000, false, 0, 0}, {999, true, 1, 0}, {5, true, 1, 0}, {1000, false, 1, 1}, {0, true, 2, 1}};
+    } cases[] = {{1000, false, 0, 0}, {999, true, 1, 0},   {5, true, 1, 0},     {1000, true, 1, 0},
+                 {1010, true, 1, 0},  {2000, false, 1, 1}, {1000, false, 1, 1}, {0, true, 2, 1}};
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
         disk_set_space(f->disk, cases[i].space);
         stele_log_dirs_measure(dirs, 1);
@@ -720,7 +721,7 @@ static void test_other_node(void **state)
 }
 
 /* Between two measurements the room is what was measured less what was taken; a disk that refused a write is full until
- * it is asked again, and told so even when it says that there is room. */
+ * it is asked again. If it keeps refusing although it reports room, it stays full for longer each time. */
 static void test_room(void **state)
 {
     struct fixture *f = *state;
@@ -728,22 +729,23 @@ static void test_room(void **state)
     format_dirs(f);
     disk_set_space(f->disk, 1500);
     assert_ok(open_dirs(f, &dirs));
-    assert_false(stele_log_dirs_is_measure_due(dirs, 1));
     stele_log_dirs_take(dirs, 1, 500);
     assert_false(stele_log_dirs_is_full(dirs, 1));
     stele_log_dirs_take(dirs, 1, 1);
     assert_true(stele_log_dirs_is_full(dirs, 1));
-    assert_true(stele_log_dirs_is_measure_due(dirs, 1));
     stele_log_dirs_measure(dirs, 1);
     assert_false(stele_log_dirs_is_full(dirs, 1));
-    assert_false(stele_log_dirs_is_measure_due(dirs, 1));
 
-    stele_log_dirs_take(dirs, 1, INT64_MAX);
-    assert_true(stele_log_dirs_is_full(dirs, 1));
-    int64_t told = f->env.traces[STELE_TRACE_DIR_FULL];
-    stele_log_dirs_measure(dirs, 1);
-    assert_false(stele_log_dirs_is_full(dirs, 1));
-    assert_int_equal(f->env.traces[STELE_TRACE_DIR_FULL], told + 1);
+    static const int pauses[] = {0, 1, 3, 7, 15, 30, 30};
+    disk_set_space(f->disk, 1000000);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(pauses); i++) {
+        stele_log_dirs_take(dirs, 1, INT64_MAX);
+        for (int k = 0; k <= pauses[i]; k++) {
+            assert_true(stele_log_dirs_is_full(dirs, 1));
+            stele_log_dirs_measure(dirs, 1);
+        }
+        assert_false(stele_log_dirs_is_full(dirs, 1));
+    }
     stele_log_dirs_close(dirs);
 }
 

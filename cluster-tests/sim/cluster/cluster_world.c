@@ -282,6 +282,8 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
         set_int(node, "metadata.log.max.record.bytes.between.snapshots", snapshot_bytes);
         set_int(node, "num.network.threads", node->server.shard_count - STELE_SHARD_DATA);
         draw_fetch_limits(node);
+        if (run->plan.frame.topic_count == 0 && run->plan.seed % 2 == 0)
+            set_int(node, "log.dir.io.timeout.ms", 2000);
         if (run->plan.frame.has_racks)
             set_int(node, "broker.rack", i + 1);
         if (run->has_retention) {

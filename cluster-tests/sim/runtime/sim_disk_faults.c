@@ -211,6 +211,11 @@ void sim_disk_set_quota_at_sync(struct sim_disk *disk, bool is_at_sync)
     disk->is_quota_at_sync = is_at_sync;
 }
 
+void sim_disk_commit_names(struct sim_disk *disk)
+{
+    sim_names_sync_dir(&disk->names, NULL);
+}
+
 int64_t sim_disk_used_bytes(const struct sim_disk *disk)
 {
     return disk->names.used_bytes;

@@ -314,7 +314,7 @@ void sim_names_sync_dir(struct sim_names *names, struct sim_node *dir)
     for (struct stele_list *link = names->changes.next; link != &names->changes;) {
         struct sim_change *change = change_of(link);
         link = link->next;
-        if (change->from_dir == dir || change->to_dir == dir) {
+        if (dir == NULL || change->from_dir == dir || change->to_dir == dir) {
             change_apply(names, change);
             change_free(names, change);
         }

@@ -93,6 +93,7 @@ struct sim_node *sim_names_make(struct sim_names *names, const struct sim_place 
 void sim_names_remove(struct sim_names *names, const struct sim_place *place);
 /** Errors: as rename(2). */
 enum stele_err sim_names_move(struct sim_names *names, const struct sim_place *from, const struct sim_place *to);
+/** `dir` NULL: all directories. */
 void sim_names_sync_dir(struct sim_names *names, struct sim_node *dir);
 /** The power failed: keeps the changes below `sequence_kept` (ordered) or any (sequence_kept < 0). */
 void sim_names_lose(struct sim_names *names, const struct sim_loss *loss, int64_t sequence_kept);

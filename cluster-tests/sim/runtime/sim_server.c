@@ -12,7 +12,7 @@
 
 #define CLOCK_MS_MAX (INT64_MAX / 4000)
 
-enum { QUICK_US = 10 };
+enum { QUICK_US = 10, LONG_CALL_US = 500000 };
 
 static void *plain_resize(void *ctx, void *ptr, size_t bytes)
 {
@@ -30,11 +30,39 @@ static int64_t disk_wall_ms(void *arg)
     return server->envs[0].env.ops == NULL ? 0 : stele_env_wall_ms(&server->envs[0].env);
 }
 
+/* An event runs at once and is charged afterwards, so the calls of a slow one lie in the future. A call is left out
+ * when all places are taken by such calls. */
+static void note_long_call(struct sim_server *server, int64_t us)
+{
+    const int64_t now_us = sim_world_now_us(server->world);
+    for (int i = 0; i < SIM_LONG_CALLS_MAX; i++) {
+        if (server->long_calls[i].to_us <= server->world->now_us) {
+            server->long_calls[i] = (struct sim_long_call){.from_us = now_us, .to_us = now_us + us};
+            return;
+        }
+    }
+}
+
+static int64_t oldest_io_us(void *arg)
+{
+    const struct sim_server *server = arg;
+    const int64_t now_us = sim_world_now_us(server->world);
+    int64_t oldest_us = INT64_MAX;
+    for (int i = 0; i < SIM_LONG_CALLS_MAX; i++) {
+        if (server->long_calls[i].from_us <= now_us && now_us < server->long_calls[i].to_us)
+            oldest_us = stele_min_i64(oldest_us, server->long_calls[i].from_us);
+    }
+    return oldest_us == INT64_MAX ? -1 : stele_max_i64(sim_process_mono_us(&server->process, oldest_us), 0);
+}
+
 static void disk_charge(void *arg, int64_t us)
 {
     struct sim_server *server = arg;
-    bool is_over = server->slow_until_us > 0 && sim_world_now_us(server->world) >= server->slow_until_us;
-    server->world->taken_us += is_over ? stele_min_i64(us, QUICK_US) : us;
+    if (server->slow_until_us > 0)
+        us = stele_min_i64(us, stele_max_i64(server->slow_until_us - sim_world_now_us(server->world), QUICK_US));
+    if (us >= LONG_CALL_US)
+        note_long_call(server, us);
+    server->world->taken_us += us;
 }
 
 static void disk_sync_failed(void *arg, const char *path)
@@ -122,7 +150,7 @@ static void arm(struct sim_server *server, int shard)
     }
     int64_t at_us =
         stele_max_i64(sim_process_world_us(&server->process, stele_min_i64(deadline_ms, CLOCK_MS_MAX) * 1000),
-                      sim_world_now_us(world) + 1);
+                      world->now_us + 1); /* a slow call of another shard or of a job does not delay it */
     if (timer->slot == 0 || timer->at_us < at_us || timer->at_us > at_us + world->timer_us_max)
         sim_event_at(world, timer, at_us + sim_draw_log(sim_stream(world, SIM_STREAM_TIMERS), world->timer_us_max));
 }
@@ -260,7 +288,9 @@ static void run_begin(struct sim_event *event)
                                          .ready = on_ready,
                                          .stopped = on_stopped,
                                          .fatal = on_fatal,
+                                         .oldest_io_us = oldest_io_us,
                                          .arg = server};
+    memset(server->long_calls, 0, sizeof(server->long_calls));
     enum stele_err err = stele_node_new(&options, &server->node);
     if (err == STELE_NO_MEMORY && server->process.no_memory_count > 0) {
         sim_world_reach(server->world, SIM_POINT_START_FAILED);

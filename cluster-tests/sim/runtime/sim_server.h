@@ -8,7 +8,12 @@
 #include "cluster-tests/sim/runtime/sim_net.h"
 #include "node/node.h"
 
-enum { SIM_SHARDS_MAX = 4 };
+enum { SIM_SHARDS_MAX = 4, SIM_LONG_CALLS_MAX = 64 };
+
+/** A disk call that takes long, in the time of the world. */
+struct sim_long_call {
+    int64_t from_us, to_us;
+};
 
 enum sim_server_state { SIM_SERVER_DOWN, SIM_SERVER_STARTING, SIM_SERVER_SERVING, SIM_SERVER_STOPPING };
 
@@ -39,6 +44,7 @@ struct sim_server {
     struct sim_event timers[SIM_SHARDS_MAX];
     struct sim_event begin, stop, end;
     struct sim_listener listener;
+    struct sim_long_call long_calls[SIM_LONG_CALLS_MAX];
     struct stele_node *node;
     enum sim_server_state state;
     enum sim_death death; /* of the end that is under way */

@@ -1,0 +1,23 @@
+/* Disk space that a node holds back in a log directory, and gives up when the disk has almost none left.
+ *
+ * log.dir.reserve.bytes stops only the node's own appends. When another program fills the disk, the spare space lets
+ * the node still write the metadata, checkpoints and empty segments that a failover or a deletion needs. It is a file
+ * without a name, kept by a mapping: it costs no descriptor and is gone when the process ends. */
+#ifndef STELE_HOST_SPARE_SPACE_H
+#define STELE_HOST_SPARE_SPACE_H
+
+#include "base/types.h"
+
+/** All zero: nothing is held. One thread at a time. */
+struct stele_spare_space {
+    void *map;
+    int64_t bytes;
+};
+
+/** Takes a sixteenth of the reserve, at most 4 MiB, if twice that is free above the reserve. Gives it up when less than
+ * its size is free. Takes nothing on a file system without O_TMPFILE or fallocate. May block. */
+void stele_spare_space_adjust(struct stele_spare_space *spare, const char *dir, int64_t free_bytes,
+                              int64_t reserve_bytes);
+void stele_spare_space_release(struct stele_spare_space *spare);
+
+#endif

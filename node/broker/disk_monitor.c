@@ -1,0 +1,201 @@
+#include "node/broker/disk_monitor.h"
+
+#include "node/broker/broker.h"
+#include "node/broker/removal.h"
+#include "node/partition/partitions.h"
+
+enum { CHECK_MS = 1000, RESIGN_PAUSE_MS = 10000 };
+
+/* Tells a data shard that the state of a log directory has changed. The flags are the control shard's. */
+struct stele_space_note {
+    struct stele_task task;
+    struct stele_shard *shard;
+    bool is_sent, is_due;
+};
+
+/* Free space. */
+
+static void note_home(struct stele_task *task)
+{
+    STELE_CONTAINER_OF(task, struct stele_space_note, task)->is_sent = false;
+}
+
+static void note_arrived(struct stele_task *task)
+{
+    struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_space_note, task)->shard;
+    stele_partitions_space_changed(shard);
+    task->run = note_home;
+    stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], task);
+}
+
+/* A shard that still has the last note gets this one after a later measurement. */
+static void tell_shards(struct stele_disk_monitor *monitor, bool is_changed)
+{
+    struct stele_node_context *node = monitor->broker->node;
+    for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {
+        struct stele_space_note *note = &monitor->notes[i];
+        note->is_due = note->is_due || is_changed;
+        if (!note->is_due || note->is_sent)
+            continue;
+        *note = (struct stele_space_note){.task.run = note_arrived, .shard = &node->shards[i], .is_sent = true};
+        stele_shard_send(monitor->broker->shard, note->shard, &note->task);
+    }
+}
+
+static void take_space(struct stele_disk_monitor *monitor)
+{
+    struct stele_broker *broker = monitor->broker;
+    struct stele_node_context *node = broker->node;
+    int32_t full_count = 0;
+    bool is_changed = false, is_any_low = false;
+    for (int i = 0; i < node->dir_count; i++) {
+        struct stele_dir_state *dir = &node->dirs[i];
+        const bool is_online = !stele_log_dirs_is_offline(node->log_dirs, i);
+        const bool is_full = is_online && stele_log_dirs_is_measured_full(node->log_dirs, i);
+        const bool is_low = is_online && stele_log_dirs_is_low(node->log_dirs, i);
+        is_changed = is_changed || is_full != dir->is_full || is_low != dir->is_low;
+        dir->is_full = is_full;
+        dir->is_low = is_low;
+        full_count += is_full;
+        is_any_low = is_any_low || is_low;
+    }
+    tell_shards(monitor, is_changed);
+    if (is_any_low) {
+        stele_removals_hurry(broker);
+        stele_moves_hurry(broker);
+    }
+    if (full_count != monitor->report.full_directory_count) {
+        monitor->report.full_directory_count = full_count;
+        stele_life_report_disks(&broker->life, monitor->report);
+    }
+}
+
+static void measure_work(struct stele_job *job)
+{
+    const struct stele_node_context *node = STELE_CONTAINER_OF(job, struct stele_disk_monitor, job)->broker->node;
+    for (int i = 0; i < node->dir_count; i++) {
+        stele_log_dirs_measure(node->log_dirs, i);
+        if (node->options.space_measured != NULL && !stele_log_dirs_is_offline(node->log_dirs, i))
+            node->options.space_measured(node->options.arg, i, node->dir_paths[i],
+                                         stele_log_dirs_free_bytes(node->log_dirs, i),
+                                         stele_log_dirs_reserve(node->log_dirs));
+    }
+}
+
+static void measure_done(struct stele_job *job)
+{
+    struct stele_disk_monitor *monitor = STELE_CONTAINER_OF(job, struct stele_disk_monitor, job);
+    monitor->is_measuring = false;
+    if (monitor->broker->node->phase == STELE_PHASE_SERVING)
+        take_space(monitor);
+    stele_node_check_stopped(monitor->broker->node);
+}
+
+static void measure(struct stele_disk_monitor *monitor)
+{
+    if (monitor->is_measuring)
+        return;
+    monitor->is_measuring = true;
+    monitor->job = (struct stele_job){.work = measure_work, .done = measure_done};
+    stele_node_dirs_job(monitor->broker->node, &monitor->job);
+}
+
+/* Hung operations. */
+
+static void check_hang(struct stele_disk_monitor *monitor)
+{
+    struct stele_broker *broker = monitor->broker;
+    const struct stele_node_options *options = &broker->node->options;
+    const int64_t timeout_ms = stele_settings_int(broker->node->settings, "log.dir.io.timeout.ms");
+    const int64_t began_us = options->oldest_io_us != NULL && timeout_ms > 0 ? options->oldest_io_us(options->arg) : -1;
+    const bool is_same = began_us >= 0 && began_us == monitor->oldest_io_us;
+    monitor->oldest_io_us = began_us;
+    monitor->stalled_ms = is_same ? monitor->stalled_ms + CHECK_MS : 0;
+    /* When the oldest operation returns, another may have been stuck for almost as long. */
+    const bool is_still_hung = monitor->report.is_hung && began_us >= 0 &&
+                               stele_env_mono_us(broker->shard->env) - began_us >= timeout_ms * 500;
+    const bool is_hung = is_still_hung || (is_same && monitor->stalled_ms >= timeout_ms);
+    if (is_hung == monitor->report.is_hung)
+        return;
+    monitor->report.is_hung = broker->node->is_disk_hung = is_hung;
+    stele_trace(broker->shard->env, is_hung ? STELE_TRACE_DISK_HUNG : STELE_TRACE_DISK_RESPONDS, NULL, NULL,
+                monitor->stalled_ms, timeout_ms, 0);
+    stele_life_report_disks(&broker->life, monitor->report);
+}
+
+/* The controller. One that cannot write, or whose connections are served by a blocked shard, elects no leaders. */
+
+static bool has_healthy_majority(const struct stele_disk_monitor *monitor)
+{
+    const struct stele_broker *broker = monitor->broker;
+    const struct stele_registry *registry = &broker->active->registry;
+    const struct stele_voters *voters = stele_quorum_voters(&broker->mlog->quorum);
+    int32_t healthy = 0;
+    for (int32_t i = 0; i < voters->count; i++) {
+        const int32_t node_id = voters->keys[i].node_id;
+        /* A blocked shard may keep heartbeats from arriving. */
+        const bool has_room = stele_registry_is_heard(registry, node_id, stele_env_mono_ms(broker->shard->env)) &&
+                              stele_registry_disks(registry, node_id).full_directory_count == 0;
+        healthy += node_id != broker->node->node_id && (monitor->report.is_hung || has_room) &&
+                   !stele_registry_disks(registry, node_id).is_hung;
+    }
+    return healthy > voters->count / 2;
+}
+
+static void resigned(struct stele_quorum_input *input, const struct stele_quorum_answer *answer)
+{
+    (void)answer;
+    STELE_CONTAINER_OF(input, struct stele_disk_monitor, resignation)->is_resigning = false;
+}
+
+static void check_controller(struct stele_disk_monitor *monitor)
+{
+    struct stele_broker *broker = monitor->broker;
+    const int64_t now_ms = stele_env_mono_ms(broker->shard->env);
+    if (!broker->active->is_active || (!monitor->report.is_hung && !broker->node->dirs[0].is_full) ||
+        monitor->is_resigning || now_ms < monitor->resign_after_ms || !has_healthy_majority(monitor))
+        return;
+    stele_trace(broker->shard->env, STELE_TRACE_CONTROLLER_RESIGNS, NULL,
+                monitor->report.is_hung ? "its disk hangs" : "the disk of its metadata log is full", 0, 0, 0);
+    monitor->is_resigning = true;
+    monitor->resign_after_ms = now_ms + RESIGN_PAUSE_MS;
+    monitor->resignation = (struct stele_quorum_input){.event.kind = STELE_QUORUM_RESIGN, .done = resigned};
+    stele_metadata_log_feed(broker->mlog, &monitor->resignation);
+}
+
+static void check(struct stele_timer *timer)
+{
+    struct stele_disk_monitor *monitor = STELE_CONTAINER_OF(timer, struct stele_disk_monitor, timer);
+    struct stele_shard *shard = monitor->broker->shard;
+    stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + CHECK_MS);
+    check_hang(monitor);
+    check_controller(monitor);
+    measure(monitor);
+}
+
+enum stele_err stele_disk_monitor_init(struct stele_disk_monitor *monitor, struct stele_broker *broker)
+{
+    const struct stele_node_context *node = broker->node;
+    *monitor = (struct stele_disk_monitor){.broker = broker, .oldest_io_us = -1, .resign_after_ms = INT64_MIN};
+    stele_timer_init(&monitor->timer, check);
+    monitor->notes = stele_mem_array(node->mem, STELE_MEM_NODE, (size_t)node->shard_count, sizeof(*monitor->notes));
+    return monitor->notes != NULL ? STELE_OK : STELE_NO_MEMORY;
+}
+
+void stele_disk_monitor_deinit(struct stele_disk_monitor *monitor)
+{
+    if (monitor->broker != NULL)
+        stele_mem_free(monitor->broker->node->mem, monitor->notes);
+}
+
+void stele_disk_monitor_begin(struct stele_disk_monitor *monitor)
+{
+    struct stele_shard *shard = monitor->broker->shard;
+    stele_shard_arm(shard, &monitor->timer, stele_env_mono_ms(shard->env) + CHECK_MS);
+    take_space(monitor);
+}
+
+void stele_disk_monitor_stop(struct stele_disk_monitor *monitor)
+{
+    stele_timer_cancel(monitor->broker->shard->wheel, &monitor->timer);
+}

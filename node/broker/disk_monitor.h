@@ -1,0 +1,42 @@
+/* Checks the node's disks once a second, and tells the partitions and the controller when one is full or hangs.
+ * Belongs to the control shard.
+ *
+ * A disk hangs when one single operation has been in progress for log.dir.io.timeout.ms. The time is counted in checks,
+ * so a pause of the whole process adds at most one. Many slow operations, or a long queue of jobs, are no hang. */
+#ifndef STELE_NODE_BROKER_DISK_MONITOR_H
+#define STELE_NODE_BROKER_DISK_MONITOR_H
+
+#include "node/quorum/metadata_log.h"
+#include "replication/registry.h"
+
+struct stele_broker;
+struct stele_space_note;
+
+struct stele_disk_monitor {
+    struct stele_broker *broker; /* NULL: not initialized */
+    struct stele_timer timer;
+    struct stele_disk_report report; /* as last given to the heartbeats */
+
+    struct stele_job job;
+    bool is_measuring;
+    struct stele_space_note *notes; /* by shard index */
+
+    int64_t oldest_io_us; /* when the oldest operation of the last check began; -1: there was none */
+    int64_t stalled_ms;   /* for how long checks have seen that operation */
+
+    struct stele_quorum_input resignation;
+    bool is_resigning;
+    int64_t resign_after_ms;
+};
+
+/** Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_disk_monitor_init(struct stele_disk_monitor *monitor,
+                                                        struct stele_broker *broker);
+/** No shard may be running. Also without init, or after its failure. */
+void stele_disk_monitor_deinit(struct stele_disk_monitor *monitor);
+/** The log directories are open. */
+void stele_disk_monitor_begin(struct stele_disk_monitor *monitor);
+/** A measurement that is under way still ends: see `is_measuring`. */
+void stele_disk_monitor_stop(struct stele_disk_monitor *monitor);
+
+#endif
