@@ -255,6 +255,20 @@ const struct stele_cli_command stele_cmd_config_history = {
 
 /* set and unset */
 
+/* The change has succeeded, so a failure to read the node's warnings about the new values is not an error. */
+static void warn_of_values(struct stele_client *client, int kind, const struct stele_setting *settings)
+{
+    for (; settings->name != NULL; settings++) {
+        const char *const names[] = {settings->name, NULL};
+        struct stele_config *found = NULL;
+        if (stele_config_describe(client, kind, "", names, 0, &found).code != 0)
+            return;
+        if (found->setting_count == 1 && found->settings[0]->warning[0] != 0)
+            stele_format_line(stderr, "warning: %s: %s", settings->name, found->settings[0]->warning);
+        stele_config_free(found);
+    }
+}
+
 static int alter(const struct stele_cli *cli, const struct config *config, const struct stele_setting *settings,
                  bool is_set)
 {
@@ -289,6 +303,8 @@ static int alter(const struct stele_cli *cli, const struct config *config, const
                            shadows->unchecked_count);
     stele_shadows_warn(shadows, is_set);
     stele_config_shadows_free(shadows);
+    if (is_set && !config->is_check && config->topic == NULL)
+        warn_of_values(client, kind, settings);
     stele_client_free(client);
     (void)stele_document_print(&document, cli, &status);
     stele_document_deinit(&document);
