@@ -37,11 +37,11 @@ await() {
 
 how=("$@")
 [ ${#how[@]} -gt 0 ] || if docker compose version >/dev/null 2>&1; then how=(docker compose); else how=(docker-compose); fi
-compose() { "${how[@]}" -p "$project" -f "$here/compose.yaml" "$@"; }
+compose() { "${how[@]}" -p "$project" -f "$root/compose.yaml" "$@"; }
 
-# Three ports that are free: what their numbers begin with.
+# Six ports that are free: what their numbers begin with.
 STELE_PORTS=1784
-taken() { for k in 1 2 3; do if (: <"/dev/tcp/127.0.0.1/$STELE_PORTS$k") 2>/dev/null; then return 0; fi; done; return 1; }
+taken() { for k in 1 2 3 4 5 6; do if (: <"/dev/tcp/127.0.0.1/$STELE_PORTS$k") 2>/dev/null; then return 0; fi; done; return 1; }
 while taken; do STELE_PORTS=$((STELE_PORTS + 1)); done
 export STELE_PORTS
 
@@ -110,6 +110,10 @@ done
 for side in here beside; do
     "from_$side" quorum status -o json >"$work/quorum.$side" || die "the cluster is not reached from $side"
     [ "$(grep -oE '"role":\s*"(leader|voter)"' "$work/quorum.$side" | wc -l)" -ge 3 ] || { cat "$work/quorum.$side"; die "not three voters, from $side"; }
+done
+for k in 4 5 6; do
+    python3 -c 'import sys, urllib.request as r; r.build_opener(r.ProxyHandler({})).open(sys.argv[1], timeout=30)' \
+        "http://127.0.0.1:$STELE_PORTS$k/healthz" || die "the HTTP port $STELE_PORTS$k is not served"
 done
 echo "reached: from this machine at $outside, from beside at $inside"
 

@@ -44,7 +44,7 @@ def rules_and_queries(cluster: Cluster) -> None:
     run(promtool(), "check", "rules", cluster.work / "queries.yml")
     shutil.copy(FILES / "alerts.yml", cluster.work)
     (cluster.work / "prometheus.yml").write_text(page.split("```yaml\n")[1].split("```")[0])
-    run(promtool(), "check", "config", cluster.work / "prometheus.yml")
+    run(promtool(), "check", "config", cluster.work / "prometheus.yml", FILES / "prometheus.yml")
 
 
 def metrics_exist(cluster: Cluster) -> None:
