@@ -1,5 +1,5 @@
 # A front end for CMake and tools/. On Debian, each target first installs the packages that it needs.
-.PHONY: help build install demo sim check test test-full test-long test-compat chaos bench bench-node bench-vs-kafka \
+.PHONY: help build install package demo sim check test test-full test-long test-compat chaos bench bench-node bench-vs-kafka \
 	format clean configure-tests test-programs bench-programs
 # The targets share build/release, and Ninja already uses every core.
 .NOTPARALLEL:
@@ -7,6 +7,7 @@
 help:
 	@echo "make build           build/bin/steled, build/bin/stele and libstele"
 	@echo "make install         programs, library, header, manual pages and completion under PREFIX (/usr/local)"
+	@echo "make package         Debian packages of the programs and the library, in build/package"
 	@echo "make demo            kill nodes during a load, kill consumers of a group, compact a topic; check every record"
 	@echo "make sim             the simulator, build/bin/stele-sim"
 	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
@@ -30,6 +31,10 @@ build:
 PREFIX ?= /usr/local
 install: build
 	@cmake --install build/release --prefix "$(PREFIX)"
+
+package: build
+	@tools/deps.sh package
+	@deploy/package.sh
 
 demo: build
 	@deploy/demo.sh

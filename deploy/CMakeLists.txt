@@ -68,6 +68,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/client/stele.h DESTINATION ${CMAKE_INSTALL_I
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/stele.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/stele-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/stele-config-version.cmake
     DESTINATION ${package})
+install(FILES ${PROJECT_SOURCE_DIR}/proto/stele.proto DESTINATION ${CMAKE_INSTALL_DATADIR}/stele)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(FILES ${CMAKE_CURRENT_SOURCE_DIR}/steled.conf.example DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES monitoring/alerts.yml monitoring/dashboard.json DESTINATION ${CMAKE_INSTALL_DOCDIR}/monitoring)

@@ -3,8 +3,9 @@
 #   build    compiling and running Stele (default)
 #   dev      cmocka, for STELE_BUILD_TESTS
 #   test     the linters, the benchmark's client libraries, kcat, and a JDK with Maven for Kafka's tools
-#   full     clang and its sanitizers, and chaos
+#   full     clang and its sanitizers, chaos and package
 #   long     valgrind and debootstrap
+#   package  build, and debhelper for the Debian packages
 #   bench    test, and Go to build the NATS server
 #   compat   test, and what builds and runs the suites of Kafka clients
 #   chaos    build, and the network, disk and Kafka tools of the fault-injection harness
@@ -18,7 +19,7 @@ test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils t
 command -v javac >/dev/null || test+=(default-jdk-headless)
 command -v mvn >/dev/null || test+=(maven)
 faults=(git iproute2 nftables e2fsprogs mount python3-confluent-kafka)
-full=("${test[@]}" "${faults[@]}" clang libclang-rt-dev)
+full=("${test[@]}" "${faults[@]}" clang libclang-rt-dev debhelper)
 
 case ${1:-build} in
 build) want=("${build[@]}") ;;
@@ -26,6 +27,7 @@ dev) want=("${dev[@]}") ;;
 test) want=("${test[@]}") ;;
 full) want=("${full[@]}") ;;
 long) want=("${full[@]}" valgrind debootstrap) ;;
+package) want=("${build[@]}" debhelper) ;;
 bench)
     want=("${test[@]}")
     command -v go >/dev/null || want+=(golang-go)
@@ -41,7 +43,7 @@ docker)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
-*) echo "usage: deps.sh build|dev|test|full|long|bench|compat|chaos|docker" >&2 && exit 2 ;;
+*) echo "usage: deps.sh build|dev|test|full|long|package|bench|compat|chaos|docker" >&2 && exit 2 ;;
 esac
 
 missing=()
