@@ -172,6 +172,8 @@ static void cut(struct stele_follower *follower, const struct stele_follower_eve
     /* The leader deleted all that it could be compared with: what is below is as unknown as what is above, and a start
      * that is not on the disk when the power fails would bring it back. */
     bool shares_nothing = cut_offset < event->log.start_offset || cut_offset <= event->answer.log_start_offset;
+    /* A start that the old leader set would hide what the new one wrote below it, and pass for committed. */
+    shares_nothing |= cut_offset == event->log.start_offset && follows_unclean_election(follower, &event->log);
     if (shares_nothing && event->answer.log_start_offset >= 0) {
         start_over(follower, event, update);
         return;

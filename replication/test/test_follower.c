@@ -216,6 +216,25 @@ static void test_keeps_committed(void **state)
     }
 }
 
+/* The follower has deleted what the logs had in common, so they seem to diverge exactly at its log start offset. */
+static void test_divergence_at_the_own_start(void **state)
+{
+    (void)state;
+    for (int is_unclean = 0; is_unclean < 2; is_unclean++) {
+        struct fixture fixture;
+        begin(&fixture, 10);
+        fixture.log.start_offset = 5;
+        record_unclean_election(&fixture, is_unclean ? 4 : 0);
+        struct stele_follower_event event = answer_of(&fixture);
+        event.answer.diverging = (struct stele_epoch_end){2, 7};
+        event.answer.log_start_offset = 1;
+        event.own_end = (struct stele_epoch_end){2, 5};
+        step(&fixture, event);
+        assert_int_equal(fixture.update.has_restart, is_unclean);
+        assert_int_equal(is_unclean ? fixture.update.restart_offset : fixture.update.cut_offset, is_unclean ? 1 : 5);
+    }
+}
+
 /* A divergence that no leader can mean cuts nothing, and is not asked for again at once. */
 static void test_nonsense_divergence(void **state)
 {
@@ -507,6 +526,7 @@ int main(void)
         cmocka_unit_test(test_stale_answers_are_dropped),
         cmocka_unit_test(test_keeps_committed),
         cmocka_unit_test(test_where_to_cut),
+        cmocka_unit_test(test_divergence_at_the_own_start),
         cmocka_unit_test(test_nonsense_divergence),
         cmocka_unit_test(test_out_of_range),
         cmocka_unit_test(test_log_behind_the_leader_begins_anew),
