@@ -29,16 +29,19 @@ stele_module(cli
         complete.c
         connection.c
         consume.c
+        consume_alone.c
         consume_group.c
         doctor_text.c
         document.c
         format.c
         help.c
+        input.c
         latency.c
         line.c
         move_throttle.c
         option_hints.c
         options.c
+        outcomes.c
         output.c
         places.c
         printer.c
@@ -46,9 +49,12 @@ stele_module(cli
         progress.c
         quorum_warning.c
         rates.c
+        record_parser.c
         replica_moves.c
         replica_plan.c
+        sender.c
         shadows.c
+        topic_limits.c
     DEPS stele::host stele::doctor stele::json)
 
 add_executable(stele stele.c)
@@ -59,8 +65,13 @@ if(NOT STELE_BUILD_TESTS)
 endif()
 
 stele_test(test/test_format.c DEPS stele::cli)
+stele_test(test/test_input.c DEPS stele::cli)
 stele_test(test/test_line.c DEPS stele::cli)
+stele_test(test/test_outcomes.c DEPS stele::cli)
 stele_test(test/test_output.c DEPS stele::cli)
 stele_test(test/test_rates.c DEPS stele::cli)
+stele_test(test/test_record_parser.c DEPS stele::cli)
 stele_test(test/test_replica_plan.c DEPS stele::cli)
 stele_test(test/test_profile.c DEPS stele::cli)
+stele_fuzz(test/fuzz_input.c DEPS stele::cli CORPUS test/corpus/input)
+stele_fuzz(test/fuzz_record_parser.c DEPS stele::cli CORPUS test/corpus/record_parser)

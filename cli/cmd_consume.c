@@ -1,220 +1,88 @@
-/* The options of `stele consume`, and reading without a group. The printer's buffer is written when it is full or when
- * no record is at hand. */
-#include "base/err.h"
+/* The options of `stele consume`. */
+#include "cli/connection.h"
 #include "cli/consume.h"
 #include "cli/options.h"
-#include "cli/places.h"
-#include "host/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-enum {
-    WAIT_MS = 200,
-    CHECK_MS = 500,
-    CHECK_RECORDS = 1024, /* between two readings of the clock */
-    NOTICE_MS = 3000,     /* an ordinary failover is over sooner */
-};
+enum { FORMAT_BYTES = 512, SEPARATOR_BYTES_MAX = 100 };
 
-struct reader {
-    struct stele_consume *consume;
-    struct stele_consumer *consumer;
-    int32_t partitions;
-    int64_t *starts; /* -1: not read */
-    int64_t *ends;   /* -1: not read, or read to its end */
-    int32_t open_count;
-    int64_t check_at_ms;
-    int64_t trouble_since_ms; /* -1: every partition can be read */
-    bool has_warned;          /* of that trouble */
-};
-
-/* Fills `out_offsets` for the partitions that are to be read. */
-static struct stele_result find_place(const struct reader *reader, const struct stele_cli_place *place,
-                                      int64_t *out_offsets)
+static bool is_partition_list(const char *text)
 {
-    const struct stele_consume *consume = reader->consume;
-    if (consume->partition < 0)
-        return stele_places_all(consume->client, consume->topic, reader->partitions, place, out_offsets);
-    return stele_places_one(consume->client, consume->topic, (int32_t)consume->partition, place,
-                            &out_offsets[consume->partition]);
-}
-
-/* Without --to, an offset beyond the end is refused. `ends` serves as scratch space. */
-static struct stele_result check_from(struct reader *reader)
-{
-    const struct stele_cli_place end = {.value = STELE_OFFSET_LATEST};
-    struct stele_result result = find_place(reader, &end, reader->ends);
-    for (int32_t p = 0; p < reader->partitions && result.code == 0; p++) {
-        if (reader->ends[p] >= 0)
-            result = stele_consume_check_from(reader->consume, p, reader->ends[p]);
-        reader->ends[p] = -1;
+    int32_t first = 0, last = 0;
+    while (stele_cli_range(&text, &first, &last)) {
+        if (*text == 0)
+            return true;
     }
-    return result;
+    return false;
 }
 
-/* All at once, after all were found: a fetch that was sent for some of them would wait for records of these alone.
- * Partitions with nothing to read are left out. */
-static struct stele_result assign_all(struct reader *reader)
+/* Cuts each TOPIC/PARTITIONS in two, in place. */
+static int take_topics(struct stele_consume *consume)
 {
-    struct stele_consume *consume = reader->consume;
-    struct stele_result result = {.code = 0};
-    if (consume->from.is_offset && !consume->to.is_there)
-        result = check_from(reader);
-    if (result.code == 0)
-        result = find_place(reader, &consume->from, reader->starts);
-    if (result.code == 0 && consume->to.is_there)
-        result = find_place(reader, &consume->to, reader->ends);
-    for (int32_t p = 0; p < reader->partitions && result.code == 0; p++) {
-        if (reader->starts[p] < 0 || (consume->to.is_there && reader->starts[p] >= reader->ends[p])) {
-            reader->ends[p] = -1;
-            continue;
+    for (size_t i = 0; i < consume->partitions.count; i++) {
+        if (!is_partition_list(consume->partitions.items[i]))
+            return stele_cli_fail(consume->cli, STELE_CLI_USAGE, "-p %s: want partitions such as 0 or 0,2,5-7",
+                                  consume->partitions.items[i]);
+    }
+    for (int i = 0; i < consume->words.count; i++) {
+        char *word = consume->words.items[i], *slash = strchr(word, '/');
+        if (slash != NULL && (slash == word || !is_partition_list(slash + 1)))
+            return stele_cli_fail(consume->cli, STELE_CLI_USAGE, "%s: want TOPIC, or partitions such as TOPIC/0,2,5-7",
+                                  word);
+        if (slash != NULL) {
+            *slash = 0;
+            consume->word_partitions[i] = slash + 1;
         }
-        result = stele_consumer_assign(reader->consumer, p, reader->starts[p]);
-        reader->open_count++;
+        size_t at = 0;
+        while (at < consume->topic_count && strcmp(consume->topics[at], word) != 0)
+            at++;
+        if (at == consume->topic_count)
+            consume->topics[consume->topic_count++] = word;
     }
-    return result;
+    return STELE_CLI_DONE;
 }
 
-/* A partition that is added later is read from its beginning, and is beyond --to. */
-static struct stele_result assign_added(struct reader *reader)
+/* --from-beginning, --last and -e are short for --from and --to. */
+static int take_places(struct stele_consume *consume)
 {
-    struct stele_consume *consume = reader->consume;
-    struct stele_result result = {.code = 0};
-    int32_t count = stele_consumer_partitions(reader->consumer);
-    if (consume->partition >= 0 || consume->to.is_there)
-        return result;
-    for (; reader->open_count < count && result.code == 0; reader->open_count++)
-        result = stele_consumer_assign(reader->consumer, reader->open_count, 0);
-    return result;
+    if (consume->from.is_there + consume->is_from_beginning + (consume->last >= 0) > 1)
+        return stele_cli_fail(consume->cli, STELE_CLI_USAGE, "give only one of --from, --from-beginning and --last");
+    if (consume->to.is_there && consume->exits_at_end)
+        return stele_cli_fail(consume->cli, STELE_CLI_USAGE, "give only one of --to and -e");
+    if (consume->last >= 0)
+        consume->from = (struct stele_cli_place){.is_there = true, .is_from_end = true, .value = consume->last};
+    if (!consume->to.is_there && (consume->exits_at_end || consume->last >= 0))
+        consume->to = (struct stele_cli_place){.is_there = true, .value = STELE_OFFSET_LATEST};
+    return STELE_CLI_DONE;
 }
 
-/* Follows the topic, and reports lasting trouble once. Fails if the topic was deleted. */
-static struct stele_result check_topic(struct reader *reader)
+/* The properties that the command itself acts on. The library validates their values. */
+static int take_properties(struct stele_consume *consume)
 {
-    int64_t now_ms = stele_clock_mono_us() / 1000;
-    if (now_ms < reader->check_at_ms)
-        return (struct stele_result){.code = 0};
-    reader->check_at_ms = now_ms + CHECK_MS;
-    struct stele_result status = stele_consumer_status(reader->consumer);
-    if (status.code != 0 && !status.is_retriable)
-        return status;
-    if (status.code == 0) {
-        if (reader->has_warned)
-            stele_consume_say(reader->consume, "reading %s again", reader->consume->topic);
-        reader->trouble_since_ms = -1;
-        reader->has_warned = false;
-    } else if (reader->trouble_since_ms < 0) {
-        reader->trouble_since_ms = now_ms;
-    } else if (!reader->has_warned && now_ms - reader->trouble_since_ms >= NOTICE_MS) {
-        stele_consume_say(reader->consume, "%s; retrying", status.text);
-        reader->has_warned = true;
-    }
-    return assign_added(reader);
+    const char *group = stele_cli_property(consume->cli, "group.id");
+    const char *session = stele_cli_property(consume->cli, "session.timeout.ms");
+    const char *interval = stele_cli_property(consume->cli, "auto.commit.interval.ms");
+    if (stele_cli_property(consume->cli, "enable.auto.commit") != NULL)
+        return stele_cli_fail(consume->cli, STELE_CLI_USAGE,
+                              "-X enable.auto.commit cannot be set: with --group, the printed records are committed");
+    consume->group = group != NULL ? group : consume->group;
+    if (consume->group != NULL && session != NULL && !stele_cli_span(session, &consume->session_timeout_ms))
+        (void)stele_cli_number(session, 1, INT32_MAX, &consume->session_timeout_ms);
+    if (consume->group != NULL && interval != NULL && !stele_cli_span(interval, &consume->commit_interval_ms))
+        (void)stele_cli_number(interval, 0, INT32_MAX, &consume->commit_interval_ms);
+    return STELE_CLI_DONE;
 }
 
-static void close_partition(struct reader *reader, int32_t partition)
+static bool names_partitions(const struct stele_consume *consume)
 {
-    stele_consumer_unassign(reader->consumer, partition);
-    reader->ends[partition] = -1;
-    reader->open_count--;
-}
-
-/* Partitions that reached their end without a record that says so: what is left was compacted away, or markers. */
-static void close_passed(struct reader *reader)
-{
-    for (int32_t p = 0; p < reader->partitions; p++) {
-        if (reader->ends[p] >= 0 && stele_consumer_position(reader->consumer, p) >= reader->ends[p])
-            close_partition(reader, p);
-    }
-}
-
-static bool has_more(const struct reader *reader)
-{
-    return reader->open_count > 0 && reader->consume->records != reader->consume->limit;
-}
-
-static void take_record(struct reader *reader, const struct stele_record_view *record)
-{
-    struct stele_consume *consume = reader->consume;
-    int64_t end = consume->to.is_there ? reader->ends[record->partition] : -1;
-    if (end < 0 || record->offset < end) {
-        stele_printer_add(&consume->printer, record);
-        stele_consume_count(consume, record);
-    }
-    if (consume->printer.bytes >= STELE_PRINTER_FULL_BYTES)
-        stele_printer_flush(&consume->printer);
-    if (end >= 0 && record->offset + 1 >= end)
-        close_partition(reader, record->partition);
-}
-
-static struct stele_result read_all(struct reader *reader)
-{
-    struct stele_consume *consume = reader->consume;
-    struct stele_record_view record;
-    int wait_ms = 0;
-    while (has_more(reader) && !stele_consume_is_interrupted() && consume->printer.error == 0) {
-        struct stele_result result = stele_consumer_next(reader->consumer, wait_ms, &record);
-        bool has_record = result.code == 0;
-        if (has_record) {
-            take_record(reader, &record);
-        } else if (result.code == STELE_REQUEST_TIMED_OUT) {
-            stele_printer_flush(&consume->printer); /* nothing more right now: let out what there is */
-            if (consume->to.is_there)
-                close_passed(reader);
-        } else {
-            return result;
-        }
-        wait_ms = has_record ? 0 : WAIT_MS;
-        if (has_record && consume->records % CHECK_RECORDS != 0)
-            continue;
-        result = check_topic(reader);
-        if (result.code != 0)
-            return result;
-    }
-    return (struct stele_result){.code = 0};
-}
-
-static struct stele_result open_all(struct reader *reader)
-{
-    struct stele_consume *consume = reader->consume;
-    const struct stele_setting settings[] = {
-        STELE_CONSUME_SETTINGS(consume), {"metadata.max.age.ms", "2000"}, {NULL, NULL}};
-    struct stele_result result = {.code = 0};
-    reader->consumer = stele_consumer_new(consume->client, consume->topic, settings, &result);
-    if (reader->consumer == NULL)
-        return result;
-    stele_consumer_on_reset(reader->consumer, stele_consume_say_reset, consume);
-    reader->partitions = stele_consumer_partitions(reader->consumer);
-    if (consume->partition >= reader->partitions) {
-        result.code = STELE_UNKNOWN_TOPIC_OR_PARTITION;
-        (void)snprintf(result.text, sizeof(result.text), "topic '%.200s' has partitions 0 to %d, not %lld",
-                       consume->topic, reader->partitions - 1, (long long)consume->partition);
-        return result;
-    }
-    reader->starts = malloc((size_t)reader->partitions * sizeof(*reader->starts));
-    reader->ends = malloc((size_t)reader->partitions * sizeof(*reader->ends));
-    if (reader->starts == NULL || reader->ends == NULL)
-        return (struct stele_result){.code = STELE_NO_MEMORY, .text = "out of memory"};
-    for (int32_t p = 0; p < reader->partitions; p++)
-        reader->starts[p] = reader->ends[p] = -1;
-    return assign_all(reader);
-}
-
-static int consume_alone(struct stele_consume *consume)
-{
-    struct reader reader = {.consume = consume, .trouble_since_ms = -1};
-    struct stele_result result = open_all(&reader);
-    if (result.code == 0)
-        result = read_all(&reader);
-    stele_printer_flush(&consume->printer);
-    stele_consumer_free(reader.consumer);
-    free(reader.starts);
-    free(reader.ends);
-    return stele_consume_end(consume, &result, consume->to.is_there && has_more(&reader));
+    bool names = consume->partitions.count > 0;
+    for (int i = 0; i < consume->words.count; i++)
+        names = names || consume->word_partitions[i] != NULL;
+    return names;
 }
 
 static int check_options(const struct stele_consume *consume)
@@ -227,9 +95,9 @@ static int check_options(const struct stele_consume *consume)
     if (consume->group == NULL)
         return of_group == NULL ? STELE_CLI_DONE
                                 : stele_cli_fail(consume->cli, STELE_CLI_USAGE, "%s needs --group", of_group);
-    if (consume->partition >= 0)
+    if (names_partitions(consume))
         return stele_cli_fail(consume->cli, STELE_CLI_USAGE,
-                              "-p cannot be used with --group, because the group assigns the partitions");
+                              "partitions cannot be named with --group, because the group assigns the partitions");
     if (consume->group[0] == 0 || (consume->instance_id != NULL && consume->instance_id[0] == 0))
         return stele_cli_fail(consume->cli, STELE_CLI_USAGE, "%s must not be empty",
                               consume->group[0] == 0 ? "--group" : "--instance-id");
@@ -247,16 +115,49 @@ static int print_records(struct stele_consume *consume)
         return status;
     if (!isatty(STDOUT_FILENO))
         stele_progress_init(&consume->progress);
-    status = consume->group != NULL ? stele_consume_in_group(consume) : consume_alone(consume);
+    status = consume->group != NULL ? stele_consume_in_group(consume) : stele_consume_alone(consume);
     stele_client_free(consume->client);
     return status;
 }
 
-static const struct stele_consume initial = {.format = "%s\\n",
-                                             .rack = "",
+/* Appends `directive`, and the separator with each % doubled. False: the separator is malformed. */
+static bool add_to_format(char format[FORMAT_BYTES], const char *directive, const char *separator)
+{
+    char *to = stpcpy(format + strlen(format), directive), character;
+    bool is_valid = strlen(separator) <= SEPARATOR_BYTES_MAX;
+    for (const char *at = separator; is_valid && *at != 0;)
+        is_valid = stele_cli_character(&at, &character);
+    for (const char *at = separator; is_valid && *at != 0; at++) {
+        if (*at == '%')
+            *to++ = '%';
+        *to++ = *at;
+    }
+    *to = 0;
+    return is_valid;
+}
+
+static int format_and_print(struct stele_consume *consume)
+{
+    char format[FORMAT_BYTES] = "";
+    bool has_separator = consume->key_separator != NULL || consume->delimiter != NULL;
+    if (has_separator && (consume->format != NULL || stele_cli_is_json(consume->cli)))
+        return stele_cli_fail(consume->cli, STELE_CLI_USAGE, "-K and -D cannot be used with -f or -o json");
+    if ((consume->key_separator != NULL && !add_to_format(format, "%k", consume->key_separator)) ||
+        !add_to_format(format, "%s", consume->delimiter != NULL ? consume->delimiter : "\n"))
+        return stele_cli_fail(consume->cli, STELE_CLI_USAGE,
+                              "-K and -D take at most %d characters; escapes are \\t \\n \\r \\0 \\\\ \\xHH",
+                              SEPARATOR_BYTES_MAX);
+    bool has_format = stele_printer_init(&consume->printer, consume->cli,
+                                         consume->format != NULL ? consume->format : format, consume->shows_null);
+    int status = has_format ? print_records(consume) : STELE_CLI_USAGE;
+    stele_printer_deinit(&consume->printer);
+    return status;
+}
+
+static const struct stele_consume initial = {.rack = "",
                                              .client_id = "stele",
-                                             .partition = -1,
                                              .limit = -1,
+                                             .last = -1,
                                              .from = {.value = STELE_OFFSET_EARLIEST},
                                              .session_timeout_ms = -1,
                                              .commit_interval_ms = -1};
@@ -265,37 +166,48 @@ static int run(const struct stele_cli *cli, void *line)
 {
     struct stele_consume *consume = line;
     consume->cli = cli;
-    consume->topic = consume->words.items[0];
-    int status = check_options(consume);
-    if (status != STELE_CLI_DONE)
-        return status;
-    bool has_format = stele_printer_init(&consume->printer, cli, consume->topic, consume->format, consume->shows_null);
-    status = has_format ? print_records(consume) : STELE_CLI_USAGE;
-    stele_printer_deinit(&consume->printer);
-    return status;
+    bool is_valid = take_topics(consume) == STELE_CLI_DONE && take_places(consume) == STELE_CLI_DONE &&
+                    take_properties(consume) == STELE_CLI_DONE && check_options(consume) == STELE_CLI_DONE;
+    return is_valid ? format_and_print(consume) : STELE_CLI_USAGE;
 }
 
 static const struct stele_cli_option options[] = {
     {.name = "-p",
      .alias = "--partition",
-     .value = "PARTITION",
-     .kind = STELE_CLI_NUMBER,
-     .at = offsetof(struct stele_consume, partition),
-     .max = INT32_MAX,
-     .help = "read this partition only"},
+     .value = "PARTITIONS",
+     .kind = STELE_CLI_LIST,
+     .at = offsetof(struct stele_consume, partitions),
+     .help = "read only these partitions, such as 0 or 0,2,5-7"},
     {.name = "--from",
      .value = "PLACE",
-     .kind = STELE_CLI_PLACE,
+     .kind = STELE_CLI_START,
      .at = offsetof(struct stele_consume, from),
-     .help = "where to begin (beginning); with --group, only in partitions without a committed offset"},
+     .help = "where to start (earliest); -N is N offsets before the end; with --group, only in partitions without a "
+             "committed offset"},
+    {.name = "--from-beginning",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct stele_consume, is_from_beginning),
+     .help = "the same as --from earliest"},
+    {.name = "--last",
+     .value = "N",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct stele_consume, last),
+     .max = INT64_MAX,
+     .help = "print the last N records of each partition and exit; it counts offsets, so compaction can leave fewer"},
+    {.name = "-e",
+     .alias = "--exit",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct stele_consume, exits_at_end),
+     .help = "exit at the end; the same as --to latest"},
     {.name = "--to",
      .value = "PLACE",
      .kind = STELE_CLI_PLACE,
      .at = offsetof(struct stele_consume, to),
-     .help = "where to stop: before that offset, or before the first record of that time or later; end is the end as "
-             "it was at the start"},
+     .help = "stop before this offset, or before the first record at or after this time; latest is the end at the "
+             "start of the command"},
     {.name = "-n",
      .alias = "--count",
+     .synonym = "--max-messages",
      .value = "RECORDS",
      .kind = STELE_CLI_NUMBER,
      .at = offsetof(struct stele_consume, limit),
@@ -308,6 +220,18 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct stele_consume, format),
      .help = "what to print for a record ('%s\\n')"},
+    {.name = "-K",
+     .alias = "--key-separator",
+     .value = "SEP",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct stele_consume, key_separator),
+     .help = "print the key and SEP before each value"},
+    {.name = "-D",
+     .alias = "--delimiter",
+     .value = "SEP",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct stele_consume, delimiter),
+     .help = "print SEP after each record instead of a newline"},
     {.name = "-Z",
      .alias = "--null",
      .kind = STELE_CLI_FLAG,
@@ -317,7 +241,7 @@ static const struct stele_cli_option options[] = {
      .value = "RACK",
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct stele_consume, rack),
-     .help = "read from replicas in sync of that broker.rack, where there are some, instead of the leaders"},
+     .help = "fetch from in-sync replicas in this broker.rack, if there are any"},
     {.name = "--client-id",
      .value = "ID",
      .kind = STELE_CLI_TEXT,
@@ -357,23 +281,21 @@ static const struct stele_cli_option options[] = {
 
 const struct stele_cli_command stele_cmd_consume = {
     .name = "consume",
-    .arguments = "TOPIC",
+    .arguments = "TOPIC[/PARTITIONS]...",
     .words_min = 1,
-    .words_max = 1,
-    .summary = "print the records of a topic, or of one partition",
+    .words_max = STELE_CLI_LIST_MAX,
+    .summary = "print the records of topics or partitions",
     .details =
-        "Without --to or --count it goes on until it is stopped. Without -p and --to it also reads partitions that "
-        "are added meanwhile. It reports an outage on standard error and keeps trying. If the topic is deleted "
-        "it fails; with --group it waits for a new topic of that name.\n\n"
-        "With --group it resumes at the group's committed offsets. It commits only records that it has written "
-        "out: periodically, before it gives up a partition, and when it exits. With --to it exits when the "
-        "whole group has reached that place.\n\n"
-        "PLACE is an offset or a TIME. " STELE_CLI_TIME_HELP "\n\n"
-        "FORMAT: %k key, %s value, %o offset, %p partition, %t topic, %T time in ms, %h headers "
-        "(name=value,...), %K and %S length of key and value (-1: null), %% a percent sign; \\n \\t \\r \\0 "
-        "\\\\ \\xHH as in C.\n\n"
-        "With -o json each record is an object on a line of its own: topic, partition, offset, timestamp, key, "
-        "value, headers. Bytes that are no UTF-8 are written as base64 under the name with _base64 behind it.",
+        "Without --to, -e, --last or -n it runs until it is stopped. Unless partitions or an end are given, it also "
+        "reads partitions that are added meanwhile. It reports an outage on standard error and keeps trying. If a "
+        "topic is deleted it fails; with --group it waits for a new topic of that name.\n\nWith --group it resumes at "
+        "the group's committed offsets. It commits only records that it has written out: periodically, before it gives "
+        "up a partition, and when it exits. With --to it exits when the whole group has reached that place.\n\nPLACE "
+        "is an offset or a TIME. " STELE_CLI_TIME_HELP
+        "\n\nFORMAT: %k key, %s value, %o offset, %p partition, %t topic, %T time in ms, %h headers (name=value,...), "
+        "%K and %S length of key and value (-1: null), %% a percent sign; \\n \\t \\r \\0 \\\\ \\xHH as in C.\n\nWith "
+        "-o json each record is one line with topic, partition, offset, timestamp, key, value and headers. Bytes that "
+        "are not UTF-8 appear as key_base64 or value_base64. 'stele produce --input json' reads this back.",
     .options = options,
     .line_bytes = sizeof(struct stele_consume),
     .initial = &initial,

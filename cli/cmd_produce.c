@@ -1,328 +1,275 @@
-/* Lines become records. The input is read in large chunks and lines are handed on where they lie. */
-#include "cli/document.h"
-#include "cli/format.h"
+/* The options of `stele produce`, and how its input becomes records. */
+#include "cli/input.h"
 #include "cli/options.h"
-#include "cli/progress.h"
+#include "cli/record_parser.h"
+#include "cli/sender.h"
+#include "host/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { CHUNK_BYTES = 1 << 18, REPORT_BYTES = 1 << 16, REPORT_LINE_BYTES = 64, SEPARATOR_BYTES = 64 };
+enum { SEPARATOR_BYTES = 64 };
+
+struct separator {
+    const char *option; /* its text; NULL: not given */
+    char bytes[SEPARATOR_BYTES];
+    size_t count;
+};
 
 struct produce {
     struct stele_cli_words words;
-    const char *file, *codec, *report_file, *separator_text;
+    const char *file, *format, *key, *time;
+    struct separator key_separator, delimiter;
+    struct stele_cli_list header_texts;
     int64_t partition;
-    bool is_empty_null;
+    bool is_empty_null, repartitions;
+    struct stele_sender sender;
 
-    const struct stele_cli *cli;
-    const char *topic;
-    char separator[SEPARATOR_BYTES];
-    size_t separator_bytes;
-    struct stele_progress progress;
-    int64_t input_bytes, file_bytes; /* so far, and of the whole (-1: not known) */
-    struct stele_client *client;
-    struct stele_producer *producer;
-    int report; /* descriptor, -1 none */
-    char *report_text;
-    size_t report_bytes;
-    uint64_t lines, failed, delivered;
-    int status;
+    bool is_json;
+    int64_t timestamp; /* of --timestamp */
+    struct stele_header_in headers[STELE_CLI_LIST_MAX];
+    struct stele_record_parser parser;
+    uint64_t number; /* of the last line, record or file */
 };
 
-static void write_report(struct produce *produce)
+/* Records */
+
+static void fail_at(struct produce *produce, const char *text)
 {
-    size_t done = 0;
-    while (done < produce->report_bytes) {
-        ssize_t count = write(produce->report, produce->report_text + done, produce->report_bytes - done);
-        if (count < 0 && errno != EINTR) {
-            stele_progress_wipe(&produce->progress);
-            fprintf(stderr, "stele produce: %s: %s\n", produce->report_file, strerror(errno));
-            produce->status = STELE_CLI_FAILED;
-            break;
-        }
-        done += count > 0 ? (size_t)count : 0;
+    stele_sender_fail(&produce->sender, "%s %llu: %s", produce->sender.outcomes.unit,
+                      (unsigned long long)produce->number, text);
+}
+
+static void send_record(struct produce *produce, int32_t partition, struct stele_record_in *record)
+{
+    if (record->key == NULL && produce->key != NULL) {
+        record->key = produce->key;
+        record->key_bytes = (int32_t)strlen(produce->key);
     }
-    produce->report_bytes = 0;
+    if (produce->time != NULL)
+        record->timestamp = produce->timestamp;
+    stele_sender_send(&produce->sender, produce->number,
+                      produce->partition >= 0 ? (int32_t)produce->partition : partition, record);
 }
 
-static void delivered(void *arg, const struct stele_delivery *delivery)
+static void send_text(struct produce *produce, const char *text, size_t bytes)
 {
-    struct produce *produce = arg;
-    if (delivery->result.code != 0) {
-        stele_progress_wipe(&produce->progress);
-        if (produce->failed++ == 0) {
-            struct stele_result result = {.code = delivery->result.code};
-            (void)snprintf(result.text, sizeof(result.text), "line %llu: %.480s", (unsigned long long)delivery->tag,
-                           delivery->result.text);
-            (void)stele_cli_report_coded(produce->cli, &result);
-        }
-        if (produce->status == STELE_CLI_DONE)
-            produce->status = stele_cli_exit_of(delivery->result.code);
-        return;
-    }
-    produce->delivered++;
-    if (produce->report < 0)
-        return;
-    if (produce->report_bytes + REPORT_LINE_BYTES > REPORT_BYTES)
-        write_report(produce);
-    char *at = produce->report_text + produce->report_bytes;
-    at += stele_cli_digits((int64_t)delivery->tag, at);
-    *at++ = ' ';
-    at += stele_cli_digits(delivery->partition, at);
-    *at++ = ' ';
-    at += stele_cli_digits(delivery->offset, at);
-    *at++ = '\n';
-    produce->report_bytes = (size_t)(at - produce->report_text);
-}
-
-static void show_progress(struct produce *produce)
-{
-    char size[STELE_FORMAT_BYTES];
-    if (!stele_progress_is_due(&produce->progress))
-        return;
-    stele_format_size(produce->input_bytes, size);
-    if (produce->file_bytes > 0)
-        stele_progress_show(&produce->progress, "%llu records, %s, %d %%", (unsigned long long)produce->delivered, size,
-                            (int)(produce->input_bytes * 100 / produce->file_bytes));
-    else
-        stele_progress_show(&produce->progress, "%llu records, %s", (unsigned long long)produce->delivered, size);
-}
-
-/* Polls and lets the report out: a line is there as soon as the record's answer was read. */
-static void poll_once(struct produce *produce, int wait_ms)
-{
-    (void)stele_client_poll(produce->client, wait_ms);
-    if (produce->report_bytes > 0)
-        write_report(produce);
-    show_progress(produce);
-}
-
-/* Where the separator begins in the line, or NULL. */
-static const char *find_separator(const struct produce *produce, const char *line, size_t bytes)
-{
-    if (produce->separator_bytes == 0)
-        return NULL;
-    if (produce->separator_bytes == 1)
-        return memchr(line, produce->separator[0], bytes);
-    return memmem(line, bytes, produce->separator, produce->separator_bytes);
-}
-
-static bool send_line(struct produce *produce, const char *line, size_t bytes)
-{
-    struct stele_message message = {
-        .partition = (int32_t)produce->partition, .timestamp = -1, .value = line, .value_bytes = bytes};
-    const char *at = find_separator(produce, line, bytes);
+    const struct separator *separator = &produce->key_separator;
+    struct stele_record_in record = {.timestamp = produce->sender.now_ms,
+                                     .value = text,
+                                     .value_bytes = (int32_t)bytes,
+                                     .headers = produce->headers,
+                                     .header_count = (int32_t)produce->header_texts.count};
+    const char *at = separator->count == 0 ? NULL : memmem(text, bytes, separator->bytes, separator->count);
     if (at != NULL) {
-        message.key = line;
-        message.key_bytes = (size_t)(at - line);
-        message.value = at + produce->separator_bytes;
-        message.value_bytes = bytes - message.key_bytes - produce->separator_bytes;
+        record.key = text;
+        record.key_bytes = (int32_t)(at - text);
+        record.value = at + separator->count;
+        record.value_bytes -= record.key_bytes + (int32_t)separator->count;
     }
-    if (produce->is_empty_null && message.value_bytes == 0)
-        message.value = NULL;
-    produce->lines++;
-    for (;;) {
-        struct stele_result result = stele_producer_send(produce->producer, &message, produce->lines);
-        if (result.code == 0)
-            return true;
-        if (!result.is_retriable) {
-            stele_progress_wipe(&produce->progress);
-            fprintf(stderr, "stele produce: line %llu: %s\n", (unsigned long long)produce->lines, result.text);
-            produce->status = stele_cli_exit_of(result.code);
-            return false;
+    if (produce->is_empty_null && record.value_bytes == 0)
+        record.value = NULL;
+    send_record(produce, -1, &record);
+}
+
+static void send_json(struct produce *produce, char *line, size_t bytes)
+{
+    struct stele_record_parser *parser = &produce->parser;
+    if (stele_record_parser_is_blank(line, bytes))
+        return;
+    if (!stele_record_parser_read(parser, line, bytes)) {
+        fail_at(produce, parser->error);
+        return;
+    }
+    for (size_t i = 0; i < produce->header_texts.count; i++) {
+        if (!stele_record_parser_add_header(parser, &produce->headers[i])) {
+            fail_at(produce, "out of memory");
+            return;
         }
-        poll_once(produce, 100);
-        if (produce->status != STELE_CLI_DONE)
-            return false;
+    }
+    if (!parser->has_timestamp)
+        parser->record.timestamp = produce->sender.now_ms;
+    send_record(produce, produce->repartitions ? -1 : parser->partition, &parser->record);
+}
+
+/* Files */
+
+static bool is_standard_input(const char *path)
+{
+    return path == NULL || strcmp(path, "-") == 0;
+}
+
+static void read_more(struct produce *produce, struct stele_input *input, int fd, const char *path)
+{
+    size_t bytes = 0;
+    char *room = stele_input_room(input, &bytes);
+    if (room == NULL) {
+        produce->number++;
+        fail_at(produce, input->error);
+        return;
+    }
+    stele_sender_wait_for_input(&produce->sender, fd);
+    if (!stele_sender_is_running(&produce->sender))
+        return;
+    ssize_t count = read(fd, room, bytes);
+    if (count >= 0) {
+        stele_input_filled(input, (size_t)count);
+        produce->sender.input_bytes += count;
+    } else if (errno != EINTR && errno != EAGAIN) {
+        stele_sender_fail(&produce->sender, "%s: %s", is_standard_input(path) ? "standard input" : path,
+                          strerror(errno));
     }
 }
 
-/* Sends the whole lines of `text`; returns the bytes taken. Bytes before `searched` hold no end of a line. */
-static size_t send_lines(struct produce *produce, const char *text, size_t bytes, size_t searched)
+static void send_stream(struct produce *produce, int fd, const char *path, enum stele_input_mode mode)
 {
-    size_t taken = 0;
-    while (produce->status == STELE_CLI_DONE) {
-        const char *end = memchr(text + searched, '\n', bytes - searched);
-        if (end == NULL)
+    struct stele_input input = {
+        .mode = mode, .delimiter = produce->delimiter.bytes, .delimiter_bytes = produce->delimiter.count};
+    while (stele_sender_is_running(&produce->sender)) {
+        char *record = NULL;
+        size_t bytes = 0;
+        enum stele_input_step step = stele_input_next(&input, &record, &bytes);
+        if (step == STELE_INPUT_END)
             break;
-        if (!send_line(produce, text + taken, (size_t)(end - text) - taken))
-            break;
-        taken = searched = (size_t)(end - text) + 1;
+        produce->number += step != STELE_INPUT_MORE;
+        if (step == STELE_INPUT_MORE)
+            read_more(produce, &input, fd, path);
+        else if (step == STELE_INPUT_BAD)
+            fail_at(produce, input.error);
+        else if (bytes > STELE_INPUT_RECORD_BYTES_MAX) /* UTF-16 can grow */
+            fail_at(produce, "the record has more than 1 GiB");
+        else if (produce->is_json)
+            send_json(produce, record, bytes);
+        else
+            send_text(produce, record, bytes);
     }
-    return taken;
+    stele_input_deinit(&input);
 }
 
-/* While records are on their way, their answers are read until there is input: it may be a person's or a pipe's. */
-static void wait_for_input(struct produce *produce, int fd)
+static void send_file(struct produce *produce, const char *path, enum stele_input_mode mode)
 {
-    struct pollfd input = {.fd = fd, .events = POLLIN};
-    while (produce->status == STELE_CLI_DONE && stele_producer_pending(produce->producer) > 0 &&
-           poll(&input, 1, 0) == 0)
-        poll_once(produce, 5);
+    int fd = is_standard_input(path) ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        stele_sender_fail(&produce->sender, "%s: %s", path, strerror(errno));
+        return;
+    }
+    send_stream(produce, fd, path, mode);
+    if (!is_standard_input(path))
+        (void)close(fd);
 }
 
-static void drain(struct produce *produce)
+/* Refuses a missing file before anything is sent, and adds its size to the total. */
+static bool check_file(struct produce *produce, const char *path)
 {
-    (void)stele_producer_flush(produce->producer, 0); /* nothing lingers any more */
-    while (stele_producer_pending(produce->producer) > 0)
-        poll_once(produce, 100);
+    struct stat about;
+    int failure = (is_standard_input(path) ? fstat(STDIN_FILENO, &about) : stat(path, &about)) != 0 ? errno : 0;
+    if (failure == 0 && S_ISDIR(about.st_mode))
+        failure = EISDIR;
+    if (failure != 0) {
+        stele_sender_fail(&produce->sender, "%s: %s", is_standard_input(path) ? "standard input" : path,
+                          strerror(failure));
+        return false;
+    }
+    produce->sender.file_bytes += S_ISREG(about.st_mode) ? about.st_size : 0;
+    produce->sender.is_typed |= is_standard_input(path) && isatty(STDIN_FILENO);
+    return true;
 }
 
-static ssize_t read_chunk(struct produce *produce, int fd, char *at, size_t bytes)
+static int send_all(struct produce *produce)
 {
-    ssize_t count;
-    wait_for_input(produce, fd);
-    do {
-        count = read(fd, at, bytes);
-    } while (count < 0 && errno == EINTR);
-    if (count < 0) {
-        stele_progress_wipe(&produce->progress);
-        fprintf(stderr, "stele produce: %s: %s\n", produce->file == NULL ? "standard input" : produce->file,
-                strerror(errno));
-        produce->status = STELE_CLI_FAILED;
+    struct stele_sender *sender = &produce->sender;
+    bool is_whole = produce->words.count > 1;
+    enum stele_input_mode mode = is_whole                            ? STELE_INPUT_WHOLE
+                                 : produce->delimiter.option != NULL ? STELE_INPUT_DELIMITED
+                                                                     : STELE_INPUT_LINES;
+    int count = is_whole ? produce->words.count - 1 : 1;
+    sender->outcomes.unit = is_whole ? "file" : mode == STELE_INPUT_LINES ? "line" : "record";
+    for (int i = 0; i < count; i++) {
+        if (!check_file(produce, is_whole ? produce->words.items[i + 1] : produce->file))
+            return sender->status;
     }
-    return count;
+    (void)stele_sender_open(sender);
+    for (int i = 0; i < count && stele_sender_is_running(sender); i++)
+        send_file(produce, is_whole ? produce->words.items[i + 1] : produce->file, mode);
+    stele_record_parser_deinit(&produce->parser);
+    return stele_sender_close(sender);
 }
 
-static int send_all(struct produce *produce, int fd)
-{
-    size_t capacity = CHUNK_BYTES, held = 0;
-    char *text = malloc(capacity);
-    while (text != NULL && produce->status == STELE_CLI_DONE) {
-        if (held == capacity) { /* one line fills it all */
-            char *larger = realloc(text, capacity * 2);
-            if (larger == NULL)
-                break;
-            text = larger;
-            capacity *= 2;
-        }
-        ssize_t count = read_chunk(produce, fd, text + held, capacity - held);
-        if (count <= 0) {
-            if (count == 0 && held > 0)
-                (void)send_line(produce, text, held); /* a last line without an end */
-            drain(produce);
-            free(text);
-            return produce->status;
-        }
-        size_t searched = held;
-        held += (size_t)count;
-        produce->input_bytes += count;
-        size_t taken = send_lines(produce, text, held, searched);
-        held -= taken;
-        memmove(text, text + taken, held);
-        poll_once(produce, 0);
-    }
-    if (produce->status == STELE_CLI_DONE) {
-        fprintf(stderr, "stele produce: out of memory\n");
-        produce->status = STELE_CLI_FAILED;
-    }
-    free(text);
-    drain(produce); /* those before the one that was refused may well arrive */
-    return produce->status;
-}
+/* Options */
 
-static bool parse_separator(struct produce *produce, const char *text)
+static bool parse_separator(const struct stele_cli *cli, const char *name, struct separator *separator)
 {
-    const char *at = text;
-    while (*at != 0 && produce->separator_bytes < SEPARATOR_BYTES) {
-        if (!stele_cli_character(&at, &produce->separator[produce->separator_bytes++]))
-            break;
-    }
-    if (*at == 0 && produce->separator_bytes > 0)
+    const char *at = separator->option;
+    if (at == NULL)
         return true;
-    (void)stele_cli_fail(produce->cli, STELE_CLI_USAGE,
-                         "-K '%s' must be 1 to %d characters; escapes are \\t \\n \\r \\0 \\\\ \\xHH", text,
-                         SEPARATOR_BYTES);
+    while (*at != 0 && separator->count < SEPARATOR_BYTES &&
+           stele_cli_character(&at, &separator->bytes[separator->count]))
+        separator->count++;
+    if (*at == 0 && separator->count > 0)
+        return true;
+    (void)stele_cli_fail(cli, STELE_CLI_USAGE,
+                         "%s '%s' must be 1 to %d characters; escapes are \\t \\n \\r \\0 \\\\ \\xHH", name,
+                         separator->option, SEPARATOR_BYTES);
     return false;
 }
 
-static int send_lines_of(struct produce *produce, int fd)
+static void parse_headers(struct produce *produce)
 {
-    /* Throughput counts here, not the time of one record; a batch stays below the default of message.max.bytes. Of a
-     * long line the node is the judge: it names the topic's limit. */
-    struct stele_setting settings[] = {{"compression.type", produce->codec},
-                                       {"batch.size", "1000000"},
-                                       {"max.request.size", "1073741824"},
-                                       {NULL, NULL}};
-    struct stele_result result;
-    int status = STELE_CLI_DONE;
-    produce->client = stele_cli_client(produce->cli, &status);
-    if (produce->client == NULL)
-        return status;
-    produce->producer = stele_producer_new(produce->client, produce->topic, settings, delivered, produce, &result);
-    status = produce->producer == NULL ? stele_cli_report(produce->cli, &result) : send_all(produce, fd);
-    stele_producer_free(produce->producer);
-    stele_client_free(produce->client);
-    return status;
+    for (size_t i = 0; i < produce->header_texts.count; i++) {
+        const char *text = produce->header_texts.items[i], *equals = strchr(text, '=');
+        produce->headers[i] = (struct stele_header_in){.key = text,
+                                                       .key_bytes = (int32_t)strcspn(text, "="),
+                                                       .value = equals == NULL ? NULL : equals + 1,
+                                                       .value_bytes = equals == NULL ? 0 : (int32_t)strlen(equals + 1)};
+    }
 }
 
-static bool open_report(struct produce *produce)
+static bool parse_time(struct produce *produce)
 {
-    if (produce->report_file == NULL)
-        return true;
-    produce->report = open(produce->report_file, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-    if (produce->report < 0)
-        fprintf(stderr, "stele produce: %s: %s\n", produce->report_file, strerror(errno));
-    produce->report_text = malloc(REPORT_BYTES);
-    return produce->report >= 0 && produce->report_text != NULL;
+    struct stele_cli_place place;
+    if (!stele_cli_place(produce->time, stele_clock_wall_ms(), &place) || place.value < 0)
+        return false;
+    produce->timestamp = place.value;
+    return true;
 }
 
-/* What -o json says at the end. */
-static void print_summary(const struct produce *produce, int *inout_status)
+/* Why the options do not go together, or NULL. */
+static const char *find_conflict(const struct produce *produce)
 {
-    struct stele_document document;
-    stele_document_init(&document);
-    stele_document_text(&document, document.root, "topic", produce->topic);
-    stele_document_number(&document, document.root, "sent", (int64_t)produce->lines);
-    stele_document_number(&document, document.root, "acknowledged", (int64_t)produce->delivered);
-    stele_document_number(&document, document.root, "failed", (int64_t)produce->failed);
-    (void)stele_document_print(&document, produce->cli, inout_status);
-    stele_document_deinit(&document);
+    bool splits = produce->key_separator.option != NULL || produce->delimiter.option != NULL;
+    if (produce->words.count > 1 && (splits || produce->is_json || produce->file != NULL))
+        return "a FILE argument is sent whole, as one record; to read records from a file, use -l FILE";
+    if (produce->is_json && (splits || produce->is_empty_null))
+        return "-K, -D and -Z cannot be used with --input json";
+    if (produce->repartitions && !produce->is_json)
+        return "--repartition needs --input json";
+    return NULL;
 }
-
-static int produce_file(struct produce *produce)
-{
-    struct stat about;
-    int fd = STDIN_FILENO;
-    if (produce->file != NULL && (fd = open(produce->file, O_RDONLY | O_CLOEXEC)) < 0)
-        return stele_cli_fail(produce->cli, STELE_CLI_FAILED, "%s: %s", produce->file, strerror(errno));
-    produce->file_bytes = fstat(fd, &about) == 0 && S_ISREG(about.st_mode) ? about.st_size : -1;
-    if (!isatty(fd)) /* a person who types needs no count */
-        stele_progress_init(&produce->progress);
-    int status = open_report(produce) ? send_lines_of(produce, fd) : STELE_CLI_FAILED;
-    stele_progress_end(&produce->progress);
-    if (produce->report_bytes > 0)
-        write_report(produce);
-    if (produce->report >= 0 && close(produce->report) != 0)
-        status = stele_cli_fail(produce->cli, STELE_CLI_FAILED, "%s: %s", produce->report_file, strerror(errno));
-    if (produce->file != NULL)
-        (void)close(fd);
-    if (produce->failed > 1)
-        fprintf(stderr, "stele produce: %llu records were not acknowledged\n", (unsigned long long)produce->failed);
-    print_summary(produce, &status);
-    return status;
-}
-
-static const struct produce initial = {.codec = "none", .partition = -1, .report = -1};
 
 static int run(const struct stele_cli *cli, void *line)
 {
     struct produce *produce = line;
-    produce->cli = cli;
-    produce->topic = produce->words.items[0];
-    if (produce->separator_text != NULL && !parse_separator(produce, produce->separator_text))
+    produce->is_json = strcmp(produce->format, "json") == 0;
+    produce->sender.cli = cli;
+    produce->sender.topic = produce->words.items[0];
+    produce->sender.partition_hint =
+        produce->is_json && produce->partition < 0 ? "; --repartition ignores the input's partitions" : "";
+    if (find_conflict(produce) != NULL)
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s", find_conflict(produce));
+    if (!parse_separator(cli, "-K", &produce->key_separator) || !parse_separator(cli, "-D", &produce->delimiter))
         return STELE_CLI_USAGE;
-    int status = produce_file(produce);
-    free(produce->report_text);
-    return status;
+    if (produce->time != NULL && !parse_time(produce))
+        return stele_cli_fail(cli, STELE_CLI_USAGE,
+                              "--timestamp %s: want milliseconds since 1970, now, -1h or 2024-05-01T12:00",
+                              produce->time);
+    parse_headers(produce);
+    return send_all(produce);
 }
+
+static const struct produce initial = {.format = "text", .partition = -1, .sender = {.codec = "none", .acks = "all"}};
 
 static const struct stele_cli_option options[] = {
     {.name = "-p",
@@ -331,14 +278,31 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_NUMBER,
      .at = offsetof(struct produce, partition),
      .max = INT32_MAX,
-     .help = "all to this partition; otherwise by key, or spread over all"},
+     .help = "send every record to this partition (by key, or spread over all)"},
     {.name = "-K",
      .alias = "--key-separator",
      .value = "SEP",
      .kind = STELE_CLI_TEXT,
-     .at = offsetof(struct produce, separator_text),
-     .help = "what stands before the first SEP of a line is the record's key; a line without SEP has none; \\t \\0 "
-             "\\xHH and so on as in C"},
+     .at = offsetof(struct produce, key_separator.option),
+     .help = "the text before a line's first SEP is its key; a line without SEP has none"},
+    {.name = "-k",
+     .alias = "--key",
+     .value = "KEY",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, key),
+     .help = "the key of every record that has none of its own"},
+    {.name = "-H",
+     .alias = "--header",
+     .value = "HEADER=VALUE",
+     .kind = STELE_CLI_LIST,
+     .at = offsetof(struct produce, header_texts),
+     .help = "add a header to every record; without =VALUE its value is null"},
+    {.name = "--timestamp",
+     .value = "TIME",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, time),
+     .help = "the timestamp of every record: milliseconds since 1970, now, a span such as -1h, or a UTC date such as "
+             "2024-05-01T12:00"},
     {.name = "-Z",
      .alias = "--null",
      .kind = STELE_CLI_FLAG,
@@ -350,29 +314,55 @@ static const struct stele_cli_option options[] = {
      .value = "FILE",
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct produce, file),
-     .help = "read lines from FILE"},
+     .help = "read the records from FILE instead of standard input"},
+    {.name = "-D",
+     .alias = "--delimiter",
+     .value = "SEP",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, delimiter.option),
+     .help = "split the input at SEP instead of into lines, and keep every other byte"},
+    {.name = "--input",
+     .value = "text|json",
+     .kind = STELE_CLI_CHOICE,
+     .at = offsetof(struct produce, format),
+     .help = "json reads the output of 'stele consume -o json' (text)"},
+    {.name = "--repartition",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct produce, repartitions),
+     .help = "with --input json, ignore each record's partition and choose one by its key"},
+    {.name = "--acks",
+     .value = "0|1|all|-1",
+     .kind = STELE_CLI_CHOICE,
+     .at = offsetof(struct produce, sender.acks),
+     .help = "wait for no acknowledgement, for the leader, or for the whole ISR (all)"},
     {.name = "--compression",
      .alias = "-z",
      .value = "none|gzip|snappy|lz4|zstd",
      .kind = STELE_CLI_CHOICE,
-     .at = offsetof(struct produce, codec),
-     .help = "how batches are packed (none)"},
+     .at = offsetof(struct produce, sender.codec),
+     .help = "the compression codec (none)"},
     {.name = "--report",
      .value = "FILE",
      .kind = STELE_CLI_TEXT,
-     .at = offsetof(struct produce, report_file),
-     .help = "write a line for each acknowledged record as soon as it is known: line-number partition offset"},
+     .at = offsetof(struct produce, sender.report_path),
+     .help = "write the line number, partition and offset of each record to FILE as soon as it is acknowledged"},
     {.name = NULL},
 };
 
 const struct stele_cli_command stele_cmd_produce = {
     .name = "produce",
-    .arguments = "TOPIC",
+    .arguments = "TOPIC [FILE...]",
     .words_min = 1,
-    .words_max = 1,
-    .summary = "send each line of a file, or of standard input, as a record",
-    .details = "The end of the line is not part of the record. Stops at the first record that is refused; fails when a "
-               "record was not acknowledged.",
+    .words_max = INT32_MAX,
+    .summary = "send lines, whole files or JSON as records",
+    .details =
+        "Each line of standard input is a record. A line ends with LF or CRLF, a byte order mark is dropped, and "
+        "UTF-16 with such a mark becomes UTF-8. -D '\\n' keeps all of those bytes. SEP may use the escapes \\t \\n \\r "
+        "\\0 \\\\ and \\xHH.\n\n"
+        "As in kcat, each FILE argument is sent whole, as one record; - is standard input.\n\n"
+        "With --input json each line is an object with a value and, optionally, a key, headers, a timestamp and a "
+        "partition. -p and --timestamp override the input.\n\n"
+        "At the first record that fails, and at SIGINT or SIGTERM, it stops and reports which lines were stored.",
     .options = options,
     .line_bytes = sizeof(struct produce),
     .initial = &initial,

@@ -6,6 +6,7 @@
  *     `undelivered` is 0, the consumer's own position can be committed too; it also covers gaps and resets.
  *  3. No write blocks for long, so commits, rebalances and signals are handled however slow the reader is. */
 #include "base/err.h"
+#include "cli/connection.h"
 #include "cli/consume.h"
 #include "cli/options.h"
 #include "cli/output.h"
@@ -29,11 +30,23 @@ enum {
     WAIT_MARGIN_MS = 5000,
 };
 
+struct topic {
+    const char *name;
+    struct stele_places_topic found; /* as it was at the start */
+    bool has_places;                 /* its partitions' `start` and `stop` are offsets of that topic */
+    bool was_revoked;                /* partitions were, since the last check for a deletion */
+    int32_t *indexes;                /* into the member's partitions, by partition number */
+    int32_t count;
+};
+
 struct partition {
-    int64_t start;     /* where --from is; -1: the beginning */
-    int64_t stop;      /* where --to is; INT64_MAX: nowhere */
-    int64_t position;  /* the offset to commit; -1: none */
-    int64_t committed; /* the last position sent in a commit; -1: none, or that commit failed */
+    struct topic *topic;
+    int32_t number;
+    int64_t group_offset; /* scratch of count_left */
+    int64_t start;        /* where --from is; -1: the beginning */
+    int64_t stop;         /* where --to is; INT64_MAX: nowhere */
+    int64_t position;     /* the offset to commit; -1: none */
+    int64_t committed;    /* the last position sent in a commit; -1: none, or that commit failed */
     int64_t undelivered;
     bool has_from; /* at the start, the partition had reached the offset of --from */
     bool is_owned, is_at_stop, is_leaving;
@@ -45,9 +58,8 @@ struct member {
     struct stele_output output;
     struct stele_result failure; /* the first one; it ends the command */
 
-    struct stele_places_topic topic; /* as it was at the start */
-    bool has_places;                 /* `start` and `stop` hold offsets of that topic */
-    struct partition *partitions;
+    struct topic topics[STELE_CLI_LIST_MAX];
+    struct partition *partitions;      /* of all topics; `p` is an index into them */
     struct stele_topic_offset *commit; /* room for every partition */
     int32_t count;
 
@@ -56,7 +68,6 @@ struct member {
     bool is_held;       /* all partitions are paused, for the reader or at --count */
     bool is_committing; /* a periodic commit is pending */
     bool has_warned;    /* of the present outage */
-    bool was_revoked;   /* partitions were, since the last check for a deletion */
     bool is_done;
     int64_t commit_at_ms;
 
@@ -85,22 +96,46 @@ static bool check_memory(struct member *member, const void *block)
 }
 
 /* A partition that is added later is read from its beginning, and is beyond --to. */
-static bool grow(struct member *member, int32_t count)
+static bool grow(struct member *member, struct topic *topic, int32_t count)
 {
-    if (count <= member->count)
+    if (count <= topic->count)
         return true;
-    struct partition *partitions = realloc(member->partitions, (size_t)count * sizeof(*partitions));
+    size_t total = (size_t)member->count + (size_t)(count - topic->count);
+    struct partition *partitions = realloc(member->partitions, total * sizeof(*partitions));
     if (!check_memory(member, partitions))
         return false;
     member->partitions = partitions;
-    struct stele_topic_offset *commit = realloc(member->commit, (size_t)count * sizeof(*commit));
+    struct stele_topic_offset *commit = realloc(member->commit, total * sizeof(*commit));
     if (!check_memory(member, commit))
         return false;
     member->commit = commit;
-    for (; member->count < count; member->count++)
-        partitions[member->count] =
-            (struct partition){.start = -1, .stop = member->consume->to.is_there ? 0 : INT64_MAX};
+    int32_t *indexes = realloc(topic->indexes, (size_t)count * sizeof(*indexes));
+    if (!check_memory(member, indexes))
+        return false;
+    topic->indexes = indexes;
+    for (; topic->count < count; topic->count++) {
+        indexes[topic->count] = member->count;
+        partitions[member->count++] = (struct partition){
+            .topic = topic, .number = topic->count, .start = -1, .stop = member->consume->to.is_there ? 0 : INT64_MAX};
+    }
     return true;
+}
+
+/* NULL: the member does not subscribe to it. */
+static struct topic *find_topic(struct member *member, const char *name)
+{
+    for (size_t i = 0; i < member->consume->topic_count; i++) {
+        if (strcmp(member->topics[i].name, name) == 0)
+            return &member->topics[i];
+    }
+    return NULL;
+}
+
+/* -1: not known. */
+static int32_t find_partition(struct member *member, const char *name, int32_t number)
+{
+    const struct topic *topic = find_topic(member, name);
+    return topic != NULL && number >= 0 && number < topic->count ? topic->indexes[number] : -1;
 }
 
 /* Pausing */
@@ -112,9 +147,10 @@ static bool is_at_limit(const struct member *member)
 
 static void apply_pause(struct member *member, int32_t p)
 {
-    bool is_paused = member->is_held || member->partitions[p].is_at_stop;
-    (void)check(member, (is_paused ? stele_group_consumer_pause
-                                   : stele_group_consumer_resume)(member->consumer, member->consume->topic, p));
+    const struct partition *partition = &member->partitions[p];
+    bool is_paused = member->is_held || partition->is_at_stop;
+    (void)check(member, (is_paused ? stele_group_consumer_pause : stele_group_consumer_resume)(
+                            member->consumer, partition->topic->name, partition->number));
 }
 
 static void hold(struct member *member, bool is_held)
@@ -169,7 +205,7 @@ static bool follow_consumer(struct member *member)
         struct partition *partition = &member->partitions[p];
         if (!partition->is_owned)
             continue;
-        int64_t position = stele_group_consumer_position(member->consumer, member->consume->topic, p);
+        int64_t position = stele_group_consumer_position(member->consumer, partition->topic->name, partition->number);
         if (partition->undelivered == 0 && position >= 0)
             partition->position = position;
         stop_at(member, p, position);
@@ -189,8 +225,8 @@ static size_t collect(struct member *member, bool includes_pending)
             (partition->position == partition->committed && !includes_pending))
             continue;
         partition->committed = partition->position;
-        member->commit[count++] =
-            (struct stele_topic_offset){.topic = member->consume->topic, .partition = p, .offset = partition->position};
+        member->commit[count++] = (struct stele_topic_offset){
+            .topic = partition->topic->name, .partition = partition->number, .offset = partition->position};
     }
     return count;
 }
@@ -251,59 +287,63 @@ static struct stele_result commit_now(struct member *member)
 /* Rebalances */
 
 /* The offsets of --from and --to mean nothing in a new topic of the same name. It is read from its beginning. */
-static void check_topic(struct member *member)
+static void check_topic(struct member *member, struct topic *topic)
 {
     struct stele_consume *consume = member->consume;
-    struct stele_places_topic topic;
-    if (!member->has_places || !check(member, stele_places_topic(consume->client, consume->topic, &topic)) ||
-        strcmp(topic.id, member->topic.id) == 0)
+    struct stele_places_topic found;
+    struct stele_result result = {.code = STELE_UNKNOWN_TOPIC_ID};
+    if (!topic->has_places || !check(member, stele_places_topic(consume->client, topic->name, &found)) ||
+        strcmp(found.id, topic->found.id) == 0)
         return;
-    member->has_places = false;
-    for (int32_t p = 0; p < member->count; p++)
-        member->partitions[p].start = -1;
+    topic->has_places = false;
+    for (int32_t number = 0; number < topic->count; number++)
+        member->partitions[topic->indexes[number]].start = -1;
+    (void)snprintf(result.text, sizeof(result.text),
+                   "topic '%.249s' was deleted and created again before --to was reached", topic->name);
     if (consume->to.is_there)
-        (void)check(member,
-                    (struct stele_result){.code = STELE_UNKNOWN_TOPIC_ID,
-                                          .text = "the topic was deleted and created again before --to was reached"});
+        (void)check(member, result);
 }
 
 /* Only a partition that ended before --from at the start is looked up again. */
-static bool check_from(struct member *member, int32_t p)
+static bool check_from(struct member *member, const struct partition *partition)
 {
     struct stele_consume *consume = member->consume;
+    const char *name = partition->topic->name;
     int64_t end = 0;
-    return member->partitions[p].has_from ||
-           (check(member, stele_offset_at(consume->client, consume->topic, p, STELE_OFFSET_LATEST, &end)) &&
-            check(member, stele_consume_check_from(consume, p, end)));
+    return partition->has_from ||
+           (check(member, stele_offset_at(consume->client, name, partition->number, STELE_OFFSET_LATEST, &end)) &&
+            check(member, stele_consume_check_from(consume, name, partition->number, end)));
 }
 
 /* A deleted topic shows only as a revocation. */
-static void check_deletion(struct member *member)
+static void check_deletion(struct member *member, struct topic *topic)
 {
     struct stele_consume *consume = member->consume;
-    struct stele_places_topic topic;
-    member->was_revoked = false;
-    for (int32_t p = 0; p < member->count; p++) {
-        if (member->partitions[p].is_owned)
+    struct stele_places_topic found;
+    topic->was_revoked = false;
+    for (int32_t number = 0; number < topic->count; number++) {
+        if (member->partitions[topic->indexes[number]].is_owned)
             return;
     }
-    if (stele_places_topic(consume->client, consume->topic, &topic).code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
-        stele_consume_say(consume, "topic '%s' was deleted; waiting for a new topic of that name", consume->topic);
+    if (stele_places_topic(consume->client, topic->name, &found).code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
+        stele_consume_say(consume, "topic '%s' was deleted; waiting for a new topic of that name", topic->name);
 }
 
 static void take_partition(struct member *member, int32_t p, int64_t committed)
 {
-    struct stele_consume *consume = member->consume;
     struct partition *partition = &member->partitions[p];
     int64_t position = committed;
     if (committed < 0 && partition->start >= 0) {
-        if (consume->from.is_offset && !check_from(member, p))
+        if (member->consume->from.is_offset && !check_from(member, partition))
             return;
         position = partition->start;
-        if (!check(member, stele_group_consumer_seek(member->consumer, consume->topic, p, position)))
+        if (!check(member,
+                   stele_group_consumer_seek(member->consumer, partition->topic->name, partition->number, position)))
             return;
     }
-    *partition = (struct partition){.start = partition->start,
+    *partition = (struct partition){.topic = partition->topic,
+                                    .number = partition->number,
+                                    .start = partition->start,
                                     .stop = partition->stop,
                                     .position = position,
                                     .committed = committed,
@@ -325,9 +365,11 @@ static void give_up(struct member *member, const struct stele_rebalance *event)
 {
     bool has_any = false;
     for (size_t i = 0; i < event->partition_count; i++) {
-        int32_t p = event->partitions[i].partition;
-        if (p < member->count && member->partitions[p].is_owned)
+        int32_t p = find_partition(member, event->partitions[i].topic, event->partitions[i].partition);
+        if (p >= 0 && member->partitions[p].is_owned)
             has_any = member->partitions[p].is_leaving = true;
+        if (p >= 0)
+            member->partitions[p].topic->was_revoked = event->kind == STELE_REBALANCE_REVOKED;
     }
     if (has_any && event->kind == STELE_REBALANCE_REVOKED) {
         member->consume->records -= (int64_t)stele_output_drop(&member->output, is_leaving, member, false);
@@ -349,7 +391,6 @@ static void on_rebalance(void *arg, const struct stele_rebalance *event)
     member->group_since_ms = -1;
     if (event->kind != STELE_REBALANCE_ASSIGNED) {
         give_up(member, event);
-        member->was_revoked = event->kind == STELE_REBALANCE_REVOKED;
         if (event->kind == STELE_REBALANCE_LOST) {
             member->has_joined = false;
             stele_consume_say(member->consume, "lost its partitions: %s", event->reason);
@@ -357,11 +398,15 @@ static void on_rebalance(void *arg, const struct stele_rebalance *event)
         return;
     }
     member->has_joined = member->was_member = true;
-    if (event->partition_count > 0)
-        check_topic(member);
     for (size_t i = 0; i < event->partition_count && member->failure.code == 0; i++) {
-        if (grow(member, event->partitions[i].partition + 1))
-            take_partition(member, event->partitions[i].partition, event->partitions[i].offset);
+        const struct stele_topic_offset *assigned = &event->partitions[i];
+        struct topic *topic = find_topic(member, assigned->topic);
+        if (topic == NULL) /* a static member's earlier subscription; it is about to be revoked */
+            continue;
+        if (i == 0 || strcmp(assigned->topic, event->partitions[i - 1].topic) != 0)
+            check_topic(member, topic);
+        if (member->failure.code == 0 && grow(member, topic, assigned->partition + 1))
+            take_partition(member, topic->indexes[assigned->partition], assigned->offset);
     }
 }
 
@@ -369,19 +414,20 @@ static void on_rebalance(void *arg, const struct stele_rebalance *event)
  * is about to give it, such as those of a member that has just died. So it stays until the group has reached --to. */
 
 /* The offsets that other members have yet to commit below --to. *out_first is one of their partitions. */
-static int64_t count_left(const struct member *member, const struct stele_group_description *group, bool is_stable,
+static int64_t count_left(struct member *member, const struct stele_group_description *group, bool is_stable,
                           int32_t *out_first)
 {
     int64_t left = 0;
-    size_t at = 0;
-    while (at < group->offset_count && strcmp(group->offsets[at]->topic, member->consume->topic) != 0)
-        at++;
+    for (int32_t p = 0; p < member->count; p++)
+        member->partitions[p].group_offset = -1;
+    for (size_t i = 0; i < group->offset_count; i++) {
+        int32_t p = find_partition(member, group->offsets[i]->topic, group->offsets[i]->partition);
+        if (p >= 0)
+            member->partitions[p].group_offset = group->offsets[i]->offset;
+    }
     for (int32_t p = 0; p < member->count; p++) {
         const struct partition *partition = &member->partitions[p];
-        int64_t committed = -1;
-        if (at < group->offset_count && group->offsets[at]->partition == p &&
-            strcmp(group->offsets[at]->topic, member->consume->topic) == 0)
-            committed = group->offsets[at++]->offset;
+        int64_t committed = partition->group_offset;
         int64_t behind = partition->stop - (committed >= 0 ? committed : partition->start < 0 ? 0 : partition->start);
         if (behind <= 0 && committed < 0 && !is_stable)
             behind = 1; /* This member may yet get the partition, and must then store its start. */
@@ -397,6 +443,7 @@ static int64_t count_left(const struct member *member, const struct stele_group_
 static void wait_for_others(struct member *member, int64_t left, int32_t p, int32_t group_epoch)
 {
     struct stele_consume *consume = member->consume;
+    const struct partition *partition = &member->partitions[p];
     int64_t session_ms =
         consume->session_timeout_ms > SESSION_TIMEOUT_MS ? consume->session_timeout_ms : SESSION_TIMEOUT_MS;
     if (member->group_since_ms < 0 || left != member->group_left || group_epoch != member->group_epoch) {
@@ -407,11 +454,11 @@ static void wait_for_others(struct member *member, int64_t left, int32_t p, int3
     int64_t waited_ms = now_ms() - member->group_since_ms;
     if (waited_ms >= session_ms + WAIT_MARGIN_MS) {
         stele_consume_say(consume, "%s/%d belongs to another member, which has not reached --to; leaving it unread",
-                          consume->topic, p);
+                          partition->topic->name, partition->number);
         member->is_done = true;
     } else if (waited_ms >= WAIT_NOTICE_MS && !member->has_said_waiting) {
-        stele_consume_say(consume, "waiting for another member to commit %s/%d up to offset %lld", consume->topic, p,
-                          (long long)member->partitions[p].stop);
+        stele_consume_say(consume, "waiting for another member to commit %s/%d up to offset %lld",
+                          partition->topic->name, partition->number, (long long)partition->stop);
         member->has_said_waiting = true;
     }
 }
@@ -435,7 +482,7 @@ static void check_group(struct member *member)
     int64_t left = count_left(member, group, strcmp(group->state, "Stable") == 0, &first);
     member->is_done = left == 0;
     if (left > 0) {
-        check_topic(member);
+        check_topic(member, member->partitions[first].topic);
         wait_for_others(member, left, first, group->group_epoch);
     }
     stele_group_description_free(group);
@@ -468,21 +515,21 @@ static void check_end(struct member *member)
 
 /* Reading */
 
-static void take_record(struct member *member, const struct stele_record_view *record)
+static void take_record(struct member *member, int32_t p, const struct stele_record_view *record)
 {
     struct stele_consume *consume = member->consume;
-    struct partition *partition = &member->partitions[record->partition];
-    int32_t p = record->partition;
+    struct partition *partition = &member->partitions[p];
+    const char *topic = partition->topic->name;
     int64_t offset = record->offset;
     if (offset >= partition->stop || is_at_limit(member)) {
-        if (!check(member, stele_group_consumer_seek(member->consumer, consume->topic, p, offset)))
+        if (!check(member, stele_group_consumer_seek(member->consumer, topic, record->partition, offset)))
             partition->undelivered++;
         stop_at(member, p, offset);
         return;
     }
     partition->undelivered++;
-    stele_output_add(&member->output, record);
-    stele_consume_count(consume, record);
+    stele_output_add(&member->output, topic, p, record);
+    stele_consume_count(consume, topic, record);
     stop_at(member, p, offset + 1);
 }
 
@@ -490,11 +537,13 @@ static void take_record(struct member *member, const struct stele_record_view *r
 static bool read_one(struct member *member, int wait_ms)
 {
     struct stele_record_view record;
-    struct stele_result result = stele_group_consumer_next(member->consumer, wait_ms, &record, NULL);
-    if (result.code == 0 && member->failure.code == 0)
-        take_record(member, &record);
-    else if (result.code == 0 && record.partition < member->count) /* invariant 2 */
-        member->partitions[record.partition].undelivered++;
+    const char *topic = NULL;
+    struct stele_result result = stele_group_consumer_next(member->consumer, wait_ms, &record, &topic);
+    int32_t p = result.code == 0 ? find_partition(member, topic, record.partition) : -1;
+    if (p >= 0 && member->failure.code == 0)
+        take_record(member, p, &record);
+    else if (p >= 0) /* invariant 2 */
+        member->partitions[p].undelivered++;
     else if (result.code != STELE_REQUEST_TIMED_OUT && result.is_retriable && member->was_member)
         warn_once(member, &result);
     else if (result.code != STELE_REQUEST_TIMED_OUT)
@@ -522,8 +571,10 @@ static void read_all(struct member *member)
         hold(member, is_at_limit(member) || stele_output_level(output) > 1);
         if (!should_stop(member))
             check_end(member);
-        if (!should_stop(member) && member->was_revoked)
-            check_deletion(member);
+        for (size_t i = 0; i < member->consume->topic_count && !should_stop(member); i++) {
+            if (member->topics[i].was_revoked)
+                check_deletion(member, &member->topics[i]);
+        }
         if (!should_stop(member) && now_ms() >= member->commit_at_ms)
             commit_async(member);
         if (!has_record && !stele_output_is_behind(output))
@@ -548,41 +599,47 @@ static void leave(struct member *member)
     (void)stele_group_consumer_close(member->consumer, is_committed && member->has_joined ? -1 : DRAIN_MS);
 }
 
+static void note_reached_from(struct member *member, const struct topic *topic)
+{
+    const struct stele_consume *consume = member->consume;
+    const struct stele_cli_place end = {.value = STELE_OFFSET_LATEST};
+    int64_t *ends = calloc((size_t)topic->count + 1, sizeof(*ends));
+    bool has_ends = ends != NULL && stele_places_all(consume->client, topic->name, topic->count, &end, ends).code == 0;
+    for (int32_t number = 0; has_ends && number < topic->count; number++)
+        member->partitions[topic->indexes[number]].has_from = ends[number] >= consume->from.value;
+    free(ends);
+}
+
 /* --from and --to are evaluated once, before joining, so that a slow rebalance skips no record. */
-static bool find_places(struct member *member)
+static bool find_places(struct member *member, struct topic *topic)
 {
     struct stele_consume *consume = member->consume;
-    if (!check(member, stele_places_topic(consume->client, consume->topic, &member->topic)) ||
-        !grow(member, member->topic.partitions))
+    if (!check(member, stele_places_topic(consume->client, topic->name, &topic->found)) ||
+        !grow(member, topic, topic->found.partitions))
         return false;
-    int32_t count = member->count;
     if (!consume->to.is_there && !consume->from.is_offset && consume->from.value == STELE_OFFSET_EARLIEST)
         return true;
-    member->has_places = true;
-    int64_t *offsets = calloc((size_t)count + 1, sizeof(*offsets));
-    bool is_found = check_memory(member, offsets) &&
-                    check(member, stele_places_all(consume->client, consume->topic, count, &consume->from, offsets));
-    for (int32_t p = 0; is_found && p < count; p++)
-        member->partitions[p].start = offsets[p];
-    if (is_found && consume->from.is_offset) {
-        const struct stele_cli_place end = {.value = STELE_OFFSET_LATEST};
-        bool has_ends = stele_places_all(consume->client, consume->topic, count, &end, offsets).code == 0;
-        for (int32_t p = 0; has_ends && p < count; p++)
-            member->partitions[p].has_from = offsets[p] >= consume->from.value;
+    topic->has_places = true;
+    struct stele_consume_span *spans = calloc((size_t)topic->count + 1, sizeof(*spans));
+    if (!check_memory(member, spans))
+        return false;
+    for (int32_t number = 0; number < topic->count; number++)
+        spans[number].is_selected = true;
+    bool is_found = check(member, stele_consume_find_spans(consume, topic->name, topic->count, spans));
+    for (int32_t number = 0; is_found && number < topic->count; number++) {
+        member->partitions[topic->indexes[number]].start = spans[number].start;
+        member->partitions[topic->indexes[number]].stop = spans[number].stop;
     }
-    if (is_found && consume->to.is_there) {
-        is_found = check(member, stele_places_all(consume->client, consume->topic, count, &consume->to, offsets));
-        for (int32_t p = 0; is_found && p < count; p++)
-            member->partitions[p].stop = offsets[p];
-    }
-    free(offsets);
+    free(spans);
+    if (is_found && consume->from.is_offset)
+        note_reached_from(member, topic);
     return is_found;
 }
 
 static bool join(struct member *member)
 {
     struct stele_consume *consume = member->consume;
-    const char *const topics[] = {consume->topic, NULL};
+    struct stele_cli_properties properties;
     char session_ms[24];
     (void)snprintf(session_ms, sizeof(session_ms), "%lld",
                    consume->session_timeout_ms < 0 ? SESSION_TIMEOUT_MS : (long long)consume->session_timeout_ms);
@@ -594,24 +651,32 @@ static bool join(struct member *member)
         {"session.timeout.ms", session_ms},
         {"enable.auto.commit", "false"},
         {NULL, NULL}};
-    member->consumer = stele_group_consumer_new(consume->client, settings, &member->failure);
+    member->consumer = stele_group_consumer_new(
+        consume->client, stele_cli_properties(consume->cli, settings, &properties), &member->failure);
     if (member->consumer == NULL)
         return false;
     stele_group_consumer_on_rebalance(member->consumer, on_rebalance, member);
     stele_group_consumer_on_reset(member->consumer, stele_consume_say_reset, consume);
-    return check(member, stele_group_consumer_subscribe(member->consumer, topics));
+    return check(member, stele_group_consumer_subscribe(member->consumer, consume->topics));
 }
 
 int stele_consume_in_group(struct stele_consume *consume)
 {
     struct member member = {.consume = consume, .reader_since_ms = -1, .group_since_ms = -1};
     stele_output_init(&member.output, &consume->printer);
-    if (find_places(&member) && join(&member)) {
+    for (size_t i = 0; i < consume->topic_count; i++)
+        member.topics[i].name = consume->topics[i];
+    bool is_found = true;
+    for (size_t i = 0; i < consume->topic_count && is_found; i++)
+        is_found = find_places(&member, &member.topics[i]);
+    if (is_found && join(&member)) {
         read_all(&member);
         leave(&member);
     }
     stele_group_consumer_free(member.consumer);
     stele_output_deinit(&member.output);
+    for (size_t i = 0; i < consume->topic_count; i++)
+        free(member.topics[i].indexes);
     free(member.partitions);
     free(member.commit);
     return stele_consume_end(consume, &member.failure, consume->to.is_there && !member.is_done);

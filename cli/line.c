@@ -280,8 +280,10 @@ bool stele_cli_parse(struct stele_cli *cli, int argc, char **argv, int64_t now_m
     }
     if (cli->wants_help || stele_cli_wants_properties(cli))
         return true;
+    if (words->count == 0 && cli->command->words_min > 0)
+        return refuse(cli, "%.*s is missing", (int)strcspn(cli->command->arguments, " ["), cli->command->arguments);
     if (words->count < cli->command->words_min)
-        return refuse(cli, "%s is missing", words->count == 0 ? cli->command->arguments : "an argument");
+        return refuse(cli, "an argument is missing");
     if (words->count > cli->command->words_max)
         return refuse(cli, "unexpected %s", argv[cli->command->words_max]);
     return true;

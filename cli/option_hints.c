@@ -22,6 +22,7 @@ static const struct {
     {"group reset-offsets", "--to-offset", "use --to OFFSET"},
     {"group reset-offsets", "--to-datetime", "use --to TIME"},
     {"group reset-offsets", "--execute", "the change is applied unless --dry-run is given"},
+    {"consume", "-c", "use -n"},
     {"consume", "--offset", "use --from"},
     {"consume", "--property", "use -f FORMAT, or -K SEP to print keys"},
     {"consume", "--consumer-property", "use -X PROPERTY=VALUE"},

@@ -300,6 +300,26 @@ bool stele_cli_partition(const char *text, struct stele_cli_partition *out_parti
     return true;
 }
 
+static bool take_index(const char **inout_at, int32_t *out_index)
+{
+    int64_t index = 0;
+    const char *start = *inout_at;
+    for (; **inout_at >= '0' && **inout_at <= '9' && index <= INT32_MAX; (*inout_at)++)
+        index = index * 10 + (**inout_at - '0');
+    *out_index = (int32_t)index;
+    return *inout_at > start && index <= INT32_MAX;
+}
+
+bool stele_cli_range(const char **inout_at, int32_t *out_first, int32_t *out_last)
+{
+    if (!take_index(inout_at, out_first))
+        return false;
+    *out_last = *out_first;
+    if (take_character(inout_at, '-') && (!take_index(inout_at, out_last) || *out_last < *out_first))
+        return false;
+    return **inout_at == 0 || (take_character(inout_at, ',') && **inout_at != 0);
+}
+
 bool stele_cli_pairs(const struct stele_cli_list *list, struct stele_cli_pairs *out_pairs, const char **out_bad)
 {
     size_t at = 0;

@@ -51,6 +51,10 @@ struct stele_cli_partition {
 };
 bool stele_cli_partition(const char *text, struct stele_cli_partition *out_partition);
 
+/** Takes the next "N" or "N-M" of a list such as "0,2,5-7", and moves *inout_at past it and its comma. False: the list
+ * is malformed or has ended. */
+bool stele_cli_range(const char **inout_at, int32_t *out_first, int32_t *out_last);
+
 /* Settings out of NAME=VALUE; a row of NULLs ends them. */
 struct stele_cli_pairs {
     struct stele_setting settings[STELE_CLI_LIST_MAX + 1];

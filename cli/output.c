@@ -52,19 +52,20 @@ static bool reserve_mark(struct stele_output *output)
     return true;
 }
 
-void stele_output_add(struct stele_output *output, const struct stele_record_view *record)
+void stele_output_add(struct stele_output *output, const char *topic, int32_t partition,
+                      const struct stele_record_view *record)
 {
     struct stele_printer *printer = output->printer;
     size_t start = printer->bytes;
     if (printer->error == 0 && !reserve_mark(output))
         printer->error = ENOMEM;
-    stele_printer_add(printer, record);
+    stele_printer_add(printer, topic, record);
     if (printer->error != 0)
         return;
     output->marks[output->count++] = (struct stele_output_mark){.end = output->base + (int64_t)printer->bytes,
                                                                 .bytes = printer->bytes - start,
                                                                 .offset = record->offset,
-                                                                .partition = record->partition};
+                                                                .partition = partition};
     output->buffered++;
 }
 

@@ -29,7 +29,9 @@ struct stele_output {
 /** Takes over SIGALRM and ignores SIGPIPE and SIGXFSZ. Failures of all calls are reported in printer->error. */
 void stele_output_init(struct stele_output *output, struct stele_printer *printer);
 void stele_output_deinit(struct stele_output *output);
-void stele_output_add(struct stele_output *output, const struct stele_record_view *record);
+/** `partition` is the caller's number for the topic and partition, which marks and `is_selected` get. */
+void stele_output_add(struct stele_output *output, const char *topic, int32_t partition,
+                      const struct stele_record_view *record);
 /** The buffer's level: 0 while it has room, 1 when it should be written, more when it has grown further. */
 size_t stele_output_level(const struct stele_output *output);
 /** Whether the buffer has bytes left to write. */

@@ -64,7 +64,8 @@ static void put_nullable(struct stele_printer *printer, const void *bytes, size_
         put(printer, bytes, count);
 }
 
-static void put_directive(struct stele_printer *printer, const struct stele_record_view *record, char directive)
+static void put_directive(struct stele_printer *printer, const char *topic, const struct stele_record_view *record,
+                          char directive)
 {
     switch (directive) {
     case 'k':
@@ -80,7 +81,7 @@ static void put_directive(struct stele_printer *printer, const struct stele_reco
         put_number(printer, record->partition);
         break;
     case 't':
-        put(printer, printer->topic, strlen(printer->topic));
+        put(printer, topic, strlen(topic));
         break;
     case 'T':
         put_number(printer, record->timestamp);
@@ -102,10 +103,10 @@ static void put_json(void *printer, const void *bytes, size_t count)
     put(printer, bytes, count);
 }
 
-void stele_printer_add(struct stele_printer *printer, const struct stele_record_view *record)
+void stele_printer_add(struct stele_printer *printer, const char *topic, const struct stele_record_view *record)
 {
     if (stele_cli_is_json(printer->cli)) {
-        stele_json_record(&(struct stele_json_writer){.put = put_json, .arg = printer}, printer->topic, record);
+        stele_json_record(&(struct stele_json_writer){.put = put_json, .arg = printer}, topic, record);
         put(printer, "\n", 1);
         return;
     }
@@ -114,7 +115,7 @@ void stele_printer_add(struct stele_printer *printer, const struct stele_record_
         if (piece->directive == 0)
             put(printer, piece->text, piece->bytes);
         else
-            put_directive(printer, record, piece->directive);
+            put_directive(printer, topic, record, piece->directive);
     }
 }
 
@@ -155,10 +156,9 @@ static bool parse_format(struct stele_printer *printer, const char *format)
     return printer->literals != NULL;
 }
 
-bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *cli, const char *topic,
-                        const char *format, bool shows_null)
+bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *cli, const char *format, bool shows_null)
 {
-    *printer = (struct stele_printer){.cli = cli, .topic = topic, .shows_null = shows_null};
+    *printer = (struct stele_printer){.cli = cli, .shows_null = shows_null};
     return parse_format(printer, format);
 }
 

@@ -16,7 +16,6 @@ struct stele_printer_piece {
 
 struct stele_printer {
     const struct stele_cli *cli;
-    const char *topic;
     bool shows_null;
     char *literals;
     struct stele_printer_piece pieces[STELE_PRINTER_PIECES_MAX];
@@ -27,12 +26,12 @@ struct stele_printer {
     int error; /* errno of the first failure; nothing is written after it */
 };
 
-/** Borrows `cli` and `topic`. False: the format is wrong, and the reason is on stderr. Call deinit in either case. */
-bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *cli, const char *topic,
-                        const char *format, bool shows_null);
+/** Borrows `cli`. False: the format is wrong, and the reason is on stderr. Call deinit in either case. */
+bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *cli, const char *format,
+                        bool shows_null);
 void stele_printer_deinit(struct stele_printer *printer);
 /** Appends the record to the buffer and writes nothing. */
-void stele_printer_add(struct stele_printer *printer, const struct stele_record_view *record);
+void stele_printer_add(struct stele_printer *printer, const char *topic, const struct stele_record_view *record);
 /** Makes one attempt to write the rest of the buffer. It may block; a signal ends it early. */
 void stele_printer_write(struct stele_printer *printer);
 /** Writes the rest of the buffer and empties it. */

@@ -168,5 +168,7 @@ void stele_consumer__diverged(struct stele_consumer *consumer, struct assigned *
                               const struct stele_fetch_result *result);
 void stele_consumer__drive_resets(struct stele_consumer *consumer, int64_t now_ms);
 int64_t stele_consumer__reset_deadline(const struct stele_consumer *consumer);
+/** Like stele_consumer_next, but it does not poll: the code is END when no fetched record is left. */
+struct stele_result stele_consumer__next_fetched(struct stele_consumer *consumer, struct stele_record_view *out_record);
 
 #endif

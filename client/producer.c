@@ -255,33 +255,11 @@ static enum stele_err reserve_tag(struct part_queue *queue)
 }
 
 /* By key; without one to the partition whose batch is being built, the next one after it was sealed. */
-static int32_t choose_partition(struct stele_producer *producer, const struct stele_message *message)
+static int32_t choose_partition(const struct stele_producer *producer, const struct stele_record_in *record)
 {
-    if (message->partition >= 0)
-        return message->partition;
-    if (message->key != NULL)
-        return stele_partition_of_key(message->key, message->key_bytes, producer->partitions);
+    if (record->key != NULL)
+        return stele_partition_of_key(record->key, (size_t)record->key_bytes, producer->partitions);
     return producer->sticky;
-}
-
-static enum stele_err add_record(struct part_queue *queue, const struct stele_message *message)
-{
-    struct stele_header_in headers[HEADERS_MAX];
-    struct stele_record_in record = {.timestamp = message->timestamp,
-                                     .key = message->key,
-                                     .value = message->value,
-                                     .key_bytes = (int32_t)message->key_bytes,
-                                     .value_bytes = (int32_t)message->value_bytes,
-                                     .headers = headers,
-                                     .header_count = (int32_t)message->header_count};
-    for (size_t i = 0; i < message->header_count; i++)
-        headers[i] = (struct stele_header_in){.key = message->headers[i].key,
-                                              .key_bytes = (int32_t)strlen(message->headers[i].key),
-                                              .value = message->headers[i].value,
-                                              .value_bytes = (int32_t)message->headers[i].value_bytes};
-    if (message->timestamp == -1)
-        record.timestamp = stele_env_wall_ms(queue->producer->client->env);
-    return stele_batch_builder_add(queue->builder, &record);
 }
 
 /* A batch that this record would overfill is sealed first. */
@@ -304,23 +282,22 @@ static bool is_full(const struct part_queue *queue, size_t last_bytes)
     return used >= queue->producer->batch_bytes || used + next > queue->producer->batch_bytes;
 }
 
-struct stele_result stele_producer_send(struct stele_producer *producer, const struct stele_message *message,
-                                        uint64_t tag)
+struct stele_result stele_producer__send_record(struct stele_producer *producer, int32_t partition,
+                                                const struct stele_record_in *record, uint64_t tag)
 {
-    int32_t partition = choose_partition(producer, message);
+    if (producer->is_aborted) {
+        struct stele_result result = stele_client__result(STELE_CANCELLED, "the producer was aborted");
+        result.is_retriable = false;
+        return result;
+    }
+    partition = partition >= 0 ? partition : choose_partition(producer, record);
     if (partition >= producer->partitions)
         return stele_client__failure(STELE_NOT_FOUND, "topic '%.200s' has partitions 0 to %d, not %d", producer->topic,
                                      producer->partitions - 1, partition);
-    if (message->key_bytes > RECORD_BYTES_MAX || message->value_bytes > RECORD_BYTES_MAX ||
-        message->header_count > HEADERS_MAX)
-        return stele_client__failure(STELE_TOO_LARGE,
-                                     "a record of topic '%.200s' has more than %d headers, or a key or value of more "
-                                     "than %d bytes",
-                                     producer->topic, (int)HEADERS_MAX, (int)RECORD_BYTES_MAX);
     struct part_queue *queue = producer->queues[partition];
-    size_t bytes = RECORD_BYTES_AROUND + message->key_bytes + message->value_bytes;
-    for (size_t i = 0; i < message->header_count; i++)
-        bytes += 10 + strlen(message->headers[i].key) + message->headers[i].value_bytes;
+    size_t bytes = RECORD_BYTES_AROUND + (size_t)record->key_bytes + (size_t)record->value_bytes;
+    for (int32_t i = 0; i < record->header_count; i++)
+        bytes += 10 + (size_t)record->headers[i].key_bytes + (size_t)record->headers[i].value_bytes;
     if (bytes + STELE_BATCH_HEADER_BYTES > producer->record_bytes_max)
         return stele_client__failure(STELE_MESSAGE_TOO_LARGE,
                                      "a record of %zu bytes for topic '%.200s' is larger than max.request.size=%zu",
@@ -334,7 +311,7 @@ struct stele_result stele_producer_send(struct stele_producer *producer, const s
     size_t before = stele_batch_builder_bytes(queue->builder);
     int32_t at = stele_batch_builder_count(queue->builder);
     if (err == STELE_OK)
-        err = add_record(queue, message);
+        err = stele_batch_builder_add(queue->builder, record);
     if (err != STELE_OK)
         return stele_client__result(err, "");
     producer->buffered_bytes += (int64_t)stele_batch_builder_bytes(queue->builder) - (int64_t)(at == 0 ? 0 : before);
@@ -348,6 +325,36 @@ struct stele_result stele_producer_send(struct stele_producer *producer, const s
     if (is_full(queue, bytes))
         queue->linger_ms = 0;
     return stele_client__result(STELE_OK, "");
+}
+
+struct stele_result stele_producer_send(struct stele_producer *producer, const struct stele_message *message,
+                                        uint64_t tag)
+{
+    struct stele_header_in headers[HEADERS_MAX];
+    bool is_too_large = message->key_bytes > RECORD_BYTES_MAX || message->value_bytes > RECORD_BYTES_MAX ||
+                        message->header_count > HEADERS_MAX;
+    for (size_t i = 0; i < message->header_count && !is_too_large; i++) {
+        size_t key_bytes = strlen(message->headers[i].key);
+        is_too_large = key_bytes > RECORD_BYTES_MAX || message->headers[i].value_bytes > RECORD_BYTES_MAX;
+        headers[i] = (struct stele_header_in){.key = message->headers[i].key,
+                                              .key_bytes = (int32_t)key_bytes,
+                                              .value = message->headers[i].value,
+                                              .value_bytes = (int32_t)message->headers[i].value_bytes};
+    }
+    if (is_too_large)
+        return stele_client__failure(STELE_TOO_LARGE,
+                                     "a record of topic '%.200s' has more than %d headers, or a key or value of more "
+                                     "than %d bytes",
+                                     producer->topic, (int)HEADERS_MAX, (int)RECORD_BYTES_MAX);
+    const struct stele_record_in record = {
+        .timestamp = message->timestamp == -1 ? stele_env_wall_ms(producer->client->env) : message->timestamp,
+        .key = message->key,
+        .value = message->value,
+        .key_bytes = (int32_t)message->key_bytes,
+        .value_bytes = (int32_t)message->value_bytes,
+        .headers = headers,
+        .header_count = (int32_t)message->header_count};
+    return stele_producer__send_record(producer, message->partition, &record, tag);
 }
 
 struct stele_result stele_producer_flush(struct stele_producer *producer, int wait_ms)

@@ -74,7 +74,8 @@ struct stele_producer {
     size_t batch_bytes, record_bytes_max;
     size_t pending;
     struct stele_settings *settings;
-    bool is_ending; /* nothing is told or sent any more */
+    bool is_aborted; /* nothing is sent any more, and every batch has passed its deadline */
+    bool is_ending;  /* nothing is told or sent any more */
 
     bool is_idempotent;
     struct identity identity; /* the newest */
@@ -84,6 +85,10 @@ struct stele_producer {
     struct stele_backoff identity_backoff;
 };
 
+/** Like stele_producer_send, for any record that a log can hold: header keys may contain NUL, the number of headers is
+ * not limited, and a timestamp of -1 is kept. */
+struct stele_result stele_producer__send_record(struct stele_producer *producer, int32_t partition,
+                                                const struct stele_record_in *record, uint64_t tag);
 struct sealed *stele_producer__first(const struct part_queue *queue);
 void stele_producer__free_sealed(struct sealed *sealed);
 /** Ends the batch being built. Errors: NO_MEMORY. */

@@ -73,6 +73,7 @@ static void settle(struct part_queue *queue, enum stele_err err, const char *tex
     struct stele_producer *producer = queue->producer;
     struct sealed *sealed = stele_producer__first(queue);
     struct stele_delivery delivery = {.partition = queue->partition, .offset = -1};
+    delivery.is_in_doubt = err != STELE_OK && sealed->is_doubtful;
     bool has_offset = err == STELE_OK && sealed->acked_offset >= 0;
     delivery.result = err == STELE_OK
                           ? stele_client__result(err, "")
@@ -397,7 +398,7 @@ static int32_t window_of(const struct part_queue *queue)
 /* The next batch that may go (invariants 1 and 3); NULL: none before an answer comes. */
 static struct sealed *next_to_send(const struct part_queue *queue)
 {
-    int32_t passed = 0, position = 0, window = window_of(queue);
+    int32_t passed = 0, position = 0, window = queue->producer->is_aborted ? 0 : window_of(queue);
     for (struct stele_list *at = queue->sealed.next; at != &queue->sealed && position < window; at = at->next) {
         struct sealed *sealed = sealed_of(at);
         position++;
@@ -518,8 +519,29 @@ static void expire(struct part_queue *queue, int64_t now_ms)
 {
     struct sealed *first = stele_producer__first(queue);
     for (; first != NULL && !first->is_calling && now_ms >= first->deadline_ms; first = stele_producer__first(queue)) {
-        settle(queue, STELE_REQUEST_TIMED_OUT, "delivery.timeout.ms expired before the record was acknowledged");
+        if (queue->producer->is_aborted)
+            settle(queue, STELE_CANCELLED, "the producer was aborted");
+        else
+            settle(queue, STELE_REQUEST_TIMED_OUT, "delivery.timeout.ms expired before the record was acknowledged");
         settle_acked(queue);
+    }
+}
+
+void stele_producer_abort(struct stele_producer *producer, int wait_ms)
+{
+    int64_t until_ms = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(producer->client) + wait_ms;
+    producer->is_aborted = true;
+    producer->scan_ms = 0;
+    for (int32_t i = 0; i < producer->queue_count; i++) {
+        struct part_queue *queue = producer->queues[i];
+        queue->linger_ms = queue->deadline_ms = 0;
+        call_back_unsent(queue, &queue->sealed);
+        for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next) {
+            struct sealed *sealed = sealed_of(at);
+            sealed->deadline_ms = 0;
+            if (sealed->is_calling)
+                stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->call, until_ms);
+        }
     }
 }
 

@@ -176,6 +176,14 @@ bool stele_consumer__take(struct stele_consumer *consumer, struct stele_record_v
     return true;
 }
 
+struct stele_result stele_consumer__next_fetched(struct stele_consumer *consumer, struct stele_record_view *out_record)
+{
+    enum stele_err err = STELE_OK;
+    if (stele_consumer__take(consumer, out_record, &err) || err != STELE_OK)
+        return stele_client__result(err, "");
+    return consumer->failure.code != 0 ? consumer->failure : stele_client__result(STELE_END, "");
+}
+
 struct stele_result stele_consumer_next(struct stele_consumer *consumer, int wait_ms,
                                         struct stele_record_view *out_record)
 {

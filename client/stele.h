@@ -601,8 +601,9 @@ struct stele_delivery {
     struct stele_result result;
     uint64_t tag;
     int32_t partition;
-    int64_t offset; /* -1 on failure */
-    int durability; /* 1 written, 2 replicated, 3 synced */
+    int64_t offset;   /* -1 on failure */
+    int durability;   /* 1 written, 2 replicated, 3 synced */
+    bool is_in_doubt; /* it failed, but may be in the log: a request timed out, or its connection was lost */
 };
 
 /** Settings: enable.idempotence (true), acks (all), retries (2147483647), delivery.timeout.ms (120000), linger.ms
@@ -625,6 +626,11 @@ STELE_EXPORT struct stele_result stele_producer_send(struct stele_producer *prod
 /** Polls until every record is delivered or failed, at most wait_ms (-1: as long as it takes). Code 7 when time ran
  * out. */
 STELE_EXPORT struct stele_result stele_producer_flush(struct stele_producer *producer, int wait_ms);
+/** Stops sending for good, for example after a failed delivery, so that later records do not follow the gap. Records
+ * that are not in flight fail with code 1012 from the next poll, and so does send. Requests in flight are not retried;
+ * they get at most wait_ms (-1: request.timeout.ms) for their response. Flush then gives every record's outcome. It
+ * does not poll, and may be called from a delivery callback. */
+STELE_EXPORT void stele_producer_abort(struct stele_producer *producer, int wait_ms);
 /** Records not yet delivered. */
 STELE_EXPORT size_t stele_producer_pending(const struct stele_producer *producer);
 /** Drops what is pending (its deliveries are not called). */

@@ -23,11 +23,11 @@ done
 exec 9>&-
 
 # What it says of --help.
-"$bin/steled" --help | grep -q -- '--listen' || die "steled --help"
+"$bin/steled" --help | grep >/dev/null -- '--listen' || die "steled --help"
 for command in $("$bin/stele" --help | sed -n '/^commands:/,/^$/s/^  \([a-z]*\) .*/\1/p' | sort -u); do
-    "$bin/stele" "$command" --help | grep -q "^usage: stele $command" || die "stele $command --help"
+    "$bin/stele" "$command" --help | grep >/dev/null "^usage: stele $command" || die "stele $command --help"
 done
-"$bin/stele" topic create --help | grep -q '^usage: stele topic create' || die "stele topic create --help"
+"$bin/stele" topic create --help | grep >/dev/null '^usage: stele topic create' || die "stele topic create --help"
 
 # What it says of a seed.
 "$root/build/bin/stele-sim" --one-node --seed 7 --verbose | tail -n 1 | grep -q '^reached: 1 runs' || die "stele-sim --one-node --seed"

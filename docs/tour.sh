@@ -65,6 +65,9 @@ expect() {
         "stele dump --verify "*) prints '0 damages' ;;
         "stele dump "*) prints '^Log starting offset: 0$' '^baseOffset: 0 lastOffset: 1 count: 2 ' ;;
 
+        "stele consume events --last "*) prints '^ada logout source=web$' ;;
+        "stele consume events "*) silent ;;
+        "stele consume backup "*) prints '^ada:login$' '^ada:logout$' ;;
         "stele consume prices "*) prints '^tea=3$' '^tea=NULL$' ;;
 
         # groups.md

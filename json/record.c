@@ -30,16 +30,18 @@ static void put_number(const struct stele_json_writer *writer, int64_t number)
     put(writer, text + at, sizeof(text) - at);
 }
 
-/* The bytes between quotes. Only those that JSON wants escaped are. */
+/* The bytes, which are UTF-8, between quotes. DEL and C1 are escaped too, because a terminal would obey them. */
 static void put_quoted(const struct stele_json_writer *writer, const uint8_t *bytes, size_t count)
 {
     char escape[8];
     size_t from = 0;
     put(writer, "\"", 1);
     for (size_t at = 0; at < count; at++) {
-        if (bytes[at] >= 0x20 && bytes[at] != '"' && bytes[at] != '\\')
+        bool is_c1 = bytes[at] == 0xc2 && at + 1 < count && bytes[at + 1] < 0xa0;
+        if (bytes[at] >= 0x20 && bytes[at] != '"' && bytes[at] != '\\' && bytes[at] != 0x7f && !is_c1)
             continue;
         put(writer, bytes + from, at - from);
+        at += is_c1;
         (void)snprintf(escape, sizeof(escape), "\\u%04x", bytes[at]);
         put(writer, escape, 6);
         from = at + 1;

@@ -153,7 +153,7 @@ static void test_refusals(void **state)
         {"a --txet t", "there is no option --txet; the nearest is --text; see stele some thing --help"},
         {"a --outptu json", "the nearest is --output;"},
         {"a --zzzzzzzz", "there is no option --zzzzzzzz; see stele some thing --help"},
-        {"--flag", "FIRST [SECOND] is missing"},
+        {"--flag", "FIRST is missing"},
         {"a b c", "unexpected c"},
         {"a -n10", "-n 10: want a number from 1 to 9"},
         {"a -hq", "there is no option -q; see"},

@@ -27,7 +27,7 @@ static void start(struct fixture *fixture, int writer)
     assert_int_equal(dup2(writer, STDOUT_FILENO), STDOUT_FILENO);
     (void)close(writer);
     fixture->cli = (struct stele_cli){.output = "table"};
-    assert_true(stele_printer_init(&fixture->printer, &fixture->cli, "t", "%s", false));
+    assert_true(stele_printer_init(&fixture->printer, &fixture->cli, "%s", false));
     stele_output_init(&fixture->output, &fixture->printer);
 }
 
@@ -64,7 +64,7 @@ static void add_records(struct fixture *fixture, int count)
         struct stele_record_view record = {
             .partition = i % 2, .offset = i, .value = value, .value_bytes = RECORD_BYTES};
         memset(value, 'a' + i, sizeof(value));
-        stele_output_add(&fixture->output, &record);
+        stele_output_add(&fixture->output, "t", record.partition, &record);
     }
 }
 

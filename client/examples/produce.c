@@ -11,33 +11,38 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct counts {
-    long acknowledged, failed;
+struct progress {
+    struct stele_producer *producer;
+    unsigned long long lines, acknowledged, failed;
 };
 
+/* Later records must not follow a gap, so the first failure aborts the producer. Those in flight may still arrive. */
 static void delivered(void *arg, const struct stele_delivery *delivery)
 {
-    struct counts *counts = arg;
+    struct progress *progress = arg;
     if (delivery->result.code == 0) {
-        counts->acknowledged++;
+        progress->acknowledged++;
         return;
     }
-    counts->failed++;
-    fprintf(stderr, "line %llu: %s\n", (unsigned long long)delivery->tag, delivery->result.text);
+    progress->failed++;
+    stele_producer_abort(progress->producer, -1);
+    fprintf(stderr, "line %llu %s: %s\n", (unsigned long long)delivery->tag,
+            delivery->is_in_doubt ? "may be stored" : "is not stored", delivery->result.text);
 }
 
-/* Waits while the buffer is full; false when the record itself is refused. */
-static int send_line(struct stele_client *client, struct stele_producer *producer, const char *line, size_t bytes,
-                     unsigned long long number)
+/* Waits while the buffer is full. Returns false when the record is refused. */
+static bool send_line(struct stele_client *client, struct progress *progress, const char *line, size_t bytes)
 {
     struct stele_message message = {.partition = -1, .timestamp = -1, .value = line, .value_bytes = bytes};
+    progress->lines++;
     for (;;) {
-        struct stele_result result = stele_producer_send(producer, &message, number);
+        struct stele_result result = stele_producer_send(progress->producer, &message, progress->lines);
         if (result.code == 0)
-            return 1;
+            return true;
         if (!result.is_retriable) {
-            fprintf(stderr, "line %llu: %s\n", number, result.text);
-            return 0;
+            progress->failed++;
+            fprintf(stderr, "line %llu is not stored: %s\n", progress->lines, result.text);
+            return false;
         }
         stele_client_poll(client, 100);
     }
@@ -46,29 +51,30 @@ static int send_line(struct stele_client *client, struct stele_producer *produce
 static int run(struct stele_client *client, const char *topic)
 {
     const struct stele_setting settings[] = {{"compression.type", "zstd"}, {"linger.ms", "20"}, {NULL, NULL}};
-    struct counts counts = {0, 0};
+    struct progress progress = {NULL, 0, 0, 0};
     struct stele_result result;
-    struct stele_producer *producer = stele_producer_new(client, topic, settings, delivered, &counts, &result);
     char *line = NULL;
     size_t room = 0;
     ssize_t bytes;
-    unsigned long long number = 0;
-    if (producer == NULL) {
+    progress.producer = stele_producer_new(client, topic, settings, delivered, &progress, &result);
+    if (progress.producer == NULL) {
         fprintf(stderr, "%s\n", result.text);
         return 1;
     }
-    while ((bytes = getline(&line, &room, stdin)) > 0) {
+    while (progress.failed == 0 && (bytes = getline(&line, &room, stdin)) > 0) {
         if (line[bytes - 1] == '\n')
             bytes--;
-        if (!send_line(client, producer, line, (size_t)bytes, ++number))
-            break;
-        stele_client_poll(client, 0); /* lets what is ready go out, without waiting */
+        if (send_line(client, &progress, line, (size_t)bytes))
+            stele_client_poll(client, 0); /* lets what is ready go out, without waiting */
     }
     free(line);
-    result = stele_producer_flush(producer, -1); /* waits until every record is told of */
-    stele_producer_free(producer);
-    printf("%ld acknowledged, %ld failed\n", counts.acknowledged, counts.failed);
-    return result.code != 0 || counts.failed != 0;
+    stele_producer_flush(progress.producer, -1); /* waits until every record has its delivery */
+    stele_producer_free(progress.producer);
+    printf("%llu acknowledged, %llu failed\n", progress.acknowledged, progress.failed);
+    if (progress.failed == 0 && feof(stdin))
+        return 0;
+    fprintf(stderr, "stopped after line %llu; later lines were not sent\n", progress.lines);
+    return 1;
 }
 
 int main(int argc, char **argv)

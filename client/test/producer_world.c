@@ -15,6 +15,9 @@ void world_delivered(void *arg, const struct stele_delivery *delivery)
     told->durability = delivery->durability;
     if (delivery->result.code != 0) {
         told->failed++;
+        told->is_in_doubt[delivery->tag] = delivery->is_in_doubt;
+        if (told->aborts != NULL)
+            stele_producer_abort(told->aborts, -1);
         told->last_failure = delivery->result;
     }
     if (told->sends != NULL && told->extra > 0) {

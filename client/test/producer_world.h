@@ -11,6 +11,8 @@ struct told {
     uint64_t next_tag[PEER_PARTITIONS + 1]; /* tags of a partition come in growing order */
     int64_t offsets[DELIVERIES_MAX];
     int32_t partitions[DELIVERIES_MAX];
+    bool is_in_doubt[DELIVERIES_MAX];
+    struct stele_producer *aborts; /* is aborted at the first failure */
     int durability;
     struct stele_result last_failure;
     struct stele_producer *sends; /* sends one more record from inside the callback */

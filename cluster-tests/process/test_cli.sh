@@ -185,15 +185,15 @@ gives 3 "no such file or directory" "$stele" dump "$work/nowhere/000000000000000
 gives 1 "want a file named by its offset" "$stele" dump "$work/numbers"
 
 # completion, help, wrong lines
-"$stele" --complete topic describe o | grep -qx $'orders\ttopic' || die "completion of a topic"
-"$stele" --complete log explain orders/ | grep -qx $'orders/3\tpartition' || die "completion of a partition"
-"$stele" --complete config set --topic orders retention.m | grep -q '^retention.ms' || die "completion of a setting"
+"$stele" --complete topic describe o | grep >/dev/null -x $'orders\ttopic' || die "completion of a topic"
+"$stele" --complete log explain orders/ | grep >/dev/null -x $'orders/3\tpartition' || die "completion of a partition"
+"$stele" --complete config set --topic orders retention.m | grep >/dev/null '^retention.ms' || die "completion of a setting"
 bash -c "source '$root/deploy/completion/stele.bash'; COMP_WORDS=('$stele' topic describe o); COMP_CWORD=3; _stele; [ \"\${COMPREPLY[*]}\" = orders ]" || die "completion in bash"
-"$stele" --help | grep -q '^  topic create ' || die "--help"
+"$stele" --help | grep >/dev/null '^  topic create ' || die "--help"
 "$stele" --manual | sed -n 's/^\.SS stele //p' | sed 's/\\//g' >"$work/commands"
 while read -r command; do
     # shellcheck disable=SC2086
-    "$stele" $command --help </dev/null | grep -q "^usage: stele $command" || die "stele $command --help"
+    "$stele" $command --help </dev/null | grep >/dev/null "^usage: stele $command" || die "stele $command --help"
 done <"$work/commands"
 [ "$(wc -l <"$work/commands")" = "$("$stele" --help | sed -n '/^commands:/,/^$/p' | grep -c '^  ')" ] || die "the manual and --help differ"
 gives 2 "the nearest is 'topic create'" "$stele" topic craete x
@@ -234,7 +234,7 @@ gives 0 "" "$stele" --bootstrap-server "127.0.0.1:1,$address" topic list
 gives 0 "" "$stele" -b 127.0.0.1:1 topic list -X "bootstrap.servers=$address"
 gives 2 "is not a client property" "$stele" topic list -X linger=1
 gives 2 "linger.ms" "$stele" topic list -X linger.ms=soon
-"$stele" produce -X list | grep -q '^linger.ms ' || die "-X list"
+"$stele" produce -X list | grep >/dev/null '^linger.ms ' || die "-X list"
 gives 2 "give the topic as an argument" "$stele" consume -t empty
 gives 2 "use --from beginning" "$stele" consume empty -o beginning
 gives 3 "there is no node 9" "$stele" node status --node 9

@@ -69,6 +69,13 @@ try shared "$work/produce.pc" "$work/consume.pc"
 try package "$work/cmake/produce" "$work/cmake/consume"
 try static "$work/cmake/produce_static" "$work/cmake/consume_static"
 try archive "$work/produce.static" "$work/cmake/consume"
+# A line that is too large stops the example with an error.
+status=0
+{ echo first; head -c 2000000 /dev/zero; echo; echo third; } >"$work/oversized"
+"$prefix/bin/stele" topic create oversized -p 1
+"$work/produce.pc" "$address" oversized <"$work/oversized" >/dev/null 2>"$work/said" || status=$?
+[ "$status" = 1 ] && grep -q '^line 2 is not stored' "$work/said" || die "an oversized line gave $status: $(cat "$work/said")"
+[ "$("$prefix/bin/stele" consume oversized -e)" = first ] || die "the example did not stop at the oversized line"
 # The second member continues where the first has committed.
 for program in "$work/consume_group.pc" "$work/cmake/consume_group_static"; do
     timeout 60 "$program" "$address" shared readers 2500 2>"$work/said" || die "$program fails: $(cat "$work/said")"

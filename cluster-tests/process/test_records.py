@@ -1,0 +1,209 @@
+"""See test_records.sh."""
+
+import base64
+import json
+import os
+import random
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+from harness import Cluster, run_test, wait_for
+
+FAILED, USAGE, MISSING = 1, 2, 3
+PIPES = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+
+
+def run(cluster, *arguments, stdin=b"", code=0):
+    done = subprocess.run(cluster.command(*arguments), input=stdin, capture_output=True, timeout=120, check=False)
+    assert done.returncode == code, (arguments, done.returncode, done.stderr)
+    return done
+
+
+def read(cluster, *arguments):
+    return run(cluster, "consume", *arguments, "-e").stdout
+
+
+def records(cluster, topic):
+    return [json.loads(line) for line in read(cluster, topic, "-ojson").splitlines()]
+
+
+def member(name, data):
+    if data is None:
+        return f'"{name}":null'
+    try:
+        text = data.decode()
+    except UnicodeDecodeError:
+        return f'"{name}_base64":"{base64.b64encode(data).decode()}"'
+    return f'"{name}":"' + re.sub(r'[\x00-\x1f"\\\x7f-\x9f]', lambda match: f"\\u{ord(match[0]):04x}", text) + '"'
+
+
+def json_round_trip(cluster):
+    dice = random.Random(1)
+    texts = [b"", b"\0", b"a\0b", b"\xff\0", b'\r\n"\\', "\ufeffä\x9b\x7f\u2028😀".encode(), b"\xed\xa0\x80", b"null"]
+    times = [-1, 0, -(2**62) - 1, 2**63 - 1, 2**53 + 1, 1700000000123]
+
+    def field(nullable=True):
+        return dice.choice([*texts, dice.randbytes(dice.randrange(40)), *[None] * nullable])
+
+    lines = []
+    for number in range(900):
+        headers = ",".join(
+            f'{{"index":{i},{member("key", field(nullable=False))},{member("value", field())}}}'
+            for i in range(300 if number == 7 else dice.randrange(4))
+        )
+        lines.append(
+            f'{{"topic":"copy","partition":{number % 3},"offset":{number // 3},"timestamp":{dice.choice(times)},'
+            f'{member("key", field())},{member("value", field())},"headers":[{headers}]}}\n'.encode()
+        )
+    cluster.create_topic("copy", 3, {"message.timestamp.after.max.ms": 2**63 - 1, "retention.ms": -1})
+    run(cluster, "produce", "copy", "--input", "json", "-zzstd", stdin=b"".join(lines))
+    for partition in range(3):
+        assert read(cluster, f"copy/{partition}", "-o", "json") == b"".join(lines[partition::3])
+
+    cluster.create_topic("narrow")
+    dump = b'{"value":"a","partition":0,"timestamp":5}\r\n\r\n{"value":"b","partition":2}\n'
+    said = run(cluster, "produce", "narrow", "--input=json", stdin=dump, code=MISSING).stderr
+    assert b"line 3: topic 'narrow' has partitions 0 to 0, not 2; --repartition" in said
+    run(cluster, "produce", "narrow", "--input=json", "--repartition", "--timestamp", 9, "-Hh=v", stdin=dump)
+    said = run(cluster, "produce", "narrow", "--input=json", stdin=b'{"value":"c"}\n{"value":1}\n', code=FAILED).stderr
+    assert b"line 2: column 10" in said and b": stored: line 1\n" in said
+    assert read(cluster, "narrow", "-f", "%s %h;") == b"a ;a h=v;b h=v;c ;"
+    assert [record["timestamp"] for record in records(cluster, "narrow")[:3]] == [5, 9, 9]
+
+
+def input_options(cluster):
+    cluster.create_topic("in")
+    windows, whole = b"\xef\xbb\xbfk:v\r\nw\r\n", cluster.work / "whole"
+    whole.write_bytes(windows)
+    run(cluster, "produce", "in", "-K:", "-kfixed", "-l", whole)
+    run(cluster, "produce", "in", "-K:", "--acks", 1, stdin="k:ä\r\n".encode("utf-16"))
+    run(cluster, "produce", "in", "-K:", "-D", "\\n", "-X", "linger.ms=0", stdin=windows)
+    run(cluster, "produce", "in", whole, "-", "-H", "a=b=c", "-Hnull", "-Ha=", "--timestamp", "2024-05-01", stdin=b"")
+    assert read(cluster, "in", "-ZK=", "-D%").decode() == (
+        "k=v%fixed=w%k=ä%\ufeffk=v\r%NULL=w\r%NULL=\ufeffk:v\r\nw\r\n%NULL=%"
+    )
+    assert read(cluster, "in", "--last", 1, "-f", "%T %h") == b"1714521600000 a=b=c,null=NULL,a="
+    run(cluster, "produce", "in", whole, cluster.work / "missing", code=FAILED)
+    run(cluster, "produce", "in", whole, "-K:", code=USAGE)
+    assert len(records(cluster, "in")) == 7
+
+
+def numbers(first, last):
+    return b"".join(b"%d:%d\n" % (i, i) for i in range(first, last + 1))
+
+
+def stops_at_a_refused_line(cluster):
+    noise = base64.b64encode(random.Random(2).randbytes(1500000))
+    for topic, line, options in [
+        ("large", b"k:" + noise, []),
+        ("compressed", b"k:" + noise, ["-z", "lz4"]),
+        ("keyless", b"no key", ["--acks", 1]),
+    ]:
+        cluster.create_topic(topic, 4, {"cleanup.policy": "compact"})
+        stdin = numbers(1, 5000) + line + b"\n" + numbers(5002, 200000)
+        said = run(cluster, "produce", topic, "-K:", *options, stdin=stdin, code=FAILED).stderr.decode()
+        assert said.startswith("stele produce: line 5001: "), said
+        assert said.endswith(": stored: lines 1-5000\nstele produce: not stored: lines 5001 and later\n"), said
+        assert sorted(map(int, read(cluster, topic).split())) == list(range(1, 5001))
+    run(cluster, "produce", "compressed", "-kk", "-zlz4", stdin=b"x" * 3000000)
+
+
+def start_producer(cluster, topic, *options):
+    """Returns once line 1 is stored."""
+    report = cluster.work / f"{topic}.report"
+    command = cluster.command("produce", topic, "-K:", "-ojson", "--report", report, *options)
+    producer = cluster.spawn(command, env={**os.environ, "TMPDIR": str(cluster.work)}, **PIPES)
+    producer.stdin.write(numbers(1, 1))
+    producer.stdin.flush()
+    wait_for("the first record", lambda: report.exists() and report.read_text())
+    return producer
+
+
+def refusal_with_requests_in_flight(cluster):
+    """The limit is lowered after the producer has read it, so the refusal surprises it."""
+    cluster.create_topic("flight", 4)
+    producer = start_producer(cluster, "flight", "-Xbatch.size=2000")
+    run(cluster, "config", "set", "--topic", "flight", "max.message.bytes=5000")
+    large = b"k:" + base64.b64encode(random.Random(3).randbytes(9000)) + b"\n"
+    probe = ("produce", "flight", "-K:", "-zlz4")  # compressed, so that the leader decides
+    wait_for("the new limit", lambda: cluster.stele(*probe, stdin=large.decode(), check=False).returncode == FAILED)
+    out, said = producer.communicate(numbers(2, 3000) + large + numbers(3002, 200000), timeout=120)
+    summary = json.loads(out)
+    stored = [line for first, last in summary["stored"] for line in range(first, last + 1)]
+    assert producer.returncode == FAILED and b"line 3001: " in said and summary["unknown"] == []
+    assert sorted(int(value) for value in read(cluster, "flight").split() if len(value) < 10) == stored
+    assert summary["acknowledged"] == len(stored) and summary["not_stored"][-1][1] is None
+    listing = re.search(rb"; (\S+) lists them", said)
+    text = Path(listing[1].decode()).read_bytes() if listing else said
+    ranges = ", ".join(str(first) if first == last else f"{first}-{last}" for first, last in summary["stored"])
+    assert re.search(rb"(?<!not )stored: lines? (.*)", text)[1].decode() == ranges
+
+
+def signal_reports_the_lines(cluster):
+    cluster.create_topic("signal")
+    producer = start_producer(cluster, "signal")
+    producer.terminate()
+    assert producer.wait(timeout=120) == -signal.SIGTERM
+    assert producer.stderr.read() == b"stele produce: stored: line 1\nstele produce: not stored: lines 2 and later\n"
+
+
+def choosing_records(cluster):
+    for topic, partitions in ("a", 4), ("b", 2):
+        cluster.create_topic(topic, partitions)
+        lines = [{"partition": p, "value": f"{topic}{p}{i}"} for p in range(partitions) for i in range(3)]
+        run(cluster, "produce", topic, "--input=json", stdin="\n".join(map(json.dumps, lines)).encode())
+
+    def values(*arguments):
+        return " ".join(sorted(run(cluster, "consume", *arguments).stdout.decode().split()))
+
+    assert values("a", "b", "--last", 1) == "a02 a12 a22 a32 b02 b12"
+    assert values("a", "-p0,2-3", "--last", 1, "--to", 2) == "a01 a21 a31"
+    assert values("a/3", "b", "a/0", "-p", 1, "--from", -1, "-n3") == "a02 a32 b12"
+    assert values("b/0", "--last", 99, "-f", "%t/%o ") == "b/0 b/1 b/2"
+    assert values("a", "b", "--from", "latest", "-e") == ""
+    assert len(values("a", "b", "a", "--from", "earliest", "--to", "latest").split()) == 18
+    assert values("a", "b", "-G", "g", "--last", 1) == "a02 a12 a22 a32 b02 b12"
+    run(cluster, "produce", "b", "-p1", stdin=b"b13")
+    run(cluster, "produce", "a", "-p3", stdin=b"a33")
+    assert values("b", "a", "-Xgroup.id=g", "-e") == "a33 b13"
+    assert values("a", "b", "-G", "g", "-e") == ""
+    run(cluster, "consume", "a", "missing", code=MISSING)
+    run(cluster, "consume", "a", "b", "-p", "0-2", code=MISSING)
+    for wrong in "1,", "2-1", "x", "4294967296":
+        run(cluster, "consume", "a", "-p", wrong, code=USAGE)
+
+
+def one_node(cluster: Cluster) -> None:
+    json_round_trip(cluster)
+    input_options(cluster)
+    stops_at_a_refused_line(cluster)
+    refusal_with_requests_in_flight(cluster)
+    signal_reports_the_lines(cluster)
+    choosing_records(cluster)
+
+
+def three_nodes(cluster: Cluster) -> None:
+    def described(*filters):
+        topics = cluster.json("topic", "describe", *filters, via=cluster[1].address)["topics"]
+        return {topic["name"]: len(topic["partitions"]) for topic in topics}
+
+    for node in 1, 2, 3:
+        assert cluster.json("node", "status", "--node", node)["node_id"] == node
+        assert cluster.json("quorum", "status", f"--node={node}")["answered_by"] == node
+    run(cluster, "config", "set", "--node", 2, "log.retention.ms=12345678")
+    for node in 1, 2, 3:
+        setting = cluster.json("config", "describe", "--node", node, "log.retention.ms")["settings"][0]
+        assert (setting["value"] == "12345678") == (node == 2)
+
+    cluster.create_topic("triple", 3)
+    run(cluster, "topic", "create", "single", "-p3", "-r1")
+    cluster.wait_healthy()
+    cluster[3].stop()
+    wait_for("an offline partition", lambda: described("--unavailable") == {"single": 1})
+    wait_for("smaller ISRs", lambda: described("--under-replicated") == {"single": 1, "triple": 3})
+
+
+run_test(one_node, size=1, settings={"offsets.topic.num.partitions": 1})
+run_test(three_nodes)
