@@ -1,6 +1,7 @@
 #include "base/settings.h"
 
 #include "base/check.h"
+#include "base/settings_scope.h"
 #include "base/units.h"
 
 #include <stdarg.h>
@@ -19,6 +20,8 @@ struct stele_settings {
     const struct stele_setting_row *rows;
     int count;
     struct value *values;
+    struct stele_settings *scopes, *next_scope; /* base/settings_scope.h */
+    char *scope;
     uint32_t slot_count; /* a power of two */
     uint16_t slots[];    /* names by hash, open addressing: 1 + the row's number * PLACES + the place; 0: none */
 };
@@ -33,6 +36,11 @@ void stele_settings_free(struct stele_settings *settings)
             stele_mem_free(settings->mem, settings->values[i].origins[n]);
         }
     }
+    for (struct stele_settings *scope = settings->scopes; scope != NULL; scope = settings->scopes) {
+        settings->scopes = scope->next_scope;
+        stele_settings_free(scope);
+    }
+    stele_mem_free(settings->mem, settings->scope);
     stele_mem_free(settings->mem, settings->values);
     stele_mem_free(settings->mem, settings);
 }
@@ -456,6 +464,56 @@ enum stele_err stele_settings_set(struct stele_settings *settings, const char *n
         return err;
     err = store(settings, row, at, value, origin);
     return err == STELE_OK ? err : stele_error_set(error, err, "%s: out of memory", name);
+}
+
+static int scope_letter(char c)
+{
+    return c == '_' || c == '-' ? '.' : lower(c);
+}
+
+bool stele_settings_scope_equal(const char *a, const char *b)
+{
+    for (; *a != 0 && scope_letter(*a) == scope_letter(*b); a++)
+        b++;
+    return *a == 0 && *b == 0;
+}
+
+static struct stele_settings *find_scope(const struct stele_settings *settings, const char *scope)
+{
+    struct stele_settings *found = settings->scopes;
+    while (found != NULL && !stele_settings_scope_equal(found->scope, scope))
+        found = found->next_scope;
+    return found;
+}
+
+struct stele_settings *stele_settings_scope(struct stele_settings *settings, const char *scope)
+{
+    struct stele_settings *values = find_scope(settings, scope);
+    if (values != NULL)
+        return values;
+    values = stele_settings_new(settings->mem, settings->rows, settings->count);
+    if (values == NULL || (values->scope = stele_mem_string(settings->mem, STELE_MEM_SETTINGS, scope)) == NULL) {
+        stele_settings_free(values);
+        return NULL;
+    }
+    values->next_scope = settings->scopes;
+    settings->scopes = values;
+    return values;
+}
+
+const struct stele_settings *stele_settings_for(const struct stele_settings *settings, const char *scope,
+                                                const char *name)
+{
+    const struct stele_settings *values = find_scope(settings, scope);
+    return values != NULL && stele_settings_is_set(values, name) ? values : settings;
+}
+
+const char *stele_settings_scope_name(const struct stele_settings *settings, int index)
+{
+    const struct stele_settings *values = settings->scopes;
+    for (; values != NULL && index > 0; index--)
+        values = values->next_scope;
+    return values != NULL ? values->scope : NULL;
 }
 
 /* The text in force and the factor of the name that gave it. */

@@ -4,6 +4,7 @@
 #include "cli/options.h"
 #include "doctor/gather.h"
 #include "doctor/report_json.h"
+#include "host/client_host.h"
 #include "host/doctor_run.h"
 #include "host/heap.h"
 
@@ -44,17 +45,23 @@ static int run(const struct stele_cli *cli, void *line)
     struct stele_mem mem;
     struct stele_report report;
     stele_mem_init(&mem, stele_heap_source(), 0);
+    int status = STELE_CLI_DONE;
+    struct stele_client *client = stele_cli_client(cli, &status); /* only for its security; it never connects */
+    if (client == NULL)
+        return status;
     const struct stele_doctor_options run_options = {.mem = &mem,
                                                      .bootstrap = cli->bootstrap,
+                                                     .tls = stele_client_tls(client),
                                                      .command_bootstrap = explicit_bootstrap(cli),
                                                      .timeout_ms = options->timeout_ms};
     enum stele_err err = stele_doctor_run(&run_options, &report);
+    stele_client_free(client);
     if (err == STELE_INVALID_ARGUMENT)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "'%.200s' is not a list of at most %d HOST:PORT addresses",
                               cli->bootstrap, STELE_DOCTOR_ENDPOINTS_MAX);
     if (err != STELE_OK)
         return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory or file descriptors");
-    int status = print(cli, options, &report);
+    status = print(cli, options, &report);
     stele_report_deinit(&report);
     return status;
 }

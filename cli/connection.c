@@ -116,6 +116,17 @@ struct stele_client *stele_cli_connect(const struct stele_cli *cli, const struct
     return client;
 }
 
+struct stele_client *stele_cli_side_client(const struct stele_cli *cli, const char *bootstrap,
+                                           const struct stele_setting *settings)
+{
+    struct stele_cli_properties properties;
+    (void)stele_cli_properties(cli, &(const struct stele_setting){NULL, NULL}, &properties);
+    struct stele_setting *to = properties.rows + cli->property_count;
+    while ((*to++ = *settings++).name != NULL)
+        continue;
+    return stele_client_new(bootstrap, properties.rows, NULL);
+}
+
 int stele_cli_go_to_node(struct stele_cli *cli)
 {
     struct stele_error error = {.text = ""};

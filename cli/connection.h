@@ -25,6 +25,9 @@ void stele_cli_list_properties(void);
 /** A client with `defaults` and -X. NULL: the reason is on stderr, and *out_status is the exit code. */
 struct stele_client *stele_cli_connect(const struct stele_cli *cli, const struct stele_setting *defaults,
                                        int *out_status);
+/** A client for a quick question beside the command: it has the -X properties, but `settings` win. Reports nothing. */
+struct stele_client *stele_cli_side_client(const struct stele_cli *cli, const char *bootstrap,
+                                           const struct stele_setting *settings);
 /** For --node NODE: points cli->bootstrap at that node. Returns the exit code. */
 int stele_cli_go_to_node(struct stele_cli *cli);
 

@@ -1,4 +1,5 @@
 #include "cli/quorum_warning.h"
+#include "cli/connection.h"
 
 #include "cli/options.h"
 #include "client/client_internal.h"
@@ -43,7 +44,7 @@ bool stele_quorum_warning_applies(const struct stele_cli *cli)
     if (state.has_warned || state.has_asked || state.addresses[0] == 0)
         return state.has_warned;
     state.has_asked = true;
-    struct stele_client *client = stele_client_new(state.addresses, settings, NULL);
+    struct stele_client *client = stele_cli_side_client(cli, state.addresses, settings);
     struct stele_quorum_description *quorum = NULL;
     if (client == NULL)
         return false;

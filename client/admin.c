@@ -77,6 +77,8 @@ enum stele_err stele_client__explain(struct stele_client *client, struct stele_w
         return err;
     if (err == STELE_UNSUPPORTED_VERSION)
         return stele_error_set(waited->error, err, "the node does not support this request: it runs an older version");
+    if (err == STELE_TLS_FAILED && client->group.trouble[0] != 0)
+        return stele_error_set(waited->error, err, "%s", client->group.trouble);
     if (err != STELE_CLOSED && err != STELE_REQUEST_TIMED_OUT && err != STELE_UNREACHABLE)
         return stele_error_set(waited->error, err, "%s", stele_err_text(err));
     bool is_named = waited->node != NULL && waited->node->node_id >= 0;

@@ -1,6 +1,8 @@
 /* The settings of clients, producers and consumers: Kafka 4's names and defaults. */
 #include "client/client_internal.h"
 
+#include <string.h>
+
 static const struct stele_setting_row rows[] = {
 #define INT_ROW(name_, default_, min_, max_, unit_, doc_)                                                              \
     {                                                                                                                  \
@@ -20,6 +22,19 @@ static const struct stele_setting_row rows[] = {
         .name = (name_), .type = STELE_SETTING_STRING, .default_text = (default_), .doc = (doc_)                       \
     }
     STRING_ROW("client.id", "stele", "The name that nodes show for this client."),
+    ENUM_ROW("security.protocol", "plaintext", "plaintext,ssl", "plaintext, or ssl for TLS."),
+    STRING_ROW("ssl.ca.location", "", "The PEM file with the CAs to trust; empty: the system's."),
+    STRING_ROW("ssl.certificate.location", "", "The PEM file with the client's certificate and its issuers."),
+    STRING_ROW("ssl.key.location", "", "The PEM file with its key; empty: the certificate's file."),
+    STRING_ROW("ssl.key.password", "", "The password of an encrypted key."),
+    ENUM_ROW("ssl.endpoint.identification.algorithm", "https", "https,none,",
+             "https verifies the node's host name; none does not."),
+    {.name = "ssl.enabled.protocols",
+     .type = STELE_SETTING_LIST,
+     .default_text = "TLSv1.2,TLSv1.3",
+     .choices = "TLSv1.2,TLSv1.3",
+     .doc = "The TLS versions to use."},
+    STRING_ROW("ssl.cipher.suites", "", "The cipher suites, by IANA or OpenSSL name."),
     INT_ROW("request.timeout.ms", "30000", 1, INT32_MAX, MS, "The time to wait for a response."),
     INT_ROW("socket.connection.setup.timeout.ms", "10000", 1, INT32_MAX, MS, "The time to wait for a connection."),
     INT_ROW("reconnect.backoff.ms", "50", 0, INT32_MAX, MS, "The first pause before reconnecting."),
@@ -91,6 +106,21 @@ enum stele_err stele_client__set_all(struct stele_settings *set, const struct st
     return STELE_OK;
 }
 
+/* A producer or consumer shares its client's connections, so it cannot have other protection. */
+static enum stele_err check_security(const struct stele_client *client, const struct stele_settings *set,
+                                     const struct stele_setting *settings, struct stele_error *error)
+{
+    for (; settings != NULL && settings->name != NULL; settings++) {
+        const char *name = settings->name;
+        const bool is_security =
+            strcmp(name, "security.protocol") == 0 || strncmp(name, "ssl.", 4) == 0 || strncmp(name, "sasl.", 5) == 0;
+        if (is_security && strcmp(stele_settings_text(set, name), stele_settings_text(client->settings, name)) != 0)
+            return stele_error_set(error, STELE_INVALID_CONFIG,
+                                   "%s applies to the whole client: pass it to stele_client_new", name);
+    }
+    return STELE_OK;
+}
+
 enum stele_err stele_client__settings(struct stele_client *client, const struct stele_setting *settings,
                                       struct stele_settings **out, struct stele_error *error)
 {
@@ -98,6 +128,8 @@ enum stele_err stele_client__settings(struct stele_client *client, const struct 
     enum stele_err err = stele_settings_overlay(client->settings, NULL, NULL, 0, &set, error);
     if (err == STELE_OK)
         err = stele_client__set_all(set, settings, error);
+    if (err == STELE_OK)
+        err = check_security(client, set, settings, error);
     if (err != STELE_OK)
         stele_settings_free(set);
     else

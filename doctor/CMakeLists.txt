@@ -10,6 +10,7 @@ stele_module(doctor
         check_nodes.c
         check_quorum.c
         check_segments.c
+        check_tls.c
         facts.c
         finding.c
         gather.c

@@ -111,6 +111,8 @@ const char *stele_rule_failure(struct stele_survey *survey, const struct stele_d
 {
     if (endpoint->refusal != NULL)
         return stele_rule_text(survey, "refuses clients: %s", endpoint->refusal);
+    if (endpoint->tls_failure != NULL)
+        return stele_rule_text(survey, "fails with TLS: %s", endpoint->tls_failure);
     if (endpoint->err == STELE_UNREACHABLE)
         return "refuses the connection, has no route or does not resolve";
     if (endpoint->err == STELE_REQUEST_TIMED_OUT)

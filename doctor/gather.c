@@ -155,6 +155,11 @@ static void link_changed(struct stele_link *link, enum stele_err err)
 {
     struct probe *probe = STELE_CONTAINER_OF(link, struct probe, link);
     probe->endpoint->was_accepted = link->hello.is_sent;
+    if (err == STELE_TLS_FAILED && !probe->is_failed) {
+        const char *cause = link->group->trouble + strlen(link->address) + strlen(": ");
+        probe->endpoint->tls_failure =
+            checked(gather_of(link), stele_arena_string(&gather_of(link)->arena, cause, strlen(cause)));
+    }
     if (err == STELE_OK)
         probe->ready_ms = now_ms(gather_of(link));
     else

@@ -137,5 +137,6 @@ void stele_check_clocks(struct stele_survey *survey);
 void stele_check_groups(struct stele_survey *survey);
 void stele_check_segments(struct stele_survey *survey);
 void stele_check_integrity(struct stele_survey *survey);
+void stele_check_tls(struct stele_survey *survey);
 
 #endif

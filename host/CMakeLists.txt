@@ -9,6 +9,7 @@ stele_module(host
         config_file.c
         config_kafka.c
         config_kraft.c
+        config_tls.c
         conn_limits.c
         container.c
         crypto.c
@@ -37,7 +38,15 @@ stele_module(host
         tcp_move.c
         tcp_read.c
         tcp_slots.c
+        tcp_tls.c
+        tcp_tls_handshake.c
+        tcp_tls_records.c
         thread.c
+        tls.c
+        tls_client.c
+        tls_failure.c
+        tls_load.c
+        tls_node.c
         vfs_posix.c
     DEPS stele::node stele::client stele::console stele::doctor PkgConfig::EVENT PkgConfig::OPENSSL)
 
@@ -65,6 +74,8 @@ stele_test(test/test_log_output.c DEPS stele::host)
 stele_test(test/test_loop.c DEPS stele::host)
 stele_test(test/test_tcp.c DEPS stele::host)
 stele_test(test/test_tcp_slots.c DEPS stele::host)
+stele_test(test/test_tcp_tls.c DEPS stele::host)
+target_link_options(host_tcp_tls PRIVATE -Wl,--wrap=send,--wrap=pread)
 stele_test(test/test_thread.c DEPS stele::host)
 stele_test(test/test_vfs_posix.c DEPS stele::host)
 target_link_options(host_vfs_posix PRIVATE -Wl,--wrap=preadv2)

@@ -1,10 +1,13 @@
 /* The real world of libstele: a heap, a loop and sockets of its own, driven from stele_client_poll. */
+#include "host/client_host.h"
+
 #include "client/client_internal.h"
 #include "host/client_thread.h"
 #include "host/clock.h"
 #include "host/heap.h"
 #include "host/loop.h"
 #include "host/tcp.h"
+#include "host/tls_client.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -27,9 +30,10 @@ struct host_driver {
     struct stele_mem mem;
     struct stele_loop *loop;
     struct stele_tcp *tcp;
-    pid_t pid;             /* of the process that owns the loop's epoll set */
-    bool has_thread;       /* a heartbeat thread runs in that process */
-    struct pollfd *polled; /* what host_wait waits for */
+    struct stele_tls *tls, *own_tls; /* in use, and made from the properties; NULL: plaintext */
+    pid_t pid;                       /* of the process that owns the loop's epoll set */
+    bool has_thread;                 /* a heartbeat thread runs in that process */
+    struct pollfd *polled;           /* what host_wait waits for */
     size_t polled_count, polled_room;
     int outer_fd;                   /* an epoll set of what the loop waits for; -1 until asked for */
     struct waits waits, last_waits; /* that are to be in it, and that were */
@@ -77,7 +81,7 @@ static bool host_start_thread(struct stele_client_driver *handle, struct stele_c
 {
     struct host_driver *driver = STELE_CONTAINER_OF(handle, struct host_driver, driver);
     (void)handle->leave_parent(handle); /* so that the thread counts as this process's */
-    driver->has_thread = stele_client_thread_start(handle, part, out_thread);
+    driver->has_thread = stele_client_thread_start(handle, driver->tls, part, out_thread);
     return driver->has_thread;
 }
 
@@ -104,6 +108,7 @@ static void host_free(struct stele_client_driver *handle)
 {
     struct host_driver *driver = STELE_CONTAINER_OF(handle, struct host_driver, driver);
     stele_tcp_free(driver->tcp);
+    stele_tls_free(driver->own_tls);
     stele_loop_free(driver->loop);
     if (driver->outer_fd >= 0)
         close(driver->outer_fd);
@@ -138,6 +143,18 @@ static struct host_driver *new_driver(void)
     return driver;
 }
 
+struct stele_tls *stele_client_tls(const struct stele_client *client)
+{
+    return STELE_CONTAINER_OF(client->driver, struct host_driver, driver)->tls;
+}
+
+void stele_client_use_tls(struct stele_client *client, struct stele_tls *tls)
+{
+    struct host_driver *driver = STELE_CONTAINER_OF(client->driver, struct host_driver, driver);
+    driver->tls = tls;
+    stele_tcp_connect_with(driver->tcp, tls);
+}
+
 struct stele_client *stele_client_new(const char *bootstrap, const struct stele_setting *settings,
                                       struct stele_result *result)
 {
@@ -148,6 +165,14 @@ struct stele_client *stele_client_new(const char *bootstrap, const struct stele_
         driver == NULL ? STELE_NO_MEMORY : stele_client__new(&driver->driver, bootstrap, settings, &client, &error);
     if (err != STELE_OK && driver != NULL)
         host_free(&driver->driver);
+    if (err == STELE_OK)
+        err = stele_tls_for_client(&driver->mem, client->settings, &driver->own_tls, &error);
+    if (err == STELE_OK) {
+        stele_client_use_tls(client, driver->own_tls);
+    } else {
+        stele_client_free(client);
+        client = NULL;
+    }
     if (result != NULL) {
         *result = (struct stele_result){.code = (int)err, .is_retriable = stele_client__may_retry(err)};
         (void)snprintf(result->text, sizeof(result->text), "%s", err == STELE_OK ? "" : error.text);

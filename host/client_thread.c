@@ -92,8 +92,8 @@ static void *run(void *arg)
     return NULL;
 }
 
-bool stele_client_thread_start(struct stele_client_driver *driver, struct stele_client_part *part,
-                               struct stele_client_thread **out_thread)
+bool stele_client_thread_start(struct stele_client_driver *driver, struct stele_tls *tls,
+                               struct stele_client_part *part, struct stele_client_thread **out_thread)
 {
     struct stele_mem *mem = driver->env->mem;
     pthread_mutexattr_t recursive;
@@ -117,6 +117,7 @@ bool stele_client_thread_start(struct stele_client_driver *driver, struct stele_
                                                       .wake_client = wake_client,
                                                       .stop = stop,
                                                       .free = free_thread};
+        stele_tcp_connect_with(thread->tcp, tls);
         thread->own.task.run = thread->client.task.run = woken;
         thread->own.env = thread->handle.env;
         thread->client.env = driver->env;

@@ -59,6 +59,8 @@ void stele_config_take(struct stele_node_config *config, const char *name, const
 {
     struct stele_error error = {.text = ""};
     const char *hint = syntax_hint(value);
+    if (stele_config__take_scoped(config, name, value, origin))
+        return;
     if (find_row(name) == NULL)
         stele_config__take_foreign(config, name, value, origin);
     else if (stele_settings_set(config->settings, name, value, origin, &error) != STELE_OK)
@@ -169,5 +171,6 @@ void stele_config_finish(struct stele_node_config *config)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
     stele_config__check_dirs(config);
     check_http(config);
+    stele_config__check_tls(config);
     warn_of_values(config);
 }

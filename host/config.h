@@ -39,6 +39,11 @@ void stele_config__take_foreign(struct stele_node_config *config, const char *na
                                 const char *origin);
 /** Turns Kafka's KRaft settings into peers and the peer listener. */
 void stele_config__map_kraft(struct stele_node_config *config);
+/** Takes a listener's override, or the key's password. False: `name` is neither. */
+bool stele_config__take_scoped(struct stele_node_config *config, const char *name, const char *value,
+                               const char *origin);
+/** Loads the certificates once, to report what is wrong with them. */
+void stele_config__check_tls(struct stele_node_config *config);
 void stele_config__check_dirs(struct stele_node_config *config);
 /** Whether a directory of a log.dirs value has a backslash in its name and exists. */
 bool stele_config__has_backslash_dir(const char *dirs);

@@ -53,7 +53,14 @@ static void take_controller_listener(struct stele_node_config *config, struct st
             (int)bytes, name);
         return;
     }
-    if (found != before && is_given(config, PEER_NAME))
+    const bool is_chosen = is_given(config, PEER_NAME) || is_given(config, "security.inter.broker.protocol");
+    if (is_chosen && ((before->has_tls && !found->has_tls) || (before->has_sasl && !found->has_sasl)))
+        stele_config_report(
+            config, STELE_LEVEL_ERROR, origin,
+            "all traffic between nodes uses the controller listener %s, which is less protected than %s: "
+            "give both the same protocol in listener.security.protocol.map",
+            found->name, before->name);
+    else if (found != before && is_given(config, PEER_NAME))
         stele_config_report(config, STELE_LEVEL_INFO, stele_config__origin(config, PEER_NAME),
                             PEER_NAME " is ignored: all traffic between nodes uses the controller listener %s",
                             found->name);

@@ -10,6 +10,7 @@ static enum stele_err examine(const struct stele_doctor_options *options, struct
 {
     struct stele_env *env = stele_loop_env(loop);
     struct stele_doctor_gather *gather = NULL;
+    stele_tcp_connect_with(tcp, options->tls);
     enum stele_err err =
         stele_doctor_gather_new(env, stele_tcp_net(tcp), options->bootstrap, options->timeout_ms, &gather);
     for (int64_t due_ms; err == STELE_OK && (due_ms = stele_doctor_gather_tick(gather)) != INT64_MAX;) {

@@ -3,12 +3,14 @@
 #define STELE_HOST_DOCTOR_RUN_H
 
 #include "doctor/report.h"
+#include "host/tls.h"
 
 #include <stdatomic.h>
 
 struct stele_doctor_options {
     struct stele_mem *mem;
     const char *bootstrap;
+    struct stele_tls *tls;         /* NULL: plaintext */
     const char *command_bootstrap; /* for -b in the report's commands; NULL: none */
     int64_t timeout_ms;            /* for one response (doctor/gather.h) */
     const atomic_bool *is_stopped; /* another thread may set it to end the run; may be NULL */

@@ -10,6 +10,7 @@
 #include "host/http_head.h"
 #include "host/tcp.h"
 #include "node/node.h"
+#include "proto/frame.h"
 
 #include <event2/event.h>
 #include <stdio.h>
@@ -30,6 +31,7 @@ struct stele_http {
     struct stele_node *node;
     struct stele_http_console *console;
     struct stele_tcp *tcp;
+    struct stele_tls *tls;
     struct event *sweep; /* closes who is late; armed while there are connections */
     struct stele_list conns, questions;
     struct stele_conn_limits *limits;
@@ -219,7 +221,9 @@ static void conn_received(void *arg, size_t count)
     struct http_conn *conn = arg;
     struct stele_http_head head;
     conn->got += count;
-    if (stele_http_head_read(conn->bytes, conn->got, &head))
+    if (stele_frame_is_tls((const uint8_t *)conn->bytes, conn->got))
+        answer_text(conn, 400, "this port does not use TLS: use http://, or set http.ssl.enable=true");
+    else if (stele_http_head_read(conn->bytes, conn->got, &head))
         dispatch(conn, &head);
     else if (conn->got == sizeof(conn->bytes))
         answer_text(conn, 431, reason_of(431));
@@ -288,6 +292,7 @@ enum stele_err stele_http_new(const struct stele_http_options *options, struct s
     if (http == NULL)
         return STELE_NO_MEMORY;
     http->mem = options->mem;
+    http->tls = options->tls;
     http->loop = options->loop;
     http->node = options->node;
     http->console = options->console;
@@ -308,7 +313,8 @@ enum stele_err stele_http_new(const struct stele_http_options *options, struct s
 
 enum stele_err stele_http_serve(struct stele_http *http, int fd)
 {
-    struct stele_tcp_accept accept = {.fd = fd, .accepted = accepted, .arg = http, .limits = http->limits};
+    struct stele_tcp_accept accept = {
+        .fd = fd, .accepted = accepted, .arg = http, .limits = http->limits, .tls = http->tls};
     enum stele_err err = stele_tcp_listen(fd);
     return err == STELE_OK ? stele_tcp_serve(http->tcp, &accept) : err;
 }

@@ -13,10 +13,12 @@
 struct stele_http;
 struct stele_http_console;
 struct stele_node;
+struct stele_tls;
 
 struct stele_http_options {
     struct stele_mem *mem;
     struct stele_loop *loop; /* the control shard's */
+    struct stele_tls *tls;   /* borrowed; NULL: plaintext */
     int fd;                  /* bound; stays the caller's */
     struct stele_node *node;
     struct stele_http_console *console; /* borrowed; NULL: there is no console */

@@ -6,6 +6,7 @@
 #include "console/assets.h"
 #include "console/host_check.h"
 #include "doctor/report_json.h"
+#include "host/client_host.h"
 #include "host/clock.h"
 #include "host/doctor_run.h"
 #include "host/heap.h"
@@ -25,6 +26,7 @@ struct stele_http_console {
     const char *records_refusal; /* NULL: records are shown */
     bool refuses_proxies;        /* records are not shown to a forwarded request */
     char local_address[STELE_ADDRESS_BYTES], advertised_address[STELE_ADDRESS_BYTES];
+    struct stele_tls *tls; /* the node's; NULL: plaintext */
     atomic_bool is_stopped;
     struct stele_jobs *jobs; /* NULL until the first API request */
     struct stele_list pending;
@@ -58,6 +60,7 @@ static struct stele_result run_doctor(struct stele_console_request *request, cJS
     stele_mem_init(&mem, stele_heap_source(), 0);
     const struct stele_doctor_options options = {.mem = &mem,
                                                  .bootstrap = console->local_address,
+                                                 .tls = console->tls,
                                                  .command_bootstrap = console->advertised_address,
                                                  .timeout_ms = DOCTOR_TIMEOUT_MS,
                                                  .is_stopped = &console->is_stopped};
@@ -81,6 +84,8 @@ static void work(struct stele_job *job)
     struct pending *pending = STELE_CONTAINER_OF(job, struct pending, job);
     struct stele_result result;
     pending->request.client = stele_client_new(pending->console->local_address, settings, &result);
+    if (pending->request.client != NULL)
+        stele_client_use_tls(pending->request.client, pending->console->tls);
     pending->response = pending->request.client != NULL ? stele_console_serve(&pending->request)
                                                         : stele_console_refusal(503, result.text);
     stele_client_free(pending->request.client);
@@ -210,7 +215,8 @@ static void set_records_policy(struct stele_http_console *console, const char *s
 }
 
 struct stele_http_console *stele_http_console_new(struct stele_env *env, const struct stele_settings *settings,
-                                                  const char *host, const struct stele_listener *listener)
+                                                  const char *host, const struct stele_listener *listener,
+                                                  struct stele_tls *tls)
 {
     const char *hosts = stele_settings_text(settings, "http.console.hosts");
     const char *loopback = strcmp(listener->host, "::") == 0 ? "::1" : "127.0.0.1";
@@ -225,6 +231,9 @@ struct stele_http_console *stele_http_console_new(struct stele_env *env, const s
     stele_address_join(stele_host_is_any(listener->host) ? loopback : listener->host, listener->port,
                        console->local_address);
     stele_address_join(listener->told_host, listener->told_port, console->advertised_address);
+    console->tls = tls;
+    if (tls != NULL) /* the certificate need not name the loopback address */
+        memcpy(console->local_address, console->advertised_address, sizeof(console->local_address));
     stele_list_init(&console->pending);
     return console;
 }

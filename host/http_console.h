@@ -8,6 +8,7 @@
 #include "base/env.h"
 #include "base/settings.h"
 #include "host/http_head.h"
+#include "host/tls.h"
 #include "node/core/listeners.h"
 
 /** A response comes within this time, unless the machine is overloaded. */
@@ -19,11 +20,11 @@ struct stele_http_console;
 typedef void stele_http_console_done(void *arg, int status, const char *type, struct stele_buf *body);
 
 /** `env` is the control shard's, `host` that of http.listener, and `listener` the one through which the console reaches
- * the cluster. Keeps no pointer to the last three arguments. NULL: out of memory. */
-STELE_MUST_CHECK struct stele_http_console *stele_http_console_new(struct stele_env *env,
-                                                                   const struct stele_settings *settings,
-                                                                   const char *host,
-                                                                   const struct stele_listener *listener);
+ * the cluster, with `tls` unless that is NULL. Keeps no pointer to `settings`, `host` and `listener`. NULL: out of
+ * memory. */
+STELE_MUST_CHECK struct stele_http_console *
+stele_http_console_new(struct stele_env *env, const struct stele_settings *settings, const char *host,
+                       const struct stele_listener *listener, struct stele_tls *tls);
 /** Sets how many API requests may be pending, and how many threads the first one starts. */
 void stele_http_console_limit(struct stele_http_console *console, int pending_max, int threads);
 /** Whether the path is one of the console's. */

@@ -21,6 +21,7 @@
 #include "host/spare_space.h"
 #include "host/tcp.h"
 #include "host/thread.h"
+#include "host/tls_node.h"
 #include "host/vfs_posix.h"
 #include "node/node.h"
 
@@ -73,6 +74,7 @@ struct server {
     struct stele_tcp_sockets http_sockets;
     struct stele_listeners listeners;
     struct stele_tcp_sockets sockets[STELE_LISTENERS_MAX];
+    struct stele_node_tls *tls;
     struct stele_conn_limits *limits;
     struct stele_fd_needs needs;
     struct stele_conn_slots slots;
@@ -253,9 +255,10 @@ static void serve_run(struct stele_task *task)
                                           .arg = &shard->doors[i],
                                           .limits = server->limits,
                                           .slots = &server->slots,
-                                          .is_for_peers = server->listeners.items[i].is_peer,
+                                          .tls = stele_node_tls_of(server->tls, i),
+                                          .is_for_peers = server->listeners.items[i].accepts_peers,
                                           .may_pass =
-                                              server->listeners.count > 1 && server->listeners.items[i].is_peer};
+                                              server->listeners.count > 1 && server->listeners.items[i].accepts_peers};
         for (int k = 0; k < server->sockets[i].count; k++) {
             accept.fd = server->sockets[i].fds[k];
             if (stele_tcp_serve(shard->tcp, &accept) != STELE_OK)
@@ -381,6 +384,7 @@ static void node_host_stats(void *arg, struct stele_host_stats *out_stats)
 {
     struct server *server = arg;
     stele_process_stats(out_stats);
+    stele_node_tls_stats(server->tls, out_stats);
     out_stats->descriptors_max = stele_fd_limit();
     out_stats->client_descriptors = server->slots.clients.used;
     out_stats->client_descriptors_max = server->slots.clients.max;
@@ -441,6 +445,7 @@ static bool make_shards(struct server *server)
         /* Of a peer that is gone the name may be gone too, and name servers are slow to say so. */
         if (shard->tcp == NULL || stele_tcp_look_up_aside(shard->tcp, stele_addresses_find) != STELE_OK)
             return false;
+        stele_tcp_connect_with(shard->tcp, stele_node_tls_of_peers(server->tls));
         server->envs[i] = stele_loop_env(shard->loop);
         server->nets[i] = stele_tcp_net(shard->tcp);
     }
@@ -538,8 +543,9 @@ static enum stele_err make_console(struct server *server, const char *address)
     if (err != STELE_OK)
         return err;
     /* Only the addresses of the inter-broker listener are sure to be reachable from this node. */
-    server->console = stele_http_console_new(server->envs[STELE_SHARD_CONTROL], server->options->settings, host,
-                                             stele_listeners_peer(&server->listeners));
+    server->console =
+        stele_http_console_new(server->envs[STELE_SHARD_CONTROL], server->options->settings, host,
+                               stele_listeners_peer(&server->listeners), stele_node_tls_of_peers(server->tls));
     return server->console != NULL ? STELE_OK : STELE_NO_MEMORY;
 }
 
@@ -564,6 +570,7 @@ static bool start_http(struct server *server)
     if (err == STELE_OK) {
         options.fd = server->http_sockets.fds[0];
         options.console = server->console;
+        options.tls = stele_node_tls_of(server->tls, STELE_NODE_TLS_HTTP);
         err = stele_http_new(&options, &server->http);
     }
     for (int i = 1; i < server->http_sockets.count && err == STELE_OK; i++)
@@ -588,9 +595,6 @@ static enum stele_err take_addresses(struct server *server)
     enum stele_err err = stele_listeners_read(server->options->settings, &server->listeners, &error);
     for (int i = 0; i < server->listeners.count && err == STELE_OK; i++) {
         struct stele_listener *listener = &server->listeners.items[i];
-        if (listener->has_tls)
-            err = stele_error_set(&error, STELE_INVALID_CONFIG, "listener %s: the protocol SSL is not served yet",
-                                  listener->name);
         stele_address_join(listener->host, listener->port, address);
         if (listener->has_sasl)
             err = stele_error_set(&error, STELE_INVALID_CONFIG, "listener %s: SASL is not served yet", listener->name);
@@ -598,6 +602,8 @@ static enum stele_err take_addresses(struct server *server)
             break;
         err = stele_tcp_bind_all(address, &server->sockets[i], &listener->port, &error);
     }
+    if (err == STELE_OK)
+        err = stele_node_tls_new(server->mem, server->options->settings, &server->listeners, &server->tls, &error);
     if (err != STELE_OK) {
         say(server, STELE_LEVEL_ERROR, error.text);
         return err;
@@ -606,7 +612,7 @@ static enum stele_err take_addresses(struct server *server)
     stele_listeners_settle(&server->listeners, machine);
     for (int i = 0; i < server->listeners.count; i++) {
         const struct stele_listener *listener = &server->listeners.items[i];
-        if (stele_host_is_loopback(listener->host))
+        if (stele_host_is_loopback(listener->host) || stele_node_tls_requires_certificate(server->tls, i))
             continue;
         stele_address_join(listener->host, listener->port, address);
         (void)snprintf(text, sizeof(text),
@@ -694,6 +700,7 @@ static void tear_down(struct server *server)
     stele_node_free(server->node);
     stele_http_free(server->http);
     stele_http_console_free(server->console);
+    stele_node_tls_free(server->tls);
     stele_tcp_sockets_close(&server->http_sockets);
     for (size_t i = 0; i < STELE_ARRAY_LEN(server->signals); i++) {
         if (server->signals[i] != NULL)
@@ -720,7 +727,9 @@ int stele_server_run(const struct stele_server_options *options)
     server.jobs = stele_jobs_new(options->mem, (int)stele_settings_int(options->settings, "num.io.threads"));
     server.limits = stele_conn_limits_new(options->mem);
     if (server.jobs == NULL || server.limits == NULL || !make_shards(&server) || !make_node(&server) ||
-        !make_signals(&server) || !start_budget(&server) || !start_threads(&server)) {
+        !make_signals(&server) || !start_budget(&server) ||
+        !stele_node_tls_watch(server.tls, server.shards[STELE_SHARD_CONTROL].loop, options->sink) ||
+        !start_threads(&server)) {
         say(&server, STELE_LEVEL_ERROR, "the node cannot start: no memory, threads or descriptors are left");
         tear_down(&server);
         return STELE_EXIT_FAILED;

@@ -6,6 +6,7 @@
 #include "host/io_errors.h"
 #include "host/log_sink.h"
 #include "host/server.h"
+#include "host/tls.h"
 #include "host/vfs_posix.h"
 #include "node/core/settings.h"
 #include "node/node.h"
@@ -300,9 +301,10 @@ static int serve(struct steled *steled)
 
 int main(int argc, char **argv)
 {
-    struct steled steled = {.check_only = false};
+    static struct steled steled; /* OpenSSL frees its memory after main has returned */
     int count = 0;
     stele_mem_init(&steled.mem, stele_heap_source(), 0);
+    stele_tls_count_memory(&steled.mem);
     steled.vfs = stele_vfs_posix_new(&steled.mem);
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
     steled.settings = stele_settings_new(&steled.mem, rows, count);

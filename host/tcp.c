@@ -1,7 +1,7 @@
-#include "host/io_watch.h"
-#include "host/tcp_struct.h"
+#include "host/tcp_tls.h"
 
 #include "base/check.h"
+#include "host/io_watch.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -42,7 +42,7 @@ static void drop_front(struct stele_conn *conn)
     conn->count--;
 }
 
-static void mark_dirty(struct stele_conn *conn)
+void stele_tcp__mark_dirty(struct stele_conn *conn)
 {
     if (conn->is_dirty)
         return;
@@ -59,6 +59,8 @@ static void bury(struct stele_conn *conn)
     event_del(&conn->read_event);
     event_del(&conn->write_event);
     stele_tcp__dial_end(conn);
+    if (conn->tls != NULL)
+        stele_tcp__tls_end(conn);
     if (conn->fd >= 0)
         close(conn->fd);
     stele_tcp__slot_release(conn);
@@ -66,7 +68,7 @@ static void bury(struct stele_conn *conn)
         stele_conn_limits_leave(conn->limits, &conn->ip);
     while (conn->count > 0)
         drop_front(conn);
-    mark_dirty(conn);
+    stele_tcp__mark_dirty(conn);
 }
 
 static void conn_free(struct stele_conn *conn)
@@ -74,6 +76,8 @@ static void conn_free(struct stele_conn *conn)
     struct stele_tcp *tcp = conn->tcp;
     stele_list_remove(&conn->link);
     tcp->count--;
+    if (conn->tls != NULL)
+        stele_tcp__tls_free(conn);
     stele_mem_free(tcp->mem, conn->pieces);
     stele_mem_free(tcp->mem, conn->ahead);
     stele_mem_free(tcp->mem, conn);
@@ -88,7 +92,7 @@ void stele_tcp__conn_lost(struct stele_conn *conn, enum stele_err why)
         return;
     conn->is_closing = true;
     if (was_connecting)
-        conn->handler->opened(conn->arg, STELE_UNREACHABLE);
+        conn->handler->opened(conn->arg, why == STELE_TLS_FAILED ? why : STELE_UNREACHABLE);
     else
         conn->handler->closed(conn->arg, why);
 }
@@ -132,7 +136,7 @@ static enum stele_err tcp_send(struct stele_conn *conn, const struct stele_piece
         conn->count++;
         conn->queued_bytes += pieces[i].bytes;
     }
-    mark_dirty(conn);
+    stele_tcp__mark_dirty(conn);
     return STELE_OK;
 }
 
@@ -143,7 +147,8 @@ static void tcp_resume(struct stele_conn *conn)
     if (event_add(&conn->read_event, NULL) != 0)
         return;
     conn->is_reading = true;
-    if (conn->ahead_bytes > 0) /* what was read before is no news to the kernel */
+    /* What was read before is no news to the kernel. */
+    if (conn->ahead_bytes > 0 || (conn->tls != NULL && stele_tcp__tls_has_input(conn)))
         event_active(&conn->read_event, EV_READ, 1);
 }
 
@@ -160,7 +165,7 @@ static void tcp_close(struct stele_conn *conn, bool flush)
     event_del(&conn->read_event);
     event_del(&conn->write_event); /* the next flush adds it again, with the linger time */
     conn->is_reading = false;
-    mark_dirty(conn);
+    stele_tcp__mark_dirty(conn);
 }
 
 static const char *tcp_peer(struct stele_conn *conn)
@@ -207,7 +212,7 @@ static ssize_t send_file(struct stele_conn *conn)
     return STELE_WATCHED(sendfile(conn->fd, descriptor, &pos, stele_min_size(piece->bytes, SEND_BYTES_ROUND)));
 }
 
-static void sent(struct stele_conn *conn, size_t count)
+void stele_tcp__dequeue(struct stele_conn *conn, size_t count)
 {
     STELE_ASSERT(count <= conn->queued_bytes);
     conn->queued_bytes -= count;
@@ -223,15 +228,14 @@ static void sent(struct stele_conn *conn, size_t count)
     }
 }
 
-/* Sends what the socket takes. */
-static void flush_conn(struct stele_conn *conn)
+/* False: the connection has ended. */
+static bool send_plain(struct stele_conn *conn, size_t budget)
 {
-    size_t before = conn->queued_bytes, budget = SEND_BYTES_ROUND;
     while (conn->count > 0 && budget > 0) {
         bool is_file = piece_at(conn, 0)->buf == NULL;
         if (is_file && piece_at(conn, 0)->file->is_revoked) {
             stele_tcp__conn_lost(conn, STELE_CANCELLED);
-            return;
+            return false;
         }
         ssize_t count = is_file ? send_file(conn) : send_buffers(conn);
         if (count < 0 && errno == EINTR)
@@ -242,20 +246,34 @@ static void flush_conn(struct stele_conn *conn)
             if (count < 0 && is_file && errno == EIO) /* by what sendfile says of the file, not of the socket */
                 piece_at(conn, 0)->file->is_bad = true;
             stele_tcp__conn_lost(conn, STELE_IO);
-            return;
+            return false;
         }
-        sent(conn, (size_t)count);
+        stele_tcp__dequeue(conn, (size_t)count);
         budget -= stele_min_size(budget, (size_t)count);
     }
-    if (conn->count > 0) {
+    return true;
+}
+
+static size_t backlog(const struct stele_conn *conn)
+{
+    return conn->tls != NULL ? stele_tcp__tls_backlog(conn) : conn->queued_bytes;
+}
+
+void stele_tcp__flush(struct stele_conn *conn)
+{
+    const size_t before = backlog(conn);
+    if (!(conn->tls != NULL ? stele_tcp__tls_send : send_plain)(conn, SEND_BYTES_ROUND))
+        return;
+    const size_t left = backlog(conn);
+    if (left > 0) {
         struct timeval linger = {.tv_sec = LINGER_S};
         if (event_add(&conn->write_event, conn->is_closing ? &linger : NULL) != 0)
             stele_tcp__conn_lost(conn, STELE_NO_MEMORY);
     } else if (conn->is_closing) {
         bury(conn);
     }
-    if (conn->queued_bytes < before && !conn->is_closing)
-        conn->handler->sent(conn->arg, conn->queued_bytes);
+    if (left < before && !conn->is_closing && !conn->is_connecting)
+        conn->handler->sent(conn->arg, left);
 }
 
 static void connected(struct stele_conn *conn)
@@ -269,11 +287,15 @@ static void connected(struct stele_conn *conn)
         return;
     }
     stele_tcp__dial_end(conn);
+    if (conn->tls != NULL) {
+        stele_tcp__tls_connected(conn);
+        return;
+    }
     conn->is_connecting = false;
     tcp_resume(conn);
     conn->handler->opened(conn->arg, STELE_OK);
     if (conn->count > 0)
-        mark_dirty(conn);
+        stele_tcp__mark_dirty(conn);
 }
 
 static void write_ready(evutil_socket_t fd, short what, void *arg)
@@ -285,10 +307,10 @@ static void write_ready(evutil_socket_t fd, short what, void *arg)
         return;
     if ((what & EV_TIMEOUT) != 0)
         stele_tcp__conn_lost(conn, STELE_REQUEST_TIMED_OUT);
-    else if (conn->is_connecting)
+    else if (conn->dial != NULL)
         connected(conn);
     else
-        flush_conn(conn);
+        stele_tcp__flush(conn);
 }
 
 /* The end of an iteration: what was queued leaves, the dead are freed. */
@@ -304,7 +326,7 @@ static void run_dirty(struct stele_loop_hook *hook)
         else if (conn->is_moving)
             stele_tcp__move_away(conn);
         else if (!conn->is_connecting && !event_pending(&conn->write_event, EV_WRITE, NULL))
-            flush_conn(conn);
+            stele_tcp__flush(conn);
     }
 }
 
@@ -354,6 +376,8 @@ enum stele_err stele_tcp__conn_new(struct stele_tcp *tcp, int fd, struct stele_c
 
 void stele_tcp__conn_start(struct stele_conn *conn)
 {
+    if (backlog(conn) > 0) /* ciphertext that moved here with it */
+        stele_tcp__mark_dirty(conn);
     tcp_resume(conn);
 }
 
@@ -371,6 +395,8 @@ static const struct stele_net_ops net_ops = {
     .peer = tcp_peer,
     .move = stele_tcp__move,
     .admit = stele_tcp__admit,
+    .security = stele_tcp__security,
+    .failure = stele_tcp__failure,
 };
 
 struct stele_tcp *stele_tcp_new(struct stele_loop *loop)
@@ -397,7 +423,6 @@ void stele_tcp_free(struct stele_tcp *tcp)
     if (tcp == NULL)
         return;
     stele_tcp_unserve(tcp);
-    stele_tcp__acceptors_free(tcp);
     stele_tcp__arrivals_end(tcp);
     while (!stele_list_is_empty(&tcp->conns)) {
         struct stele_conn *conn = STELE_CONTAINER_OF(tcp->conns.next, struct stele_conn, link);
@@ -405,6 +430,8 @@ void stele_tcp_free(struct stele_tcp *tcp)
         stele_list_remove(&conn->dirty_link);
         conn_free(conn);
     }
+    stele_tcp__acceptors_free(tcp);
+    stele_mem_free(tcp->mem, tcp->tls_scratch);
     stele_lookups_free(tcp->lookups);
     stele_list_remove(&tcp->hook.link);
     stele_mem_free(tcp->mem, tcp);

@@ -1,5 +1,6 @@
 /* base/net.h over non-blocking sockets of one loop. Received bytes go into the memory that the handler offers; what is
- * sent leaves at the end of the iteration, buffers by one sendmsg, file ranges by sendfile.
+ * sent leaves at the end of the iteration, buffers by one sendmsg, file ranges by sendfile. With TLS, both are
+ * encrypted in batches (host/tcp_tls.h).
  *
  * Invariants
  *  1. A handler is called from the loop only, never from inside a call of the net.
@@ -14,6 +15,7 @@
 #include <stdatomic.h>
 
 struct stele_tcp;
+struct stele_tls;
 
 /** NULL when out of memory. */
 STELE_MUST_CHECK struct stele_tcp *stele_tcp_new(struct stele_loop *loop);
@@ -27,6 +29,11 @@ const char *stele_tcp_dial_failure(struct stele_net *net);
 STELE_MUST_CHECK enum stele_err stele_tcp_look_up_aside(struct stele_tcp *tcp,
                                                         enum stele_err (*find)(const char *address,
                                                                                struct stele_addresses *out_addresses));
+
+/** From now on every outgoing connection uses TLS (host/tls.h); `tls` is borrowed and outlives the net. NULL:
+ * plaintext. Such a connection is `opened` after its handshake. It fails with TLS_FAILED, there or in `closed` before
+ * any data, if either side rejects the other. */
+void stele_tcp_connect_with(struct stele_tcp *tcp, struct stele_tls *tls);
 
 /** Makes a net that a child process has inherited safe to free. */
 void stele_tcp_after_fork(struct stele_tcp *tcp);
@@ -78,7 +85,8 @@ struct stele_tcp_accept {
     struct stele_conn_limits *limits; /* borrowed; outlives the net */
     bool may_pass;                    /* they are not held to max.connections */
     struct stele_conn_slots *slots;   /* borrowed; NULL: no descriptor budget */
-    bool is_for_peers;                /* other nodes connect to this socket */
+    struct stele_tls *tls; /* borrowed; outlives every net to which a connection may move. NULL: plaintext. */
+    bool is_for_peers;     /* other nodes connect to this socket */
 };
 /** Makes a bound socket take connections into its queue. Errors: IO. */
 STELE_MUST_CHECK enum stele_err stele_tcp_listen(int fd);

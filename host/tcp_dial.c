@@ -1,4 +1,4 @@
-#include "host/tcp_struct.h"
+#include "host/tcp_tls.h"
 
 #include "base/check.h"
 #include "host/clock.h"
@@ -160,7 +160,11 @@ enum stele_err stele_tcp__connect(struct stele_net *net, const char *address, co
     conn->is_connecting = true;
     (void)strncpy(conn->peer, address, sizeof(conn->peer) - 1);
     conn->dial = stele_mem_alloc(tcp->mem, STELE_MEM_CONNECTION, sizeof(*conn->dial));
-    err = conn->dial == NULL ? STELE_NO_MEMORY : dial(conn, address);
+    err = conn->dial == NULL ? STELE_NO_MEMORY : STELE_OK;
+    if (err == STELE_OK && tcp->tls != NULL)
+        err = stele_tcp__tls_attach(conn, tcp->tls) == STELE_OK ? stele_tcp__tls_open(conn, address) : STELE_NO_MEMORY;
+    if (err == STELE_OK)
+        err = dial(conn, address);
     if (err != STELE_OK) {
         stele_tcp__conn_drop(conn);
         return err;

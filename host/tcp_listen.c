@@ -1,5 +1,5 @@
 #include "base/address.h"
-#include "host/tcp_struct.h"
+#include "host/tcp_tls.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -194,6 +194,7 @@ static void take(struct stele_acceptor *acceptor, int fd, const struct sockaddr 
     conn->ip = ip;
     name_peer(conn->peer, name, bytes);
     if (!stele_tcp__slot_take(conn, accept) ||
+        (accept->tls != NULL && stele_tcp__tls_accept(acceptor, conn) != STELE_OK) ||
         accept->accepted(accept->arg, conn, &conn->handler, &conn->arg) != STELE_OK)
         stele_tcp__conn_drop(conn);
     else
@@ -250,8 +251,10 @@ enum stele_err stele_tcp_serve(struct stele_tcp *tcp, const struct stele_tcp_acc
         return STELE_NO_MEMORY;
     acceptor->tcp = tcp;
     acceptor->accept = *accept;
-    if (event_assign(&acceptor->event, base, accept->fd, EV_READ | EV_PERSIST, accept_ready, acceptor) != 0 ||
+    if ((accept->tls != NULL && stele_tcp__tls_serve(acceptor) != STELE_OK) ||
+        event_assign(&acceptor->event, base, accept->fd, EV_READ | EV_PERSIST, accept_ready, acceptor) != 0 ||
         evtimer_assign(&acceptor->retry, base, accept_again, acceptor) != 0 || event_add(&acceptor->event, NULL) != 0) {
+        stele_tcp__tls_unserve(acceptor);
         stele_mem_free(tcp->mem, acceptor);
         return STELE_IO;
     }
@@ -275,6 +278,7 @@ void stele_tcp__acceptors_free(struct stele_tcp *tcp)
     while (!stele_list_is_empty(&tcp->acceptors)) {
         struct stele_acceptor *acceptor = STELE_CONTAINER_OF(tcp->acceptors.next, struct stele_acceptor, link);
         stele_list_remove(&acceptor->link);
+        stele_tcp__tls_unserve(acceptor);
         stele_mem_free(tcp->mem, acceptor);
     }
 }

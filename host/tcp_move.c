@@ -1,6 +1,6 @@
 /* Connections that go from one loop to another. The loop that has one lets go of it at the end of its iteration, when
  * nobody up the stack looks at it any more; from then on it is in the arrivals of the other, and that loop's. */
-#include "host/tcp_struct.h"
+#include "host/tcp_tls.h"
 
 #include "base/check.h"
 #include "host/loop.h"
@@ -63,7 +63,7 @@ static void take_in(struct stele_tcp *tcp, struct stele_conn *conn)
     stele_list_push(&tcp->conns, &conn->link);
     tcp->count++;
     conn->is_moving = false;
-    if (stele_tcp__conn_set_fd(conn, conn->fd) != STELE_OK)
+    if (stele_tcp__conn_set_fd(conn, conn->fd) != STELE_OK || (conn->tls != NULL && !stele_tcp__tls_prepare(tcp)))
         conn->is_lost = true;
 }
 

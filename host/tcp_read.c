@@ -5,7 +5,7 @@
  * Invariants
  *  1. Bytes are handed over in order: nothing is read from the socket while `ahead` of the connection holds some.
  *  2. The shared memory holds nothing between two calls: what a handler had no room for is the connection's. */
-#include "host/tcp_struct.h"
+#include "host/tcp_tls.h"
 
 #include <errno.h>
 #include <string.h>
@@ -16,26 +16,21 @@ enum {
     LITTLE = STELE_AHEAD_BYTES / 4, /* so much room, and more, is filled from the socket alone */
 };
 
-static void pause_reading(struct stele_conn *conn)
+void stele_tcp__pause_reading(struct stele_conn *conn)
 {
     event_del(&conn->read_event);
     conn->is_reading = false;
-}
-
-static bool is_over(const struct stele_conn *conn)
-{
-    return conn->is_dead || conn->is_closing || conn->is_moving;
 }
 
 /* How many of the bytes the handler took: all of them, unless it paused or the connection ended. */
 static size_t hand_over(struct stele_conn *conn, const uint8_t *from, size_t count)
 {
     size_t done = 0;
-    while (done < count && !is_over(conn)) {
+    while (done < count && !stele_tcp__is_over(conn)) {
         uint8_t *at = NULL;
         size_t bytes = 0;
         conn->handler->space(conn->arg, &at, &bytes);
-        if (is_over(conn) || bytes == 0)
+        if (stele_tcp__is_over(conn) || bytes == 0)
             break;
         bytes = stele_min_size(bytes, count - done);
         memcpy(at, from + done, bytes);
@@ -51,10 +46,10 @@ static bool hand_over_kept(struct stele_conn *conn)
     size_t done = hand_over(conn, conn->ahead + conn->ahead_at, conn->ahead_bytes);
     conn->ahead_at += done;
     conn->ahead_bytes -= done;
-    if (is_over(conn))
+    if (stele_tcp__is_over(conn))
         return false;
     if (conn->ahead_bytes > 0) {
-        pause_reading(conn);
+        stele_tcp__pause_reading(conn);
         return false;
     }
     stele_mem_free(conn->tcp->mem, conn->ahead);
@@ -67,10 +62,10 @@ static bool hand_over_shared(struct stele_conn *conn, size_t count)
 {
     struct stele_tcp *tcp = conn->tcp;
     size_t done = hand_over(conn, tcp->ahead, count), rest = count - done;
-    if (is_over(conn) && !conn->is_moving)
+    if (stele_tcp__is_over(conn) && !conn->is_moving)
         return false;
     if (rest == 0)
-        return !is_over(conn);
+        return !stele_tcp__is_over(conn);
     conn->ahead = stele_mem_raw(tcp->mem, STELE_MEM_CONNECTION, rest);
     if (conn->ahead == NULL) {
         conn->is_lost = conn->is_moving; /* who takes it is told */
@@ -82,7 +77,7 @@ static bool hand_over_shared(struct stele_conn *conn, size_t count)
     conn->ahead_at = 0;
     conn->ahead_bytes = rest;
     if (!conn->is_moving)
-        pause_reading(conn);
+        stele_tcp__pause_reading(conn);
     return false;
 }
 
@@ -94,10 +89,10 @@ static bool read_once(struct stele_conn *conn)
     uint8_t *at = NULL;
     size_t bytes = 0;
     conn->handler->space(conn->arg, &at, &bytes);
-    if (is_over(conn))
+    if (stele_tcp__is_over(conn))
         return false;
     if (bytes == 0) {
-        pause_reading(conn);
+        stele_tcp__pause_reading(conn);
         return false;
     }
     room[0] = (struct iovec){.iov_base = at, .iov_len = bytes};
@@ -119,7 +114,7 @@ static bool read_once(struct stele_conn *conn)
         stele_tcp__dial_answered(conn);
     size_t count = (size_t)got, wanted = bytes + (message.msg_iovlen > 1 ? STELE_AHEAD_BYTES : 0);
     conn->handler->received(conn->arg, stele_min_size(count, bytes));
-    if (count > bytes ? !hand_over_shared(conn, count - bytes) : is_over(conn))
+    if (count > bytes ? !hand_over_shared(conn, count - bytes) : stele_tcp__is_over(conn))
         return false;
     return count == wanted; /* less: most likely empty; if not, the event comes again */
 }
@@ -130,8 +125,12 @@ void stele_tcp__read_ready(evutil_socket_t fd, short what, void *arg)
     (void)fd;
     (void)what;
     stele_loop_woke(conn->tcp->loop);
-    if (is_over(conn) || (conn->ahead != NULL && !hand_over_kept(conn)))
+    if (stele_tcp__is_over(conn) || (conn->ahead != NULL && !hand_over_kept(conn)))
         return;
+    if (conn->tls != NULL) {
+        (conn->tls->is_established ? stele_tcp__tls_read : stele_tcp__tls_handshake_ready)(conn);
+        return;
+    }
     for (int round = 0; round < READ_ROUNDS && read_once(conn); round++)
         continue;
 }

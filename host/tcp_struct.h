@@ -1,5 +1,5 @@
 /* The inside of a net of sockets, shared by tcp.c (connections), tcp_read.c (what they receive), tcp_dial.c
- * (connecting) and tcp_listen.c (binding and accepting). */
+ * (connecting), tcp_listen.c (binding and accepting) and the files of tcp_tls.h. */
 #ifndef STELE_HOST_TCP_STRUCT_H
 #define STELE_HOST_TCP_STRUCT_H
 
@@ -33,6 +33,9 @@ struct stele_tcp {
     struct stele_list pending; /* accepted connections without a slot, oldest first */
     int pending_count;
 
+    struct stele_tls *tls;                 /* of outgoing connections; NULL: they are plaintext */
+    struct stele_tls_scratch *tls_scratch; /* NULL until it has a connection with TLS */
+
     struct stele_list acceptors;
     struct stele_lookups *lookups; /* NULL: connect waits for names */
     struct stele_name_turn turns[STELE_NAME_TURNS];
@@ -53,6 +56,7 @@ struct stele_acceptor {
     struct stele_tcp *tcp;
     struct stele_tcp_accept accept;
     struct event event, retry;
+    struct stele_tls_queue *tls_queue; /* NULL: plaintext */
     bool is_serving;
 };
 
@@ -80,7 +84,9 @@ struct stele_conn {
     uint8_t *ahead; /* received while the handler paused: the first to be handed over after it */
     size_t ahead_at, ahead_bytes;
 
-    struct stele_dial *dial; /* while is_connecting */
+    struct stele_tcp_tls *tls; /* NULL: plaintext */
+
+    struct stele_dial *dial; /* until the socket is connected; is_connecting also covers a TLS handshake */
     uint64_t turn_name;      /* of its stele_name_turn, until the first bytes have come; 0: none */
     bool is_connecting, is_reading;
     bool is_closing; /* its owner gave it up: no handler is called any more */
@@ -101,6 +107,20 @@ struct stele_conn {
     void *refused_arg;
     char peer[STELE_PEER_BYTES];
 };
+
+/** Whether its handler is no longer called. */
+static inline bool stele_tcp__is_over(const struct stele_conn *conn)
+{
+    return conn->is_dead || conn->is_closing || conn->is_moving;
+}
+
+/** Has it flushed, moved or freed at the end of the iteration. */
+void stele_tcp__mark_dirty(struct stele_conn *conn);
+/** Sends what the socket takes. */
+void stele_tcp__flush(struct stele_conn *conn);
+/** Takes `count` bytes off the front of the send queue. */
+void stele_tcp__dequeue(struct stele_conn *conn, size_t count);
+void stele_tcp__pause_reading(struct stele_conn *conn);
 
 /** A connection on `fd`, which is its own on success; -1: it gets one later. */
 STELE_MUST_CHECK enum stele_err stele_tcp__conn_new(struct stele_tcp *tcp, int fd, struct stele_conn **out_conn);

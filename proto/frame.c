@@ -46,9 +46,14 @@ static bool is_http(const uint8_t *bytes, size_t count)
 }
 
 /* A record of type handshake, version 3.x. */
-static bool is_tls(const uint8_t *bytes, size_t count)
+bool stele_frame_is_tls(const uint8_t *bytes, size_t count)
 {
     return count >= 3 && bytes[0] == 0x16 && bytes[1] == 3 && bytes[2] <= 4;
+}
+
+bool stele_frame_is_tls_alert(const uint8_t *bytes, size_t count)
+{
+    return count >= 5 && bytes[0] == 0x15 && bytes[1] == 3 && bytes[2] <= 4 && bytes[3] == 0 && bytes[4] == 2;
 }
 
 /* Kafka sends i32 size | i16 API key | i16 version. A native connection starts with a hello without records, so its
@@ -65,14 +70,14 @@ bool stele_frame_is_kafka(const uint8_t bytes[STELE_FRAME_HEADER_BYTES])
         return api != NULL && version >= api->version_min && version <= api->version_max;
     }
     return size >= STELE_KAFKA_FRAME_BYTES_MIN && key >= 0 && key <= KEY_MAX && version >= 0 &&
-           version <= VERSION_MAX && !is_tls(bytes, STELE_FRAME_HEADER_BYTES);
+           version <= VERSION_MAX && !stele_frame_is_tls(bytes, STELE_FRAME_HEADER_BYTES);
 }
 
 const char *stele_frame_guess(const uint8_t *bytes, size_t count)
 {
     if (is_http(bytes, count))
         return "an HTTP request";
-    if (is_tls(bytes, count))
+    if (stele_frame_is_tls(bytes, count))
         return "a TLS hello";
     if (starts_with(bytes, count, "SSH-"))
         return "an SSH hello";

@@ -26,6 +26,11 @@ enum { STELE_KAFKA_FRAME_BYTES_MIN = 10 };
 /** Whether the first bytes of a connection start a request of Kafka's protocol. */
 bool stele_frame_is_kafka(const uint8_t bytes[STELE_FRAME_HEADER_BYTES]);
 
+/** Whether the first bytes of a connection start a TLS handshake. */
+bool stele_frame_is_tls(const uint8_t *bytes, size_t count);
+/** Whether the first bytes of a response are a TLS alert, with which a TLS port responds to plaintext. */
+bool stele_frame_is_tls_alert(const uint8_t *bytes, size_t count);
+
 /** What the first bytes of a connection look like when they are no frame of ours: "an HTTP request", "a TLS hello",
  * "an SSH hello"; NULL when nothing is recognised. For the message of a refusal. */
 const char *stele_frame_guess(const uint8_t *bytes, size_t count);

@@ -92,14 +92,30 @@ static void forget_connection(struct stele_link *link)
     }
 }
 
+/* Whether another attempt at the same address would fail too, until somebody changes a setting or a file. */
+static bool is_rejection(enum stele_err why)
+{
+    return why == STELE_TLS_FAILED;
+}
+
+/* Those of now only: `done` may start others. */
+static void reject_waiting(struct stele_link *link, enum stele_err why)
+{
+    const uint64_t end = link->group->next_correlation_id;
+    link->rejections = 0;
+    for (struct stele_call *call = first_call(link); call != NULL && call->correlation_id < end;
+         call = first_call(link))
+        finish_call(link, call, why, NULL);
+}
+
 /* The connection is gone: what was sent has an unknown fate, what was not waits for the next one. A call learns only
  * that, in a class that may be tried again; why is kept for the text of whoever gives up. */
-static void link_down(struct stele_link *link, enum stele_err why)
+static void link_down_with(struct stele_link *link, enum stele_err why, const char *text)
 {
     struct stele_link_group *group = link->group;
     enum stele_err err = why == STELE_REQUEST_TIMED_OUT ? why : STELE_CLOSED;
     if (why != STELE_CANCELLED)
-        (void)snprintf(group->trouble, sizeof(group->trouble), "%s: %s", link->address, stele_err_text(why));
+        (void)snprintf(group->trouble, sizeof(group->trouble), "%s: %s", link->address, text);
     forget_connection(link);
     stele_backoff_next(&link->backoff, group->env, group->backoff_ms, group->backoff_max_ms);
     for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
@@ -113,8 +129,23 @@ static void link_down(struct stele_link *link, enum stele_err why)
         STELE_ASSERT(call->is_sent);
         finish_call(link, call, err, NULL);
     }
+    if (is_rejection(why) && group->rejections_max > 0 && ++link->rejections >= group->rejections_max)
+        reject_waiting(link, why);
     if (link->changed != NULL)
         link->changed(link, why);
+}
+
+static void link_down(struct stele_link *link, enum stele_err why)
+{
+    link_down_with(link, why, stele_err_text(why));
+}
+
+/* The net has ended the connection, and may know more than the error code says. */
+static void conn_ended(struct stele_link *link, enum stele_err why)
+{
+    const struct stele_net_ops *ops = link->group->net->ops;
+    const char *text = ops->failure != NULL ? ops->failure(link->conn) : NULL;
+    link_down_with(link, why, text != NULL ? text : stele_err_text(why));
 }
 
 static void drop_link(struct stele_link *link, enum stele_err why)
@@ -206,6 +237,7 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
         stele_link_scout__end(link);
         take_apis(link, hello);
         link->is_ready = true;
+        link->rejections = 0;
         link->may_refuse = link->served != UINT64_MAX;
         link->backoff = (struct stele_backoff){0};
         link->group->trouble[0] = 0;
@@ -269,12 +301,12 @@ static void on_opened(void *arg, enum stele_err err)
     if (err == STELE_OK)
         say_hello(link);
     else
-        link_down(link, err);
+        conn_ended(link, err);
 }
 
 static void on_closed(void *arg, enum stele_err why)
 {
-    link_down(arg, why);
+    conn_ended(arg, why);
 }
 
 static void on_sent(void *arg, size_t queued_bytes)
@@ -339,6 +371,14 @@ static void on_received(void *arg, size_t count)
         return;
     }
     link->head_bytes += count;
+    if (!link->is_ready && stele_frame_is_tls_alert(link->head, link->head_bytes)) {
+        link->group->net->ops->close(link->conn, false);
+        link_down_with(link, STELE_TLS_FAILED,
+                       link->group->role == STELE_ROLE_NODE
+                           ? "this port requires TLS; check inter.broker.listener.name and --peers"
+                           : "this port requires TLS; set security.protocol=SSL and ssl.ca.location");
+        return;
+    }
     if (link->head_bytes < sizeof(link->head))
         return;
     enum stele_err err = stele_frame_header_read(link->head, FRAME_BYTES_MAX, &header);

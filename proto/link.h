@@ -23,7 +23,7 @@ struct stele_answer {
 struct stele_call;
 struct stele_link;
 /** The answer is all NULL unless err is OK, and for a oneway call. A connection that ends is told as CLOSED or
- * REQUEST_TIMED_OUT: whether the node did what was asked is not known then. */
+ * REQUEST_TIMED_OUT: whether the node did what was asked is not known then. See also `rejections_max`. */
 typedef void (*stele_call_done)(struct stele_call *call, enum stele_err err, const struct stele_answer *answer);
 
 /** One request under way; embedded in what waits for it. */
@@ -69,9 +69,12 @@ struct stele_link_group {
     int64_t request_timeout_ms, set_up_timeout_ms;
     int64_t backoff_ms, backoff_max_ms; /* between two connections */
     int32_t in_flight_max;              /* requests without an answer, on one connection */
-    bool has_scouts;                    /* a slow connection attempt is raced (proto/link_scout.h) */
-    uint64_t waits;                     /* how often the owner has waited for the net; for stele_link_stall_ms */
-    bool looks_at_apis;                 /* what the other side does not serve fails with UNSUPPORTED_VERSION */
+    /* After so many connections of a link were rejected (TLS_FAILED), its waiting calls fail with that error. A client
+     * gives each bootstrap address one attempt. 0: calls wait for their deadlines. */
+    int32_t rejections_max;
+    bool has_scouts;    /* a slow connection attempt is raced (proto/link_scout.h) */
+    uint64_t waits;     /* how often the owner has waited for the net; for stele_link_stall_ms */
+    bool looks_at_apis; /* what the other side does not serve fails with UNSUPPORTED_VERSION */
 
     /* Sees the response to every connection's hello, also a refusal. May be NULL. */
     void (*greeted)(const struct stele_link *link, const struct stele_hello_response *hello);
@@ -100,6 +103,7 @@ struct stele_link {
     struct stele_backoff backoff;      /* no new connection before; reset by a hello that succeeds */
     char address[STELE_ADDRESS_BYTES]; /* of the connection */
     int32_t address_at;                /* the owner's, for next_address */
+    int32_t rejections;                /* since it was last ready */
     int32_t sent_count;                /* calls that wait for an answer */
     size_t queued_bytes;               /* handed to the net and not sent */
     struct stele_list calls;           /* sent ones first, in order; then those that wait */

@@ -15,10 +15,11 @@ set -euo pipefail
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev libssl-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev libpcre2-dev python3 zstd)
 dev=("${build[@]}" libcmocka-dev)
-test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev libnats-dev kcat)
+test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev libnats-dev kcat
+    openssl)
 command -v javac >/dev/null || test+=(default-jdk-headless)
 command -v mvn >/dev/null || test+=(maven)
-faults=(git iproute2 nftables e2fsprogs mount python3-confluent-kafka)
+faults=(git iproute2 nftables e2fsprogs mount openssl python3-confluent-kafka)
 full=("${test[@]}" "${faults[@]}" clang libclang-rt-dev debhelper)
 
 case ${1:-build} in

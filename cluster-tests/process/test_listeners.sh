@@ -96,7 +96,6 @@ stranger() { # TEXT BYTES
     grep -q "refused: $1" "$work/steled.log" || die "the log does not speak of $1"
 }
 stranger "an HTTP request" 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'
-stranger "a TLS hello" '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03'
 stranger "a Kafka request of an API or version that is not served" '\x00\x00\x00\x0d\x00\x63\x00\x00\x00\x00\x00\x01\x00\x03cli'
 stranger "an SSH hello" 'SSH-2.0-OpenSSH_9.2\r\n'
 stranger "bytes that are no frame of this protocol" '\x00\x00\x00\x08\x7f\xff\xff\xff\x00\x00\x00\x00'

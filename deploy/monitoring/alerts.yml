@@ -178,3 +178,19 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is over an hour behind, and its lag grows."
           description: Start or add consumers. stele doctor says whether it will lose records.
+      - alert: SteleCertificateExpires
+        expr: (stele_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A TLS certificate of {{ $labels.instance }}, or its CA, expires within 14 days."
+          description: Replace the file of ssl.keystore.location. The node reloads it without a restart.
+      - alert: SteleTlsReloadFailed
+        expr: stele_tls_reload_failed == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} refuses its changed TLS files and uses the previous certificates."
+          description: The node's log says why. Correct the files before the next restart.

@@ -286,3 +286,24 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="SteleGroupLagGrows", alertstate="firing", severity="warning", job="stele", group="billing"}'
             value: 1
+  # Time starts at 0. The certificate of a expires in 10 days and that of b in 20; c has no TLS.
+  - interval: 1m
+    input_series:
+      - series: stele_tls_certificate_expiry_timestamp_seconds{job="stele", instance="a"}
+        values: 864000x30
+      - series: stele_tls_certificate_expiry_timestamp_seconds{job="stele", instance="b"}
+        values: 1728000x30
+      - series: stele_tls_certificate_expiry_timestamp_seconds{job="stele", instance="c"}
+        values: 0x30
+      - series: stele_tls_reload_failed{job="stele", instance="a"}
+        values: 1x5 0x25
+      - series: stele_tls_reload_failed{job="stele", instance="b"}
+        values: 1x30
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleCertificateExpires", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+          - labels: 'ALERTS{alertname="SteleTlsReloadFailed", alertstate="firing", severity="warning", job="stele", instance="b"}'
+            value: 1

@@ -317,6 +317,22 @@ static void test_limits(void **state)
     assert_fix(2, 0, "stele -b n3:7835 config set --node memory.limit=6000000000");
 }
 
+static void test_tls(void **state)
+{
+    static const char expiry[] = "stele_tls_certificate_expiry_timestamp_us";
+    const int64_t now_ms = INT64_C(1800000000000), weeks_ms = SAMPLE_HOUR_MS * 24 * 14;
+    (void)state;
+    for (int i = 0; i < SAMPLE_NODES; i++)
+        sample.of[i].hello.wall_ms = now_ms;
+    sample_set_metric(&sample.of[0], expiry, 0);
+    sample_set_metric(&sample.of[1], expiry, (now_ms + weeks_ms + 1) * 1000);
+    expect("");
+    sample_set_metric(&sample.of[0], expiry, (now_ms - 1) * 1000);
+    sample_set_metric(&sample.of[1], expiry, (now_ms + weeks_ms) * 1000);
+    sample_set_metric(&sample.of[2], "stele_tls_reload_failed", 1);
+    expect("c:nodes.certificate_expires@1 w:nodes.certificate_expires@2 w:nodes.tls_reload_failed@3");
+}
+
 static void test_clocks(void **state)
 {
     (void)state;
@@ -562,6 +578,7 @@ int main(void)
         TEST(test_time_until_full),
         TEST(test_limits),
         TEST(test_clocks),
+        TEST(test_tls),
         TEST(test_groups_and_retention),
         TEST(test_groups_and_the_page_cache),
         TEST(test_names_stay_text),

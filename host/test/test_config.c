@@ -121,14 +121,13 @@ static void test_kafka_table_has_no_setting_of_ours(void **state)
 
 static void test_security_is_never_ignored(void **state)
 {
-    static const char *const lines[] = {"ssl.keystore.password=hunter2",
-                                        "ssl.client.auth=hunter2",
+    static const char *const lines[] = {"ssl.keystore.key=hunter2",
+                                        "listener.name.a.ssl.crl=hunter2",
                                         "sasl.enabled.mechanisms=PLAIN",
                                         "listener.name.a.plain.sasl.jaas.config=x \\\n password=\"hunter2\";",
                                         "authorizer.class.name=A",
                                         "super.users=User:a",
                                         "allow.everyone.if.no.acl.found=false",
-                                        "security.inter.broker.protocol=SSL",
                                         "zookeeper.set.acl=true",
                                         "zookeeper.ssl.client.enable=true",
                                         "delegation.token.secret.key=hunter2",
@@ -138,9 +137,36 @@ static void test_security_is_never_ignored(void **state)
         assert_refused(lines[i], "this security setting is not supported");
         assert_null(strstr(reports, "hunter2"));
     }
-    assert_refused("listeners=SSL://:1", "SSL");
-    assert_refused("listeners=A://:1,C://:2\ncontroller.listener.names=C\nlistener.security.protocol.map=C:SASL_SSL",
-                   "SASL_SSL");
+}
+
+static void test_tls_is_never_ignored(void **state)
+{
+    static const char *const rows[][2] = {
+        {"listeners=SSL://:1", "listener SSL: TLS needs ssl.keystore.location"},
+        {"http.ssl.enable=true", "listener HTTP: TLS needs ssl.keystore.location"},
+        {"ssl.keystore.password=hunter2", "an encrypted key takes ssl.key.password"},
+        {"ssl.client.auth=yes", "none,requested,required"},
+        {"listener.name.plaintext.ssl.client.auth=yes", "none,requested,required"},
+        {"listener.name.typo.ssl.client.auth=required", "listener.name.typo.*: there is no such listener"},
+        {"listeners=A_B://:1\nlistener.name.a.b.ssl.client.auth=required",
+         "listener A_B has its own ssl.client.auth, but is plaintext"},
+        {"security.inter.broker.protocol=SSL", "no listener has this protocol"},
+        {"listeners=SASL_PLAINTEXT://:1,C://:2\ninter.broker.listener.name=SASL_PLAINTEXT\ncontroller.listener.names=C",
+         "the controller listener C, which is less protected than SASL_PLAINTEXT"},
+        {"listeners=SSL://:1\nssl.keystore.type=JKS\nssl.keystore.location=k.jks",
+         "keytool -importkeystore -srckeystore k.jks"},
+        {"listeners=SSL://:1\nlistener.name.ssl.ssl.truststore.type=pkcs12\nssl.truststore.location=t.p12",
+         "openssl pkcs12 -in t.p12 -nokeys"},
+        {"listeners=SSL://:1\nssl.key.password=\"hunter2\"\nssl.keystore.location=missing", "cannot read missing"},
+        {"listeners=SSL://:1\nssl.cipher.suites=TLS_NONSENSE", "TLS_NONSENSE is unknown"},
+        {"listeners=SSL://:1\nssl.cipher.suites=eNULL", "no usable suite"},
+        {"inter.broker.extra.listener.names=X", "'X' is not among listeners"},
+    };
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        assert_refused(rows[i][0], rows[i][1]);
+        assert_null(strstr(reports, "hunter2"));
+    }
 }
 
 #define KRAFT "listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n"
@@ -271,6 +297,7 @@ int main(void)
         cmocka_unit_test(test_kafka_settings),
         cmocka_unit_test(test_kafka_table_has_no_setting_of_ours),
         cmocka_unit_test(test_security_is_never_ignored),
+        cmocka_unit_test(test_tls_is_never_ignored),
         cmocka_unit_test(test_kraft_voters),
         cmocka_unit_test(test_kraft_bootstrap_servers),
         cmocka_unit_test(test_unintended_directories),

@@ -45,7 +45,7 @@ static void route_call(struct stele_server_call *call, const struct stele_route 
     stele_server_call_charge(call, 0);
     const struct stele_node_context *node = call->shard->node;
     bool is_ready = node->is_ready;
-    if ((route->flags & STELE_ROUTE_PEER_ONLY) != 0 && !call->session->listener->is_peer)
+    if ((route->flags & STELE_ROUTE_PEER_ONLY) != 0 && !call->session->listener->accepts_peers)
         stele_server_call_fail(call, "an inter-broker request on a client listener; check inter.broker.listener.name");
     else if (!is_ready && route->is_for_controller && call->session->is_of_node)
         stele_forward_refuse(call);

@@ -60,7 +60,7 @@ void stele_handle_hello(struct stele_server_call *call)
                                               .wall_ms = stele_env_wall_ms(call->shard->env),
                                               .quorum_warning = quorum_warning(call),
                                               .is_starting = !node->is_ready};
-    bool is_of_node = request->role == STELE_ROLE_NODE && call->session->listener->is_peer;
+    bool is_of_node = request->role == STELE_ROLE_NODE && call->session->listener->accepts_peers;
     bool is_other = request->cluster_id[0] != 0 && cluster_id[0] != 0 && strcmp(request->cluster_id, cluster_id) != 0;
     if (is_other) {
         response->err = STELE_INVALID_REQUEST;

@@ -240,6 +240,39 @@ static enum stele_err read_protocols(const struct stele_settings *settings, stru
     return STELE_OK;
 }
 
+/* The first listener with the protocol of security.inter.broker.protocol, the chosen one first. NULL: there is none. */
+static struct stele_listener *find_by_protocol(struct stele_listeners *listeners, struct stele_listener *chosen,
+                                               const char *protocol)
+{
+    struct stele_listener wanted = {.port = 0};
+    set_protocol(&wanted, protocol);
+    for (int i = chosen != NULL ? -1 : 0; i < listeners->count; i++) {
+        struct stele_listener *listener = i < 0 ? chosen : &listeners->items[i];
+        if (listener->has_tls == wanted.has_tls && listener->has_sasl == wanted.has_sasl)
+            return listener;
+    }
+    return NULL;
+}
+
+static enum stele_err read_extra_peers(const struct stele_settings *settings, struct stele_listeners *listeners,
+                                       struct stele_error *error)
+{
+    const char *at = stele_settings_text(settings, "inter.broker.extra.listener.names");
+    char item[ITEM_BYTES] = "", name[STELE_LISTENER_NAME_BYTES], names[256];
+    bool fits = false;
+    while (at != NULL && at[0] != 0 && next_item(&at, item, &fits)) {
+        struct stele_listener *extra = fits && take_name(item, strlen(item), name) ? find(listeners, name) : NULL;
+        list_names(listeners, names, sizeof(names));
+        if (extra == NULL)
+            return stele_error_set(
+                error, STELE_INVALID_CONFIG,
+                "inter.broker.extra.listener.names: '%.100s' is not among listeners (%s): use one of those names",
+                fits ? item : "one that is too long", names);
+        extra->accepts_peers = true;
+    }
+    return STELE_OK;
+}
+
 static enum stele_err read_peer(const struct stele_settings *settings, struct stele_listeners *listeners,
                                 struct stele_error *error)
 {
@@ -255,10 +288,20 @@ static enum stele_err read_peer(const struct stele_settings *settings, struct st
                                    "names",
                                    wanted, names);
     }
+    if (stele_settings_is_set(settings, "security.inter.broker.protocol")) {
+        const char *protocol = stele_settings_text(settings, "security.inter.broker.protocol");
+        struct stele_listener *chosen = wanted[0] != 0 ? peer : find(listeners, protocol);
+        peer = find_by_protocol(listeners, chosen, protocol);
+        if (peer == NULL || (wanted[0] != 0 && peer != chosen))
+            return stele_error_set(
+                error, STELE_INVALID_CONFIG,
+                "security.inter.broker.protocol=%s: %s: see listener.security.protocol.map", protocol,
+                peer == NULL ? "no listener has this protocol" : "the listener for other nodes has another protocol");
+    }
     if (peer == NULL)
         peer = &listeners->items[0];
-    peer->is_peer = true;
-    return STELE_OK;
+    peer->is_peer = peer->accepts_peers = true;
+    return read_extra_peers(settings, listeners, error);
 }
 
 enum stele_err stele_listeners_read(const struct stele_settings *settings, struct stele_listeners *out_listeners,
@@ -298,7 +341,7 @@ void stele_listeners_of_one(struct stele_listeners *listeners, const char *host,
     memcpy(listener->name, plain, sizeof(plain));
     (void)snprintf(listener->host, sizeof(listener->host), "%.255s", host);
     listener->port = port;
-    listener->is_peer = true;
+    listener->is_peer = listener->accepts_peers = true;
     stele_listeners_settle(listeners, host);
 }
 

@@ -22,7 +22,8 @@ struct stele_listener {
     bool is_advertised;          /* advertised.listeners names it */
     char told_host[STELE_HOST_BYTES];
     int32_t told_port;
-    bool is_peer;           /* other nodes come here, and only here */
+    bool is_peer;           /* this node reaches the others at their listener of this name */
+    bool accepts_peers;     /* it serves what only nodes may request: the peer listener, and the extra ones */
     bool has_tls, has_sasl; /* by its protocol: SSL, SASL_PLAINTEXT, or SASL_SSL for both */
 };
 

@@ -18,6 +18,7 @@ enum {
     CALL_BYTES_MAX = 32 << 20,       /* of their frames and memory; a larger one is taken alone */
     QUEUED_BYTES_MAX = 8 << 20,      /* that the peer has not taken, before no more is read */
     MEMORY_RETRY_MS = 10,            /* until memory is looked at again */
+    TLS_LOG_MS = 10000,              /* between two log lines about TLS on a plaintext listener */
     MEMORY_PERCENT_MAX = 80,         /* of memory.limit, before reading stops */
     LARGE_FRAME_BYTES = 1 << 20,     /* a larger frame waits for room, so that it does not stop all reading */
     LARGE_PERCENT_MAX = 70,          /* of memory.limit, with that frame */
@@ -305,6 +306,33 @@ static void refuse(struct stele_session *session, const char *what)
     cut(session, what);
 }
 
+/* A response that is not TLS tells the client at once that retrying is useless. Others retry all the same, so the log
+ * has a rate limit. */
+static void refuse_tls(struct stele_session *session)
+{
+    static const char response[] = "This port is plaintext, not TLS.\n";
+    static const char why[] =
+        "a TLS hello came to a plaintext listener; the client needs another port, or security.protocol=PLAINTEXT";
+    struct stele_shard *shard = session->shard;
+    struct stele_service *service = session->service;
+    struct stele_buf *buf = stele_buf_new(shard->env->mem, STELE_MEM_CONNECTION, sizeof(response) - 1);
+    if (buf != NULL) {
+        buf->count = buf->capacity;
+        const struct stele_piece piece = {
+            .buf = buf, .at = memcpy(buf->bytes, response, buf->count), .bytes = buf->count};
+        (void)shard->net->ops->send(session->conn, &piece, 1);
+        stele_buf_unref(buf);
+    }
+    int64_t now_ms = stele_env_mono_ms(shard->env), due_ms = service->tls_log_due_ms;
+    STELE_METRIC_ADD(shard->env->metrics, connections_refused, 1);
+    if (now_ms >= due_ms && atomic_compare_exchange_strong(&service->tls_log_due_ms, &due_ms, now_ms + TLS_LOG_MS))
+        stele_trace(shard->env, STELE_TRACE_TLS_FAILED, shard->net->ops->peer(session->conn), why,
+                    atomic_exchange(&service->tls_unlogged, 0), 0, 0);
+    else
+        service->tls_unlogged++;
+    cut(session, why);
+}
+
 /* False if the connection was refused, or was paused after the header until there is room. */
 static bool allocate_frame(struct stele_session *session, size_t bytes)
 {
@@ -354,7 +382,10 @@ static void begin_frame(struct stele_session *session)
     enum stele_err err = stele_frame_header_read(session->header, bytes_max, &session->frame_header);
     if (err != STELE_OK) {
         const char *guess = stele_frame_guess(session->header, sizeof(session->header));
-        if (guess != NULL)
+        if (!session->is_greeted && session->call_count == 0 &&
+            stele_frame_is_tls(session->header, sizeof(session->header)))
+            refuse_tls(session);
+        else if (guess != NULL)
             refuse(session, guess);
         else if (err == STELE_TOO_LARGE)
             refuse(session, "a frame larger than socket.request.max.bytes");

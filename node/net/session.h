@@ -33,7 +33,8 @@ struct stele_service {
     void (*heartbeats_closed)(struct stele_session *session);
     /** A connection that carried group heartbeats has closed. */
     void (*members_closed)(struct stele_session *session);
-    const _Atomic int64_t *metadata_offset; /* up to which this node has applied the metadata log */
+    const _Atomic int64_t *metadata_offset;       /* up to which this node has applied the metadata log */
+    _Atomic int64_t tls_log_due_ms, tls_unlogged; /* the rate limit of "TLS on a plaintext listener" */
 };
 
 struct stele_session {
@@ -41,8 +42,8 @@ struct stele_session {
     struct stele_shard *shard;
     struct stele_service *service;
     struct stele_conn *conn;               /* NULL when closed */
-    const struct stele_listener *listener; /* by which it came: what is told is that one's, and is_peer says whether
-                                              it is another node's */
+    const struct stele_listener *listener; /* by which it came: what is told is that one's, and accepts_peers says
+                                              whether it is another node's */
     struct stele_identity *identity;       /* NULL: anonymous */
     int64_t id;
     int refs; /* one of the connection, one of every call, one of every caller on the stack */

@@ -8,10 +8,9 @@
 
 /* What the metadata log records. */
 
-static bool registered_address(const struct stele_metadata_log *mlog, int32_t node_id,
+static bool registered_address(const struct stele_metadata_log *mlog, int32_t node_id, const char *name,
                                char out_address[STELE_ADDRESS_BYTES])
 {
-    const char *name = stele_listeners_peer(&mlog->shard->node->listeners)->name;
     if (stele_metadata_tail_address(&mlog->tail, node_id, name, out_address))
         return true;
     const struct stele_image_member *member = stele_image_member_of(&mlog->image, node_id);
@@ -51,7 +50,8 @@ static bool listed_address(const struct stele_peer_list *list, int32_t node_id, 
 bool stele_formation_peer_address(const struct stele_formation *formation, int32_t node_id,
                                   char out_address[STELE_ADDRESS_BYTES])
 {
-    return registered_address(formation->mlog, node_id, out_address) ||
+    const char *name = stele_listeners_peer(&formation->mlog->shard->node->listeners)->name;
+    return registered_address(formation->mlog, node_id, name, out_address) ||
            voter_address(formation->mlog, node_id, out_address) ||
            listed_address(&formation->file.peers, node_id, out_address);
 }
@@ -67,6 +67,20 @@ static const char *connected_address(const struct stele_peer *peer)
 static bool is_learned(const struct stele_peer *peer)
 {
     return strcmp(peer->address, peer->recorded) != 0;
+}
+
+/* While a cluster moves to another peer listener, hints can name the other one, whose protocol may differ. */
+static bool is_of_extra_listener(const struct stele_peer *peer, const char *address)
+{
+    const struct stele_listeners *own = &peer->peers->shard->node->listeners;
+    char registered[STELE_ADDRESS_BYTES];
+    for (int i = 0; i < own->count && peer->recorded[0] != 0; i++) {
+        if (own->items[i].accepts_peers && !own->items[i].is_peer &&
+            registered_address(peer->peers->mlog, peer->node_id, own->items[i].name, registered) &&
+            strcmp(registered, address) == 0)
+            return true;
+    }
+    return false;
 }
 
 static void move_to(struct stele_peer *peer, const char *address, bool is_news)
@@ -95,7 +109,14 @@ void stele_peer_learn(struct stele_peer *peer, const char *address, bool is_lead
 {
     bool is_lost = connected_address(peer) == NULL && (peer->is_unreachable || is_leader);
     if (is_lost || !STELE_GUARD(100))
-        move_to(peer, address, !is_leader);
+        move_to(peer, is_of_extra_listener(peer, address) ? peer->recorded : address, !is_leader);
+}
+
+static void try_listed_address(struct stele_peer *peer)
+{
+    char listed[STELE_ADDRESS_BYTES];
+    if (listed_address(peer->peers->founders, peer->node_id, listed) && !is_of_extra_listener(peer, listed))
+        memcpy(peer->address, listed, sizeof(peer->address));
 }
 
 void stele_peer_connect_ended(struct stele_peer *peer, const struct stele_link *link, enum stele_err err)
@@ -112,7 +133,7 @@ void stele_peer_connect_ended(struct stele_peer *peer, const struct stele_link *
     else if (is_learned(peer))
         memcpy(peer->address, peer->recorded, sizeof(peer->address));
     else if (!peer->has_reached_recorded) /* it may advertise a name that only clients can resolve */
-        (void)listed_address(peer->peers->founders, peer->node_id, peer->address);
+        try_listed_address(peer);
 }
 
 void stele_peers_own_address(const struct stele_peers *peers, char out_address[STELE_ADDRESS_BYTES])

@@ -3,6 +3,7 @@
 import json
 import subprocess
 from abc import ABC, abstractmethod
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ from .common import Failure, run, wait_for
 
 class Admin(ABC):
     programs: Path  # the directory of steled and stele
+    client_properties: Mapping[str, object] = {}  # every command gets them with -X; assign a new mapping to change them
 
     @property
     @abstractmethod
@@ -23,7 +25,11 @@ class Admin(ABC):
 
     def command(self, *arguments: object, via: str | None = None) -> list[str]:
         """The command line of `stele ARGUMENTS`, with the bootstrap addresses `via` or else those of all nodes."""
-        return [str(self.programs / "stele"), "-b", via or self.bootstrap, *map(str, arguments)]
+        return [str(self.programs / "stele"), "-b", via or self.bootstrap, *self.client_options(), *map(str, arguments)]
+
+    def client_options(self) -> list[str]:
+        """`client_properties` as options of stele and kcat."""
+        return [word for name, value in self.client_properties.items() for word in ("-X", f"{name}={value}")]
 
     def stele(
         self, *arguments: object, stdin: str = "", via: str | None = None, timeout: float = 60, check: bool = True

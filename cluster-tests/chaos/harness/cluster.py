@@ -11,6 +11,7 @@ from typing import Any
 
 from . import network, preload, sandbox
 from .admin import Admin
+from .certificates import Authority
 from .common import Unavailable, bound_to_parent, wait_for
 from .node import Node
 from .volume import Volume
@@ -20,6 +21,7 @@ class Feature(enum.Enum):
     NETWORK = "cluster.network: partitions and delay; needs root and nftables"
     VOLUMES = "node.volume: full and crashed file systems; needs root and loop devices"
     PRELOAD = "node.preload: clock errors and slow, hung and failing disks; needs a C compiler"
+    TLS = "mutual TLS on the listener SSL; nodes are CN=node, and cluster.stele is CN=admin; needs openssl"
 
 
 class Cluster(Admin):
@@ -51,7 +53,10 @@ class Cluster(Admin):
         self._spawned: list[subprocess.Popen[Any]] = []
         self._ports: list[socket.socket] = []
         self._network: network.Network | None = None
+        self._authority: Authority | None = None
         try:
+            if Feature.TLS in self.features:
+                self.client_properties = self.tls_properties("admin")
             self._network = network.Network() if Feature.NETWORK in self.features else None
             self._library = preload.build_library(self.work) if Feature.PRELOAD in self.features else None
             for _ in range(size):
@@ -94,7 +99,28 @@ class Cluster(Admin):
             raise Unavailable("needs Feature.NETWORK")
         return self._network
 
-    def _free_address(self) -> str:
+    @property
+    def authority(self) -> Authority:
+        """The cluster's CA. It is created at the first use, also without Feature.TLS."""
+        if self._authority is None:
+            self._authority = Authority(self.work / "ca")
+        return self._authority
+
+    def tls_properties(self, name: str | None = None) -> dict[str, object]:
+        """Properties for `stele -X` and kcat that trust the cluster's CA, with a new certificate for CN=name."""
+        own = self.authority.issue(name).client_properties if name is not None else {}
+        return {"security.protocol": "SSL", "ssl.ca.location": self.authority.path} | own
+
+    def tls_settings(self, node: Node) -> dict[str, object]:
+        """A node's settings for mutual TLS, with a new certificate for its IP address and localhost."""
+        keystore = self.authority.issue("node", [node.address.rpartition(":")[0], "localhost"]).keystore
+        return {
+            "ssl.keystore.location": keystore,
+            "ssl.truststore.location": self.authority.path,
+            "ssl.client.auth": "required",
+        }
+
+    def free_address(self) -> str:
         # A socket that is bound but does not listen keeps the port from other programs while the node is down.
         holder = socket.socket()
         self._ports.append(holder)
@@ -111,8 +137,8 @@ class Cluster(Admin):
         host = network.host(node_id)
         node = Node(
             id=node_id,
-            address=f"{host}:7835" if self._network else self._free_address(),
-            http_address=f"{host}:7836" if self._network else self._free_address(),
+            address=f"{host}:7835" if self._network else self.free_address(),
+            http_address=f"{host}:7836" if self._network else self.free_address(),
             data=home / "data",
             log=home.with_suffix(".log"),
             program=self.steled,
@@ -122,6 +148,9 @@ class Cluster(Admin):
             _volume=volume,
             _preload=preload.Preload(self._library, home.with_suffix(".control")) if self._library else None,
         )
+        if Feature.TLS in self.features:
+            node.listener = "SSL"
+            node.settings = self.tls_settings(node) | node.settings
         self.all_nodes.append(node)
         self.nodes.append(node)
         return node

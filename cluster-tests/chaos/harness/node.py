@@ -27,6 +27,7 @@ class Node:
     program: Path
     settings: dict[str, object]
     peers: Callable[[], str]
+    listener: str = "PLAINTEXT"  # its name, and so its protocol unless the settings map it
     environment: dict[str, str] = field(default_factory=dict)
     prefix: list[str] = field(default_factory=list)  # a command that execs steled, such as ["prlimit", "--nofile=64"]
     _volume: Volume | None = None
@@ -67,7 +68,8 @@ class Node:
     def start(self, wait: bool = True) -> None:
         """Starts the node. It becomes ready only with a quorum, so start several nodes with `wait=False`."""
         assert not self.is_running(), f"{self} is running"
-        settings = {"listeners": self.address, "http.listener": self.http_address, "log.dirs": self.data}
+        listeners = f"{self.listener}://{self.address}"
+        settings = {"listeners": listeners, "http.listener": self.http_address, "log.dirs": self.data}
         command = [*self.prefix, str(self.program), "--node", str(self.id), "--peers", self.peers()]
         for name, value in (settings | self.settings).items():
             command += ["--set", f"{name}={value}"]
@@ -142,6 +144,11 @@ class Node:
             raise Failure(f"GET {path} from {self}: {error}") from None
         finally:
             connection.close()
+
+    def metric(self, name: str) -> float:
+        """The value of a metric, such as stele_connections, with its labels if it has any."""
+        values = dict(line.rsplit(" ", 1) for line in self.get("/metrics")[1].splitlines())
+        return float(values[name])
 
     def close(self) -> None:
         self.kill()
