@@ -81,6 +81,8 @@ static bool are_all_there(const struct cluster_node *by, const struct cluster_to
         if (!cluster_node_lives(node) || replica->of == NULL || replica->of->state != STELE_PARTITION_OPEN ||
             node->is_wiped || member == NULL || member->is_fenced)
             return false;
+        if (member->node_epoch != node->server.node->context.node_epoch) /* restarted, and not registered yet */
+            return false;
     }
     return true;
 }
