@@ -29,6 +29,7 @@ from workload import Workload, find_library
 
 UPGRADE = "upgrade"  # It happens once, before the other faults.
 ALL_FAULTS = [UPGRADE, *FAULTS]
+FAULT_FEATURES = {Feature.NETWORK, Feature.VOLUMES, Feature.PRELOAD}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -62,7 +63,7 @@ def parse_arguments() -> argparse.Namespace:
 def probe_features(programs: Path) -> dict[Feature, str]:
     """Enters the sandbox if it can. Returns why each missing feature is missing."""
     missing = {}
-    for feature in Feature:
+    for feature in FAULT_FEATURES:
         try:
             if feature is not Feature.PRELOAD:
                 sandbox.enter()
@@ -100,7 +101,7 @@ def run(options: argparse.Namespace, out: Path) -> int:
         missing = probe_features(options.programs)
         skipped |= {name: missing[need] for name in faults if (need := FAULTS[name].needs) in missing}
         cluster = Cluster(
-            options.programs, 3, SETTINGS, set(Feature) - set(missing), volume_bytes=2 << 30, steled=options.steled
+            options.programs, 3, SETTINGS, FAULT_FEATURES - set(missing), volume_bytes=2 << 30, steled=options.steled
         )
     sandbox.exit_on_stop_signals()
 

@@ -32,7 +32,7 @@ SETTINGS = SETTINGS_OF_0_3 | {
     "offsets.topic.segment.bytes": 32768,
     "group.initial.rebalance.delay.ms": 500,
 }
-FEATURE_LEVEL = 4
+FEATURE_LEVEL = 5
 PATIENCE_S = 90  # for the clients, after the cluster is healthy
 
 
