@@ -1,4 +1,5 @@
 /* quorum recover: restores service from one stopped node after a majority of the voters is lost for good. */
+#include "cli/connection.h"
 #include "cli/document.h"
 #include "cli/options.h"
 #include "host/heap.h"
@@ -6,6 +7,7 @@
 #include "host/vfs_posix.h"
 #include "node/quorum/quorum_recovery.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -51,7 +53,8 @@ static void list_other_nodes(const struct stele_quorum_recovery *recovery, char 
 
 static int check_quorum_is_lost(const struct command *command)
 {
-    const struct stele_setting settings[] = {{"client.id", "stele"}, {"request.timeout.ms", "3000"}, {NULL, NULL}};
+    const struct stele_setting settings[] = {{"client.id", "stele"}, {"request.timeout.ms", "5000"}, {NULL, NULL}};
+    struct stele_cli_properties properties;
     struct stele_cluster_description *cluster = NULL;
     struct stele_result result;
     char others[STELE_PEERS_TEXT_BYTES];
@@ -59,7 +62,10 @@ static int check_quorum_is_lost(const struct command *command)
     list_other_nodes(&command->recovery, others);
     if (others[0] == 0)
         return status;
-    struct stele_client *client = stele_client_new(others, settings, &result);
+    if (!stele_cli_is_json(command->cli))
+        (void)fputs("Checking that the other nodes have no quorum...\n", stderr);
+    struct stele_client *client =
+        stele_client_new(others, stele_cli_properties(command->cli, settings, &properties), &result);
     if (client == NULL)
         return stele_cli_report(command->cli, &result);
     result = stele_cluster_describe(client, false, &cluster);
@@ -72,6 +78,9 @@ static int check_quorum_is_lost(const struct command *command)
                                 "the cluster was already recovered, and node %d leads it. Start this node with an "
                                 "empty data directory",
                                 (int)cluster->controller_id);
+    else if (result.code != 0 && stele_cli_exit_of(result.code) != STELE_CLI_UNREACHABLE)
+        (void)stele_cli_fail(command->cli, STELE_CLI_FAILED, "warning: the other nodes may have a quorum: %s",
+                             result.text);
     stele_cluster_description_free(cluster);
     stele_client_free(client);
     return status;
@@ -82,25 +91,34 @@ static int check_quorum_is_lost(const struct command *command)
 static void add_topic(struct command *command, cJSON *list, const struct stele_image_topic *topic)
 {
     struct stele_document *document = &command->document;
-    cJSON *row = stele_document_row(document, list);
-    int32_t replicas = 0, in_sync = 0;
-    stele_document_text(document, row, "topic", topic->name);
-    cJSON *lists[] = {[STELE_COPY_BEHIND] = stele_document_list(document, row, "behind"),
-                      [STELE_COPY_MISSING] = stele_document_list(document, row, "missing")};
+    const size_t stride = (size_t)topic->partition_count + 1;
+    int32_t *numbers = calloc((STELE_COPY_MISSING + 1) * stride, sizeof(*numbers)); /* a row for each kind of copy */
+    size_t counts[STELE_COPY_MISSING + 1] = {0};
+    int64_t replicas = 0;
+    if (numbers == NULL) {
+        document->is_short = true;
+        return;
+    }
     for (int32_t number = 0; number < topic->partition_count; number++) {
         const struct stele_partition_state *state = &topic->partitions[number].state;
         if (!topic->partitions[number].is_known)
             continue;
-        replicas = (int32_t)stele_max_i64(replicas, state->replicas.count - state->adding.count);
         const enum stele_survivor_copy copy = stele_quorum_recovery_copy(&command->recovery, topic, number);
-        if (copy == STELE_COPY_IN_SYNC)
-            in_sync++;
-        else if (lists[copy] == NULL || !cJSON_AddItemToArray(lists[copy], cJSON_CreateNumber(number)))
-            document->is_short = true;
+        numbers[copy * stride + counts[copy]++] = number;
+        replicas = stele_max_i64(replicas, state->replicas.count - state->adding.count);
     }
-    stele_document_number(document, row, "partitions", topic->partition_count);
+    cJSON *row = stele_document_row(document, list);
+    stele_document_text(document, row, "topic", topic->name);
     stele_document_number(document, row, "replication_factor", replicas);
-    stele_document_number(document, row, "in_sync", in_sync);
+    stele_document_number(document, row, "partitions", topic->partition_count);
+    stele_document_number(document, row, "in_sync", (int64_t)counts[STELE_COPY_IN_SYNC]);
+    stele_document_number(document, row, "behind", (int64_t)counts[STELE_COPY_BEHIND]);
+    stele_document_number(document, row, "missing", (int64_t)counts[STELE_COPY_MISSING]);
+    stele_document_numbers(document, row, "behind_partitions", numbers + STELE_COPY_BEHIND * stride,
+                           counts[STELE_COPY_BEHIND]);
+    stele_document_numbers(document, row, "missing_partitions", numbers + STELE_COPY_MISSING * stride,
+                           counts[STELE_COPY_MISSING]);
+    free(numbers);
 }
 
 static void add_plan(struct command *command)
@@ -122,6 +140,24 @@ static void add_plan(struct command *command)
         add_topic(command, list, topic);
 }
 
+static void view_partitions(const cJSON *topics, const char *key, const char *label)
+{
+    const struct stele_view_column column = {key, "", STELE_VIEW_TEXT};
+    const cJSON *row;
+    bool is_first = true;
+    cJSON_ArrayForEach(row, topics)
+    {
+        char name[STELE_TOPIC_NAME_MAX + 1], list[64];
+        const bool is_whole = stele_view_cell(row, &column, true, list, sizeof(list));
+        if (list[0] == 0)
+            continue;
+        (void)stele_view_cell(row, &(struct stele_view_column){"topic", "", STELE_VIEW_TEXT}, true, name, sizeof(name));
+        (void)printf("%s%s in %s: %s%s\n", is_first ? "\n" : "", label, name, list,
+                     is_whole ? "" : " (-o json lists all)");
+        is_first = false;
+    }
+}
+
 static void view_plan(const struct stele_cli *cli, const cJSON *root)
 {
     static const struct stele_view_column fields[] = {{"node", "node", STELE_VIEW_TEXT},
@@ -134,13 +170,16 @@ static void view_plan(const struct stele_cli *cli, const cJSON *root)
                                                        {"replication_factor", "REPLICAS", STELE_VIEW_COUNT},
                                                        {"partitions", "PARTITIONS", STELE_VIEW_COUNT},
                                                        {"in_sync", "IN ISR", STELE_VIEW_COUNT},
-                                                       {"behind", "BEHIND", STELE_VIEW_TEXT},
-                                                       {"missing", "MISSING", STELE_VIEW_TEXT},
+                                                       {"behind", "BEHIND", STELE_VIEW_COUNT},
+                                                       {"missing", "MISSING", STELE_VIEW_COUNT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
+    const cJSON *topics = cJSON_GetObjectItemCaseSensitive(root, "topics");
     const int64_t not_named = stele_document_get(root, "directories_not_named", 0);
     stele_view_fields(stdout, root, fields, cli->is_exact);
     (void)puts("");
-    stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "topics"), columns, cli->is_exact);
+    stele_view_table(stdout, topics, columns, cli->is_exact);
+    view_partitions(topics, "behind_partitions", "BEHIND");
+    view_partitions(topics, "missing_partitions", "MISSING");
     (void)puts("\nThis node becomes a new cluster with one voter and one replica of each partition. That cannot be\n"
                "undone. Whatever only the other nodes have is lost:\n"
                "  - records, committed offsets, topics and settings that had not reached this node, even if they\n"
