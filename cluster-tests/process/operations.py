@@ -3,7 +3,6 @@
 import os
 import re
 import signal
-import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -31,7 +30,7 @@ class Procedure:
         assert line.startswith(start), f"the page has `{line}` where the test expects `{start}`"
         if node is not None:  # A command for node 1 stands for that of any node.
             line = re.sub(r"(node|--node |127.0.0.1:785)1\b", rf"\g<1>{node.id}", line)
-        line = re.sub(r"127.0.0.1:785(\d)", lambda port: self.cluster[int(port[1])].address, line)
+        line = re.sub(r"127.0.0.1:78[56](\d)", lambda port: self.cluster[int(port[1])].address, line)
         variables = {
             "PATH": f"{self.cluster.programs}:{os.environ['PATH']}",
             "PEERS": ",".join(self.cluster[k].address for k in (1, 2, 3)),
@@ -41,8 +40,8 @@ class Procedure:
         words = [f"{name}={value}" for name, value in variables.items()]
         return ["env", "-C", str(self.cluster.work), *words, "bash", "-c", "exec " + line.removesuffix("&")]
 
-    def run(self, start: str, node: Node | None = None, code: int = 0) -> str:
-        done = run(*self._shell(start, node), check=False, timeout=120)
+    def run(self, start: str, node: Node | None = None, code: int = 0, stdin: str = "") -> str:
+        done = run(*self._shell(start, node), stdin=stdin, check=False, timeout=120)
         assert done.returncode == code, done
         return done.stdout
 
@@ -102,6 +101,13 @@ def restart_add_and_remove(cluster: Cluster) -> None:
         steps.stop(cluster[3])
         steps.start(cluster[3])
         steps.until_silent("stele topic describe --ailing")
+    with procedure(cluster, "Moving a node to another address") as steps:
+        steps.stop(cluster[3])
+        cluster.move(cluster[3])
+        steps.start(cluster[3])
+        steps.run("stele quorum status")
+    cluster.wait_healthy()
+    assert cluster[3].address in cluster.stele("quorum", "status").stdout
     with procedure(cluster, "Adding a node") as steps:
         steps.start(cluster.add_node())
         steps.run("stele quorum add")
@@ -182,6 +188,57 @@ def lost_quorum_then_backup(cluster: Cluster) -> None:
     cluster.stele("produce", "orders", stdin="after the restore")
 
 
+def add_two_voters(steps: Procedure) -> None:
+    steps.start(steps.cluster[2])
+    steps.start(steps.cluster[3])
+    steps.cluster.wait_healthy()
+    steps.run("stele quorum add 2")
+    steps.run("stele quorum add 3")
+    steps.run("stele cluster rebalance")
+    check_whole(steps.cluster)
+    assert voters(steps.cluster) == [1, 2, 3]
+    replicas = {key: len(row["replicas"]) for key, row in steps.cluster.partitions().items()}
+    assert set(replicas.values()) == {3} and ("__consumer_offsets", 0) in replicas, replicas
+
+
+def grow_then_recover(cluster: Cluster) -> None:
+    def committed() -> list[int]:
+        return [row["offset"] for row in cluster.json("group", "describe", "billing")["groups"][0]["partitions"]]
+
+    for node in cluster.nodes:
+        node.data = node.data.parent
+    cluster[1].peers = lambda: ""
+    cluster[1].start()
+    cluster.stele("topic", "create", "orders", "-p", 3)
+    cluster.stele("produce", "orders", stdin="\n".join(RECORDS))
+    cluster.stele("config", "set", "--cluster", "offsets.topic.num.partitions=2")
+    cluster.stele("group", "reset-offsets", "billing", "orders", "--create", "--to", "latest")
+    with procedure(cluster, "Growing a single node into a cluster") as steps:
+        steps.stop(cluster[1])
+        steps.start(cluster[1])
+        add_two_voters(steps)
+
+    for node in cluster.others(cluster[1]):
+        node.kill()
+    for node in cluster.others(cluster[1]):
+        node.wipe()
+        node.data.mkdir()
+        node.start(wait=False)
+    wait_for("the doctor's advice", lambda: "stele quorum recover" in cluster.stele("doctor", check=False).stdout)
+    for node in cluster.others(cluster[1]):
+        node.kill()
+    with procedure(cluster, "Recovering from one survivor") as steps:
+        steps.stop(cluster[1])
+        assert "is lost" in steps.run("stele quorum recover", stdin="recover\n")
+        steps.start(cluster[1])
+        assert sorted(cluster.stele("consume", "orders", "--to", "end").stdout.split()) == RECORDS
+        steps.run("mv node2")
+        steps.run("mv node3")
+        add_two_voters(steps)
+    cluster[1].kill()
+    assert sum(wait_for("the committed offsets", committed)) == len(RECORDS)
+
+
 def stop_all(cluster: Cluster) -> None:
     for node in cluster.nodes:
         node.signal(signal.SIGTERM)
@@ -222,6 +279,7 @@ def full_disk(cluster: Cluster) -> None:
 QUICK_STOP = {"controlled.shutdown.max.wait.ms": 2000}
 SMALL_RESERVE = {"log.dir.reserve.bytes": 8 << 20}
 run_test(restart_add_and_remove, replace_disk_then_node, lost_quorum_then_backup, start=False, settings=QUICK_STOP)
+run_test(grow_then_recover, start=False, settings=QUICK_STOP)
 run_test(upgrade, start=False)
 run_test(full_disk, features=[Feature.VOLUMES], settings=SMALL_RESERVE)
 assert tested == set(PROCEDURES), f"no test runs {set(PROCEDURES) - tested}"

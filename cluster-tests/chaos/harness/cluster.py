@@ -169,6 +169,11 @@ class Cluster(Admin):
         self._spawned.append(subprocess.Popen(bound_to_parent([str(word) for word in command]), **options))
         return self._spawned[-1]
 
+    def move(self, node: Node) -> None:
+        """Gives a stopped node another address. Not with Feature.NETWORK."""
+        assert self._network is None and not node.is_running()
+        node.address = self.free_address()
+
     def leader(self, topic: str, partition: int = 0) -> Node:
         return self[self.leader_id(topic, partition)]
 

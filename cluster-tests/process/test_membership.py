@@ -1,0 +1,145 @@
+"""See test_membership.sh. The procedures that succeed are in operations.py."""
+
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+from harness import Cluster, Node, run_test, wait_for
+from harness.common import ROOT, run
+
+RECORDS = [str(n) for n in range(1000)]
+
+
+def fill(cluster: Cluster) -> None:
+    cluster.create_topic("t", partitions=3)
+    cluster.stele("produce", "t", stdin="\n".join(RECORDS))
+
+
+def check_records(cluster: Cluster, *what: object) -> None:
+    assert sorted(cluster.stele("consume", *what or ["t"], "--to", "end").stdout.split(), key=int) == RECORDS
+
+
+def all_move(cluster: Cluster) -> None:
+    fill(cluster)
+    for node in cluster.nodes:
+        node.kill()
+        cluster.move(node)
+    cluster.start()
+    dead = cluster.controller()
+    dead.kill()
+    wait_for("a failover", lambda: all(row["leader"] not in (None, dead.id) for row in cluster.partitions().values()))
+    check_records(cluster)
+
+
+def copy_exits(cluster: Cluster) -> None:
+    fill(cluster)
+    copy = cluster.work / "copy"
+    cluster[3].stop()
+    shutil.copytree(cluster[3].data, copy)
+    cluster.start()
+    done = run(cluster.steled, "--node", 3, "--data", copy, "--listen", "127.0.0.1:0", check=False)
+    assert done.returncode != 0, done
+    cluster.wait_healthy()
+    assert cluster[3].address in cluster.stele("quorum", "status").stdout
+    check_records(cluster)
+
+
+def join(cluster: Cluster) -> None:
+    observer = cluster.add_node()
+    observer.peers = lambda: cluster[2].address
+    cluster.start()
+
+    cluster[1].kill()
+    cluster[1].wipe()
+    cluster.move(cluster[1])
+    log = cluster.work / "positional.log"
+    command = [cluster.steled, "--data", cluster[1].data, "--listen", cluster[1].address, "--peers", cluster.bootstrap]
+    with log.open("w") as stderr:
+        positional = cluster.spawn(command, stderr=stderr)
+    wait_for("the refusal of an id by position", lambda: "choose the id with --node" in log.read_text())
+    positional.kill()
+    positional.wait()
+
+    cluster[1].peers = lambda: observer.address
+    cluster.start()
+    cluster.stele("quorum", "readmit", 1)
+
+    cluster[2].kill()
+    cluster[2].wipe()
+    cluster[2].peers = lambda: ",".join(node.address for node in reversed(cluster.nodes))
+    cluster.start()
+    assert "this node's number" not in cluster[2].log_text()
+
+
+def recover(cluster: Cluster, *arguments: object, stdin: str = "", code: int = 0) -> subprocess.CompletedProcess[str]:
+    done = cluster.stele("quorum", "recover", *arguments, stdin=stdin, check=False)
+    assert done.returncode == code, done
+    return done
+
+
+def files_of(node: Node) -> dict[Path, bytes]:
+    return {path: path.read_bytes() for path in node.data.rglob("*") if path.is_file()}
+
+
+def recovery(cluster: Cluster) -> None:
+    fill(cluster)
+    cluster.stele("topic", "create", "solo", "-p", 3, "-r", 1)
+    cluster.wait_healthy()
+    saved, gone = (next(p for p in range(3) if cluster.leader_id("solo", p) == node) for node in (2, 3))
+    for partition in (saved, gone):
+        cluster.stele("produce", "solo", "-p", partition, stdin="\n".join(RECORDS))
+    survivor, data = cluster[1], cluster[1].data
+    assert "stop its node first" in recover(cluster, data, "--yes", code=1).stderr
+    survivor.stop()
+    before = files_of(survivor)
+    wait_for("a controller among the others", lambda: cluster.controller() is not survivor)
+    assert "the quorum is not lost" in recover(cluster, data, "--yes", code=1).stderr
+    for node in cluster.others(survivor):
+        node.kill()
+
+    assert "no meta.properties" in recover(cluster, cluster.work / "typo", code=3).stderr
+    assert "does not belong to node 1" in recover(cluster, data, cluster[2].data, code=1).stderr
+    declined = recover(cluster, data, stdin="yes\n", code=1)
+    assert f"MISSING in solo: {min(saved, gone)},{max(saved, gone)}\n" in declined.stdout, declined
+    assert "nothing was changed" in declined.stderr
+    assert files_of(survivor) == before
+
+    shutil.copytree(cluster[2].data / f"solo-{saved}", data / f"solo-{saved}")
+    report = json.loads(recover(cluster, data, "--yes", "-o", "json").stdout)
+    missing = {row["topic"]: row["missing_partitions"] for row in report["topics"]}
+    assert missing == {"t": [], "solo": [gone]}, report
+    assert report["cluster_id"] != report["old_cluster_id"]
+    assert "Nothing was changed" in recover(cluster, data).stdout
+    survivor.start()
+    wait_for("every partition's leader", lambda: all(row["leader"] for row in cluster.partitions().values()))
+
+    assert "already recovered" in recover(cluster, cluster[2].data, "--yes", code=1).stderr
+    for node in cluster.others(survivor):
+        node.start(wait=False)
+    for node in cluster.others(survivor):
+        assert node.wait_exit() == 3 and "replaced by stele quorum recover" in node.log_text()
+    check_records(cluster)
+    check_records(cluster, "solo", "-p", saved)
+    cluster.stele("produce", "solo", "-p", gone, stdin="\n".join(RECORDS))
+    check_records(cluster, "solo", "-p", gone)
+
+
+def old_single_node_grows(cluster: Cluster) -> None:
+    run("tar", "-C", cluster.work, "--zstd", "-xf", ROOT / "cluster-tests/golden/v0.1.tar.zst")
+    single = cluster[1]
+    single.data = cluster.work / "clean"
+    single.start(wait=False)
+    assert single.wait_exit() == 3 and "start it once without --peers" in single.log_text()
+    single.peers = lambda: ""
+    single.start()
+    before = cluster.stele("consume", "codec-gzip", "--to", "end", "-o", "json").stdout
+    single.stop()
+    single.peers = lambda: cluster.bootstrap
+    cluster.start()
+    cluster.stele("partition", "reassign", "--wait", "codec-gzip/0=2,3")
+    assert before and cluster.stele("consume", "codec-gzip", "--to", "end", "-o", "json").stdout == before
+
+
+run_test(all_move, copy_exits, join, recovery)
+run_test(old_single_node_grows, start=False)
