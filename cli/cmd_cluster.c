@@ -19,17 +19,17 @@ static void view_cluster(const struct stele_cli *cli, const cJSON *root)
         {"metadata_offset", "metadata offset", STELE_VIEW_TEXT},
         {"topics", "topics", STELE_VIEW_TEXT},
         {"partitions", "partitions", STELE_VIEW_TEXT},
-        {"leaderless_partitions", "without a leader", STELE_VIEW_TEXT},
-        {"lagging_partitions", "with replicas that are not in sync", STELE_VIEW_TEXT},
-        {"moving_partitions", "under way to other nodes", STELE_VIEW_TEXT},
+        {"leaderless_partitions", "offline partitions", STELE_VIEW_TEXT},
+        {"lagging_partitions", "under-replicated partitions", STELE_VIEW_TEXT},
+        {"moving_partitions", "reassigning partitions", STELE_VIEW_TEXT},
         {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column columns[] = {{"node", "NODE", STELE_VIEW_COUNT},
-                                                       {"state", "STATE", STELE_VIEW_TEXT},
+                                                       {"state", "STATE", STELE_VIEW_TERM},
                                                        {"disk", "DISK", STELE_VIEW_TEXT},
                                                        {"rack", "RACK", STELE_VIEW_TEXT},
                                                        {"version", "VERSION", STELE_VIEW_TEXT},
-                                                       {"last_heard_ms", "LAST HEARD", STELE_VIEW_SPAN_MS},
-                                                       {"node_epoch", "EPOCH", STELE_VIEW_COUNT},
+                                                       {"last_heard_ms", "LAST HEARTBEAT", STELE_VIEW_SPAN_MS},
+                                                       {"node_epoch", "BROKER EPOCH", STELE_VIEW_COUNT},
                                                        {"listeners", "LISTENERS", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
     stele_view_fields(stdout, root, fields, cli->is_exact);
@@ -47,7 +47,7 @@ static int run_status(const struct stele_cli *cli, void *line)
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
-    struct stele_result result = stele_cluster_describe(client, options->is_local, &cluster);
+    struct stele_result result = stele_cluster_describe(client, options->is_local || cli->has_node, &cluster);
     status = stele_cli_report_controlled(cli, &result);
     if (status == STELE_CLI_DONE) {
         result = stele_topic_describe(client, NULL, &topics);
@@ -63,22 +63,23 @@ static int run_status(const struct stele_cli *cli, void *line)
 }
 
 static const struct stele_cli_option status_options[] = {
+    STELE_CLI_NODE_OPTION("show this node's own view"),
     {.name = "--local",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct status, is_local),
-     .help = "what the node that answers has learned, also without a controller"},
+     .help = "show the bootstrap node's own view; works without a controller"},
     {.name = NULL},
 };
 
 const struct stele_cli_command stele_cmd_cluster_status = {
     .name = "cluster status",
     .arguments = "",
-    .summary = "show the nodes of the cluster and how its partitions are",
+    .summary = "show the nodes, the controller and the counts of unhealthy partitions",
     .details =
-        "A node that is fenced leads nothing: it has just started, or the controller has not heard of it for "
-        "broker.session.timeout.ms, or its disk hangs. One that is full has a log directory without room, and hands "
-        "over the partitions in it. One that is leaving hands over what it leads before it stops. 'stele topic "
-        "describe --ailing' names the partitions that are counted here, 'stele quorum status' those who vote.",
+        "A fenced node leads no partition: it has just started, its heartbeats stopped for broker.session.timeout.ms, "
+        "or its disk hangs. A node whose DISK is full has a log directory without free space, and hands over the "
+        "partitions in it. A leaving node is in controlled shutdown. 'stele topic describe' with --under-replicated or "
+        "--unavailable lists the partitions that are counted here, and 'stele quorum status' lists the voters.",
     .options = status_options,
     .line_bytes = sizeof(struct status),
     .run = run_status,
@@ -97,7 +98,7 @@ static int call(const struct stele_cli *cli, const struct stele_cli_words *words
     int64_t number = 0;
     int status = STELE_CLI_DONE;
     if (!stele_cli_number(words->items[0], 0, INT32_MAX, &number))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s is no %s", words->items[0], cli->command->arguments);
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "'%s' is not a valid %s", words->items[0], cli->command->arguments);
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
@@ -129,8 +130,8 @@ const struct stele_cli_command stele_cmd_cluster_level = {
     .arguments = "LEVEL",
     .words_min = 1,
     .words_max = 1,
-    .summary = "raise the level of features that the cluster uses, once every node runs a version that knows them",
-    .details = "'stele cluster status' shows the level and the versions. There is no way back.",
+    .summary = "raise the cluster's feature level after every node is upgraded",
+    .details = "'stele cluster status' shows the level and the versions. The level cannot be lowered again.",
     .line_bytes = sizeof(struct stele_cli_words),
     .run = run_level,
 };
@@ -140,9 +141,9 @@ const struct stele_cli_command stele_cmd_node_unregister = {
     .arguments = "NODE",
     .words_min = 1,
     .words_max = 1,
-    .summary = "forget a node that is gone for good",
-    .details = "Stop it first, and move its replicas elsewhere: 'stele partition reassign' does. A voter is taken out "
-               "with 'stele quorum remove' besides.",
+    .summary = "remove the registration of a node that is gone for good",
+    .details = "Reassign its replicas with 'stele partition reassign' and stop it first. If it is a voter, also run "
+               "'stele quorum remove'. 'stele node decommission' does all of this.",
     .line_bytes = sizeof(struct stele_cli_words),
     .run = run_unregister,
 };

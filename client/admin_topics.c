@@ -168,16 +168,18 @@ void stele_topic_descriptions_free(struct stele_topic_descriptions *topics)
 /* Changing */
 
 /* A node reports new partitions that it cannot open with a retriable error, but a retry would only find that they
- * exist. Only its message (node/broker/topic_change.c) tells this from a failure that changed nothing. */
-static void end_creation(struct stele_waited *waited, enum stele_err err, const char *message)
+ * exist. Release 0.3.0 lacks is_committed, and says it only in the message. */
+static void end_creation(struct stele_waited *waited, enum stele_err err, const char *message, bool is_committed)
 {
     stele_waited_end(waited, err, message);
-    waited->is_final = waited->is_final || (message != NULL && strstr(message, "it was made, but") != NULL);
+    waited->is_final =
+        waited->is_final || is_committed || (message != NULL && strstr(message, "it was made, but") != NULL);
 }
 
 static void take_created(struct stele_waited *waited, const struct stele_response *response)
 {
-    end_creation(waited, response->body.create_topic.err, response->body.create_topic.message);
+    const struct stele_create_topic_response *created = &response->body.create_topic;
+    end_creation(waited, created->err, created->message, created->is_committed);
 }
 
 struct stele_result stele_topic_create_replicated(struct stele_client *client, const char *topic, int32_t partitions,
@@ -233,7 +235,7 @@ struct stele_result stele_topic_delete(struct stele_client *client, const char *
 static void take_grown(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_create_partitions_response *grown = &response->body.create_partitions;
-    end_creation(waited, grown->err, grown->message);
+    end_creation(waited, grown->err, grown->message, grown->is_committed);
     if (grown->err == STELE_UNKNOWN_TOPIC_OR_PARTITION && grown->message[0] == 0)
         (void)stele_client__no_topic(waited->error, waited->arg);
 }

@@ -88,7 +88,7 @@ expect() {
         "steled --node "[123]" "*) ;;
         "export STELE_BOOTSTRAP="*) for k in 1 2 3; do eventually is_ready "$k"; done ;;
         "seq 1000 | stele produce orders") silent ;;
-        "stele cluster status"*) prints '^ +1 +well ' '^ +2 +well ' '^ +3 +well ' ;;
+        "stele cluster status"*) prints '^ +1 +online ' '^ +2 +online ' '^ +3 +online ' ;;
         "stele quorum status"*) prints '^leader +[123]$' '127.0.0.1:7851' '127.0.0.1:7852' '127.0.0.1:7853' ;;
         "stele topic describe orders"*) prints '^ +2 +[123] .* [123],[123],[123] ' ' PARTITION EPOCH .* ISR .* HIGH WATERMARK ' ;;
         "stele topic describe --ailing"*) silent ;;

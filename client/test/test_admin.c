@@ -449,6 +449,35 @@ static void test_errors(void **state)
     stele_client_free(client);
 }
 
+static struct stele_create_partitions_response growth;
+
+static void answer_growth(struct peer *peer, const struct stele_request *request, struct stele_response *response)
+{
+    (void)request;
+    response->body.create_partitions = growth;
+    (*(int *)peer->admin_arg)++;
+}
+
+/* Partitions that were created but not opened: a node says so by a field, and release 0.3.0 by its message. */
+static void test_committed_change_is_not_retried(void **state)
+{
+    static const struct stele_create_partitions_response responses[] = {
+        {.err = STELE_KAFKA_STORAGE_ERROR, .message = "any text", .is_committed = true},
+        {.err = STELE_KAFKA_STORAGE_ERROR, .message = "it was made, but a partition is offline"},
+        {.err = STELE_KAFKA_STORAGE_ERROR, .message = "any text"}};
+    struct peer *peer = *state;
+    struct stele_client *client = peer_client(peer, NULL);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(responses); i++) {
+        int requests = 0;
+        growth = responses[i];
+        peer->admin = answer_growth;
+        peer->admin_arg = &requests;
+        assert_int_equal(stele_topic_grow(client, "t", 3).code, STELE_KAFKA_STORAGE_ERROR);
+        assert_int_equal(requests == 1, i < 2);
+    }
+    stele_client_free(client);
+}
+
 /* A change whose answer was lost is asked for again; when it is refused then, because it was done, that is said. */
 static void test_lost_answers(void **state)
 {
@@ -584,6 +613,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_calls, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_errors, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_lost_answers, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_committed_change_is_not_retried, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unknown_topic, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_logs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_offsets, set_up, tear_down),

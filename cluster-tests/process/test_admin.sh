@@ -44,7 +44,7 @@ done
 # The nodes, told by the controller whoever is asked, and by each as far as it has learned of them.
 holds '[(n["node"], n["state"]) for n in d["nodes"]] == [(1, "well"), (2, "well"), (3, "well")] and d["topics"] == 0 and d["controller"] == '"$leader" "$stele" cluster status
 gives 0 "" "$stele" cluster status
-grep -qE "^controller +$leader\$" "$work/said" && grep -qE '^ +3 +well ' "$work/said" || { cat "$work/said"; die "cluster status"; }
+grep -qE "^controller +$leader\$" "$work/said" && grep -qE '^ +3 +online ' "$work/said" || { cat "$work/said"; die "cluster status"; }
 for k in 1 2 3; do
     holds '[n["node"] for n in d["nodes"]] == [1, 2, 3] and d["level"] > 0' "$stele" -b "127.0.0.1:${ports[$((k - 1))]}" cluster status --local
 done
@@ -108,13 +108,13 @@ gives 0 "" "$stele" topic delete m
 holds 'd["leader"]' "$stele" quorum status
 leader=$(of 'd["leader"]')
 gone=$((leader % 3 + 1))
-gives 1 "it votes" "$stele" node unregister "$gone"
+gives 1 "is a voter" "$stele" node unregister "$gone"
 gives 0 "" "$stele" quorum remove "$gone"
-gives 1 "it is alive" "$stele" node unregister "$gone"
+gives 1 "is running" "$stele" node unregister "$gone"
 end "$gone" TERM
 json_is 'd == {"node": '"$gone"', "unregistered": True}' "$stele" node unregister "$gone"
 holds "$gone not in [n['node'] for n in d['nodes']]" "$stele" cluster status
-gives 3 "no node with that number" "$stele" node unregister "$gone"
+gives 3 "no node with that id" "$stele" node unregister "$gone"
 begin "$gone"; ready "$gone"
 holds "[n['state'] for n in d['nodes']] == ['well'] * 3" "$stele" cluster status
 gives 0 "" "$stele" quorum add "$gone"

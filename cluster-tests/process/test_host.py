@@ -49,7 +49,7 @@ def no_room_to_preallocate(cluster: Cluster) -> None:
     cluster.start()
     node.limit(resource.RLIMIT_FSIZE, 64 << 20)
     created = cluster.stele("topic", "create", "p", "-c", "preallocate=true", check=False)
-    assert created.returncode == 1 and "waits for room on its disk" in created.stderr, created
+    assert created.returncode == 1 and "is waiting for disk space" in created.stderr, created
     assert f"cannot preallocate {node.data.resolve()}/p-0/00000000000000000000.log: File too large (EFBIG)" in node.log_text()
 
 

@@ -31,7 +31,7 @@ STELED_LOG_ROLL_MS=9000000 begin_with 3 --node 3
 for k in 1 2 3; do ready $k; done
 export STELE_BOOTSTRAP=$peers
 deadline=$((SECONDS + 60))
-until [ "$("$stele" cluster status | grep -cE '^ +[123] +well ')" = 3 ]; do
+until [ "$("$stele" cluster status | grep -cE '^ +[123] +online ')" = 3 ]; do
     [ $SECONDS -lt $deadline ] || die "the nodes do not register"
 done
 

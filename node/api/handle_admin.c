@@ -60,7 +60,8 @@ static void created(struct stele_topic_change *change)
                                              .message = text_of(&make->error),
                                              .topic_id = make->topic_id,
                                              .partition_count = make->partition_count,
-                                             .replication_factor = make->replication_factor};
+                                             .replication_factor = make->replication_factor,
+                                             .is_committed = change->is_unopened};
     send_home(admin);
 }
 
@@ -94,8 +95,8 @@ static void grown(struct stele_topic_change *change)
 {
     struct admin *admin = STELE_CONTAINER_OF(change, struct admin, change);
     const struct stele_topic_make *make = &change->make;
-    admin->call->response.body.create_partitions =
-        (struct stele_create_partitions_response){.err = make->error.err, .message = text_of(&make->error)};
+    admin->call->response.body.create_partitions = (struct stele_create_partitions_response){
+        .err = make->error.err, .message = text_of(&make->error), .is_committed = change->is_unopened};
     send_home(admin);
 }
 

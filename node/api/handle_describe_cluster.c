@@ -119,7 +119,7 @@ static void arrived(struct stele_task *task)
                                                          .metadata_offset = mlog->applied_offset};
     if (!call->request.body.describe_cluster.is_local && !services->active->is_active) {
         response->err = STELE_NOT_CONTROLLER;
-        response->message = "this node is not the controller: ask the one that is, or locally";
+        response->message = "this node is not the active controller; retry, or use --local for its own view";
     }
     fill_nodes(described, response);
     described->task.run = home;

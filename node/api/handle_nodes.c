@@ -190,7 +190,7 @@ void stele_handle_register_node(struct stele_server_call *call)
     if (take_registration(&call->request.body.register_node, &asked->registration))
         go_there(asked);
     else
-        refuse(asked, "a name in it is too long, or it has too many listeners or log directories");
+        refuse(asked, "the registration has a name that is too long, or too many listeners or log directories");
 }
 
 void stele_handle_node_heartbeat(struct stele_server_call *call)

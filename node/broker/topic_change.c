@@ -18,13 +18,14 @@ static void opened(struct stele_reconcile_wait *wait)
     }
     stele_trace(change->broker->shard->env, make->is_growth ? STELE_TRACE_TOPIC_GREW : STELE_TRACE_TOPIC_CREATED,
                 make->name, NULL, make->partition_count, 0, 0);
+    change->is_unopened = has_offline || waits_for != STELE_OK;
     if (has_offline)
         (void)stele_error_set(&make->error, STELE_KAFKA_STORAGE_ERROR,
-                              "it was made, but a partition is offline: the node's log says why");
+                              "the change is committed, but a new partition is offline; see the node's log");
     else if (waits_for != STELE_OK)
-        (void)stele_error_set(
-            &make->error, waits_for,
-            "it was made, but a partition waits for room on its disk or for memory: it comes up by itself");
+        (void)stele_error_set(&make->error, waits_for,
+                              "the change is committed, but a new partition is waiting for disk space or memory; it "
+                              "will come online by itself");
     change->done(change);
 }
 

@@ -15,6 +15,7 @@ struct stele_topic_change {
     };
     int32_t timeout_ms; /* bounds the wait for a slow disk, after the change is committed; 0: no bound */
     void (*done)(struct stele_topic_change *change); /* never from inside begin */
+    bool is_unopened; /* result: the change is committed, and the error is that of opening a new partition */
 
     /* Private; zero before begin. */
     struct stele_broker *broker;

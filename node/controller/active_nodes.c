@@ -320,17 +320,17 @@ static enum stele_err begin_removal(struct stele_active_nodes *nodes, struct ste
                               .is_gone = true};
     if (node == NULL) {
         ask->err = STELE_BROKER_ID_NOT_REGISTERED;
-        ask->message = "no node with that number is registered";
+        ask->message = "no node with that id is registered";
         return STELE_OK;
     }
     if (stele_voters_find_node(stele_quorum_voters(&log_of(active)->quorum), ask->node_id) >= 0) {
         ask->err = STELE_INVALID_REQUEST;
-        ask->message = "it votes in the metadata quorum: take it out of the voters first";
+        ask->message = "the node is a voter: remove it first with stele quorum remove";
         return STELE_OK;
     }
     if (!node->is_fenced) {
         ask->err = STELE_INVALID_REQUEST;
-        ask->message = "it is alive: stop it first";
+        ask->message = "the node is running: stop it first";
         return STELE_OK;
     }
     ask->node_epoch = node->node_epoch;

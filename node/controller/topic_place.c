@@ -75,7 +75,7 @@ static enum stele_err add_partition(struct stele_topic_make *make, int32_t numbe
     }
     if (err != STELE_OK)
         return stele_error_set(&make->error, err,
-                               "partition %d: none of its replicas is in service now, so none can lead", (int)number);
+                               "partition %d: none of its replicas is online, so it would have no leader", (int)number);
     err = stele_active_add_partition(&make->turn, &make->topic_id, number, &state);
     return err == STELE_OK ? STELE_OK : no_memory(make);
 }
@@ -91,13 +91,13 @@ static enum stele_err take_assignment(struct stele_topic_make *make, const struc
         stele_placement_check(candidates->nodes, candidates->count, assigned->replicas, count, &replicas);
     if (err != STELE_OK)
         return stele_error_set(&make->error, err,
-                               "partition %d: its replicas are 1 to %d different nodes that are registered",
+                               "partition %d: the replicas must be 1 to %d different registered nodes",
                                (int)assigned->partition, STELE_REPLICAS_MAX);
     if (make->replication_factor < 0)
         make->replication_factor = replicas.count;
     if (make->replication_factor != replicas.count)
         return stele_error_set(&make->error, STELE_INVALID_REPLICA_ASSIGNMENT,
-                               "partition %d has %d replicas, another %d: all have the same number",
+                               "partition %d has %d replicas and another has %d; all need the same number",
                                (int)assigned->partition, (int)replicas.count, (int)make->replication_factor);
     return add_partition(make, assigned->partition, &replicas);
 }
@@ -117,7 +117,7 @@ static enum stele_err place_as_assigned(struct stele_topic_make *make)
         int32_t at = make->assignments[i].partition;
         if (at < make->first || at >= make->partition_count || by_number[at - make->first] != NULL)
             return stele_error_set(&make->error, STELE_INVALID_REPLICA_ASSIGNMENT,
-                                   "partition %d is none of the new ones, %d to %d, or there twice", (int)at,
+                                   "partition %d is repeated, or is not among the new partitions %d to %d", (int)at,
                                    (int)make->first, (int)make->partition_count - 1);
         by_number[at - make->first] = &make->assignments[i];
     }
@@ -154,16 +154,16 @@ static enum stele_err check_factor(struct stele_topic_make *make, const struct c
     int32_t count = is_alone(make) || voters < candidates->count ? candidates->count : voters;
     if (factor < 1 || factor > count || factor > STELE_REPLICAS_MAX)
         return stele_error_set(&make->error, STELE_INVALID_REPLICATION_FACTOR,
-                               count == 1 ? "there is %d node: the factor cannot be %d"
-                                          : "there are %d nodes: the factor cannot be %d",
+                               count == 1 ? "the cluster has %d node: the replication factor cannot be %d"
+                                          : "the cluster has %d nodes: the replication factor cannot be %d",
                                (int)count, (int)factor);
     if (factor > candidates->count)
         return stele_error_set(&make->error, STELE_BROKER_NOT_AVAILABLE,
-                               "%d of %d nodes are there now: try a factor of %d again when the others are",
+                               "only %d of %d nodes are online, too few for replication factor %d; retry when more are",
                                (int)candidates->count, (int)count, (int)factor);
     if (candidates->active_count == 0)
         return stele_error_set(&make->error, STELE_BROKER_NOT_AVAILABLE,
-                               "none of the %d nodes is in service now: try again when one is", (int)candidates->count);
+                               "none of the %d nodes is online; retry when one is", (int)candidates->count);
     return STELE_OK;
 }
 
