@@ -28,6 +28,7 @@ struct produce {
     bool is_empty_null, repartitions;
     struct stele_sender sender;
 
+    struct stele_cli_partition target;
     bool is_json;
     int64_t timestamp; /* of --timestamp */
     struct stele_header_in headers[STELE_CLI_LIST_MAX];
@@ -254,7 +255,11 @@ static int run(const struct stele_cli *cli, void *line)
     struct produce *produce = line;
     produce->is_json = strcmp(produce->format, "json") == 0;
     produce->sender.cli = cli;
-    produce->sender.topic = produce->words.items[0];
+    if (!stele_cli_partition(produce->words.items[0], &produce->target))
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want TOPIC or TOPIC/PARTITION", produce->words.items[0]);
+    produce->sender.topic = produce->target.topic;
+    if (produce->target.partition >= 0)
+        produce->partition = produce->target.partition;
     produce->sender.partition_hint =
         produce->is_json && produce->partition < 0 ? "; --repartition ignores the input's partitions" : "";
     if (find_conflict(produce) != NULL)
@@ -351,7 +356,7 @@ static const struct stele_cli_option options[] = {
 
 const struct stele_cli_command stele_cmd_produce = {
     .name = "produce",
-    .arguments = "TOPIC [FILE...]",
+    .arguments = "TOPIC[/PARTITION] [FILE...]",
     .words_min = 1,
     .words_max = INT32_MAX,
     .summary = "send lines, whole files or JSON as records",

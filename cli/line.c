@@ -250,6 +250,30 @@ int stele_cli_parse_common(struct stele_cli *cli, int argc, char **argv)
     return reader.at;
 }
 
+/* kcat and Kafka's tools name by an option what is an argument here, so --topic TOPIC is accepted for TOPIC. */
+static bool take_argument_or_option(struct reader *reader)
+{
+    static const char *const spellings[][2] = {
+        {"-t", "TOPIC"}, {"--topic", "TOPIC"}, {"--group", "GROUP"}, {"--node", "NODE"}};
+    const struct stele_cli_command *command = reader->cli->command;
+    struct stele_cli_words *words = reader->line;
+    char *word = reader->argv[reader->at];
+    size_t bytes = word[1] == '-' ? strcspn(word, "=") : 2;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(spellings); i++) {
+        const char *place = strstr(command->arguments, spellings[i][1]);
+        if (!is_named(spellings[i][0], word, bytes) || place == NULL || find_in(command->options, word, bytes) != NULL)
+            continue;
+        if (word[bytes] == 0 && reader->at + 1 == reader->argc)
+            return refuse(reader->cli, "%s needs a value: %s", word, spellings[i][1]);
+        char *value = word[bytes] == 0 ? reader->argv[++reader->at] : word + bytes + (word[1] == '-');
+        int index = place == command->arguments ? 0 : words->count;
+        memmove(words->items + index + 1, words->items + index, (size_t)(words->count++ - index) * sizeof(char *));
+        words->items[index] = value;
+        return true;
+    }
+    return take_option(reader);
+}
+
 bool stele_cli_wants_properties(const struct stele_cli *cli)
 {
     const char *first = cli->property_texts.items[0];
@@ -261,8 +285,6 @@ bool stele_cli_parse(struct stele_cli *cli, int argc, char **argv, int64_t now_m
     struct reader reader = {.cli = cli, .line = line, .now_ms = now_ms, .argc = argc, .argv = argv};
     struct stele_cli_words *words = line;
     bool is_only_words = false;
-    bool takes_node =
-        strncmp(cli->command->arguments, "NODE", 4) == 0 && find_in(cli->command->options, "--node", 6) == NULL;
     words->items = argv;
     words->count = 0;
     for (; reader.at < argc; reader.at++) {
@@ -271,11 +293,7 @@ bool stele_cli_parse(struct stele_cli *cli, int argc, char **argv, int64_t now_m
             is_only_words = true;
         else if (is_only_words || !stele_cli_is_option(word))
             argv[words->count++] = word;
-        else if (takes_node && strncmp(word, "--node=", 7) == 0)
-            argv[words->count++] = word + 7;
-        else if (takes_node && strcmp(word, "--node") == 0)
-            continue; /* its value is the argument */
-        else if (!take_option(&reader))
+        else if (!take_argument_or_option(&reader))
             return false;
     }
     if (cli->wants_help || stele_cli_wants_properties(cli))

@@ -200,9 +200,15 @@ static bool take_integer(struct cursor *cursor, enum member member, bool *out_is
     for (; is_valid && cursor->at < cursor->end && *cursor->at >= '0' && *cursor->at <= '9'; cursor->at++)
         is_valid = !__builtin_mul_overflow(number, 10, &number) &&
                    !__builtin_add_overflow(number, sign * (*cursor->at - '0'), &number);
-    bool is_real = cursor->at < cursor->end && (*cursor->at == '.' || (*cursor->at | 0x20) == 'e');
+    bool has_digits = cursor->at > digits;
+    if (cursor->end - cursor->at >= 2 && memcmp(cursor->at, ".0", 2) == 0) { /* as data frames export whole numbers */
+        for (cursor->at++; cursor->at < cursor->end && *cursor->at == '0';)
+            cursor->at++;
+    }
+    bool is_real = cursor->at < cursor->end &&
+                   (*cursor->at == '.' || (*cursor->at | 0x20) == 'e' || (*cursor->at >= '1' && *cursor->at <= '9'));
     *out_number = number;
-    if (is_valid && !is_real && cursor->at > digits && (member != PARTITION || (number >= -1 && number <= INT32_MAX)))
+    if (is_valid && !is_real && has_digits && (member != PARTITION || (number >= -1 && number <= INT32_MAX)))
         return true;
     cursor->at = start;
     return fail(cursor, "\"%s\" must be %s", member_names[member],

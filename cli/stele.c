@@ -46,12 +46,12 @@ static int run(struct stele_cli *cli, int argc, char **argv)
 }
 
 /* No command of that name. */
-static int refuse(int argc, char **argv, int words)
+static int refuse(const struct stele_cli *cli, int argc, char **argv, int words)
 {
     char name[256];
     if (words == 1 && argc == 1) {
-        stele_help_family(stderr, argv[0]);
-        return STELE_CLI_USAGE;
+        stele_help_family(cli->wants_help ? stdout : stderr, argv[0]);
+        return cli->wants_help ? STELE_CLI_DONE : STELE_CLI_USAGE;
     }
     if (words == 1 && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)) {
         stele_help_family(stdout, argv[0]);
@@ -72,7 +72,7 @@ static int refuse(int argc, char **argv, int words)
 /* What stands alone on the line and is for the build and the shells. */
 static int run_special(int argc, char **argv)
 {
-    if (strcmp(argv[1], "--version") == 0)
+    if (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "version") == 0 || strcmp(argv[1], "-V") == 0)
         printf("stele %s\n", STELE_VERSION);
     else if (strcmp(argv[1], "--manual") == 0)
         stele_help_manual(stdout);
@@ -92,6 +92,10 @@ static int dispatch(int argc, char **argv)
     int first = stele_cli_parse_common(&cli, argc - 1, argv + 1) + 1;
     if (first == 0)
         return STELE_CLI_USAGE;
+    if (first < argc && strcmp(argv[first], "help") == 0) {
+        cli.wants_help = true;
+        first++;
+    }
     if (first == argc && stele_cli_wants_properties(&cli)) {
         stele_cli_list_properties();
         return STELE_CLI_DONE;
@@ -102,7 +106,7 @@ static int dispatch(int argc, char **argv)
     }
     cli.command = stele_cli_find(argc - first, argv + first, &words);
     if (cli.command == NULL)
-        return refuse(argc - first, argv + first, words);
+        return refuse(&cli, argc - first, argv + first, words);
     return run(&cli, argc - first - words, argv + first + words);
 }
 

@@ -15,17 +15,19 @@ enum {
 void stele_topic_limits_read(struct stele_topic_limits *limits, struct stele_client *client, const char *topic)
 {
     static const char *const names[] = {"max.message.bytes",
+                                        "max.unpacked.bytes",
                                         "segment.bytes",
                                         "message.timestamp.before.max.ms",
                                         "message.timestamp.after.max.ms",
                                         "cleanup.policy",
                                         "message.timestamp.type",
                                         NULL};
-    int64_t *const numbers[] = {&limits->message_bytes, &limits->segment_bytes, &limits->before_ms, &limits->after_ms};
+    int64_t *const numbers[] = {&limits->message_bytes, &limits->unpacked_bytes, &limits->segment_bytes,
+                                &limits->before_ms, &limits->after_ms};
     struct stele_config *config = NULL;
     bool is_append_time = false;
     limits->message_bytes = DEFAULT_MESSAGE_BYTES;
-    limits->segment_bytes = limits->before_ms = limits->after_ms = INT64_MAX;
+    limits->unpacked_bytes = limits->segment_bytes = limits->before_ms = limits->after_ms = INT64_MAX;
     limits->needs_key = false;
     limits->is_known = stele_config_describe(client, STELE_CONFIG_TOPIC, topic, names, 0, &config).code == 0;
     for (size_t i = 0; limits->is_known && i < config->setting_count; i++) {
@@ -68,7 +70,8 @@ bool stele_topic_limits_may_refuse(const struct stele_topic_limits *limits, cons
                     (int64_t)record->header_count * HEADER_OVERHEAD_MAX;
     if (limits->is_compressed) /* random bytes grow a little */
         bytes += bytes / 64 + 64;
-    if (bytes > limits->message_bytes || bytes > limits->segment_bytes || (limits->needs_key && record->key == NULL))
+    if (bytes > limits->message_bytes || bytes > limits->unpacked_bytes || bytes > limits->segment_bytes ||
+        (limits->needs_key && record->key == NULL))
         return true;
     return record->timestamp != STELE_NO_TIMESTAMP && (is_too_far(record->timestamp, now_ms, limits->before_ms) ||
                                                        is_too_far(now_ms, record->timestamp, limits->after_ms));
@@ -85,6 +88,11 @@ struct stele_result stele_topic_limits_check(const struct stele_topic_limits *li
                        "a record of %lld bytes, with its batch header, is larger than max.message.bytes=%lld of topic "
                        "'%.249s'; raise that with stele config set, or compress with -z",
                        (long long)bytes, (long long)limits->message_bytes, topic);
+    } else if (limits->is_known && limits->is_compressed && bytes > limits->unpacked_bytes) {
+        result.code = STELE_MESSAGE_TOO_LARGE;
+        (void)snprintf(result.text, sizeof(result.text),
+                       "a record of %lld bytes is larger than max.unpacked.bytes=%lld of topic '%.249s'",
+                       (long long)bytes, (long long)limits->unpacked_bytes, topic);
     }
     return result;
 }

@@ -9,7 +9,7 @@ struct stele_topic_limits {
     bool is_compressed; /* by the producer; set by the owner */
     bool is_known;
     bool needs_key;
-    int64_t message_bytes, segment_bytes, before_ms, after_ms;
+    int64_t message_bytes, unpacked_bytes, segment_bytes, before_ms, after_ms;
 };
 
 /** Polls. If the settings cannot be read, it assumes Kafka's default size limit and nothing else. */
@@ -17,7 +17,7 @@ void stele_topic_limits_read(struct stele_topic_limits *limits, struct stele_cli
 /** Whether the record, alone in a batch, is near or beyond a limit. `now_ms` is the wall clock. */
 bool stele_topic_limits_may_refuse(const struct stele_topic_limits *limits, const struct stele_record_in *record,
                                    int64_t now_ms);
-/** Code 10 if the record is certain to exceed max.message.bytes; otherwise 0. */
+/** Code 10 if the record is certain to exceed max.message.bytes or max.unpacked.bytes; otherwise 0. */
 struct stele_result stele_topic_limits_check(const struct stele_topic_limits *limits, const char *topic,
                                              const struct stele_record_in *record);
 

@@ -156,9 +156,9 @@ static void test_refusals(void **state)
         {"--flag", "FIRST is missing"},
         {"a b c", "unexpected c"},
         {"a -n10", "-n 10: want a number from 1 to 9"},
-        {"a -hq", "there is no option -q; see"},
+        {"a -hy", "there is no option -y; see"},
         {"a -number 3", "there is no option -number; the nearest is --number"},
-        {"a --topic t", "give the topic as an argument"},
+        {"a -J", "there is no option -J; use -o json"},
         {"a -o yaml", "-o yaml: want one of table|json"},
     };
     (void)state;
@@ -273,7 +273,8 @@ static void test_completion(void **state)
         {"topic describe _", "", "create", true, false, false},
         {"topic describe a _", "", "create", true, false, false},
         {"consume --", "--from", "--verify", false, false, false},
-        {"consume t _", "", "t", false, false, false}, /* one topic is all */
+        {"topic create t _", "", "t", false, false, false}, /* one topic is all */
+        {"consume t _", "", "t", true, false, false},
         {"consume t --from _", "-1h\t", "--to", false, false, false},
         {"produce t --compression z", "zstd", "gzip", false, false, false},
         {"topic list -o _", "json", "list", false, false, false},

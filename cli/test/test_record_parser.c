@@ -22,7 +22,7 @@ static void expect_bytes(const void *field, int32_t bytes, const char *wanted, i
 
 static const char full[] =
     " {\"headers\" : [{\"key\":\"h\\u0000\",\"value\":null}, {\"value_base64\":\"\",\"key_base64\":\"/w\"}],"
-    "\"timestamp\":-9223372036854775808,\"partition\":2147483647,\"key_base64\":\"AP8+/w==\",\t"
+    "\"timestamp\":-9223372036854775808,\"partition\":2147483647.00,\"key_base64\":\"AP8+/w==\",\t"
     "\"value\":\"\\\"\\\\\\/\\b\\f\\n\\r\\t\\u00E4\\ud83d\\ude00\xc3\xa4\"}";
 
 static void test_fields(void **state)
@@ -77,6 +77,7 @@ static void test_refusals(void **state)
         {"{\"value_base64\":\"a===\"}", "not valid base64"},
         {"{\"value_base64\":\"a_8=\"}", "not valid base64"},
         {"{\"value\":null,\"timestamp\":9223372036854775808}", "whole 64-bit number"},
+        {"{\"value\":null,\"timestamp\":1.01}", "whole 64-bit number"},
         {"{\"value\":null,\"timestamp\":1.7e12}", "whole 64-bit number"},
         {"{\"value\":null,\"timestamp\":\"2024\"}", "milliseconds since 1970"},
         {"{\"value\":null,\"partition\":4294967296}", "from 0 to"},

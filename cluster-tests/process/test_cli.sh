@@ -44,7 +44,7 @@ gives 0 "" "$stele" topic create orders -p 3 --config retention.ms=86400000
 gives 4 "already exists" "$stele" topic create orders
 gives 0 "" "$stele" topic create orders --if-missing
 gives 1 "nearest is 'retention.ms'" "$stele" topic create other --config retention.mss=1
-gives 1 "the factor cannot be 2" "$stele" topic create other -r 2
+gives 1 "replication factor cannot be 2" "$stele" topic create other -r 2
 json 'd["created"]' "$stele" topic create empty -r 1
 gives 0 "" "$stele" topic list
 grep -qE '^orders +3 ' "$work/said" || die "topic list"
@@ -219,7 +219,7 @@ gives 1 "none of log.dirs" "$stele" partition move orders/0=/nowhere
 json 'd["partitions"][0]["begun"]' "$stele" partition move "orders/0=$work/data"
 json 'd["moves"] == []' "$stele" partition move
 json 'len(d["replicas"]) == 4 and all(r["state"] == "online" and r["directory"].endswith("/data") for r in d["replicas"])' "$stele" node replicas orders
-gives 2 "x is no NODE" "$stele" node unregister x
+gives 2 "is not a valid NODE" "$stele" node unregister x
 gives 2 "is not a node id" "$stele" quorum add -1
 gives 1 "is not a directory id" "$stele" quorum add 1 --directory-id nonsense
 gives 2 "want a number from" "$stele" topic create x -p +3
@@ -235,7 +235,8 @@ gives 0 "" "$stele" -b 127.0.0.1:1 topic list -X "bootstrap.servers=$address"
 gives 2 "is not a client property" "$stele" topic list -X linger=1
 gives 2 "linger.ms" "$stele" topic list -X linger.ms=soon
 "$stele" produce -X list | grep >/dev/null '^linger.ms ' || die "-X list"
-gives 2 "give the topic as an argument" "$stele" consume -t empty
+json 'd["offset"] == 0' "$stele" consume -t empty -e
+gives 0 "" "$stele" help topic create
 gives 2 "use --from beginning" "$stele" consume empty -o beginning
 gives 3 "there is no node 9" "$stele" node status --node 9
 json 'd["node_id"] == 1' "$stele" node status --node 1

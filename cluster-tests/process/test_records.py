@@ -165,7 +165,7 @@ def choosing_records(cluster):
     assert values("a", "b", "--from", "latest", "-e") == ""
     assert len(values("a", "b", "a", "--from", "earliest", "--to", "latest").split()) == 18
     assert values("a", "b", "-G", "g", "--last", 1) == "a02 a12 a22 a32 b02 b12"
-    run(cluster, "produce", "b", "-p1", stdin=b"b13")
+    run(cluster, "produce", "-", "--topic", "b/1", stdin=b"b13")
     run(cluster, "produce", "a", "-p3", stdin=b"a33")
     assert values("b", "a", "-Xgroup.id=g", "-e") == "a33 b13"
     assert values("a", "b", "-G", "g", "-e") == ""
