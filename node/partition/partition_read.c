@@ -266,6 +266,14 @@ static bool is_hot(struct stele_partition *partition, struct stele_read_op *read
     return false;
 }
 
+/* Asked before any I/O. A fetch of more partitions than files may be pinned comes again for those that were refused, so
+ * opening them each time would cost the square of their number. */
+static bool lacks_descriptor(const struct stele_partition *partition, const struct stele_read_op *read)
+{
+    return read->offset < stele_log_high_watermark(partition->log) &&
+           !stele_log_could_hold(partition->log, read->offset, STELE_HOLD_CONSUMER);
+}
+
 static void read_now(struct stele_op *op)
 {
     struct stele_read_op *read = read_of(op);
@@ -288,6 +296,8 @@ static void read_now(struct stele_op *op)
     } else if (is_elsewhere(partition, read)) {
         note_log(partition, read);
         stele_op__finish(op, STELE_OK);
+    } else if (lacks_descriptor(partition, read)) {
+        stele_op__finish(op, STELE_NO_MEMORY);
     } else if (is_hot(partition, read)) {
         read_hot(partition, read);
     } else {

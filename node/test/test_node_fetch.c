@@ -470,12 +470,43 @@ static void test_diverging(void **state)
     node_world_free(world);
 }
 
+/* With four descriptors, two files may be pinned for consumers. The other partitions are refused without being opened.
+ */
+static void test_refusal_opens_no_file(void **state)
+{
+    enum { COUNT = 30 };
+    struct stele_uuid topic_id;
+    struct node_answer answer;
+    struct stele_fetch_partition parts[COUNT];
+    struct node_world *world = node_world_new(1, 1);
+    (void)state;
+    node_world_start(world);
+    struct node_conn *conn = node_world_greet(world, 1);
+    assert_ok(node_conn_create_topic(conn, "t", COUNT, &topic_id));
+    for (int32_t i = 0; i < COUNT; i++) {
+        assert_ok(node_conn_produce(conn, &topic_id, i)->err);
+        parts[i] = node_fetch_at(&topic_id, i, 0);
+    }
+    node_world_run(world);
+    stele_node_limit_files(world->node, STELE_SHARD_DATA, 4);
+    const int64_t opens = sim_disk_stats(world->disk)->calls[SIM_DISK_OPEN];
+    send_fetch(conn, parts, COUNT, 1, 0);
+    node_conn_take(conn, &answer);
+    for (int32_t i = 0; i < COUNT; i++)
+        assert_int_equal(answer.response.body.fetch.results[i].err, i < 2 ? STELE_OK : STELE_THROTTLING_QUOTA_EXCEEDED);
+    assert_in_range(sim_disk_stats(world->disk)->calls[SIM_DISK_OPEN] - opens, 0, 2);
+    assert_ok(node_world_stop(world));
+    node_world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_parked),         cmocka_unit_test(test_race),   cmocka_unit_test(test_no_lost_wake),
-        cmocka_unit_test(test_min_bytes),      cmocka_unit_test(test_budget), cmocka_unit_test(test_errors),
-        cmocka_unit_test(test_high_watermark), cmocka_unit_test(test_cold),   cmocka_unit_test(test_diverging),
+        cmocka_unit_test(test_parked),         cmocka_unit_test(test_race),
+        cmocka_unit_test(test_no_lost_wake),   cmocka_unit_test(test_min_bytes),
+        cmocka_unit_test(test_budget),         cmocka_unit_test(test_errors),
+        cmocka_unit_test(test_high_watermark), cmocka_unit_test(test_cold),
+        cmocka_unit_test(test_diverging),      cmocka_unit_test(test_refusal_opens_no_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

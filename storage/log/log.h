@@ -159,6 +159,8 @@ void stele_slice_release(struct stele_slice *slice);
 bool stele_log_take_write_back(struct stele_log *log, struct stele_slice *out_slice, struct stele_file **out_file);
 /** What lies from `offset` on was written a moment ago: it is in the page cache. False says nothing. */
 bool stele_log_is_warm(const struct stele_log *log, int64_t offset);
+/** False: a read of `offset` would pin a file that the caller may not keep (stele_cached_file_may_hold). No I/O. */
+bool stele_log_could_hold(const struct stele_log *log, int64_t offset, enum stele_hold hold);
 /** From the index alone: the range that a read of max_bytes at `offset` looks at, pinned like a slice (base_offset is
  * not set); empty when there is nothing. What of it is not in the page cache is to be loaded by a job before the read.
  */

@@ -148,6 +148,12 @@ static int first_to_read(const struct stele_log *log, int64_t offset)
     return at;
 }
 
+bool stele_log_could_hold(const struct stele_log *log, int64_t offset, enum stele_hold hold)
+{
+    return stele_log__usable(log) != STELE_OK || offset < log->log_start_offset || offset >= log->log_end_offset ||
+           stele_cached_file_could_hold(log->segments[first_to_read(log, offset)]->file, hold);
+}
+
 enum stele_err stele_log_locate(struct stele_log *log, int64_t offset, size_t max_bytes, struct stele_slice *out_slice)
 {
     struct stele_segment_range range = {.bytes = 0};

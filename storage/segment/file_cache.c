@@ -158,6 +158,12 @@ bool stele_cached_file_may_hold(const struct stele_cached_file *cached, enum ste
     return cache == NULL || cached->pins > 1 || cache->pinned_count <= cache->descriptors / 4 * (int)hold;
 }
 
+bool stele_cached_file_could_hold(const struct stele_cached_file *cached, enum stele_hold hold)
+{
+    const struct stele_file_cache *cache = cached->cache;
+    return cache == NULL || cached->pins > 0 || cache->pinned_count < cache->descriptors / 4 * (int)hold;
+}
+
 static enum stele_err open_now(struct stele_cached_file *cached)
 {
     if (cached->cache != NULL)

@@ -42,6 +42,8 @@ void stele_cached_file_unpin(struct stele_cached_file *cached);
 enum stele_hold { STELE_HOLD_CONSUMER = 2, STELE_HOLD_INTERNAL = 3 };
 /** Whether the caller may keep the pin that it just took, for a job or a send queue. */
 bool stele_cached_file_may_hold(const struct stele_cached_file *cached, enum stele_hold hold);
+/** What may_hold would say after a pin. Opens nothing. */
+bool stele_cached_file_could_hold(const struct stele_cached_file *cached, enum stele_hold hold);
 
 /** Renames on disk and here; open descriptors stay good. Errors: as vfs rename; NOT_FOUND leaves the name as it was. */
 STELE_MUST_CHECK enum stele_err stele_cached_file_rename(struct stele_cached_file *cached, const char *path);
