@@ -100,6 +100,7 @@ static void free_queue(struct part_queue *queue)
     stele_list_remove(&queue->changed_link);
     stele_batch_builder_free(queue->builder);
     stele_mem_free(mem, queue->tags);
+    stele_mem_free(mem, queue->last_error);
     stele_mem_free(mem, queue);
 }
 

@@ -49,6 +49,7 @@ struct part_queue {
     bool is_broken;      /* the next sequence is not the one that the log waits for: a new epoch is needed */
     bool needs_identity; /* the log refuses this one: a new producer id is needed */
     struct stele_backoff backoff;
+    char *last_error; /* why a batch was last retried, unless one was acknowledged since; NULL: none */
 };
 
 struct stele_producer {
@@ -89,6 +90,8 @@ struct stele_producer {
  * not limited, and a timestamp of -1 is kept. */
 struct stele_result stele_producer__send_record(struct stele_producer *producer, int32_t partition,
                                                 const struct stele_record_in *record, uint64_t tag);
+/** The last error of some partition that is being retried, or NULL. Borrowed until the next poll. */
+const char *stele_producer__last_error(const struct stele_producer *producer);
 struct sealed *stele_producer__first(const struct part_queue *queue);
 void stele_producer__free_sealed(struct sealed *sealed);
 /** Ends the batch being built. Errors: NO_MEMORY. */

@@ -22,6 +22,7 @@
 
 #include "base/check.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -67,6 +68,23 @@ void stele_producer__free_sealed(struct sealed *sealed)
     stele_mem_free(producer->client->env->mem, sealed);
 }
 
+/* `text` NULL forgets it, and so does a lack of memory. */
+static void set_last_error(struct part_queue *queue, const char *text)
+{
+    struct stele_mem *mem = queue->producer->client->env->mem;
+    stele_mem_free(mem, queue->last_error);
+    queue->last_error = text != NULL ? stele_mem_string(mem, STELE_MEM_CLIENT, text) : NULL;
+}
+
+const char *stele_producer__last_error(const struct stele_producer *producer)
+{
+    for (int32_t i = 0; i < producer->queue_count; i++) {
+        if (producer->queues[i]->last_error != NULL && producer->queues[i]->sealed_count > 0)
+            return producer->queues[i]->last_error;
+    }
+    return NULL;
+}
+
 /* Tells of every record of the first batch, then forgets it (invariants 2 and 4). */
 static void settle(struct part_queue *queue, enum stele_err err, const char *text)
 {
@@ -82,6 +100,8 @@ static void settle(struct part_queue *queue, enum stele_err err, const char *tex
         delivery.durability = (int)sealed->acked_durability;
     else if (producer->is_idempotent && sealed->is_stamped)
         queue->is_broken = true; /* its sequences stay unused */
+    if (err == STELE_OK && queue->last_error != NULL)
+        set_last_error(queue, NULL);
     take_out(sealed);
     queue->backoff = (struct stele_backoff){0};
     for (int32_t i = 0; i < sealed->count; i++) {
@@ -180,6 +200,7 @@ static void fail_first(struct sealed *sealed, enum stele_err err, const char *te
     bool may_retry = is_mended || (stele_client__may_retry(err) && !is_identity_error(err));
     if (may_retry && stele_client__now_ms(client) < sealed->deadline_ms &&
         queue->backoff.attempts < queue->producer->retries_max) {
+        set_last_error(queue, text);
         stele_client__wait_before_retry(client, &queue->backoff);
         return;
     }
@@ -514,6 +535,14 @@ void stele_producer__drive(struct part_queue *queue, int64_t now_ms)
         send_next(queue, now_ms);
 }
 
+static void settle_expired(struct part_queue *queue)
+{
+    char text[STELE_ERROR_TEXT_BYTES] = "delivery.timeout.ms expired before the record was acknowledged";
+    if (queue->last_error != NULL)
+        (void)snprintf(text, sizeof(text), "delivery.timeout.ms expired; last error: %s", queue->last_error);
+    settle(queue, STELE_REQUEST_TIMED_OUT, text);
+}
+
 /* What waited too long between two tries. Those behind the first one are looked at when they are first. */
 static void expire(struct part_queue *queue, int64_t now_ms)
 {
@@ -522,7 +551,7 @@ static void expire(struct part_queue *queue, int64_t now_ms)
         if (queue->producer->is_aborted)
             settle(queue, STELE_CANCELLED, "the producer was aborted");
         else
-            settle(queue, STELE_REQUEST_TIMED_OUT, "delivery.timeout.ms expired before the record was acknowledged");
+            settle_expired(queue);
         settle_acked(queue);
     }
 }

@@ -385,6 +385,25 @@ static void test_retries(void **state)
     stele_client_free(client);
 }
 
+/* A batch that expires between two attempts keeps the reason for the last one's failure. */
+static void test_expiry_names_the_last_error(void **state)
+{
+    struct producer_world *world = *state;
+    struct peer *peer = &world->peer;
+    const struct stele_setting settings[] = {ONCE, {"delivery.timeout.ms", "200"}, {NULL, NULL}};
+    struct stele_client *client = peer_client(peer, NULL);
+    struct stele_producer *producer = world_producer(world, client, settings);
+    for (int i = 0; i < 4; i++)
+        peer->produce_errs[i] = STELE_KAFKA_STORAGE_ERROR;
+    peer->produce_err_count = 4;
+    world_send(client, producer, 0, 0, 1);
+    assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+    assert_int_equal(world->told.last_failure.code, STELE_REQUEST_TIMED_OUT);
+    assert_non_null(strstr(world->told.last_failure.text, stele_err_text(STELE_KAFKA_STORAGE_ERROR)));
+    stele_producer_free(producer);
+    stele_client_free(client);
+}
+
 /* Halving a batch keeps its sequences, also when answers get lost. */
 static void test_split_once(void **state)
 {
@@ -543,6 +562,7 @@ int main(void)
         WORLD_TEST(test_gap),
         WORLD_TEST(test_timeout_between),
         WORLD_TEST(test_retries),
+        WORLD_TEST(test_expiry_names_the_last_error),
         WORLD_TEST(test_split_once),
         WORLD_TEST(test_memory_failures),
         WORLD_TEST(test_settings),
