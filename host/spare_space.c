@@ -1,5 +1,6 @@
 #include "host/spare_space.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -9,12 +10,13 @@ enum { BYTES_MAX = 4 << 20, RESERVE_SHARE = 16 };
 static void take(struct stele_spare_space *spare, const char *dir, int64_t bytes)
 {
     const int fd = open(dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return;
-    void *map = fallocate(fd, 0, 0, bytes) == 0 ? mmap(NULL, 1, PROT_NONE, MAP_SHARED, fd, 0) : MAP_FAILED;
-    close(fd);
+    void *map = fd >= 0 && fallocate(fd, 0, 0, bytes) == 0 ? mmap(NULL, 1, PROT_NONE, MAP_SHARED, fd, 0) : MAP_FAILED;
     if (map != MAP_FAILED)
         *spare = (struct stele_spare_space){.map = map, .bytes = bytes};
+    else
+        spare->is_unsupported = errno == EOPNOTSUPP;
+    if (fd >= 0)
+        close(fd);
 }
 
 void stele_spare_space_adjust(struct stele_spare_space *spare, const char *dir, int64_t free_bytes,
@@ -23,7 +25,7 @@ void stele_spare_space_adjust(struct stele_spare_space *spare, const char *dir, 
     const int64_t bytes = stele_min_i64(reserve_bytes / RESERVE_SHARE, BYTES_MAX);
     if (spare->map != NULL && (free_bytes < spare->bytes || bytes < spare->bytes))
         stele_spare_space_release(spare);
-    else if (spare->map == NULL && bytes > 0 && free_bytes - 2 * bytes >= reserve_bytes)
+    else if (spare->map == NULL && !spare->is_unsupported && bytes > 0 && free_bytes - 2 * bytes >= reserve_bytes)
         take(spare, dir, bytes);
 }
 

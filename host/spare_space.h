@@ -8,10 +8,13 @@
 
 #include "base/types.h"
 
+#include <stdbool.h>
+
 /** All zero: nothing is held. One thread at a time. */
 struct stele_spare_space {
     void *map;
     int64_t bytes;
+    bool is_unsupported; /* by the file system, so it is not tried again */
 };
 
 /** Takes a sixteenth of the reserve, at most 4 MiB, if twice that is free above the reserve. Gives it up when less than
