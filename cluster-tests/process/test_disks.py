@@ -1,0 +1,72 @@
+import confluent_kafka as kafka
+
+from harness import Feature, run_test, wait_for
+
+RECORDS = "\n".join(f"{number:01000}" for number in range(40000))
+# Only the handling of the disk can make these tests pass: no follower lags out, and no periodic check comes.
+SETTINGS = {"replica.lag.time.max.ms": 600000, "log.retention.check.interval.ms": 600000}
+
+
+def member(cluster, node):
+    return cluster.json("cluster", "status", timeout=10)["nodes"][node.id - 1]
+
+
+def is_out_of_every_isr(cluster, node):
+    return all(row["leader"] and node.id not in row["isr"] for row in cluster.partitions(timeout=10).values())
+
+
+def kafka_error(cluster, topic):
+    errors = []
+    producer = kafka.Producer({"bootstrap.servers": cluster.bootstrap, "retries": 0})
+    producer.produce(topic, b"refused", on_delivery=lambda error, _: errors.append(error))
+    producer.flush(60)
+    return errors[0]
+
+
+def full_disks(cluster):
+    cluster.create_topic("t", partitions=3, settings={"file.delete.delay.ms": 600000})
+    cluster.stele("produce", "t", stdin=RECORDS)
+
+    # Another program takes every byte of the controller's disk.
+    first = cluster.controller()
+    first.volume.fill()
+    wait_for("the full node to leave the ISRs", lambda: is_out_of_every_isr(cluster, first))
+    wait_for("the state of the full node", lambda: member(cluster, first)["state"] == "full")
+    assert f"log directory {first.data} is full" in first.log_text()
+    assert f'stele_directory_full{{directory="{first.data}"}} 1' in first.get("/metrics")[1]
+    for partition in range(3):
+        cluster.stele("produce", "t", "-p", partition, stdin="written without the full node", via=first.address)
+    first.volume.release()
+    cluster.wait_healthy()
+
+    for node in cluster.nodes:
+        node.volume.fill(leave_bytes=48 << 20)
+    wait_for("three full nodes", lambda: all(member(cluster, node)["disk"] == "full" for node in cluster.nodes))
+    assert len(cluster.stele("consume", "t", "--to", "end").stdout.splitlines()) == 40003
+    refused = cluster.stele("produce", "t", "-X", "delivery.timeout.ms=3000", stdin="refused", check=False)
+    assert refused.returncode != 0 and "the disk of node" in refused.stderr, refused.stderr
+    error = kafka_error(cluster, "t")
+    assert error.code() == kafka.KafkaError.KAFKA_STORAGE_ERROR, error
+
+    cluster.stele("config", "set", "--topic", "t", "retention.ms=1")
+    cluster.wait_healthy()
+    cluster.stele("produce", "t", stdin="there is room again")
+
+
+def hung_disk(cluster):
+    cluster.create_topic("t", partitions=2)
+    cluster.stele("config", "set", "--cluster", "log.dir.io.timeout.ms=2000")
+    partition = 0 if cluster.leader("t", 0) is not cluster.controller() else 1
+    leader = cluster.leader("t", partition)
+    cluster.stele("produce", "t", "-p", partition, stdin="before")
+    leader.preload.hang_disk()
+    cluster.stele("produce", "t", "-p", partition, "-X", "request.timeout.ms=3000", stdin="during")
+    assert cluster.leader("t", partition) is not leader
+    leader.preload.heal_disk()
+    cluster.wait_healthy()
+    assert "a disk operation has not returned" in leader.log_text()
+    assert cluster.stele("consume", "t", "--to", "end").stdout.split() == ["before", "during"]
+
+
+run_test(full_disks, settings=SETTINGS, features=[Feature.VOLUMES])
+run_test(hung_disk, settings=SETTINGS | {"broker.session.timeout.ms": 60000}, features=[Feature.PRELOAD])
