@@ -286,6 +286,7 @@ def rolling_move_to_tls(cluster: Cluster) -> None:
     expected += finish("secure", producer)
 
     for node in cluster.nodes:
+        assert "sent plaintext" not in node.log_text() and "a TLS hello" not in node.log_text()
         node.kill()
     cluster.start()
     assert sorted(cluster.stele("consume", "t", "--to", "end").stdout.splitlines()) == sorted(expected)

@@ -394,7 +394,9 @@ void stele_peers_send(struct stele_peers *peers, const struct stele_quorum_reque
 {
     if (peers->shard == NULL || peers->is_ended)
         return;
-    if (stele_peers_find(peers, request->to.node_id) == NULL) /* the first requests precede stele_peers_look */
+    if (!peers->has_looked) /* the first requests must not go to the founders' addresses, which may be outdated */
+        stele_peers_look(peers);
+    if (stele_peers_find(peers, request->to.node_id) == NULL)
         look_at(peers, request->to.node_id);
     struct stele_peer *peer = stele_peers_find(peers, request->to.node_id);
     if (peer == NULL)
@@ -560,6 +562,7 @@ void stele_peers_look(struct stele_peers *peers)
         return;
     const struct stele_voters *voters = stele_quorum_voters(&peers->mlog->quorum);
     const struct stele_image *image = &peers->mlog->image;
+    peers->has_looked = true;
     for (int32_t i = 0; i < voters->count; i++)
         look_at(peers, voters->keys[i].node_id);
     for (const struct stele_image_member *member = image->members; member != NULL; member = member->next)
