@@ -1,5 +1,6 @@
 #include "cli/complete.h"
 
+#include "cli/connection.h"
 #include "cli/help.h"
 #include "cli/options.h"
 #include "client/client_internal.h"
@@ -11,16 +12,16 @@
 #include <string.h>
 
 /* Whoever presses a key waits: a node that does not answer at once names nothing. */
-static struct stele_client *client_of(const char *bootstrap)
+static struct stele_client *client_of(const struct stele_cli *cli)
 {
     static const struct stele_setting settings[] = {
         {"client.id", "stele"}, {"request.timeout.ms", "500"}, {NULL, NULL}};
-    return stele_client_new(bootstrap, settings, NULL);
+    return stele_cli_side_client(cli, cli->bootstrap, settings);
 }
 
-static void offer_nodes(const char *bootstrap, const char *begun)
+static void offer_nodes(const struct stele_cli *cli, const char *begun)
 {
-    struct stele_client *client = client_of(bootstrap);
+    struct stele_client *client = client_of(cli);
     struct stele_cluster_description *cluster = NULL;
     struct stele_result result = {.code = -1};
     if (client != NULL)
@@ -35,9 +36,9 @@ static void offer_nodes(const char *bootstrap, const char *begun)
     stele_client_free(client);
 }
 
-static void offer_topics(const char *bootstrap, const char *begun, bool with_partitions)
+static void offer_topics(const struct stele_cli *cli, const char *begun, bool with_partitions)
 {
-    struct stele_client *client = client_of(bootstrap);
+    struct stele_client *client = client_of(cli);
     struct stele_topics *topics = NULL;
     struct stele_result result = {.code = -1};
     if (client != NULL)
@@ -68,9 +69,9 @@ static bool is_plain_word(const char *text)
     return true;
 }
 
-static void offer_groups(const char *bootstrap, const char *begun)
+static void offer_groups(const struct stele_cli *cli, const char *begun)
 {
-    struct stele_client *client = client_of(bootstrap);
+    struct stele_client *client = client_of(cli);
     struct stele_group_listings *groups = NULL;
     struct stele_result result = {.code = -1};
     if (client != NULL)
@@ -108,21 +109,29 @@ static void offer_properties(const char *begun)
 void stele_complete(int count, char **words)
 {
     struct stele_completion completion;
-    const char *begun = count == 0 ? "" : words[count - 1], *bootstrap = getenv("STELE_BOOTSTRAP");
-    bootstrap = bootstrap == NULL ? "127.0.0.1:7835" : bootstrap;
+    const char *begun = count == 0 ? "" : words[count - 1];
+    static const struct stele_cli_command command = {.name = "--complete"}; /* for messages */
+    struct stele_cli cli = {.command = &command, .bootstrap = stele_cli_default_bootstrap()};
     bool is_of_node = count > 0 && strcmp(words[0], "config") == 0;
     for (int i = 0; i < count; i++) {
         is_of_node = is_of_node && strcmp(words[i], "--topic") != 0;
         if (i > 0 && (strcmp(words[i - 1], "-b") == 0 || strcmp(words[i - 1], "--bootstrap") == 0))
-            bootstrap = words[i];
+            cli.bootstrap = words[i];
+        if (i > 0 && strcmp(words[i - 1], "--profile") == 0)
+            cli.profile = words[i];
+        if (i > 0 && strcmp(words[i - 1], "-X") == 0 && cli.property_texts.count < STELE_CLI_LIST_MAX)
+            cli.property_texts.items[cli.property_texts.count++] = words[i];
     }
     stele_help_complete(stdout, count, words, &completion);
+    if ((completion.wants_topic || completion.wants_group || completion.wants_node) &&
+        stele_cli_take_properties(&cli) != STELE_CLI_DONE)
+        return;
     if (completion.wants_topic)
-        offer_topics(bootstrap, begun, completion.wants_partition);
+        offer_topics(&cli, begun, completion.wants_partition);
     if (completion.wants_group)
-        offer_groups(bootstrap, begun);
+        offer_groups(&cli, begun);
     if (completion.wants_node)
-        offer_nodes(bootstrap, begun);
+        offer_nodes(&cli, begun);
     if (completion.wants_setting)
         offer_settings(begun, is_of_node);
     if (completion.wants_property)

@@ -1,4 +1,4 @@
-# An image of steled and stele: the two programs, the libraries that they load, and nothing else; about ten megabytes. From the root of the tree:
+# An image of steled and stele: the two programs, the libraries that they load, and nothing else; about 17 megabytes. From the root of the tree:
 #     docker build -f deploy/Dockerfile -t stele .
 # deploy/base-image.sh makes the base where no image registry is reachable.
 ARG BASE=debian:bookworm-slim

@@ -114,6 +114,8 @@ static void refuse_plaintext(struct stele_conn *conn)
 /* A probe that connects and closes is no failure. */
 static void closed_early(struct stele_conn *conn)
 {
+    if (conn->tls->opener != 0)
+        conn->tcp->dial_errno = ECONNRESET;
     if (conn->tls->ssl == NULL)
         stele_tcp__conn_lost(conn, STELE_CLOSED);
     else if (conn->tls->opener == 0)

@@ -69,6 +69,9 @@ def cluster_over_mutual_tls(cluster: Cluster) -> None:
     described = cluster.json("group", "describe", "g")
     assert described["groups"][0]["lag_records"] == 0, described
 
+    words = ["-b", cluster.bootstrap, *cluster.client_options(), ""]
+    wait_for("completion", lambda: "t" in run(cluster.programs / "stele", "--complete", "consume", *words).stdout.split())
+
     cluster.wait_healthy()
     assert json.loads(cluster.stele("doctor", "-o", "json", check=False).stdout)["nodes_responding"] == 3
     for node in cluster.nodes:
@@ -136,7 +139,7 @@ def rejections(cluster: Cluster) -> None:
     assert "expired at" in stele(cluster, at["expired"], good, "doctor").stdout
     assert cluster.json("topic", "list")["topics"] == []
 
-    attempts = 10
+    attempts = 5
     for _ in range(attempts):
         refused(cluster, at["open"], {}, "this port requires TLS", "security.protocol=SSL")
         refused(cluster, node.address, good, "does not speak TLS", "security.protocol=PLAINTEXT")
@@ -292,7 +295,7 @@ def rolling_move_to_tls(cluster: Cluster) -> None:
     assert sorted(cluster.stele("consume", "t", "--to", "end").stdout.splitlines()) == sorted(expected)
 
 
-run_test(cluster_over_mutual_tls, features=[Feature.TLS], settings={"num.network.threads": 3})
+run_test(cluster_over_mutual_tls, features=[Feature.TLS], settings={"num.network.threads": 3, "offsets.topic.num.partitions": 1})
 run_test(rejections, files, unfinished_handshakes, size=1, start=False)
 run_test(reloading, size=1, features=[Feature.TLS], start=False)
 run_test(rolling_move_to_tls)

@@ -47,7 +47,6 @@ static void test_garbage(void **state)
     } rows[] = {
         {"474554202f20485454502f312e310d0a0d0a", false}, /* HTTP */
         {"474554202f20485454502f312e310d0a0d0a", true},
-        {"16030100a5010000a1", false},                 /* TLS */
         {"0000000d00630000000000010003636c69", false}, /* an API that Kafka does not have */
         {"5353482d322e302d4f70656e5353480d0a", false}, /* SSH */
         {"0000000800000004ffffffff", false},           /* a message that does not decode */
@@ -76,6 +75,24 @@ static void test_garbage(void **state)
         assert_int_equal(node_conn_produce(good, &topic_id, 0)->err, STELE_OK);
         node_world_free(world);
     }
+}
+
+/* A TLS client gets bytes that are not TLS, so that it fails at once. The log has a rate limit. */
+static void test_tls_hello(void **state)
+{
+    struct stele_uuid topic_id;
+    struct node_world *world = world_with_topic(1, 1, &topic_id);
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        uint8_t bytes[16];
+        struct node_conn *conn = node_world_connect(world, 1);
+        node_conn_bytes(conn, bytes, stele_test_hex("16030100a5010000a1", bytes, sizeof(bytes)));
+        node_world_run(world);
+        assert_true(conn->is_closed);
+        assert_non_null(memmem(conn->out + conn->out_at, conn->out_count, "plaintext", strlen("plaintext")));
+    }
+    assert_int_equal(world->traces[STELE_TRACE_TLS_FAILED], 1);
+    node_world_free(world);
 }
 
 /* Requests that a connection must not send: before hello, to another cluster, of a version that there is none of, with
@@ -364,9 +381,9 @@ static void test_idle(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_garbage),      cmocka_unit_test(test_manners),     cmocka_unit_test(test_strangers),
-        cmocka_unit_test(test_pipeline),     cmocka_unit_test(test_calls_bound), cmocka_unit_test(test_slow_reader),
-        cmocka_unit_test(test_memory_limit), cmocka_unit_test(test_idle),
+        cmocka_unit_test(test_garbage),     cmocka_unit_test(test_tls_hello),    cmocka_unit_test(test_manners),
+        cmocka_unit_test(test_strangers),   cmocka_unit_test(test_pipeline),     cmocka_unit_test(test_calls_bound),
+        cmocka_unit_test(test_slow_reader), cmocka_unit_test(test_memory_limit), cmocka_unit_test(test_idle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
