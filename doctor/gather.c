@@ -12,7 +12,7 @@ enum {
     IN_FLIGHT_MAX = 32
 };
 
-enum phase { EXPLORING, WAITING, LOOKING_AGAIN, READING, ENDED };
+enum phase { EXPLORING, WAITING, LOOKING_AGAIN, READING, DESCRIBING, ENDED };
 
 /* The connection to one endpoint. It is not opened again after a failure. */
 struct probe {
@@ -113,8 +113,6 @@ static void request_details(struct probe *probe)
     if (stele_doctor_serves(probe->node, STELE_API_REPLICA_HEALTH))
         send_request(probe, (struct stele_request){.header.api = STELE_API_REPLICA_HEALTH,
                                                    .body.replica_health.recent_ms = RECENT_MS});
-    if (stele_doctor_serves(probe->node, STELE_API_LIST_GROUPS))
-        send_request(probe, (struct stele_request){.header.api = STELE_API_LIST_GROUPS});
 }
 
 static void request_next_group(struct probe *probe)
@@ -141,7 +139,7 @@ static void fail(struct probe *probe, enum stele_err err)
     probe->is_failed = true;
     if (probe->endpoint->cluster_id == NULL)
         probe->endpoint->err = err;
-    else if (probe->node != NULL && gather->phase != READING) /* there it may wait for another node */
+    else if (probe->node != NULL && gather->phase < READING) /* from there on it may wait for another node */
         probe->node->err = err;
 }
 
@@ -416,33 +414,46 @@ static void read_topics(struct stele_doctor_gather *gather)
         best, (struct stele_request){.header.api = STELE_API_DESCRIBE_TOPIC, .body.describe_topic.all_topics = true});
 }
 
+/* A list of groups waits for the coordinator's pending commits, and so for other nodes. */
 static void read_rest(struct stele_doctor_gather *gather)
 {
     read_topics(gather);
-    list_groups(gather);
     for (size_t i = 0; i < gather->facts.endpoint_count; i++) {
         struct probe *probe = &gather->probes[i];
         if (!is_usable(probe) || probe->node->cluster == NULL)
             continue;
         if (gather->facts.quorum == NULL && probe->node->hello->quorum_warning == NULL)
             request_quorum(probe, false);
+        if (stele_doctor_serves(probe->node, STELE_API_LIST_GROUPS))
+            send_request(probe, (struct stele_request){.header.api = STELE_API_LIST_GROUPS});
+    }
+}
+
+static void describe_groups(struct stele_doctor_gather *gather)
+{
+    list_groups(gather);
+    for (size_t i = 0; i < gather->facts.endpoint_count; i++) {
         for (int k = 0; k < GROUPS_IN_FLIGHT; k++)
-            request_next_group(probe);
+            request_next_group(&gather->probes[i]);
     }
 }
 
 static void next_phase(struct stele_doctor_gather *gather)
 {
-    gather->phase_end_ms = now_ms(gather) + gather->links.request_timeout_ms;
+    if (gather->phase != READING) /* describing the groups gets the rest of its time */
+        gather->phase_end_ms = now_ms(gather) + gather->links.request_timeout_ms;
     if (gather->phase == EXPLORING && needs_second_look(gather)) {
         gather->phase = WAITING;
         gather->phase_end_ms = gather->began_ms + LOOK_AGAIN_MS;
     } else if (gather->phase == WAITING) {
         gather->phase = LOOKING_AGAIN;
         look_again(gather);
-    } else if (gather->phase != READING) {
+    } else if (gather->phase < READING) {
         gather->phase = READING;
         read_rest(gather);
+    } else if (gather->phase == READING) {
+        gather->phase = DESCRIBING;
+        describe_groups(gather);
     } else {
         gather->phase = ENDED;
     }

@@ -123,6 +123,37 @@ static void test_a_majority_that_has_just_died_loses_the_quorum(void **state)
     cluster_nodes_deinit(&nodes);
 }
 
+static const struct stele_request find_request = {.header.api = STELE_API_FIND_COORDINATOR,
+                                                  .body.find_coordinator.group_id = "g"};
+static const struct stele_commit_partition committed = {.topic = "t", .leader_epoch = -1};
+static const struct stele_request commit_request = {
+    .header.api = STELE_API_OFFSET_COMMIT,
+    .body.offset_commit = {.group_id = "g", .member_epoch = -1, .partitions = &committed, .partition_count = 1}};
+
+/* Its list of groups waits for the commit, which waits for the dead followers. */
+static void test_a_coordinator_with_a_pending_commit_is_not_blocked(void **state)
+{
+    (void)state;
+    begin(6);
+    const struct stele_request create = {
+        .header.api = STELE_API_CREATE_TOPIC,
+        .body.create_topic = {.name = "t", .partition_count = 1, .replication_factor = 3, .timeout_ms = 5000}};
+    assert_ok(cluster_nodes_ask(&nodes, 1, &create)->body.create_topic.err);
+    (void)cluster_nodes_ask(&nodes, 1, &find_request); /* creates the offsets topic */
+    cluster_nodes_run(&nodes, 5 * SECOND_US);
+    int32_t coordinator = cluster_nodes_ask(&nodes, 1, &find_request)->body.find_coordinator.node_id;
+    assert_ok(cluster_nodes_ask(&nodes, coordinator, &commit_request)->body.offset_commit.err);
+    for (int32_t i = 0; i < CLUSTER_NODES - 1; i++)
+        sim_server_die(&nodes.nodes[(coordinator + i) % CLUSTER_NODES], SIM_DEATH_KILL);
+    struct cluster_ask *pending = cluster_nodes_send(&nodes, coordinator, &commit_request);
+    cluster_nodes_run(&nodes, SECOND_US / 10);
+    examine(nodes.nodes[coordinator - 1].address);
+    assert_non_null(strstr(run.findings, "quorum.lost"));
+    assert_null(strstr(run.findings, "stopped_responding"));
+    cluster_ask_end(pending);
+    cluster_nodes_deinit(&nodes);
+}
+
 static void test_a_leader_that_only_the_doctor_cannot_reach_still_leads(void **state)
 {
     (void)state;
@@ -156,6 +187,7 @@ int main(void)
         cmocka_unit_test(test_a_node_that_has_just_frozen_is_down),
         cmocka_unit_test(test_a_majority_that_has_just_frozen_loses_the_quorum),
         cmocka_unit_test(test_a_majority_that_has_just_died_loses_the_quorum),
+        cmocka_unit_test(test_a_coordinator_with_a_pending_commit_is_not_blocked),
         cmocka_unit_test(test_a_leader_that_only_the_doctor_cannot_reach_still_leads),
         cmocka_unit_test(test_a_lack_of_memory_is_never_a_finding),
     };
