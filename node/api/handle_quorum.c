@@ -16,6 +16,7 @@ struct quorum_call {
     struct stele_timer timer;
     bool is_parked, was_parked, has_no_memory;
     int64_t deadline_ms;
+    int64_t parked_us, waited_us; /* when it was last parked, and for how long in all */
     /* Somebody waits behind it: a message there, and back before the call ends. The session's shard's. */
     struct stele_task hurry;
     bool was_hurried, is_hurrying, is_home;
@@ -41,6 +42,7 @@ static void end_call(struct quorum_call *asked)
     asked->is_home = true;
     if (asked->is_hurrying)
         return;
+    asked->call->stages.wait_us = asked->waited_us;
     if (asked->has_no_memory)
         stele_server_call_fail(asked->call, "memory ran out");
     else
@@ -246,6 +248,7 @@ static void park(struct quorum_call *asked)
     stele_buf_unref(asked->piece.buf);
     asked->piece = (struct stele_piece){.buf = NULL};
     asked->is_parked = asked->was_parked = true;
+    asked->parked_us = stele_env_mono_us(asked->services->shard->env);
     stele_list_push(&asked->services->parked, &asked->link);
     stele_shard_arm(asked->services->shard, &asked->timer, asked->deadline_ms);
 }
@@ -345,6 +348,7 @@ static void feed(struct quorum_call *asked)
 static void unpark(struct quorum_call *asked)
 {
     asked->is_parked = false;
+    asked->waited_us += stele_env_mono_us(asked->services->shard->env) - asked->parked_us;
     stele_list_remove(&asked->link);
     stele_timer_cancel(asked->services->shard->wheel, &asked->timer);
     feed(asked);

@@ -49,6 +49,9 @@ static void finish(struct stele_replica_fetch *fetch, enum stele_err err, const 
     stele_timer_cancel(call->shard->wheel, &fetch->timer);
     if (session->current == fetch)
         session->current = NULL;
+    /* The parts read and wait on their own shards, so all of a long poll counts as its wait for records. */
+    if (call->request.body.fetch.max_wait_ms > 0)
+        call->stages.wait_us = stele_env_mono_us(call->shard->env) - call->came_us;
     call->response.body.fetch.err = err;
     call->response.body.fetch.session_id = session->words.id;
     session->is_finishing = true; /* the call may take the connection with it */
