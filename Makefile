@@ -93,6 +93,8 @@ bench-vs-kafka:
 
 format:
 	@git ls-files --cached --others --exclude-standard '*.c' '*.h' | xargs clang-format -i
+	@prettier=build/lint-node/node_modules/.bin/prettier; [ ! -x $$prettier ] || \
+		git ls-files --cached --others --exclude-standard '*.js' '*.[cm]js' '*.ts' '*.css' | xargs $$prettier --write --log-level warn
 
 clean:
 	@rm -rf build

@@ -42,7 +42,7 @@ static bool next(struct reader *reader, int64_t end, struct stele_record_view *o
 /* The offset from which `limit` records lead up to `end`. Compaction leaves gaps, so the search widens as needed. */
 static int64_t find_start(struct reader *reader, int64_t end)
 {
-    int64_t offsets[STELE_CONSOLE_LIMIT_MAX], limit = reader->call->limit, whole = end - reader->log_start;
+    int64_t offsets[STELE_CONSOLE_LIMIT_MAX] = {0}, limit = reader->call->limit, whole = end - reader->log_start;
     for (int64_t span = limit; reader->result.code == 0 && whole > limit;
          span = span < whole / SEARCH_GROWTH ? span * SEARCH_GROWTH : whole) {
         struct stele_record_view record;

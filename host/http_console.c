@@ -17,7 +17,7 @@
 #include <string.h>
 
 /* A request starts no call to the cluster after REQUEST_MS, which includes its wait for a thread. */
-enum { REQUEST_MS = 8000, DOCTOR_TIMEOUT_MS = 2000 };
+enum { REQUEST_MS = 8000, DOCTOR_TIMEOUT_MS = 3000 };
 #define CALL_TIMEOUT_MS "3000"
 
 struct stele_http_console {

@@ -3,7 +3,7 @@
 #   build    compiling and running Stele (default)
 #   dev      cmocka, for STELE_BUILD_TESTS
 #   test     the linters, the benchmark's client libraries, kcat, and a JDK with Maven for Kafka's tools
-#   full     clang and its sanitizers, chaos and package
+#   full     clang and its sanitizers, Chromium, chaos and package
 #   long     valgrind and debootstrap
 #   package  build, and debhelper for the Debian packages
 #   bench    test, and Go to build the NATS server
@@ -19,8 +19,10 @@ test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils t
     openssl)
 command -v javac >/dev/null || test+=(default-jdk-headless)
 command -v mvn >/dev/null || test+=(maven)
+command -v npm >/dev/null || test+=(npm)
 faults=(git iproute2 nftables e2fsprogs mount openssl python3-confluent-kafka)
-full=("${test[@]}" "${faults[@]}" clang libclang-rt-dev debhelper)
+browser=(chromium chromium-driver python3-selenium)
+full=("${test[@]}" "${faults[@]}" "${browser[@]}" clang libclang-rt-dev debhelper)
 
 case ${1:-build} in
 build) want=("${build[@]}") ;;
@@ -36,7 +38,6 @@ bench)
 compat)
     want=("${test[@]}" g++ curl)
     command -v go >/dev/null || want+=(golang-go)
-    command -v npm >/dev/null || want+=(npm)
     ;;
 chaos) want=("${build[@]}" "${faults[@]}") ;;
 docker)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks the format of every C, JavaScript and CSS file. Lints every C, shell, Python and JavaScript file that
-# tools/lint-exempt.txt does not list. Covers untracked files too. Needs a build's generated headers and compile commands.
+# tools/lint-exempt.txt does not list. Covers untracked files too. Needs a build's headers and compile commands.
 #   lint.sh [--changed] [BUILD DIRECTORY]      default: build/dev
 # --changed: only the files that changed since the last run that passed.
 set -euo pipefail
@@ -22,7 +22,7 @@ done <"$exempt_list"
 git ls-files -z --cached --others --exclude-standard -- ':!*/corpus/*' >"$state/files"
 mapfile -d '' files <"$state/files"
 if $only_changed && [ -f "$state/passed" ] &&
-    [ -z "$(find tools/lint.sh .clang-{format,tidy} -cnewer "$state/passed")" ]; then
+    [ -z "$(find tools/{lint.sh,eslint.config.cjs} .clang-{format,tidy} .prettierrc.json -cnewer "$state/passed")" ]; then
     # The change time also catches a file that was renamed.
     mapfile -d '' files < <(find "${files[@]}" -maxdepth 0 -cnewer "$state/passed" -print0 2>/dev/null)
 fi
@@ -77,7 +77,7 @@ each 100 clang-format --dry-run --Werror -- "${formatted[@]}"
 each 100 shellcheck --external-sources -- "${shell[@]}"
 each 100 "$venv/bin/ruff" check --no-cache --quiet -- "${python[@]}"
 each 1 "$venv/bin/mypy" --strict --no-error-summary --cache-dir=/dev/null -- "${typed[@]}"
-each 100 "$node_tools/node_modules/.bin/prettier" --check --log-level warn --print-width 120 --single-quote -- "${web[@]}"
+each 100 "$node_tools/node_modules/.bin/prettier" --check --log-level warn -- "${web[@]}"
 each 100 env NODE_PATH="$node_tools/node_modules" "$node_tools/node_modules/.bin/eslint" --max-warnings 0 \
     --config tools/eslint.config.cjs -- "${javascript[@]}"
 [ ${#web[@]} -eq 0 ] || "$node_tools/node_modules/.bin/tsc" --project console/tsconfig.json || status=1

@@ -90,6 +90,13 @@ export function dropUnused() {
   }
 }
 
+/** Repeats the requests that refresh only on demand. */
+export function refreshAll() {
+  for (const poll of polls.values()) {
+    if (poll.everyMs === 0 && !poll.isNew) refresh(poll);
+  }
+}
+
 /** Whether a request has had no response yet. */
 export function isLoading() {
   return [...polls.values()].some((poll) => poll.isNew);

@@ -1,6 +1,6 @@
 // Chooses the page for the address, and renders it after every change of the address or the data.
 
-import { dropUnused, isLoading, polling, watch } from './api.js';
+import { dropUnused, isLoading, polling, refreshAll, watch } from './api.js';
 import { h, patch } from './dom.js';
 import { groupPage, groupsPage } from './groups.js';
 import { metricsPage } from './metrics.js';
@@ -112,6 +112,11 @@ header.addEventListener('click', ({ target }) => {
   if (action === 'pause') polling.isPaused = !polling.isPaused;
   if (action === 'theme') applyTheme(isDark() ? 'light' : 'dark');
   if (action) render();
+});
+
+// A link to the present address, such as "Latest", reloads its data.
+main.addEventListener('click', ({ target }) => {
+  if (target instanceof HTMLAnchorElement && target.href === location.href) refreshAll();
 });
 
 main.addEventListener('input', ({ target }) => {

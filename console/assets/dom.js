@@ -48,7 +48,8 @@ export function h(selector, attributes = {}, ...children) {
  * @param {Element} wanted
  */
 function patchAttributes(present, wanted) {
-  // What the user has typed or chosen stays until the page itself changes the value.
+  // What the user has typed stays until the page itself changes the value. The page lags behind a filter in use.
+  const isFilterInUse = present === document.activeElement && present.hasAttribute('data-parameter');
   const changed = present.getAttribute('value') !== wanted.getAttribute('value');
   for (const name of present.getAttributeNames()) {
     if (!wanted.hasAttribute(name) && name !== 'open') present.removeAttribute(name);
@@ -56,7 +57,7 @@ function patchAttributes(present, wanted) {
   for (const { name, value } of wanted.attributes) {
     if (present.getAttribute(name) !== value) present.setAttribute(name, value);
   }
-  if (changed && (present instanceof HTMLInputElement || present instanceof HTMLSelectElement)) {
+  if (changed && !isFilterInUse && present instanceof HTMLInputElement) {
     const value = wanted.getAttribute('value') ?? '';
     if (present.value !== value) present.value = value;
   }

@@ -1,0 +1,93 @@
+"""Headless Chromium on the console of one node."""
+
+import contextlib
+import os
+import shutil
+from collections.abc import Iterator
+from typing import Any
+
+from harness import Cluster, Failure, Node, Unavailable, wait_for
+
+try:
+    from selenium import webdriver
+    from selenium.webdriver.chrome.service import Service
+except ImportError:
+    webdriver = None
+
+# The browser must contact nothing but the nodes.
+FLAGS = [
+    "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+    "--disable-component-update", "--disable-sync", "--no-proxy-server", "--disable-dev-shm-usage",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--window-size=1280,900",
+]  # fmt: skip
+
+
+class Browser:
+    def __init__(self, driver: Any) -> None:
+        self.driver = driver
+
+    def run(self, script: str, *arguments: object) -> Any:
+        return self.driver.execute_script(script, *arguments)
+
+    def open(self, node: Node, address: str = "") -> None:
+        """Loads the console anew, as a bookmark does."""
+        self.driver.get("about:blank")
+        self.driver.get(f"http://{node.http_address}/#/{address}")
+
+    def texts(self, selector: str) -> list[str]:
+        return self.run("return [...document.querySelectorAll(arguments[0])].map((e) => e.textContent)", selector)
+
+    def rows(self, card: str) -> list[list[str]]:
+        """The cells of the table in the card with that title."""
+        script = "return [...document.querySelectorAll(arguments[0])].map(r => [...r.cells].map(c => c.textContent))"
+        return self.run(script, f'section[aria-label="{card}"] tbody tr')
+
+    def until(self, what: str, condition: Any) -> Any:
+        try:
+            return wait_for(what, condition)
+        except Failure as failure:
+            raise Failure(f"{failure}; the page shows:\n{self.run('return document.body.innerText')}") from None
+
+    def see(self, text: str, selector: str = "main") -> None:
+        self.until(f"{text!r} in {selector}", lambda: any(text in found for found in self.texts(selector)))
+
+    def column(self, card: str, index: int, expected: list[str]) -> None:
+        """Waits until a column has exactly these cells."""
+        self.until(f"{expected} in {card}", lambda: [row[index] for row in self.rows(card)] == expected)
+
+    def click(self, text: str) -> None:
+        """Waits for a link or button with exactly this text, and activates it."""
+        script = """
+            const found = [...document.querySelectorAll('a[href], button')].find((e) => e.textContent === arguments[0]);
+            found?.click();
+            return Boolean(found);
+        """
+        self.until(f"a link {text!r}", lambda: self.run(script, text))
+
+    def type(self, *keys: str) -> None:
+        webdriver.ActionChains(self.driver).send_keys(*keys).perform()
+
+    def errors(self) -> list[str]:
+        """Script errors and policy violations since the last call. A failed request is neither."""
+        return [entry["message"] for entry in self.driver.get_log("browser") if entry["source"] != "network"]
+
+
+@contextlib.contextmanager
+def browser(cluster: Cluster) -> Iterator[Browser]:
+    """Fails at the end if a page had a script error or violated its content security policy."""
+    chromium, driver_path = shutil.which("chromium"), shutil.which("chromedriver")
+    if webdriver is None or chromium is None or driver_path is None:
+        raise Unavailable("needs chromium, chromedriver and selenium; run tools/deps.sh full")
+    options = webdriver.ChromeOptions()
+    options.binary_location = chromium
+    for flag in [*FLAGS, f"--user-data-dir={cluster.work}/chromium", *(["--no-sandbox"] if os.geteuid() == 0 else [])]:
+        options.add_argument(flag)
+    options.set_capability("goog:loggingPrefs", {"browser": "WARNING"})
+    driver = webdriver.Chrome(service=Service(driver_path), options=options)
+    try:
+        page = Browser(driver)
+        yield page
+        errors = page.errors()
+        assert not errors, errors
+    finally:
+        driver.quit()

@@ -1,0 +1,19 @@
+"""Writes records with any bytes, headers and timestamps."""
+
+from typing import Any
+
+from harness import Cluster, Unavailable
+
+
+def produce(cluster: Cluster, topic: str, records: list[dict[str, Any]]) -> None:
+    """Each record has the keyword arguments of confluent_kafka's Producer.produce, and goes to partition 0."""
+    try:
+        from confluent_kafka import Producer
+    except ImportError:
+        raise Unavailable("needs confluent_kafka; run tools/deps.sh full") from None
+    errors: list[object] = []
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
+    for record in records:
+        producer.produce(topic, partition=0, on_delivery=lambda error, _: errors.append(error), **record)
+    producer.flush(60)
+    assert errors == [None] * len(records), errors

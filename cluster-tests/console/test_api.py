@@ -1,0 +1,169 @@
+"""The console's JSON API and access rules, on one node."""
+
+import http.client
+import json
+import os
+import select
+import socket
+from typing import Any
+
+from harness import Cluster, Failure, Node, run_test, wait_for
+from records import produce
+
+
+def request(node: Node, path: str, **headers: str) -> tuple[http.client.HTTPResponse, str]:
+    connection = http.client.HTTPConnection(node.http_address, timeout=60)
+    connection.request("GET", path, headers=headers)
+    response = connection.getresponse()
+    return response, response.read().decode()
+
+
+def api(node: Node, path: str, status: int = 200) -> Any:
+    response, body = request(node, f"/api/{path}")
+    assert response.status == status, (path, response.status, body)
+    return json.loads(body)
+
+
+def offsets(node: Node, query: str) -> list[int]:
+    return [record["offset"] for record in api(node, f"records?partition=0&{query}")["records"]]
+
+
+def restart(cluster: Cluster, settings: dict[str, object]) -> None:
+    cluster[1].stop()
+    cluster[1].settings = settings
+    cluster.start()
+
+
+def shares_its_json_with_the_command_line(cluster: Cluster) -> None:
+    node = cluster[1]
+    cluster.create_topic("orders", 3)
+    produce(cluster, "orders", [{"key": b"\xff\x00", "value": '<b>"\n', "headers": [("h", None)]}, {"value": None}])
+    cluster.stele("consume", "orders", "--group", "a&b", "--to", "end", "-f", "%o")
+    printed = cluster.stele("consume", "orders", "--to", "end", "-o", "json").stdout.splitlines()
+    assert api(node, "records?topic=orders&partition=0")["records"] == [json.loads(line) for line in printed]
+    assert api(node, "partitions?topic=orders")["topics"] == cluster.json("topic", "describe", "orders")["topics"]
+    assert api(node, "group?group=a%26b")["rebalances"] == cluster.json("group", "history", "a&b")["rebalances"]
+    assert api(node, "group?group=a%26b")["groups"] == cluster.json("group", "describe", "a&b")["groups"]
+    assert api(node, "log?topic=orders&partition=0")["logs"][0]["epochs"] == [{"epoch": 0, "start_offset": 0}]
+    assert api(node, "log?topic=orders&partition=1")["logs"] == cluster.json("log", "explain", "orders/1")["logs"]
+    assert api(node, "cluster").keys() - cluster.json("cluster", "status").keys() == {"local"}
+    assert api(node, "quorum").keys() == cluster.json("quorum", "status").keys()
+    assert api(node, "doctor").keys() == json.loads(cluster.stele("doctor", "-o", "json", check=False).stdout).keys()
+
+    for path, status, text in [
+        ("partitions?topic=none", 404, "none"),
+        ("log?topic=orders&partition=3", 404, "partition"),
+        ("records?topic=orders&partition=3", 404, "partition"),
+        ("records?topic=__cluster_metadata&partition=0", 404, "topic"),
+        ("group?group=none", 404, "group"),
+        ("records?topic=orders", 400, "partition"),
+        ("records?topic=orders&partition=0&offset=1&time=1", 400, "only one"),
+        ("partitions?state=x", 400, "state"),
+        ("topics?limit=201", 400, "limit"),
+    ]:
+        assert text in api(node, path, status)["error"], path
+
+
+def pages_records(cluster: Cluster) -> None:
+    node = cluster[1]
+    cluster.create_topic("orders", 1, {"retention.ms": -1})
+    assert offsets(node, "topic=orders") == []
+    produce(cluster, "orders", [{"value": str(n), "timestamp": 1000 * (n + 1)} for n in range(100)])
+    cluster.stele("topic", "trim", "orders/0", "--before", 10)
+    for query, expected in [
+        ("", [97, 98, 99]), ("offset=0", [10, 11, 12]), ("offset=98", [98, 99]), ("offset=500", []),
+        ("before=50", [47, 48, 49]), ("before=12", [10, 11]), ("before=3", []), ("time=41500", [41, 42, 43]),
+        ("time=999999", []),
+    ]:  # fmt: skip
+        assert offsets(node, f"topic=orders&limit=3&{query}") == expected, query
+
+    # Text is truncated between two characters.
+    produce(cluster, "orders", [{"key": b"\xff" * 2000, "value": "€" * 100_000, "headers": [("h", "v")] * 70}])
+    (listed,) = api(node, "records?topic=orders&partition=0&offset=100")["records"]
+    assert (listed["value"], listed["value_bytes"], listed["key_bytes"]) == ("€" * 342, 300_000, 2000)
+    assert (len(listed["headers"]), listed["header_count"]) == (64, 70)
+    (single,) = api(node, "records?topic=orders&partition=0&limit=1")["records"]
+    assert len(single["value"]) == 87382 and "key_bytes" not in single
+
+    # The last records of a compacted log lie far apart.
+    cluster.create_topic("state", 1, {"cleanup.policy": "compact", "segment.ms": 1, "min.cleanable.dirty.ratio": 0})
+    produce(cluster, "state", [{"key": key, "value": "v"} for key in ["a", "b", *["c"] * 500]])
+
+    def is_compacted() -> bool:
+        if offsets(node, "topic=state&offset=0&limit=3") == [0, 1, 501]:
+            return True
+        produce(cluster, "state", [{"key": "rolls the segment", "value": "v"}])
+        return False
+
+    wait_for("compaction", is_compacted)
+    assert offsets(node, "topic=state&before=502&limit=2") == [1, 501]
+
+
+def checks_the_host_and_hides_records(cluster: Cluster) -> None:
+    node, records = cluster[1], "/api/records?topic=orders&partition=0"
+    cluster.create_topic("orders")
+    cluster.stele("produce", "orders", stdin="secret\n")
+
+    def shows_records(**headers: str) -> bool:
+        response, body = request(node, records, **headers)
+        assert response.status == 200 or (response.status == 403 and "http.console.records" in body), body
+        return "secret" in body
+
+    for path in ["/", "/assets/app.js", "/api/topics", records]:
+        response, _ = request(node, path)
+        assert response.status == 200 and "default-src 'none'" in response.headers["Content-Security-Policy"]
+        response, body = request(node, path, Host="stele.example")
+        assert response.status == 403 and "http.console.hosts" in body
+    for path in ["/metrics", "/healthz", "/readyz"]:
+        assert request(node, path, Host="stele.example")[0].status == 200
+    assert shows_records() and not shows_records(Forwarded="for=192.0.2.1")
+
+    everywhere = node.http_address.replace("127.0.0.1", "0.0.0.0")
+    restart(cluster, {"http.listener": everywhere, "http.console.hosts": "stele.example"})
+    assert not shows_records() and not shows_records(Host="localhost")
+    assert request(node, "/api/topics", Host="stele.example")[0].status == 200
+    restart(cluster, {"http.listener": everywhere, "http.console.records": "always"})
+    assert shows_records() and shows_records(Forwarded="for=192.0.2.1")
+    restart(cluster, {"http.console.records": "never"})
+    assert not shows_records()
+    restart(cluster, {"http.console.enable": "false"})
+    assert [node.get(path)[0] for path in ["/", "/api/topics", "/metrics"]] == [404, 404, 200]
+
+
+def connect(address: str) -> socket.socket:
+    host, port = address.split(":")
+    try:
+        return socket.create_connection((host, int(port)), timeout=60)
+    except OSError as error:
+        raise Failure(str(error)) from None
+
+
+def starts_lazily_and_stays_bounded(cluster: Cluster) -> None:
+    """The other voters never start, so the node does not serve and every API request waits for its timeout."""
+    node = cluster[1]
+    node.start(wait=False)
+    wait_for("the listener", lambda: connect(node.address))
+
+    def threads() -> int:
+        return len(os.listdir(f"/proc/{node.pid}/task"))
+
+    before = threads()
+    assert node.get("/")[0] == 200 and threads() == before
+    waiting = [connect(node.http_address) for _ in range(40)]
+    for connection in waiting:
+        connection.sendall(b"GET /api/topics HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    responses = b""
+    while b"too many console requests" not in responses:
+        assert waiting, responses
+        connection = select.select(waiting, [], [], 60)[0][0]
+        responses += connection.makefile("rb").read()
+        waiting.remove(connection)
+    assert 0 < threads() - before <= 4
+    assert [node.get(path)[0] for path in ["/healthz", "/metrics", "/"]] == [200, 200, 200]
+    node.stop()
+
+
+SETTINGS = {"log.cleaner.backoff.ms": 100, "offsets.topic.num.partitions": 1}
+ON_ONE_NODE = [shares_its_json_with_the_command_line, pages_records, checks_the_host_and_hides_records]
+run_test(*ON_ONE_NODE, size=1, settings=SETTINGS)
+run_test(starts_lazily_and_stays_bounded, start=False)

@@ -1,0 +1,155 @@
+"""The console's pages in headless Chromium, on three nodes."""
+
+import subprocess
+from urllib.parse import quote
+
+from browser import Browser, browser
+from harness import Cluster, run_test
+from records import produce
+
+ENTER, TAB = "\ue007", "\ue004"
+MARKUP = "<img src=x onerror=window.ran=1><script>window.ran=1</script>"
+GROUP = f"a/b?c#d%41&\"'{MARKUP}"
+
+
+def assert_markup_stayed_text(page: Browser) -> None:
+    assert page.texts("main img, main script") == [] and page.run("return window.ran") is None
+
+
+def lists(cluster: Cluster, page: Browser) -> None:
+    page.open(cluster[1], "topics")
+    page.see("There are no topics yet")
+    cluster.create_topic("orders", 2, {"retention.ms": -1})
+    cluster.create_topic("wide", 60)
+    page.column("Topics", 0, ["orders", "wide"])
+    page.click("wide")
+    page.column("Partitions", 0, [f"wide-{n}" for n in range(50)])
+    page.click("Next")
+    page.column("Partitions", 0, [f"wide-{n}" for n in range(50, 60)])
+    page.see("51–60 of 60")
+
+    # By keyboard. Each refresh must leave the focus where it is.
+    page.type("/", "E-4")
+    page.column("Partitions", 0, ["wide-4", *[f"wide-{n}" for n in range(40, 50)]])
+    page.type("2")
+    page.column("Partitions", 0, ["wide-42"])
+    page.driver.refresh()
+    page.column("Partitions", 0, ["wide-42"])
+    page.type("/", TAB, ENTER)
+    page.see("wide-42", "h1")
+    page.see("The log has no records")
+
+    for address, text in [("topics/none", "none"), ("groups/none", "group"), ("topics/wide/60", "partition")]:
+        page.open(cluster[1], address)
+        page.see(text, ".notice.critical")
+    page.open(cluster[1], "groups/%")
+    page.see("Page not found")
+
+    def background() -> str:
+        return page.run("return getComputedStyle(document.body).backgroundColor")
+
+    light = background()
+    page.click("Dark")
+    page.driver.refresh()
+    assert background() != light
+
+
+def records(cluster: Cluster, page: Browser) -> None:
+    produce(cluster, "orders", [
+        *({"value": f"record {n}", "timestamp": 1000 * (n + 1)} for n in range(60)),
+        {"key": f"key{MARKUP}", "value": f"value{MARKUP}", "headers": [(f"name{MARKUP}", f"header{MARKUP}")]},
+        {"key": b"\xff\x00", "value": '{"id":9007199254740993,"a":[],"s":"{, }"}'},
+        {"key": "a\x1b\u202eb", "value": None},
+    ])  # fmt: skip
+    page.open(cluster[2], "topics/orders/0/records")
+    page.column("Records", 0, [str(n) for n in range(62, 12, -1)])
+    newest = page.rows("Records")
+    assert newest[0][2:4] == ["a\\u001b\\u202eb", "null"] and newest[1][2] == "binary ff 00", newest
+    assert newest[2][2:4] == [f"key{MARKUP}", f"value{MARKUP}"], newest
+    page.click("60")
+    for text in ["key", "value", "name", "header"]:
+        page.see(text + MARKUP, "dl")
+    assert_markup_stayed_text(page)
+    page.click("61")
+    page.see('{\n  "id": 9007199254740993,\n  "a": [],\n  "s": "{, }"\n}', "pre")
+    page.click("Older")
+    page.column("Records", 0, [str(n) for n in range(12, -1, -1)])
+
+    page.run("document.querySelector('input[name=offset]').focus()")
+    page.type("61", ENTER)
+    page.column("Records", 0, ["61", "62"])
+    page.run("const e = document.querySelector('input[name=time]'); e.value = '1970-01-01T00:00:59'; e.focus()")
+    page.type(ENTER)
+    page.column("Records", 0, [str(n) for n in range(58, 63)])
+
+    page.click("Live tail")
+    page.see("newest first")
+    cluster.stele("produce", "orders", "-p", 0, stdin="just now\n")
+    page.see("just now")
+
+
+def groups_and_segments(cluster: Cluster, page: Browser) -> None:
+    page.open(cluster[3], "groups")
+    page.see("There are no consumer groups yet")
+    cluster.stele("consume", "orders", "--group", "slow", "-n", 20)
+    member = cluster.command("consume", "orders", "--group", GROUP, "--client-id", f"client{MARKUP}")
+    consumer = cluster.spawn(member, stdout=subprocess.DEVNULL)
+    page.column("Groups", 0, [GROUP, "slow"])
+    page.column("Groups", 4, ["0", "44"])
+    assert_markup_stayed_text(page)
+    page.click(GROUP)
+    page.column("Members", 0, [f"client{MARKUP}"])
+    page.see("member joined", 'section[aria-label="Rebalance history"]')
+    assert page.texts("h1") == [GROUP] and page.driver.current_url.endswith(quote(GROUP, safe="'"))
+    assert_markup_stayed_text(page)
+
+    cluster.stele("topic", "trim", "orders/0", "--before", 16)
+    page.click("orders-0")
+    for text in ["log start 16", "high watermark 64", "epoch ", "offset 20, lag 44", "offset 64, lag 0", GROUP]:
+        page.see(text, ".drawing")
+    assert page.run("return document.querySelector('line.start').getAttribute('x1')") == "25%"
+    assert_markup_stayed_text(page)
+    consumer.terminate()
+    consumer.wait()
+
+
+def charts(cluster: Cluster, page: Browser) -> None:
+    producer = cluster.command("bench", "produce", "wide", "--rate", 50, "-s", 600)
+    load = cluster.spawn(producer, stdout=subprocess.DEVNULL)
+    page.open(cluster[1], "metrics")
+    page.see("KiB/s", 'section[aria-label="Throughput"] .legend.series0')
+    page.see("s", 'section[aria-label="Request latency"] .legend.series1 strong')
+    assert page.texts('section[aria-label="Throughput"] path.line')
+    load.kill()
+
+
+def outages(cluster: Cluster, page: Browser) -> None:
+    page.open(cluster[1])
+    page.see("3 of 3")
+    cluster[3].kill()
+    page.column("Nodes", 1, ["Online", "Online", "Fenced"])
+    page.open(cluster[1])
+    page.see("Node 3 does not respond", ".finding")
+    page.open(cluster[1], "topics/orders?state=under-replicated")
+    page.column("Partitions", 1, ["Under-replicated"] * 2)
+    assert page.texts(".replica.out") == ["3", "3"]
+
+    cluster[2].kill()
+    page.see("no leader of the metadata quorum", "#banner")
+    page.open(cluster[1])
+    page.see("The metadata quorum has no leader", ".finding")
+    page.see("No controller responds")
+
+    cluster[1].kill()
+    page.see(f"No response from {cluster[1].http_address}", "#banner")
+    cluster.start()
+    page.until("the banner to go", lambda: not page.texts("#banner"))
+
+
+def pages(cluster: Cluster) -> None:
+    with browser(cluster) as page:
+        for part in [lists, records, groups_and_segments, charts, outages]:
+            part(cluster, page)
+
+
+run_test(pages, settings={"offsets.topic.num.partitions": 3})
