@@ -9,7 +9,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))]
-SOURCE_PATH = r"(?:base|bench|cli|client|cluster-tests|coordinator|deploy|docs|doctor|host|node|proto|replication|storage|tools)/[\w./-]*"
+SOURCE_PATH = r"(?:base|bench|cli|client|cluster-tests|console|coordinator|deploy|docs|doctor|host|json|node|proto|replication|storage|tools)/[\w./-]*"
 LABEL = r"\b(?:(?:KL|[BDKLMRS])[0-9]{1,2}|T[0-9]{2})\b"
 
 
