@@ -25,10 +25,10 @@ struct reader {
     struct stele_consume_span *spans; /* a partition is selected until it has reached --to */
     int32_t partitions;               /* of `spans` */
     int32_t open_count;
-    bool reads_all; /* no partition was named */
     int64_t check_at_ms;
     int64_t trouble_since_ms; /* -1: every partition can be read */
     bool has_warned;          /* of that trouble */
+    bool reads_all;           /* no partition was named */
 };
 
 /* Choosing partitions */

@@ -79,7 +79,7 @@ static int32_t escaped_unit(const char *at, const char *end)
     if (end - at < 6 || at[0] != '\\' || at[1] != 'u')
         return -1;
     for (int i = 2; i < 6; i++) {
-        const char *digit = at[i] < '0' ? NULL : memchr(digits, at[i] | 0x20, 16);
+        const char *digit = at[i] < '0' ? NULL : strchr(digits, at[i] | 0x20);
         if (digit == NULL)
             return -1;
         unit = unit * 16 + (int32_t)(digit - digits);
@@ -220,7 +220,7 @@ static bool take_integer(struct cursor *cursor, enum member member, bool *out_is
 static bool take_name(struct cursor *cursor, bool is_header, struct object *object, enum member *out_member,
                       bool *out_is_base64)
 {
-    struct bytes name;
+    struct bytes name = {cursor->at, 0};
     if (!take(cursor, "\""))
         return fail_syntax(cursor, "a name in double quotes");
     if (!take_string(cursor, &name))

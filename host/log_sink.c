@@ -63,6 +63,12 @@ size_t stele_log_format(char out_line[STELE_LOG_LINE_BYTES], enum stele_trace_le
     return bytes;
 }
 
+void stele_log_start_error(const char *text)
+{
+    char line[STELE_LOG_LINE_BYTES];
+    fprintf(stderr, "steled: %.*s\n", (int)append_printable(line, 0, text), line);
+}
+
 void stele_log_sink_line(const struct stele_log_sink *sink, enum stele_trace_level level, const char *text)
 {
     char line[STELE_LOG_LINE_BYTES];

@@ -21,5 +21,7 @@ void stele_log_sink_line(const struct stele_log_sink *sink, enum stele_trace_lev
 void stele_log_sink_flush(const struct stele_log_sink *sink);
 /** Writes a line with the time and its newline, without a terminator, and returns its length; 0: there is no time. */
 size_t stele_log_format(char out_line[STELE_LOG_LINE_BYTES], enum stele_trace_level level, const char *text);
+/** For errors at start: writes "steled: TEXT" to standard error, with control characters escaped as in the log. */
+void stele_log_start_error(const char *text);
 
 #endif

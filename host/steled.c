@@ -104,7 +104,7 @@ struct steled {
 
 static int fail(int code, const char *text)
 {
-    fprintf(stderr, "steled: %s\n", text);
+    stele_log_start_error(text);
     return code;
 }
 
@@ -115,7 +115,7 @@ static void report(void *arg, enum stele_trace_level level, const char *text)
     char line[STELE_LOG_LINE_BYTES];
     (void)arg;
     if (level == STELE_LEVEL_ERROR)
-        fprintf(stderr, "steled: %s\n", text);
+        stele_log_start_error(text);
     else
         (void)fwrite(line, 1, stele_log_format(line, level, text), stderr);
 }

@@ -31,6 +31,7 @@ exits() { # CODE TEXT COMMAND...: fails like that
 "$bin/steled" --check || die "--check refuses the defaults"
 refused "nearest is 'log.retention.ms'" "$bin/steled" --set log.retention.mss=1
 refused "between" "$bin/steled" --set num.io.threads=0
+refused 'x1b\[2J.xc2.x9b' "$bin/steled" --set $'num.io.threads=a\e[2J\xc2\x9b'
 refused "KEY=VALUE" "$bin/steled" --set nonsense
 refused "names no directory" "$bin/steled" --data ''
 refused "names no directory" "$bin/steled" --check --set log.dirs=' , '

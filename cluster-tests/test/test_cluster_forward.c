@@ -131,7 +131,7 @@ static void test_no_leader(void **state)
     assert_true(ask->is_done);
     assert_int_equal(ask->err, STELE_OK);
     assert_int_equal(ask->response.body.alter_settings.err, STELE_NOT_CONTROLLER);
-    assert_non_null(strstr(ask->response.body.alter_settings.message, "stops"));
+    assert_non_null(strstr(ask->response.body.alter_settings.message, "is shutting down"));
     cluster_ask_end(ask);
     cluster_nodes_deinit(&nodes);
 }

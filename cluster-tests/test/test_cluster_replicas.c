@@ -637,7 +637,7 @@ static void note_closed(struct sim_server *server, const struct stele_trace_even
 {
     (void)server;
     if (event->kind == STELE_TRACE_CONN_CLOSED && event->text != NULL &&
-        strncmp(event->text, "a replica's fetch", strlen("a replica's fetch")) == 0)
+        strncmp(event->text, "a replica fetch", strlen("a replica fetch")) == 0)
         (void)snprintf(closed_why, sizeof(closed_why), "%s", event->text);
 }
 
