@@ -25,6 +25,7 @@ stele_module(cli
         cmd_recover.c
         cmd_stats.c
         cmd_topic.c
+        cmd_user.c
         commands.c
         complete.c
         connection.c
@@ -43,6 +44,7 @@ stele_module(cli
         options.c
         outcomes.c
         output.c
+        password.c
         places.c
         printer.c
         profile.c

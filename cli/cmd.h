@@ -144,6 +144,10 @@ extern const struct stele_cli_command stele_cmd_topic_describe;
 extern const struct stele_cli_command stele_cmd_topic_list;
 extern const struct stele_cli_command stele_cmd_topic_offsets;
 extern const struct stele_cli_command stele_cmd_topic_trim;
+extern const struct stele_cli_command stele_cmd_user_create;
+extern const struct stele_cli_command stele_cmd_user_delete;
+extern const struct stele_cli_command stele_cmd_user_list;
+extern const struct stele_cli_command stele_cmd_user_set_password;
 
 /** Every command, in the order of a help; NULL ends them. */
 extern const struct stele_cli_command *const stele_cli_commands[];

@@ -2,6 +2,7 @@
 #include "cli/doctor_text.h"
 #include "cli/document.h"
 #include "cli/options.h"
+#include "client/client_internal.h"
 #include "doctor/gather.h"
 #include "doctor/report_json.h"
 #include "host/client_host.h"
@@ -52,6 +53,7 @@ static int run(const struct stele_cli *cli, void *line)
     const struct stele_doctor_options run_options = {.mem = &mem,
                                                      .bootstrap = cli->bootstrap,
                                                      .tls = stele_client_tls(client),
+                                                     .credentials = client->credentials,
                                                      .command_bootstrap = explicit_bootstrap(cli),
                                                      .timeout_ms = options->timeout_ms};
     enum stele_err err = stele_doctor_run(&run_options, &report);

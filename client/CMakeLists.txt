@@ -13,7 +13,9 @@ stele_module(client
         admin_quorum.c
         admin_quotas.c
         admin_topics.c
+        admin_users.c
         client.c
+        client_sasl.c
         client_settings.c
         consumer.c
         consumer_fetch.c

@@ -13,6 +13,8 @@ static void waited_done(struct stele_call *call, enum stele_err err, const struc
     waited->err = err;
     if (err == STELE_OK)
         waited->take(waited, answer->response);
+    else if (stele_sasl_is_refusal(err))
+        stele_waited_end(waited, err, waited->client->group.trouble);
 }
 
 /* Requests that change nothing and that a healthy node answers from memory. */

@@ -154,6 +154,7 @@ static void set_up_group(struct stele_client *client)
     for (const char *at = client->bootstrap; *at != 0; at++)
         client->group.rejections_max += *at == ',';
     client->group.looks_at_apis = client->group.has_scouts = true;
+    client->group.credentials = client->credentials;
     client->group.in_flight_max = (int32_t)stele_settings_int(settings, "max.in.flight.requests.per.connection");
 }
 
@@ -180,7 +181,10 @@ enum stele_err stele_client__new(struct stele_client_driver *driver, const char 
     enum stele_err err = client->bootstrap == NULL || client->settings == NULL
                              ? stele_error_set(error, STELE_NO_MEMORY, "out of memory")
                              : stele_client__set_all(client->settings, settings, error);
+    if (err == STELE_OK)
+        err = stele_client__take_credentials(client, settings, error);
     if (err != STELE_OK) {
+        stele_client__forget_credentials(client);
         stele_mem_free(mem, client->bootstrap);
         stele_settings_free(client->settings);
         stele_mem_free(mem, client);
@@ -210,6 +214,7 @@ void stele_client_free(struct stele_client *client)
     struct stele_client_driver *driver = client->driver;
     stele_client__nodes_deinit(client);
     stele_link_group_deinit(&client->group);
+    stele_client__forget_credentials(client);
     stele_settings_free(client->settings);
     stele_mem_free(mem, client->bootstrap);
     stele_mem_free(mem, client);

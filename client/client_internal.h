@@ -7,6 +7,7 @@
 #include "base/settings.h"
 #include "client/stele.h"
 #include "proto/link.h"
+#include "proto/sasl.h"
 
 struct stele_client_part;
 
@@ -34,6 +35,8 @@ struct stele_client_driver {
     /* Makes it safe to close connections in a child process. True: the heartbeat thread was left behind in the parent.
      * May be NULL. */
     bool (*leave_parent)(struct stele_client_driver *driver);
+    /* As stele_password_read_file (host/password_file.h). May be NULL. */
+    enum stele_err (*read_password)(const char *path, char *out_password, struct stele_error *error);
     struct stele_env *env;
     struct stele_net *net;
 };
@@ -63,7 +66,8 @@ struct stele_client {
     struct stele_env *env;
     struct stele_settings *settings;
     char *bootstrap;
-    struct stele_link_group group; /* of all its links */
+    struct stele_credentials *credentials; /* NULL: no SASL */
+    struct stele_link_group group;         /* of all its links */
     struct stele_client_node any;
     struct stele_list nodes; /* of struct stele_client_node, that were named (nodes.h) */
     int32_t node_count;
@@ -126,6 +130,18 @@ STELE_MUST_CHECK enum stele_err stele_client__set_all(struct stele_settings *set
 STELE_MUST_CHECK enum stele_err stele_client__settings(struct stele_client *client,
                                                        const struct stele_setting *settings,
                                                        struct stele_settings **out, struct stele_error *error);
+
+/* client_sasl.c */
+
+#define STELE_PASSWORD_SETTING "sasl.password" /* stele_client__set_all skips it */
+/** Sets `credentials` from the client's settings and the password among `settings`. Call forget after a failure too.
+ * Errors: INVALID_CONFIG, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_client__take_credentials(struct stele_client *client,
+                                                               const struct stele_setting *settings,
+                                                               struct stele_error *error);
+/** Whether `settings` give a password other than the client's. */
+bool stele_client__is_other_password(const struct stele_client *client, const struct stele_setting *settings);
+void stele_client__forget_credentials(struct stele_client *client);
 
 /** The one place that decides on a retry: by the error's class only. */
 bool stele_client__may_retry(enum stele_err err);

@@ -22,7 +22,17 @@ static const struct stele_setting_row rows[] = {
         .name = (name_), .type = STELE_SETTING_STRING, .default_text = (default_), .doc = (doc_)                       \
     }
     STRING_ROW("client.id", "stele", "The name that nodes show for this client."),
-    ENUM_ROW("security.protocol", "plaintext", "plaintext,ssl", "plaintext, or ssl for TLS."),
+    ENUM_ROW("security.protocol", "plaintext", "plaintext,ssl,sasl_plaintext,sasl_ssl",
+             "plaintext, ssl, sasl_plaintext or sasl_ssl."),
+    {.name = "sasl.mechanism",
+     .type = STELE_SETTING_ENUM,
+     .default_text = "SCRAM-SHA-512",
+     .choices = "SCRAM-SHA-256,SCRAM-SHA-512,PLAIN",
+     .synonyms = {{"sasl.mechanisms", 1}},
+     .doc = "SCRAM-SHA-256, SCRAM-SHA-512, or PLAIN over TLS."},
+    STRING_ROW("sasl.username", "", "The SASL user."),
+    STRING_ROW(STELE_PASSWORD_SETTING, "", "The password; prefer a file or a profile to the command line."),
+    STRING_ROW("sasl.password.file", "", "A file whose first line is the password."),
     STRING_ROW("ssl.ca.location", "", "The PEM file with the CAs to trust; empty: the system's."),
     STRING_ROW("ssl.certificate.location", "", "The PEM file with the client's certificate and its issuers."),
     STRING_ROW("ssl.key.location", "", "The PEM file with its key; empty: the certificate's file."),
@@ -99,6 +109,8 @@ enum stele_err stele_client__set_all(struct stele_settings *set, const struct st
     for (; settings != NULL && settings->name != NULL; settings++) {
         if (settings->value == NULL)
             return stele_error_set(error, STELE_INVALID_CONFIG, "%.200s has no value", settings->name);
+        if (strcmp(settings->name, STELE_PASSWORD_SETTING) == 0)
+            continue;
         enum stele_err err = stele_settings_set(set, settings->name, settings->value, "call", error);
         if (err != STELE_OK)
             return err;
@@ -114,7 +126,10 @@ static enum stele_err check_security(const struct stele_client *client, const st
         const char *name = settings->name;
         const bool is_security =
             strcmp(name, "security.protocol") == 0 || strncmp(name, "ssl.", 4) == 0 || strncmp(name, "sasl.", 5) == 0;
-        if (is_security && strcmp(stele_settings_text(set, name), stele_settings_text(client->settings, name)) != 0)
+        if (strcmp(name, STELE_PASSWORD_SETTING) == 0
+                ? stele_client__is_other_password(client, settings)
+                : is_security &&
+                      strcmp(stele_settings_text(set, name), stele_settings_text(client->settings, name)) != 0)
             return stele_error_set(error, STELE_INVALID_CONFIG,
                                    "%s applies to the whole client: pass it to stele_client_new", name);
     }

@@ -308,8 +308,11 @@ static void fetch_done(struct stele_call *call, enum stele_err err, const struct
         err = answer->response->body.fetch.err;
     if (err != STELE_OK) {
         stele_refresh__note(&consumer->refresh, err);
-        if (!stele_client__retry(consumer->client, &fetcher->backoff, err))
-            consumer->failure = stele_client__failure(err, "topic '%.200s': %s", consumer->topic, stele_err_text(err));
+        stele_client__wait_before_retry(consumer->client, &fetcher->backoff);
+        const char *trouble = stele_sasl_is_refusal(err) ? consumer->client->group.trouble : "";
+        if (!stele_client__may_retry(err))
+            consumer->failure = stele_client__failure(err, "topic '%.200s': %.290s", consumer->topic,
+                                                      trouble[0] != 0 ? trouble : stele_err_text(err));
         return;
     }
     fetcher->backoff = (struct stele_backoff){0};

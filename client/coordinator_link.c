@@ -206,7 +206,9 @@ static void find_done(struct stele_call *call, enum stele_err err, const struct 
         take_coordinator(coordinator, found);
         return;
     }
-    if (found != NULL || err == STELE_UNSUPPORTED_VERSION)
+    if (found == NULL && stele_sasl_is_refusal(err))
+        note_trouble(coordinator, err, coordinator->group.trouble);
+    else if (found != NULL || err == STELE_UNSUPPORTED_VERSION)
         note_trouble(coordinator, err, found != NULL ? found->message : STELE_NO_GROUPS_TEXT);
     coordinator->is_refused = !stele_coordinator__is_transient(coordinator, err);
     stele_coordinator__forget(coordinator);
@@ -290,6 +292,8 @@ void stele_coordinator__init(struct coordinator_link *coordinator, const struct 
     group->backoff_ms = group->backoff_max_ms = LINK_BACKOFF_MS;
     group->in_flight_max = IN_FLIGHT_MAX;
     group->looks_at_apis = group->has_scouts = true;
+    group->rejections_max = INT32_MAX; /* only SASL: after a TLS failure, another node may still serve */
+    group->credentials = client->credentials;
     stele_link_init(&coordinator->link, group);
     coordinator->link.next_address = next_address;
     coordinator->link.changed = link_changed;

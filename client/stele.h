@@ -34,7 +34,9 @@ struct stele_consumer;
  * retry.backoff.ms (100) and retry.backoff.max.ms (1000), max.in.flight.requests.per.connection (5),
  * allow.auto.create.topics (false: a mistyped name is an error; true: a producer or consumer of a missing topic has it
  * made, when the node's auto.create.topics.enable lets it), and those of producer and consumer below, which they then
- * start from. */
+ * start from. For security, with librdkafka's names: security.protocol, ssl.* (docs/tls.md), sasl.mechanism,
+ * sasl.username, and sasl.password or sasl.password.file (docs/security.md). Code 58 means that authentication failed.
+ */
 struct stele_setting {
     const char *name, *value;
 };
@@ -957,6 +959,34 @@ STELE_EXPORT struct stele_result stele_group_offsets_delete(struct stele_client 
                                                             const struct stele_partition_choice *partitions,
                                                             size_t count,
                                                             struct stele_partition_results **out_outcomes);
+
+/* SASL users. Changes need feature level 5 (otherwise code 35). The library computes a salted hash of the password and
+ * sends only that. A connection of a user is closed at its next request after its password is replaced or deleted. */
+
+struct stele_credential_info {
+    const char *user;
+    const char *mechanism; /* "SCRAM-SHA-256" or "SCRAM-SHA-512" */
+    int32_t iterations;
+    bool is_from_file; /* it is in the responding node's sasl.credentials.file, and these calls cannot change it */
+};
+
+struct stele_users {
+    size_t credential_count;
+    const struct stele_credential_info *const *credentials; /* sorted by user */
+};
+
+/** `user` has 1 to 255 bytes and `password` 1 to 1024. `mechanism` is "SCRAM-SHA-256", "SCRAM-SHA-512", or NULL for
+ * both; PLAIN works with either. `iterations` is 4096 to 16384, or 0 for 4096. Code 92: the user exists. */
+STELE_EXPORT struct stele_result stele_user_create(struct stele_client *client, const char *user, const char *password,
+                                                   const char *mechanism, int32_t iterations);
+/** The same for an existing user (otherwise code 91). It replaces the credentials of all mechanisms. */
+STELE_EXPORT struct stele_result stele_user_set_password(struct stele_client *client, const char *user,
+                                                         const char *password, const char *mechanism,
+                                                         int32_t iterations);
+/** Code 91: there is no such user. */
+STELE_EXPORT struct stele_result stele_user_delete(struct stele_client *client, const char *user);
+STELE_EXPORT struct stele_result stele_user_list(struct stele_client *client, struct stele_users **out_users);
+STELE_EXPORT void stele_users_free(struct stele_users *users);
 
 #ifdef __cplusplus
 }

@@ -12,7 +12,7 @@ struct stele_doctor_endpoint {
     bool is_bootstrap;
     bool was_accepted;       /* a connection was made */
     enum stele_err err;      /* OK: it responded to Hello. UNREACHABLE: no connection. REQUEST_TIMED_OUT: silence. */
-    const char *refusal;     /* the message of a refused Hello; otherwise NULL */
+    const char *refusal;     /* the message of a refused Hello or SASL; otherwise NULL */
     const char *tls_failure; /* why TLS failed; otherwise NULL */
     int32_t node_id;         /* who responded or refused; -1: nobody */
     const char *cluster_id;  /* theirs; NULL: nobody responded */

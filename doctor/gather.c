@@ -1,6 +1,7 @@
 #include "doctor/gather.h"
 
 #include "proto/link.h"
+#include "proto/sasl.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -153,9 +154,9 @@ static void link_changed(struct stele_link *link, enum stele_err err)
 {
     struct probe *probe = STELE_CONTAINER_OF(link, struct probe, link);
     probe->endpoint->was_accepted = link->hello.is_sent;
-    if (err == STELE_TLS_FAILED && !probe->is_failed) {
+    if ((err == STELE_TLS_FAILED || stele_sasl_is_refusal(err)) && !probe->is_failed) {
         const char *cause = link->group->trouble + strlen(link->address) + strlen(": ");
-        probe->endpoint->tls_failure =
+        *(err == STELE_TLS_FAILED ? &probe->endpoint->tls_failure : &probe->endpoint->refusal) =
             checked(gather_of(link), stele_arena_string(&gather_of(link)->arena, cause, strlen(cause)));
     }
     if (err == STELE_OK)
@@ -503,7 +504,8 @@ static bool next_address(const char **inout_at, char out_address[STELE_ADDRESS_B
            strpbrk(host, " \t") == NULL;
 }
 
-enum stele_err stele_doctor_gather_new(struct stele_env *env, struct stele_net *net, const char *bootstrap,
+enum stele_err stele_doctor_gather_new(struct stele_env *env, struct stele_net *net,
+                                       const struct stele_credentials *credentials, const char *bootstrap,
                                        int64_t timeout_ms, struct stele_doctor_gather **out_gather)
 {
     char address[STELE_ADDRESS_BYTES];
@@ -520,6 +522,7 @@ enum stele_err stele_doctor_gather_new(struct stele_env *env, struct stele_net *
     gather->links.client_id = gather->links.software_name = "stele-doctor";
     gather->links.role = STELE_ROLE_ADMIN;
     gather->links.cluster_id = "";
+    gather->links.credentials = credentials;
     gather->links.request_timeout_ms = gather->links.set_up_timeout_ms = timeout_ms;
     gather->links.backoff_ms = gather->links.backoff_max_ms = timeout_ms;
     gather->links.in_flight_max = IN_FLIGHT_MAX;

@@ -17,10 +17,13 @@
 enum { STELE_DOCTOR_ENDPOINTS_MAX = 256, STELE_DOCTOR_OFFSETS_MAX = 500000 };
 
 struct stele_doctor_gather;
+struct stele_credentials;
 
-/** Starts to connect. `bootstrap` is "HOST:PORT[,HOST:PORT...]", and is copied. `timeout_ms` is the wait for one
+/** Starts to connect. `credentials` is borrowed; NULL: no SASL.
+ * `bootstrap` is "HOST:PORT[,HOST:PORT...]", and is copied. `timeout_ms` is the wait for one
  * response. Errors: INVALID_ARGUMENT (`bootstrap` is no such list, or too long), NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_doctor_gather_new(struct stele_env *env, struct stele_net *net,
+                                                        const struct stele_credentials *credentials,
                                                         const char *bootstrap, int64_t timeout_ms,
                                                         struct stele_doctor_gather **out_gather);
 /** Call it after the net has run its handlers, and at the time that it returned last (monotonic ms). Returns INT64_MAX

@@ -9,6 +9,7 @@ stele_module(host
         config_file.c
         config_kafka.c
         config_kraft.c
+        config_sasl.c
         config_tls.c
         conn_limits.c
         container.c
@@ -29,6 +30,7 @@ stele_module(host
         loop.c
         map_guard.c
         own_place.c
+        password_file.c
         process_stats.c
         server.c
         spare_space.c

@@ -6,6 +6,7 @@
 #include "host/clock.h"
 #include "host/heap.h"
 #include "host/loop.h"
+#include "host/password_file.h"
 #include "host/tcp.h"
 #include "host/tls_client.h"
 
@@ -130,6 +131,7 @@ static struct host_driver *new_driver(void)
     driver->driver.flush = host_flush;
     driver->driver.start_thread = host_start_thread;
     driver->driver.leave_parent = host_leave_parent;
+    driver->driver.read_password = stele_password_read_file;
     driver->pid = getpid();
     driver->loop = stele_loop_new(&(struct stele_loop_options){.mem = &driver->mem});
     driver->tcp = driver->loop == NULL ? NULL : stele_tcp_new(driver->loop);

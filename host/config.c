@@ -172,5 +172,6 @@ void stele_config_finish(struct stele_node_config *config)
     stele_config__check_dirs(config);
     check_http(config);
     stele_config__check_tls(config);
+    stele_config__check_sasl(config);
     warn_of_values(config);
 }

@@ -44,6 +44,8 @@ bool stele_config__take_scoped(struct stele_node_config *config, const char *nam
                                const char *origin);
 /** Loads the certificates once, to report what is wrong with them. */
 void stele_config__check_tls(struct stele_node_config *config);
+/** Reads the credentials file once, likewise. */
+void stele_config__check_sasl(struct stele_node_config *config);
 void stele_config__check_dirs(struct stele_node_config *config);
 /** Whether a directory of a log.dirs value has a backslash in its name and exists. */
 bool stele_config__has_backslash_dir(const char *dirs);

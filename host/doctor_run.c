@@ -11,8 +11,8 @@ static enum stele_err examine(const struct stele_doctor_options *options, struct
     struct stele_env *env = stele_loop_env(loop);
     struct stele_doctor_gather *gather = NULL;
     stele_tcp_connect_with(tcp, options->tls);
-    enum stele_err err =
-        stele_doctor_gather_new(env, stele_tcp_net(tcp), options->bootstrap, options->timeout_ms, &gather);
+    enum stele_err err = stele_doctor_gather_new(env, stele_tcp_net(tcp), options->credentials, options->bootstrap,
+                                                 options->timeout_ms, &gather);
     for (int64_t due_ms; err == STELE_OK && (due_ms = stele_doctor_gather_tick(gather)) != INT64_MAX;) {
         stele_loop_flush(loop);
         stele_loop_run_once(loop, stele_min_i64(stele_max_i64(due_ms - stele_env_mono_ms(env), 0), STOP_CHECK_MS));

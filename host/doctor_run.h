@@ -4,16 +4,18 @@
 
 #include "doctor/report.h"
 #include "host/tls.h"
+#include "proto/sasl_client.h"
 
 #include <stdatomic.h>
 
 struct stele_doctor_options {
     struct stele_mem *mem;
     const char *bootstrap;
-    struct stele_tls *tls;         /* NULL: plaintext */
-    const char *command_bootstrap; /* for -b in the report's commands; NULL: none */
-    int64_t timeout_ms;            /* for one response (doctor/gather.h) */
-    const atomic_bool *is_stopped; /* another thread may set it to end the run; may be NULL */
+    struct stele_tls *tls;                       /* NULL: plaintext */
+    const struct stele_credentials *credentials; /* NULL: no SASL */
+    const char *command_bootstrap;               /* for -b in the report's commands; NULL: none */
+    int64_t timeout_ms;                          /* for one response (doctor/gather.h) */
+    const atomic_bool *is_stopped;               /* another thread may set it to end the run; may be NULL */
 };
 
 /** On success the caller calls stele_report_deinit. Errors: INVALID_ARGUMENT (`bootstrap`), NO_MEMORY (also for a lack

@@ -596,10 +596,6 @@ static enum stele_err take_addresses(struct server *server)
     for (int i = 0; i < server->listeners.count && err == STELE_OK; i++) {
         struct stele_listener *listener = &server->listeners.items[i];
         stele_address_join(listener->host, listener->port, address);
-        if (listener->has_sasl)
-            err = stele_error_set(&error, STELE_INVALID_CONFIG, "listener %s: SASL is not served yet", listener->name);
-        if (err != STELE_OK)
-            break;
         err = stele_tcp_bind_all(address, &server->sockets[i], &listener->port, &error);
     }
     if (err == STELE_OK)
@@ -716,6 +712,16 @@ static void tear_down(struct server *server)
         stele_tcp_sockets_close(&server->sockets[i]);
 }
 
+static bool load_credentials(struct server *server)
+{
+    struct stele_error error = {.text = ""};
+    stele_node_set_listeners(server->node, &server->listeners);
+    if (stele_node_load_credentials(server->node, &error) == STELE_OK)
+        return true;
+    say(server, STELE_LEVEL_ERROR, error.text);
+    return false;
+}
+
 int stele_server_run(const struct stele_server_options *options)
 {
     struct server server = {.options = options, .mem = options->mem, .exit_code = STELE_EXIT_FAILED};
@@ -734,11 +740,10 @@ int stele_server_run(const struct stele_server_options *options)
         tear_down(&server);
         return STELE_EXIT_FAILED;
     }
-    if (!start_http(&server)) {
+    if (!load_credentials(&server) || !start_http(&server)) {
         tear_down(&server);
         return STELE_EXIT_FAILED;
     }
-    stele_node_set_listeners(server.node, &server.listeners);
     stele_node_start(server.node);
     stele_loop_run(server.shards[STELE_SHARD_CONTROL].loop);
     tear_down(&server);

@@ -29,9 +29,11 @@ stele_module(node
         api/handle_reassign.c
         api/handle_replica_fetch.c
         api/handle_replica_health.c
+        api/handle_sasl.c
         api/handle_settings.c
         api/handle_status.c
         api/handle_update_level.c
+        api/handle_users.c
         api/handle_voters.c
         api/quota_gate.c
         api/turn_call.c
@@ -70,8 +72,10 @@ stele_module(node
         coordinator/runtime.c
         core/context.c
         core/listeners.c
+        core/login_config.c
         core/nodes.c
         core/peer_list.c
+        core/principal_mapping.c
         core/quorum_loss.c
         core/quota_buckets.c
         core/route.c
@@ -100,7 +104,9 @@ stele_module(node
         kafka/kafka_produce.c
         kafka/kafka_quotas.c
         kafka/kafka_refetch.c
+        kafka/kafka_sasl.c
         kafka/kafka_topics.c
+        kafka/kafka_users.c
         metadata/authorizer.c
         metadata/metadata_image.c
         metadata/metadata_image_cluster.c
@@ -111,9 +117,12 @@ stele_module(node
         metadata/metadata_tail.c
         metadata/metadata_view.c
         net/departure.c
+        net/gate.c
         net/identity.c
+        net/login.c
         net/session.c
         net/subcall.c
+        net/users.c
         node.c
         node_status.c
         observe/metrics_text.c
@@ -198,6 +207,8 @@ stele_test(test/test_authorizer.c DEPS stele::node stele_test_support)
 stele_test(test/test_formation_file.c DEPS stele_node_world)
 stele_fuzz(test/fuzz_formation_file.c DEPS stele::node CORPUS test/corpus/formation_file)
 stele_test(test/test_listeners.c DEPS stele::node)
+stele_test(test/test_login_config.c DEPS stele_node_world)
+stele_fuzz(test/fuzz_login_config.c DEPS stele::node CORPUS test/corpus/login_config)
 stele_test(test/test_metadata_image.c DEPS stele_node_world)
 stele_test(test/test_metadata_snapshot.c DEPS stele_node_world)
 stele_test(test/test_metadata_tail.c DEPS stele_node_world)
@@ -215,6 +226,7 @@ stele_test(test/test_node_kafka_admin.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_groups.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_memory.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
+stele_test(test/test_node_login.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)
 stele_test(test/test_node_request_memory.c DEPS stele_node_world)

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "node/coordinator/group_service.h"
 #include "node/metadata/metadata_view.h"
+#include "node/net/login.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
 
@@ -56,14 +57,21 @@ void stele_node_set_listeners(struct stele_node *node, const struct stele_listen
     node->context.listeners = *listeners;
 }
 
+enum stele_err stele_node_load_credentials(struct stele_node *node, struct stele_error *error)
+{
+    struct stele_node_context *context = &node->context;
+    return stele_login_config_load(&context->login, context->shards[STELE_SHARD_CONTROL].env, context->settings,
+                                   &context->listeners, context->shard_count - STELE_SHARD_DATA, error);
+}
+
 enum stele_err stele_node_accept(struct stele_node *node, int shard, int listener, struct stele_conn *conn,
                                  const struct stele_conn_handler **out_handler, void **out_arg)
 {
     STELE_ASSERT(shard >= STELE_SHARD_DATA && shard < node->context.shard_count);
     STELE_ASSERT(listener >= 0 && listener < node->context.listeners.count);
     struct stele_shard *at = &node->context.shards[shard];
-    enum stele_err err = stele_session_new(at, &node->control.services.service,
-                                           &node->context.listeners.items[listener], conn, out_handler, out_arg);
+    enum stele_err err = stele_login_accept(at, &node->control.services.service,
+                                            &node->context.listeners.items[listener], conn, out_handler, out_arg);
     if (err != STELE_OK)
         return err;
     const struct stele_session *session = *out_arg;

@@ -17,6 +17,9 @@ void stele_node_start(struct stele_node *node);
 void stele_node_set_listeners(struct stele_node *node, const struct stele_listeners *listeners);
 /** The same with one listener that is for everybody, nodes too. */
 void stele_node_set_advertised(struct stele_node *node, const char *host, int32_t port);
+/** Once, after the listeners are set and before the start: reads what authentication needs (node/core/login_config.h).
+ * Without it, a SASL listener accepts nobody. Errors: INVALID_CONFIG, NO_MEMORY; `error` says why. */
+STELE_MUST_CHECK enum stele_err stele_node_load_credentials(struct stele_node *node, struct stele_error *error);
 
 /** On a data shard's loop: a connection came in by a listener (its place in the listeners that were set).
  * *out_handler and *out_arg are for its life. CLOSED when the node stops. */

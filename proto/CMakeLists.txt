@@ -34,9 +34,14 @@ stele_module(proto
         frame.c
         kafka/kafka_codec.c
         link.c
+        link_login.c
         link_scout.c
         metadata_record.c
         record_batch.c
+        sasl.c
+        sasl_client.c
+        sasl_server.c
+        scram_text.c
         unpack.c
         unpack_lz4.c
         wire_strings.c
@@ -55,6 +60,8 @@ stele_test(test/test_record_batch.c DEPS stele::proto)
 stele_test(test/test_codec.c DEPS stele::proto)
 stele_test(test/test_frame.c DEPS stele::proto)
 stele_test(test/test_kafka_codec.c DEPS stele::proto)
+stele_test(test/test_link_login.c DEPS stele::proto)
+stele_test(test/test_sasl.c DEPS stele::proto)
 add_test(NAME proto_lz4_symbols COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test/test_lz4_symbols.sh
     $<TARGET_FILE:stele_proto> ${CMAKE_C_COMPILER} ${LZ4_CFLAGS})
 add_test(NAME proto_generate_messages
@@ -66,4 +73,5 @@ stele_fuzz(test/fuzz_metadata_record.c DEPS stele::proto CORPUS test/corpus/meta
 stele_fuzz(test/fuzz_record_batch.c DEPS stele::proto CORPUS test/corpus/record_batch)
 stele_fuzz(test/fuzz_request.c DEPS stele::proto CORPUS test/corpus/request)
 stele_fuzz(test/fuzz_response.c DEPS stele::proto CORPUS test/corpus/response)
+stele_fuzz(test/fuzz_sasl.c DEPS stele::proto CORPUS test/corpus/sasl)
 stele_fuzz(test/fuzz_unpack.c DEPS stele::proto CORPUS test/corpus/unpack)

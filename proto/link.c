@@ -1,11 +1,13 @@
-/* States of a link: idle (conn NULL) -> connecting -> hello sent -> ready -> idle (closed; calls that were sent fail
- * with CLOSED, the others wait). Answers come in the order of the requests, so the first waiting call is answered
- * next. */
+/* States of a link: idle (conn NULL) -> connecting -> SASL, if any -> hello sent -> ready -> idle (closed; calls that
+ * were sent fail with CLOSED, the others wait). Answers come in the order of the requests, so the first waiting call is
+ * answered next. */
 #include "proto/link.h"
 
 #include "base/check.h"
 #include "proto/frame.h"
+#include "proto/link_login.h"
 #include "proto/link_scout.h"
+#include "proto/sasl_client.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -16,6 +18,7 @@ enum {
     QUEUED_BYTES_MAX = 8 << 20, /* beyond it nothing more is handed to the net */
     STALL_MS = 1000,
     STALL_WAITS = 2,
+    SET_UP_FRAME_BYTES_MAX = 1 << 20, /* until the other side is known */
 };
 
 /* Doubled with every attempt, 20 % more or less by chance so that many clients do not come at once. */
@@ -84,18 +87,13 @@ static void forget_connection(struct stele_link *link)
     link->queued_bytes = 0;
     stele_link_scout__end(link);
     drop_incoming(link);
+    stele_link_login__end(link);
     if (link->hello.frame != NULL) {
         stele_list_remove(&link->hello.link);
         stele_buf_unref(link->hello.frame);
         link->hello.frame = NULL;
         link->sent_count -= link->hello.is_sent;
     }
-}
-
-/* Whether another attempt at the same address would fail too, until somebody changes a setting or a file. */
-static bool is_rejection(enum stele_err why)
-{
-    return why == STELE_TLS_FAILED;
 }
 
 /* Those of now only: `done` may start others. */
@@ -115,7 +113,8 @@ static void link_down_with(struct stele_link *link, enum stele_err why, const ch
     struct stele_link_group *group = link->group;
     enum stele_err err = why == STELE_REQUEST_TIMED_OUT ? why : STELE_CLOSED;
     if (why != STELE_CANCELLED)
-        (void)snprintf(group->trouble, sizeof(group->trouble), "%s: %s", link->address, text);
+        (void)snprintf(group->trouble, sizeof(group->trouble), "%.150s: %.350s", link->address, text);
+    link->refusal = group->rejections_max > 0 && stele_sasl_is_refusal(why) ? why : STELE_OK;
     forget_connection(link);
     stele_backoff_next(&link->backoff, group->env, group->backoff_ms, group->backoff_max_ms);
     for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
@@ -129,7 +128,8 @@ static void link_down_with(struct stele_link *link, enum stele_err why, const ch
         STELE_ASSERT(call->is_sent);
         finish_call(link, call, err, NULL);
     }
-    if (is_rejection(why) && group->rejections_max > 0 && ++link->rejections >= group->rejections_max)
+    if (group->rejections_max > 0 &&
+        (stele_sasl_is_refusal(why) || (why == STELE_TLS_FAILED && ++link->rejections >= group->rejections_max)))
         reject_waiting(link, why);
     if (link->changed != NULL)
         link->changed(link, why);
@@ -148,11 +148,16 @@ static void conn_ended(struct stele_link *link, enum stele_err why)
     link_down_with(link, why, text != NULL ? text : stele_err_text(why));
 }
 
-static void drop_link(struct stele_link *link, enum stele_err why)
+static void drop_link_with(struct stele_link *link, enum stele_err why, const char *text)
 {
     if (link->conn != NULL)
         link->group->net->ops->close(link->conn, false);
-    link_down(link, why);
+    link_down_with(link, why, text);
+}
+
+static void drop_link(struct stele_link *link, enum stele_err why)
+{
+    drop_link_with(link, why, stele_err_text(why));
 }
 
 static enum stele_err send_call(struct stele_link *link, struct stele_call *call)
@@ -246,9 +251,7 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
             link->changed(link, STELE_OK);
         return;
     }
-    drop_link(link, hello->err);
-    if (hello->message[0] != 0)
-        (void)snprintf(link->group->trouble, sizeof(link->group->trouble), "%s: %s", link->address, hello->message);
+    drop_link_with(link, hello->err, hello->message[0] != 0 ? hello->message : stele_err_text(hello->err));
 }
 
 static enum stele_err encode(struct stele_link_group *group, struct stele_call *call, struct stele_request *request,
@@ -263,6 +266,21 @@ static enum stele_err encode(struct stele_link_group *group, struct stele_call *
     enum stele_err err = stele_request_encode(&group->arena, request, records_bytes, &call->frame);
     stele_arena_reset(&group->arena);
     return err;
+}
+
+/* Sends a request of the connection's set-up, in front of the calls that wait. */
+static void send_first(struct stele_link *link, struct stele_request *request, stele_call_done done)
+{
+    link->hello.done = done;
+    enum stele_err err = encode(link->group, &link->hello, request, 0);
+    if (err == STELE_OK) {
+        link->hello.frame->is_secret = request->header.api == STELE_API_SASL_AUTHENTICATE;
+        stele_list_push(link->calls.next, &link->hello.link);
+        stele_link_set_deadline(link, &link->hello, link->set_up_ms);
+        err = send_call(link, &link->hello);
+    }
+    if (err != STELE_OK)
+        drop_link(link, err);
 }
 
 static void say_hello(struct stele_link *link)
@@ -280,28 +298,42 @@ static void say_hello(struct stele_link *link)
                                                    .cluster_id = link->group->cluster_id,
                                                    .apis = apis,
                                                    .api_count = STELE_ARRAY_LEN(apis)}};
-    link->hello.done = hello_done;
-    enum stele_err err = encode(link->group, &link->hello, &request, 0);
+    send_first(link, &request, hello_done);
+}
+
+static void log_in(struct stele_link *link, const struct stele_sasl_authenticate_response *response);
+
+static void login_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+{
+    STELE_ASSERT(err == STELE_OK);
+    log_in(STELE_CONTAINER_OF(call, struct stele_link, hello), &answer->response->body.sasl_authenticate);
+}
+
+static void log_in(struct stele_link *link, const struct stele_sasl_authenticate_response *response)
+{
+    struct stele_error error = {.text = ""};
+    struct stele_request request;
+    enum stele_err err = stele_link_login__next(link, response, &request, &error);
     if (err == STELE_OK) {
-        /* In front: its answer is the first to come. */
-        link->hello.link.next = link->calls.next;
-        link->hello.link.prev = &link->calls;
-        link->calls.next->prev = &link->hello.link;
-        link->calls.next = &link->hello.link;
-        stele_link_set_deadline(link, &link->hello, link->set_up_ms);
-        err = send_call(link, &link->hello);
+        send_first(link, &request, login_done);
+    } else if (err == STELE_END) {
+        stele_link_login__end(link);
+        say_hello(link);
+    } else {
+        drop_link_with(link, err, error.text);
     }
-    if (err != STELE_OK)
-        drop_link(link, err);
 }
 
 static void on_opened(void *arg, enum stele_err err)
 {
     struct stele_link *link = arg;
-    if (err == STELE_OK)
-        say_hello(link);
-    else
+    const struct stele_credentials *credentials = link->group->credentials;
+    if (err != STELE_OK)
         conn_ended(link, err);
+    else if (credentials != NULL && credentials->mechanism != STELE_SASL_NONE)
+        log_in(link, NULL);
+    else
+        say_hello(link);
 }
 
 static void on_closed(void *arg, enum stele_err why)
@@ -372,16 +404,16 @@ static void on_received(void *arg, size_t count)
     }
     link->head_bytes += count;
     if (!link->is_ready && stele_frame_is_tls_alert(link->head, link->head_bytes)) {
-        link->group->net->ops->close(link->conn, false);
-        link_down_with(link, STELE_TLS_FAILED,
+        drop_link_with(link, STELE_TLS_FAILED,
                        link->group->role == STELE_ROLE_NODE
                            ? "this port requires TLS; check inter.broker.listener.name and --peers"
-                           : "this port requires TLS; set security.protocol=SSL and ssl.ca.location");
+                           : "this port requires TLS; set security.protocol=SSL or SASL_SSL, and ssl.ca.location");
         return;
     }
     if (link->head_bytes < sizeof(link->head))
         return;
-    enum stele_err err = stele_frame_header_read(link->head, FRAME_BYTES_MAX, &header);
+    enum stele_err err =
+        stele_frame_header_read(link->head, link->is_ready ? FRAME_BYTES_MAX : SET_UP_FRAME_BYTES_MAX, &header);
     if (err == STELE_OK) {
         link->message_bytes = header.message_bytes;
         link->incoming = stele_buf_new(link->group->env->mem, link->group->tag, header.frame_bytes - 4);
@@ -405,6 +437,7 @@ static void start_connection(struct stele_link *link, int64_t now_ms)
 {
     struct stele_net *net = link->group->net;
     link->set_up_ms = now_ms + link->group->set_up_timeout_ms;
+    link->refusal = STELE_OK;
     stele_link_scout__arm(link, now_ms);
     enum stele_err err = net->ops->connect(net, link->address, &link_handler, link, &link->conn);
     if (err != STELE_OK)
@@ -474,7 +507,7 @@ int64_t stele_link_deadline(const struct stele_link *link)
     if (first == NULL)
         return deadline;
     /* A oneway call behind one that waits is done after that one, not sooner. */
-    if (link->may_refuse || (first->is_sent && first->is_oneway))
+    if (link->may_refuse || link->refusal != STELE_OK || (first->is_sent && first->is_oneway))
         return 0;
     if (link->conn == NULL)
         deadline = stele_min_i64(deadline, link->backoff.at_ms);
@@ -561,6 +594,7 @@ void stele_link_abandon(struct stele_link *link)
     link->conn = NULL;
     link->sent_count = 0;
     drop_incoming(link);
+    stele_link_login__end(link);
     for (struct stele_call *call = first_call(link); call != NULL; call = first_call(link))
         forget_call(call); /* the hello too, which is in front */
 }
@@ -583,6 +617,8 @@ void stele_link_tick(struct stele_link *link, int64_t now_ms)
     follow_scout(link, now_ms);
     expire_calls(link, now_ms);
     connect_when_needed(link, now_ms);
+    if (link->refusal != STELE_OK)
+        reject_waiting(link, link->refusal);
 }
 
 void stele_link_group_init(struct stele_link_group *group, struct stele_env *env, struct stele_net *net,
@@ -595,4 +631,5 @@ void stele_link_group_init(struct stele_link_group *group, struct stele_env *env
 void stele_link_group_deinit(struct stele_link_group *group)
 {
     stele_arena_deinit(&group->arena);
+    stele_link_login__forget(group);
 }

@@ -1,5 +1,6 @@
-/* The asking side of the native protocol: a connection that is made when there is something to say, the hello in front
- * of everything, requests that leave in order and are answered in the same order. Clients and nodes use it alike.
+/* The asking side of the native protocol: a connection that is made when there is something to say, SASL and the hello
+ * in front of everything, requests that leave in order and are answered in the same order. Clients and nodes use it
+ * alike.
  *
  * `done` and `changed` are called by the net's handlers, by tick, by cancel and drop (for other calls), never from
  * inside stele_link_call. */
@@ -21,6 +22,7 @@ struct stele_answer {
 };
 
 struct stele_call;
+struct stele_credentials;
 struct stele_link;
 /** The answer is all NULL unless err is OK, and for a oneway call. A connection that ends is told as CLOSED or
  * REQUEST_TIMED_OUT: whether the node did what was asked is not known then. See also `rejections_max`. */
@@ -65,12 +67,14 @@ struct stele_link_group {
     enum stele_role role;
     int32_t node_id;
     const char *cluster_id;
+    const struct stele_credentials *credentials; /* proto/sasl_client.h; NULL: no SASL */
 
     int64_t request_timeout_ms, set_up_timeout_ms;
     int64_t backoff_ms, backoff_max_ms; /* between two connections */
     int32_t in_flight_max;              /* requests without an answer, on one connection */
     /* After so many connections of a link were rejected (TLS_FAILED), its waiting calls fail with that error. A client
-     * gives each bootstrap address one attempt. 0: calls wait for their deadlines. */
+     * gives each bootstrap address one attempt. A SASL refusal fails them at once, and new calls too until the next
+     * attempt is due. 0: calls wait for their deadlines. */
     int32_t rejections_max;
     bool has_scouts;    /* a slow connection attempt is raced (proto/link_scout.h) */
     uint64_t waits;     /* how often the owner has waited for the net; for stele_link_stall_ms */
@@ -81,6 +85,8 @@ struct stele_link_group {
 
     bool has_queued;                      /* sent or connected since the owner last looked */
     char trouble[STELE_ERROR_TEXT_BYTES]; /* why the last connection ended or was not made; "" when all is well */
+    struct stele_scram_cache *keys;       /* proto/link_login.c; NULL until the first exchange */
+    int64_t quiet_until_ms;               /* no failed exchange is logged before */
 };
 
 struct stele_link {
@@ -113,7 +119,9 @@ struct stele_link {
     struct stele_link_scout *scout;    /* NULL: none */
     int64_t scout_ms;                  /* when the next scout of this connection attempt starts */
     int32_t scout_count;               /* how many it has had */
-    struct stele_call hello;
+    struct stele_call hello;           /* also carries the SASL requests before it */
+    struct stele_link_login *login;    /* NULL: no SASL exchange is under way */
+    enum stele_err refusal;            /* of the last attempt, by SASL, if it fails new calls; otherwise OK */
     uint8_t head[8];
     size_t head_bytes;
     struct stele_buf *incoming;

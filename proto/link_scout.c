@@ -1,5 +1,7 @@
 #include "proto/link_scout.h"
 
+#include "proto/sasl.h"
+
 #include <string.h>
 
 enum {
@@ -27,8 +29,9 @@ static void scout_address(struct stele_link *link, char out_address[STELE_ADDRES
 
 static void scout_changed(struct stele_link *link, enum stele_err err)
 {
-    scout_of(link)->has_won = err == STELE_OK;
-    scout_of(link)->has_failed = err != STELE_OK;
+    /* After a refusal the link moves there too, and reports it. */
+    scout_of(link)->has_won = err == STELE_OK || stele_sasl_is_refusal(err);
+    scout_of(link)->has_failed = !scout_of(link)->has_won;
 }
 
 static void ignore_response(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)

@@ -41,7 +41,7 @@ for archive in "${core[@]}"; do
     while read -r symbol; do
         [[ $symbol =~ $allowed ]] && continue
         [[ $name == libstele_base.a && $symbol =~ $handler ]] && continue
-        [[ $name == libstele_coordinator.a && $symbol == pcre2_* ]] && continue
+        [[ ($name == libstele_coordinator.a || $name == libstele_node.a) && $symbol == pcre2_* ]] && continue
         [[ $name == libstele_doctor.a && $symbol == cJSON_* ]] && continue
         complain "$name uses $symbol"
     done < <(nm -u "$archive" 2>/dev/null | awk 'NF == 2 && $1 == "U" {print $2}' | sort -u)

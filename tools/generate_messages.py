@@ -248,7 +248,8 @@ def structs_text(enums: dict[str, list[str]], messages: dict[str, Message]) -> I
 
 def codec_text(messages: dict[str, Message]) -> Iterator[str]:
     def function(signature: str, statements: list[str]) -> str:
-        lines = ["enum stele_err status = STELE_OK;", "(void)arena;", *statements, "return status;"]
+        unused = ["(void)arena;", "(void)plain;", "(void)message;"]
+        lines = ["enum stele_err status = STELE_OK;", *unused, *statements, "return status;"]
         return signature + "\n{\n" + "".join(f"    {line}\n" for line in lines) + "}\n"
 
     yield '#include "proto/api.h"\n#include "proto/codec_fields.h"\n#include "stele.pb-c.h"\n'

@@ -1,17 +1,25 @@
 #!/usr/bin/env bash
 # Installs a pinned client or suite from its registry into build/compat/NAME, unless it is there.
-#   install.sh franz-go|go|librdkafka|kafkajs|kafka-python|python|java-VERSION|rsyslog|streams
+#   install.sh franz-go|franz-secure|go|librdkafka|kafkajs|kafka-python|python|java-VERSION|rsyslog|streams
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
 clients=$(realpath -m "$here/../../build/compat")
 home=$clients/$name
+FRANZ_GO=v1.22.3
 export GOPATH=$clients/gopath GOMODCACHE=$clients/gopath/mod GOCACHE=$clients/gopath/cache GOFLAGS=-modcacherw
 
 install_franz-go() {
     go mod init suite
     go get -t "github.com/twmb/franz-go/pkg/kgo@$1"
     go test -vet=off -c -o kgo.test github.com/twmb/franz-go/pkg/kgo
+}
+
+install_franz-secure() {
+    cp "$here/secure_franz.go" .
+    go mod init secure
+    go get "github.com/twmb/franz-go/pkg/"{kgo,sasl/scram}"@$FRANZ_GO"
+    go build -o secure_franz secure_franz.go
 }
 
 install_go() {
@@ -63,7 +71,8 @@ install_streams() { maven kafka-streams "$1" -DincludeArtifactIds=kafka-streams,
 install_java() { maven kafka-clients "$1"; }
 
 case $name in
-franz-go) version=v1.22.3 ;;
+franz-go) version=$FRANZ_GO ;;
+franz-secure) version=$FRANZ_GO-$(cksum <"$here/secure_franz.go" | tr ' ' -) ;;
 librdkafka) version=1.10.1 ;;
 kafkajs) version=2.2.4 ;;
 streams) version=4.4.0 ;;

@@ -23,8 +23,8 @@ static struct {
 static void step(struct sim_event *event)
 {
     if (!run.has_begun)
-        run.has_ended =
-            stele_doctor_gather_new(&nodes.env.env, &nodes.net.net, run.bootstrap, TIMEOUT_MS, &run.gather) != STELE_OK;
+        run.has_ended = stele_doctor_gather_new(&nodes.env.env, &nodes.net.net, NULL, run.bootstrap, TIMEOUT_MS,
+                                                &run.gather) != STELE_OK;
     run.has_begun = true;
     run.has_ended = run.has_ended || stele_doctor_gather_tick(run.gather) == INT64_MAX;
     if (!run.has_ended)

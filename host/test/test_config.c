@@ -123,7 +123,7 @@ static void test_security_is_never_ignored(void **state)
 {
     static const char *const lines[] = {"ssl.keystore.key=hunter2",
                                         "listener.name.a.ssl.crl=hunter2",
-                                        "sasl.enabled.mechanisms=PLAIN",
+                                        "sasl.kerberos.service.name=kafka",
                                         "listener.name.a.plain.sasl.jaas.config=x \\\n password=\"hunter2\";",
                                         "authorizer.class.name=A",
                                         "super.users=User:a",
@@ -150,6 +150,7 @@ static void test_tls_is_never_ignored(void **state)
         {"listener.name.typo.ssl.client.auth=required", "listener.name.typo.*: there is no such listener"},
         {"listeners=A_B://:1\nlistener.name.a.b.ssl.client.auth=required",
          "listener A_B has its own ssl.client.auth, but is plaintext"},
+        {"listeners=SASL_PLAINTEXT://:1\nsasl.credentials.file=missing", "cannot read missing"},
         {"security.inter.broker.protocol=SSL", "no listener has this protocol"},
         {"listeners=SASL_PLAINTEXT://:1,C://:2\ninter.broker.listener.name=SASL_PLAINTEXT\ncontroller.listener.names=C",
          "the controller listener C, which is less protected than SASL_PLAINTEXT"},

@@ -80,7 +80,7 @@ static void dispatch(struct stele_server_call *call)
     enum stele_api api = call->request.header.api;
     struct stele_route route = stele_route_of(&call->request);
     stele_observe_request(call);
-    if (!call->session->is_greeted && api != STELE_API_HELLO) {
+    if (!call->session->is_greeted && api != STELE_API_HELLO && api != STELE_API_SASL_AUTHENTICATE) {
         stele_server_call_fail(call, "the first request must be Hello");
         return;
     }

@@ -319,6 +319,7 @@ void stele_forward_open(struct stele_forward *forward, struct stele_active *acti
     stele_list_init(&forward->applying);
     stele_timer_init(&forward->timer, fired);
     stele_link_group_init(&forward->group, active->shard->env, active->shard->net, STELE_MEM_METADATA);
+    forward->group.credentials = &active->shard->node->login.own;
     forward->group.client_id = "forward";
     forward->group.software_name = "steled";
     forward->group.role = STELE_ROLE_NODE;

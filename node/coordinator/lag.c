@@ -223,6 +223,7 @@ void stele_lag_client_init(struct stele_lag_client *client, struct stele_shard *
     stele_list_init(&client->parts);
     stele_timer_init(&client->timer, timer_fired);
     stele_link_group_init(group, shard->env, shard->net, STELE_MEM_GROUPS);
+    group->credentials = &shard->node->login.own;
     group->client_id = "coordinator";
     group->software_name = "steled";
     group->role = STELE_ROLE_NODE;

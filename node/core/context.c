@@ -123,6 +123,7 @@ enum stele_err stele_node_context_init(struct stele_node_context *node, const st
 
 void stele_node_context_deinit(struct stele_node_context *node)
 {
+    stele_login_config_deinit(&node->login, node->mem);
     for (int i = 0; i < node->dir_count; i++)
         stele_mem_free(node->mem, node->dir_paths[i]);
     if (node->settings != node->options.settings)

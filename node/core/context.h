@@ -4,6 +4,7 @@
 #define STELE_NODE_CORE_CONTEXT_H
 
 #include "node/core/listeners.h"
+#include "node/core/login_config.h"
 #include "node/core/options.h"
 #include "node/core/quorum_loss.h"
 #include "node/core/shard.h"
@@ -131,6 +132,7 @@ struct stele_node_context {
     _Atomic bool has_cluster_id; /* cluster_id may be read, from before `ready` on */
     _Atomic bool is_ready;       /* clients are served */
     struct stele_listeners listeners;
+    struct stele_login_config login;
 
     _Atomic int32_t feature_level; /* the cluster's, as far as this node has applied the metadata; 0: not known yet */
     _Atomic bool is_view_stale;    /* there was no memory to publish the latest metadata */

@@ -17,6 +17,8 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
     shard->net = node->options.nets != NULL ? node->options.nets[index] : NULL;
     stele_list_init(&shard->sessions);
     stele_list_init(&shard->departures);
+    for (int i = 0; i < STELE_LISTENERS_MAX; i++)
+        stele_list_init(&shard->logins.pools[i].logins);
     stele_throttle_init(shard);
     shard->wheel = stele_timing_wheel_new(env->mem, WHEEL_TICK_MS, WHEEL_SLOTS, stele_env_mono_ms(env));
     shard->cache = stele_file_cache_new(env, (int)stele_settings_int(node->settings, "open.files.max"),

@@ -11,6 +11,7 @@
 #include "base/net.h"
 #include "base/timing_wheel.h"
 #include "base/uuid.h"
+#include "node/core/listeners.h"
 #include "node/core/nodes.h"
 #include "node/core/throttle.h"
 #include "proto/link.h"
@@ -68,6 +69,15 @@ struct stele_clean_queue {
     int64_t timer_ms, checked_ms; /* monotonic */
 };
 
+/** A shard's unauthenticated connections (node/net/login.h). */
+struct stele_shard_logins {
+    struct stele_login_pool {
+        struct stele_list logins; /* oldest first */
+        int count;
+    } pools[STELE_LISTENERS_MAX];
+    int64_t quiet_until_ms, unlogged; /* the rate limit of the log */
+};
+
 struct stele_shard {
     struct stele_node_context *node;
     int index; /* STELE_SHARD_CONTROL, or a data shard */
@@ -85,6 +95,7 @@ struct stele_shard {
 
     struct stele_list sessions;
     int session_count;
+    struct stele_shard_logins logins;
     struct stele_list departures; /* connections that it gave to other shards and that are on their way (departure.c) */
     int64_t last_session_id;
     int64_t strangers_told_ms[STELE_STRANGERS_MAX]; /* by node id: when nodes of another cluster may be told of again */

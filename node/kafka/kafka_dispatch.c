@@ -77,14 +77,10 @@ static void refuse_api_versions(struct kafka_call *kafka)
 static void refuse(struct kafka_call *kafka, const char *why)
 {
     struct stele_server_call *call = kafka->call;
-    struct stele_shard *shard = call->shard;
     char text[160];
     (void)snprintf(text, sizeof(text), "%s (API key %d, version %d)", why, kafka->header.api_key,
                    kafka->header.version);
-    STELE_METRIC_ADD(shard->env->metrics, connections_refused, 1);
-    if (call->session->conn != NULL)
-        stele_trace(shard->env, STELE_TRACE_CONN_REFUSED, shard->net->ops->peer(call->session->conn), text,
-                    call->session->id, 0, 0);
+    stele_session_note_refusal(call->session, text);
     stele_server_call_fail(call, why);
 }
 

@@ -10,6 +10,11 @@
 /** One block, which its session owns and which moves with the connection between shards. Free it with stele_mem_free.
  */
 struct stele_identity {
+    /* Of a user from the metadata: the credential that it authenticated with (node/net/users.h). Otherwise zero. */
+    int mechanism;
+    uint8_t key_prefix[16];
+    int64_t checked_offset;
+
     const char *name; /* the end of `principal` */
     char principal[]; /* "User:NAME"; constant */
 };

@@ -8,6 +8,8 @@
 #include "base/check.h"
 #include "base/cursor.h"
 #include "node/core/context.h"
+#include "node/net/gate.h"
+#include "node/net/login.h"
 #include "node/net/subcall.h"
 #include "node/partition/replica_session.h"
 
@@ -41,6 +43,7 @@ void stele_session_unref(struct stele_session *session)
     if (session->protocol_state != NULL)
         session->free_protocol_state(session);
     stele_mem_free(shard->env->mem, session->sent_fetches);
+    stele_login_end(session);
     stele_mem_free(shard->env->mem, session->identity);
     stele_list_remove(&session->link);
     shard->session_count--;
@@ -298,11 +301,19 @@ const char *stele_server_call_principal(struct stele_server_call *call)
 
 /* Requests. */
 
-static void refuse(struct stele_session *session, const char *what)
+void stele_session_note_refusal(struct stele_session *session, const char *why)
 {
     struct stele_shard *shard = session->shard;
     STELE_METRIC_ADD(shard->env->metrics, connections_refused, 1);
-    stele_trace(shard->env, STELE_TRACE_CONN_REFUSED, shard->net->ops->peer(session->conn), what, session->id, 0, 0);
+    if (session->login != NULL)
+        stele_login_log(shard, session->conn, why);
+    else if (session->conn != NULL)
+        stele_trace(shard->env, STELE_TRACE_CONN_REFUSED, shard->net->ops->peer(session->conn), why, session->id, 0, 0);
+}
+
+static void refuse(struct stele_session *session, const char *what)
+{
+    stele_session_note_refusal(session, what);
     cut(session, what);
 }
 
@@ -333,6 +344,18 @@ static void refuse_tls(struct stele_session *session)
     cut(session, why);
 }
 
+static uint32_t frame_bytes_max(const struct stele_session *session)
+{
+    const struct stele_node_context *node = session->shard->node;
+    return session->login != NULL ? node->login.frame_bytes_max : node->limits.frame_bytes_max;
+}
+
+static void refuse_large(struct stele_session *session)
+{
+    refuse(session, session->login != NULL ? "a frame larger than sasl.server.max.receive.size"
+                                           : "a frame larger than socket.request.max.bytes");
+}
+
 /* False if the connection was refused, or was paused after the header until there is room. */
 static bool allocate_frame(struct stele_session *session, size_t bytes)
 {
@@ -348,47 +371,55 @@ static bool allocate_frame(struct stele_session *session, size_t bytes)
     session->got = 0;
     if (session->frame == NULL)
         refuse(session, "memory ran out");
+    else
+        session->frame->is_secret = session->login != NULL;
     return session->frame != NULL;
 }
+
+static void whole_frame(struct stele_session *session);
 
 /* The header's second half is the start of the request. */
 static void begin_kafka_frame(struct stele_session *session)
 {
     enum { LENGTH_BYTES = 4, READ_BYTES = STELE_FRAME_HEADER_BYTES - LENGTH_BYTES };
     uint32_t bytes = stele_get_u32(session->header);
-    if (bytes > session->shard->node->limits.frame_bytes_max || bytes < STELE_KAFKA_FRAME_BYTES_MIN) {
-        refuse(session, bytes < STELE_KAFKA_FRAME_BYTES_MIN ? "a Kafka request that is shorter than its header"
-                                                            : "a frame larger than socket.request.max.bytes");
+    const bool is_token = session->login != NULL && session->login->is_raw;
+    if (bytes > frame_bytes_max(session)) {
+        refuse_large(session);
+        return;
+    }
+    if (bytes < (is_token ? (uint32_t)READ_BYTES : (uint32_t)STELE_KAFKA_FRAME_BYTES_MIN)) {
+        refuse(session, "a Kafka request that is shorter than its header");
         return;
     }
     if (!allocate_frame(session, bytes))
         return;
     memcpy(session->frame->bytes, session->header + LENGTH_BYTES, READ_BYTES);
     session->got = READ_BYTES;
+    if (bytes == READ_BYTES)
+        whole_frame(session);
 }
 
 static void begin_frame(struct stele_session *session)
 {
-    struct stele_shard *shard = session->shard;
-    if (!session->is_greeted && session->call_count == 0)
+    if (!session->has_spoken)
         session->is_kafka = stele_frame_is_kafka(session->header);
     if (session->is_kafka) {
         begin_kafka_frame(session);
         return;
     }
     uint32_t bytes_max = session->is_greeted || session->call_count > 0
-                             ? shard->node->limits.frame_bytes_max
-                             : (uint32_t)stele_min_i64(HELLO_FRAME_BYTES_MAX, shard->node->limits.frame_bytes_max);
+                             ? frame_bytes_max(session)
+                             : (uint32_t)stele_min_i64(HELLO_FRAME_BYTES_MAX, frame_bytes_max(session));
     enum stele_err err = stele_frame_header_read(session->header, bytes_max, &session->frame_header);
     if (err != STELE_OK) {
         const char *guess = stele_frame_guess(session->header, sizeof(session->header));
-        if (!session->is_greeted && session->call_count == 0 &&
-            stele_frame_is_tls(session->header, sizeof(session->header)))
+        if (!session->has_spoken && stele_frame_is_tls(session->header, sizeof(session->header)))
             refuse_tls(session);
         else if (guess != NULL)
             refuse(session, guess);
         else if (err == STELE_TOO_LARGE)
-            refuse(session, "a frame larger than socket.request.max.bytes");
+            refuse_large(session);
         else
             refuse(session, "bytes that are no frame of this protocol");
         return;
@@ -437,7 +468,8 @@ static void whole_frame(struct stele_session *session)
         refuse(session, "memory ran out");
         return;
     }
-    if (session->call_count >= CALLS_MAX || session->call_bytes >= CALL_BYTES_MAX)
+    session->has_spoken = true;
+    if (session->call_count >= CALLS_MAX || session->call_bytes >= CALL_BYTES_MAX || session->login != NULL)
         session->paused |= STELE_PAUSE_CALLS;
     /* Only the last one before can still wait: it was hurried when another came behind it otherwise. */
     if (before != NULL && !before->is_done && !before->is_hurried && !before->is_patient) {
@@ -445,6 +477,8 @@ static void whole_frame(struct stele_session *session)
         if (before->hurry != NULL)
             before->hurry(before);
     }
+    if ((session->listener->has_tls || session->listener->has_sasl) && !stele_gate_admit(call))
+        return;
     (session->is_kafka ? session->service->dispatch_kafka : session->service->dispatch)(call);
 }
 
@@ -588,6 +622,11 @@ bool stele_session_drop(struct stele_shard *shard, int64_t id, const char *why)
         return true;
     }
     return false;
+}
+
+void stele_session_close(struct stele_session *session, const char *why)
+{
+    close_conn(session, why, false);
 }
 
 void stele_session_free(struct stele_session *session)

@@ -45,6 +45,7 @@ struct stele_session {
     const struct stele_listener *listener; /* by which it came: what is told is that one's, and accepts_peers says
                                               whether it is another node's */
     struct stele_identity *identity;       /* NULL: anonymous */
+    struct stele_login *login;             /* until SASL has succeeded (node/net/login.h); otherwise NULL */
     int64_t id;
     int refs; /* one of the connection, one of every call, one of every caller on the stack */
 
@@ -62,6 +63,7 @@ struct stele_session {
     bool is_waiting;  /* the connection was told that there is no room */
     bool is_greeted;  /* hello was answered */
     bool is_kafka;    /* it speaks Kafka's protocol, as its first eight bytes showed */
+    bool has_spoken;  /* a frame has come, so `is_kafka` stays as it is */
     bool is_of_node;  /* another node's */
     bool is_flushing; /* answers are being sent: no second round inside */
     bool is_cut;      /* nothing is read any more; closed when the answers are out */
@@ -104,6 +106,10 @@ void stele_departures_free(struct stele_shard *shard);
 void stele_session_stop(struct stele_session *session);
 /** Closes the connection of a session of the shard, and what is queued for it is not sent. False: there is none. */
 bool stele_session_drop(struct stele_shard *shard, int64_t id, const char *why);
+/** The same for a session that the caller has. It may be gone afterwards. */
+void stele_session_close(struct stele_session *session, const char *why);
+/** Counts and logs a connection that is refused for what it sent. Before authentication the log is rate-limited. */
+void stele_session_note_refusal(struct stele_session *session, const char *why);
 /** Ends the pause for `reasons`. Reading goes on later, not inside this call, if no other reason is left. */
 void stele_session_resume(struct stele_session *session, unsigned reasons);
 /** Gives a reference back. */

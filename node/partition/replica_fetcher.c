@@ -447,6 +447,7 @@ static void begin_group(struct stele_shard *shard)
         return;
     shard->fetchers.has_group = true;
     stele_link_group_init(group, shard->env, shard->net, STELE_MEM_NODE);
+    group->credentials = &shard->node->login.own;
     group->client_id = "replica";
     group->software_name = "steled";
     group->role = STELE_ROLE_NODE;

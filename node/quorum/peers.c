@@ -494,6 +494,7 @@ void stele_peers_init(struct stele_peers *peers, struct stele_shard *shard, stru
     stele_list_init(&peers->answers);
     stele_timer_init(&peers->timer, tick);
     stele_link_group_init(&peers->group, shard->env, shard->net, STELE_MEM_METADATA);
+    peers->group.credentials = &shard->node->login.own;
     peers->group.client_id = "peer";
     peers->group.software_name = "steled";
     peers->group.role = STELE_ROLE_NODE;

@@ -151,6 +151,12 @@ static bool fill(int key, union kafka_request *out)
         FILL(out->alter_client_quotas.entries, name_count, entry, i,
              FILL(entry->entity, 1, part, k, part->entity_type = "user"; part->entity_name = names[i]));
         return true;
+    case KAFKA_DESCRIBE_USER_SCRAM_CREDENTIALS:
+        NAMED(out->describe_user_scram_credentials.users, name, (void)0);
+        return true;
+    case KAFKA_ALTER_USER_SCRAM_CREDENTIALS:
+        NAMED(out->alter_user_scram_credentials.deletions, name, one->mechanism = 1);
+        return true;
     case KAFKA_DESCRIBE_QUORUM:
         NAMED(out->describe_quorum.topics, topic_name, NUMBERED(one->partitions, partition_index));
         if (name_count == 1)

@@ -359,6 +359,7 @@ static const struct stele_slow_request sample_slow_request[] = {{.time_ms = 1930
 #include "proto/test/samples_acl.h"
 #include "proto/test/samples_group.h"
 #include "proto/test/samples_peer.h"
+#include "proto/test/samples_sasl.h"
 
 /* The samples give only the first fields of a request header. */
 #pragma GCC diagnostic ignored "-Wmissing-field-initializers"
@@ -477,6 +478,7 @@ static const struct sample_request sample_requests[] = {
       {.describe_log_dirs = {.node_id = 1802, .topics = sample_topics, .topic_count = 2}}}},
     {"replica_health_request",
      {{STELE_API_REPLICA_HEALTH, 1, 1013, "admin"}, {.replica_health = {.recent_ms = 900000}}}},
+    SAMPLE_SASL_REQUESTS,
     {"describe_quotas_request", {{STELE_API_DESCRIBE_QUOTAS, 1, 48, "admin"}, {.describe_quotas = {"alice"}}}},
     {"alter_quota_request", {{STELE_API_ALTER_QUOTA, 1, 49, "admin"}, {.alter_quota = {"alice", "", 1024, 0, true}}}},
     SAMPLE_GROUP_REQUESTS,
@@ -592,6 +594,7 @@ static const struct sample_response sample_responses[] = {
      {{STELE_API_HELLO, 1, 1014, 0, 0, false}, {.hello = {.quorum_warning = "no leader", .is_starting = 1}}}},
     {"describe_quorum_of_observer_response",
      {{STELE_API_DESCRIBE_QUORUM, 1, 1015, 0, 0, false}, {.describe_quorum = {.node_id = 4, .is_observer = 1}}}},
+    SAMPLE_SASL_RESPONSES,
     {"describe_quotas_response",
      {{STELE_API_DESCRIBE_QUOTAS, 1, 48, 0, 0, false},
       {.describe_quotas = {.message = "", .quotas = sample_quotas, .quota_count = 1}}}},

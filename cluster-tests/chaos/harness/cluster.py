@@ -22,6 +22,7 @@ class Feature(enum.Enum):
     VOLUMES = "node.volume: full and crashed file systems; needs root and loop devices"
     PRELOAD = "node.preload: clock errors and slow, hung and failing disks; needs a C compiler"
     TLS = "mutual TLS on the listener SSL; nodes are CN=node, and cluster.stele is CN=admin; needs openssl"
+    SASL = "SCRAM on the listener SASL_PLAINTEXT, or with TLS on SASL_SSL; the users are node and admin"
 
 
 class Cluster(Admin):
@@ -57,6 +58,9 @@ class Cluster(Admin):
         try:
             if Feature.TLS in self.features:
                 self.client_properties = self.tls_properties("admin")
+            if Feature.SASL in self.features:
+                self.credentials_file.write_text("node=node-secret\nadmin=admin-secret\n")
+                self.client_properties = self.sasl_properties("admin", "admin-secret")
             self._network = network.Network() if Feature.NETWORK in self.features else None
             self._library = preload.build_library(self.work) if Feature.PRELOAD in self.features else None
             for _ in range(size):
@@ -120,6 +124,20 @@ class Cluster(Admin):
             "ssl.client.auth": "required",
         }
 
+    @property
+    def credentials_file(self) -> Path:
+        return self.work / "credentials"
+
+    def sasl_properties(self, user: str, password: str) -> dict[str, object]:
+        """Properties for `stele -X` and kcat."""
+        has_tls = Feature.TLS in self.features
+        return (self.tls_properties() if has_tls else {}) | {
+            "security.protocol": "SASL_SSL" if has_tls else "SASL_PLAINTEXT",
+            "sasl.mechanism": "SCRAM-SHA-512",
+            "sasl.username": user,
+            "sasl.password": password,
+        }
+
     def free_address(self) -> str:
         # A socket that is bound but does not listen keeps the port from other programs while the node is down.
         holder = socket.socket()
@@ -151,6 +169,9 @@ class Cluster(Admin):
         if Feature.TLS in self.features:
             node.listener = "SSL"
             node.settings = self.tls_settings(node) | node.settings
+        if Feature.SASL in self.features:
+            node.listener = "SASL_SSL" if Feature.TLS in self.features else "SASL_PLAINTEXT"
+            node.settings.setdefault("sasl.credentials.file", self.credentials_file)
         self.all_nodes.append(node)
         self.nodes.append(node)
         return node

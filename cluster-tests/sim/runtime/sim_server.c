@@ -300,7 +300,13 @@ static void run_begin(struct sim_event *event)
     if (err != STELE_OK)
         sim_world_fail(server->world, "no node: %s", stele_err_text(err));
     (void)snprintf(host, sizeof(host), "%.*s", (int)strcspn(server->address, ":"), server->address);
-    stele_node_set_advertised(server->node, host, 7835);
+    struct stele_listeners listeners;
+    struct stele_error error = {.text = ""};
+    stele_listeners_of_one(&listeners, host, 7835);
+    listeners.items[0].has_sasl = stele_settings_is_set(server->settings, "sasl.credentials.file");
+    stele_node_set_listeners(server->node, &listeners);
+    if (stele_node_load_credentials(server->node, &error) != STELE_OK)
+        sim_world_fail(server->world, "no credentials: %s", error.text);
     stele_node_start(server->node);
 }
 

@@ -1,0 +1,156 @@
+/* Three simulated nodes whose only listener uses SASL, and libstele. The script runs in a simulated process. */
+#include "base/test/support.h"
+#include "cluster-tests/sim/runtime/sim_client.h"
+#include "cluster-tests/test/one_partition.h"
+
+#include <string.h>
+
+#define SETTINGS(...) ((const struct stele_setting[]){__VA_ARGS__, {NULL, NULL}})
+#define EXPECT(call, code) expect((call), (code), __LINE__)
+
+enum { PARTITIONS = 12, RECORDS = 120, PROMPT_MS = 5000 }; /* far below every timeout, in virtual time */
+
+static struct sim_client sim;
+static int deliveries, refusals;
+
+static void expect(struct stele_result result, int code, int line)
+{
+    if (result.code != code)
+        sim_world_fail(&cluster.world, "line %d: %d %s", line, result.code, result.text);
+}
+
+static void become(const char *user, const char *password)
+{
+    stele_client_free(sim.client);
+    assert_ok(stele_client__new(
+        &sim.driver, "n1:7835,n2:7835,n3:7835",
+        SETTINGS({"security.protocol", "SASL_PLAINTEXT"}, {"sasl.username", user}, {"sasl.password", password}),
+        &sim.client, NULL));
+}
+
+static int64_t now_ms(void)
+{
+    return stele_client__now_ms(sim.client);
+}
+
+static void delivered(void *arg, const struct stele_delivery *delivery)
+{
+    (void)arg;
+    deliveries += delivery->result.code == 0;
+    refusals += delivery->result.code == STELE_SASL_AUTHENTICATION_FAILED && !delivery->result.is_retriable;
+}
+
+static void produce(struct stele_producer *producer)
+{
+    deliveries = refusals = 0;
+    for (int i = 0; i < RECORDS; i++)
+        EXPECT(stele_producer_send(producer, &(struct stele_message){.partition = i % PARTITIONS, .timestamp = -1}, 0),
+               0);
+    (void)stele_producer_flush(producer, PROMPT_MS);
+}
+
+/* Also of connections that moved between shards. */
+static void check_principals(void)
+{
+    for (int node = 0; node < CLUSTER_NODES; node++) {
+        const struct stele_node_context *context = &cluster.nodes[node].node->context;
+        for (int i = 0; i < context->shard_count; i++) {
+            struct stele_list *sessions = &context->shards[i].sessions;
+            for (struct stele_list *at = sessions->next; at != sessions; at = at->next) {
+                const struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);
+                if (session->is_greeted && session->conn != NULL)
+                    assert_string_equal(session->identity->name, session->is_of_node ? "node" : "alice");
+            }
+        }
+    }
+}
+
+static void script(struct sim_client *client)
+{
+    struct stele_group_description *group = NULL;
+    struct stele_users *users = NULL;
+    struct stele_record_view record;
+    struct stele_result result;
+    become("admin", "admin-secret");
+    EXPECT(stele_user_create(sim.client, "alice", "old", NULL, 0), 0);
+    EXPECT(stele_user_create(sim.client, "alice", "other", NULL, 0), STELE_DUPLICATE_RESOURCE);
+    EXPECT(stele_user_set_password(sim.client, "bob", "x", NULL, 0), STELE_RESOURCE_NOT_FOUND);
+    EXPECT(stele_user_delete(sim.client, "admin"), STELE_UNACCEPTABLE_CREDENTIAL);
+    EXPECT(stele_user_set_password(sim.client, "alice", "new", "SCRAM-SHA-512", 5000), 0);
+    EXPECT(stele_user_list(sim.client, &users), 0);
+    assert_int_equal(users->credential_count, 5); /* the old password is gone for both mechanisms */
+    assert_string_equal(users->credentials[2]->user, "alice");
+    assert_int_equal(users->credentials[2]->iterations, 5000);
+    stele_users_free(users);
+    EXPECT(stele_topic_create(sim.client, "a", PARTITIONS, NULL), 0);
+    sim_client_pause(client, SECOND_US);
+
+    become("alice", "old");
+    int64_t until_ms = now_ms() + PROMPT_MS;
+    EXPECT(stele_user_list(sim.client, &users), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_true(now_ms() < until_ms);
+
+    become("alice", "new");
+    const struct stele_setting *settings = SETTINGS({"group.id", "g"}, {"auto.offset.reset", "earliest"});
+    struct stele_producer *producer =
+        stele_producer_new(sim.client, "a", SETTINGS({"batch.size", "1"}), delivered, NULL, &result);
+    struct stele_group_consumer *member = stele_group_consumer_new(sim.client, settings, &result);
+    struct stele_consumer *reader = stele_consumer_new(sim.client, "a", NULL, &result);
+    assert_true(producer != NULL && member != NULL && reader != NULL);
+    produce(producer);
+    assert_int_equal(deliveries, RECORDS);
+    EXPECT(stele_consumer_assign(reader, 0, RECORDS / PARTITIONS), 0);
+    EXPECT(stele_group_consumer_subscribe(member, (const char *const[]){"a", NULL}), 0);
+    for (int i = 0; i < RECORDS; i++)
+        EXPECT(stele_group_consumer_next(member, 20000, &record, NULL), 0);
+    EXPECT(stele_group_consumer_commit(member, NULL, 0), 0);
+    EXPECT(stele_group_describe(sim.client, "g", STELE_GROUP_WITH_LAG, &group), 0);
+    for (size_t i = 0; i < PARTITIONS; i++) /* the coordinator asked the other nodes */
+        assert_int_equal(group->offsets[i]->lag_records, 0);
+    stele_group_description_free(group);
+    check_principals();
+
+    EXPECT(stele_user_delete(sim.client, "alice"), 0);
+    sim_client_pause(client, SECOND_US);
+    until_ms = now_ms() + 3 * (int64_t)PROMPT_MS;
+    produce(producer);
+    assert_int_equal(refusals, RECORDS);
+    EXPECT(stele_consumer_next(reader, PROMPT_MS, &record), STELE_SASL_AUTHENTICATION_FAILED);
+    EXPECT(stele_group_consumer_next(member, PROMPT_MS, &record, NULL), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_true(now_ms() < until_ms);
+    stele_consumer_free(reader);
+    stele_group_consumer_free(member);
+    stele_producer_free(producer);
+    stele_client_free(sim.client);
+    sim.client = NULL;
+}
+
+static void test_the_life_of_a_user(void **state)
+{
+    static const char file[] = "node=node-secret\nadmin=admin-secret\n";
+    (void)state;
+    for (uint64_t seed = 1; seed <= 2; seed++) {
+        memset(&sim, 0, sizeof(sim));
+        begin_nodes(seed, "offsets.topic.num.partitions", "3");
+        cluster_nodes_set(&cluster, "sasl.credentials.file", "etc/users");
+        for (int i = 0; i < CLUSTER_NODES; i++) {
+            struct stele_vfs *vfs = sim_disk_vfs(cluster.nodes[i].disk);
+            assert_ok(vfs->ops->mkdir(vfs, "etc"));
+            assert_ok(stele_vfs_replace(vfs, "etc", "users", file, strlen(file)));
+        }
+        cluster_nodes_start(&cluster);
+        cluster_nodes_until(&cluster, all_registered, "all are registered");
+        sim.script = script;
+        sim_client_start(&sim, &cluster.world, "client", 1);
+        while (!sim.is_done)
+            cluster_nodes_run(&cluster, SECOND_US / 10);
+        sim_client_deinit(&sim);
+        cluster_nodes_deinit(&cluster);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_life_of_a_user)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

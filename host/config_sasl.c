@@ -1,0 +1,27 @@
+/* The start-up check of the sasl.* settings, the credentials file and ssl.principal.mapping.rules. */
+#include "host/config.h"
+#include "host/crypto.h"
+#include "host/heap.h"
+#include "host/vfs_posix.h"
+#include "node/core/login_config.h"
+
+void stele_config__check_sasl(struct stele_node_config *config)
+{
+    static const struct stele_env_ops ops = {.secure_random = stele_openssl_random, .crypto = &stele_openssl_crypto};
+    struct stele_login_config login = {.mechanisms = 0};
+    struct stele_error error = {.text = "out of memory"};
+    struct stele_listeners listeners;
+    struct stele_mem mem;
+    if (stele_listeners_read(config->settings, &listeners, NULL) != STELE_OK)
+        return; /* reported with the addresses */
+    stele_mem_init(&mem, stele_heap_source(), 0);
+    struct stele_env env = {.ops = &ops, .mem = &mem, .vfs = stele_vfs_posix_new(&mem)};
+    if (env.vfs == NULL || stele_login_config_load(&login, &env, config->settings, &listeners, 1, &error) != STELE_OK)
+        stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
+    else if (login.mechanisms == 0 && (stele_settings_text(config->settings, "sasl.credentials.file")[0] != 0 ||
+                                       stele_settings_is_set(config->settings, "sasl.enabled.mechanisms")))
+        stele_config_report(config, STELE_LEVEL_WARN, NULL,
+                            "sasl.* is set, but no listener asks for a password: give one the protocol SASL_SSL");
+    stele_login_config_deinit(&login, &mem);
+    stele_vfs_posix_free(env.vfs);
+}

@@ -1,0 +1,182 @@
+#include "node/core/login_config.h"
+
+#include <string.h>
+
+enum { FILE_BYTES_MAX = 1 << 20 };
+
+const char *stele_credentials_line(const char *line, size_t count, struct stele_credentials *out)
+{
+    out->user[0] = 0;
+    count -= count > 0 && line[count - 1] == '\r';
+    if (count == 0 || line[0] == '#')
+        return NULL;
+    const char *equals = memchr(line, '=', count);
+    if (equals == NULL || equals == line || memchr(line, 0, count) != NULL)
+        return "write NAME=PASSWORD";
+    const size_t name_bytes = (size_t)(equals - line), password_bytes = count - name_bytes - 1;
+    if (name_bytes > STELE_USER_BYTES_MAX || password_bytes > STELE_PASSWORD_BYTES_MAX)
+        return "a name may have 255 bytes, and a password 1024";
+    if (line[0] == ' ' || equals[-1] == ' ')
+        return "write NAME=PASSWORD without blanks around the name";
+    memcpy(out->user, line, name_bytes);
+    out->user[name_bytes] = 0;
+    memcpy(out->password, equals + 1, password_bytes);
+    out->password[password_bytes] = 0;
+    const char *problem = stele_user_problem(out->user);
+    return problem != NULL ? problem : stele_password_problem(out->password);
+}
+
+const struct stele_file_user *stele_login_config_user(const struct stele_login_config *config, const char *name)
+{
+    for (size_t i = 0; i < config->user_count; i++) {
+        if (strcmp(config->users[i].name, name) == 0)
+            return &config->users[i];
+    }
+    return NULL;
+}
+
+static bool add_user(struct stele_login_config *config, struct stele_env *env, const struct stele_credentials *line)
+{
+    if (config->users == NULL)
+        config->users = stele_mem_array(env->mem, STELE_MEM_NODE, STELE_FILE_USERS_MAX, sizeof(*config->users));
+    if (config->users == NULL)
+        return false;
+    struct stele_file_user *user = &config->users[config->user_count++];
+    memcpy(user->name, line->user, sizeof(user->name));
+    return stele_verifier_new(env, STELE_SASL_SCRAM_SHA_256, STELE_ITERATIONS_MIN, line->password, &user->sha_256) &&
+           stele_verifier_new(env, STELE_SASL_SCRAM_SHA_512, STELE_ITERATIONS_MIN, line->password, &user->sha_512);
+}
+
+/* Only the password of `own_name` is kept; "" is the first user, and NULL is nobody. */
+static enum stele_err read_users(struct stele_login_config *config, struct stele_env *env, const char *path,
+                                 const char *text, size_t count, const char *own_name, struct stele_error *error)
+{
+    struct stele_credentials line = {.mechanism = STELE_SASL_NONE};
+    enum stele_err err = STELE_OK;
+    for (size_t at = 0, number = 1; at < count && err == STELE_OK; number++) {
+        const char *end = memchr(text + at, '\n', count - at);
+        const size_t bytes = end != NULL ? (size_t)(end - text) - at : count - at;
+        const char *problem = stele_credentials_line(text + at, bytes, &line);
+        at += bytes + 1;
+        if (problem == NULL && line.user[0] == 0)
+            continue;
+        if (problem == NULL && stele_login_config_user(config, line.user) != NULL)
+            problem = "an earlier line has the same user";
+        if (problem == NULL && config->user_count == STELE_FILE_USERS_MAX)
+            problem = "the file may have 64 users; create the others with stele user create";
+        if (problem != NULL)
+            err = stele_error_set(error, STELE_INVALID_CONFIG, "sasl.credentials.file: %.300s:%zu: %s", path, number,
+                                  problem);
+        else if (!add_user(config, env, &line))
+            err = stele_error_set(error, STELE_NO_MEMORY, "out of memory");
+        else if (own_name != NULL && (own_name[0] == 0 ? config->user_count == 1 : strcmp(own_name, line.user) == 0))
+            config->own = line;
+        stele_wipe(&line, sizeof(line));
+    }
+    return err;
+}
+
+static enum stele_err read_file(struct stele_login_config *config, struct stele_env *env, const char *path,
+                                const char *own_name, struct stele_error *error)
+{
+    uint8_t *text = NULL;
+    size_t count = 0;
+    enum stele_err err = stele_vfs_read_whole(env->vfs, env->mem, STELE_MEM_NODE, path, FILE_BYTES_MAX, &text, &count);
+    if (err != STELE_OK)
+        return stele_error_set(error, err == STELE_NO_MEMORY ? err : STELE_INVALID_CONFIG,
+                               "sasl.credentials.file: cannot read %.300s: %s; check the path and its permissions",
+                               path, err == STELE_NOT_FOUND ? "no such file" : stele_err_text(err));
+    err = read_users(config, env, path, (const char *)text, count, own_name, error);
+    stele_wipe(text, count);
+    stele_mem_free(env->mem, text);
+    return err;
+}
+
+bool stele_login_config_offers(const struct stele_login_config *config, enum stele_sasl_mechanism mechanism,
+                               bool is_encrypted)
+{
+    return (config->mechanisms & 1u << mechanism) != 0 && (mechanism != STELE_SASL_PLAIN || is_encrypted);
+}
+
+static void read_limits(struct stele_login_config *config, const struct stele_settings *settings, int data_shards)
+{
+    const char *enabled = stele_settings_text(settings, "sasl.enabled.mechanisms");
+    for (int mechanism = STELE_SASL_SCRAM_SHA_256; mechanism <= STELE_SASL_PLAIN; mechanism++) {
+        if (strstr(enabled, stele_sasl_name((enum stele_sasl_mechanism)mechanism)) != NULL)
+            config->mechanisms |= 1u << mechanism;
+    }
+    config->frame_bytes_max = (uint32_t)stele_settings_int(settings, "sasl.server.max.receive.size");
+    config->timeout_ms = stele_settings_int(settings, "connection.authentication.timeout.ms");
+    config->failure_delay_ms = stele_settings_int(settings, "connection.failed.authentication.delay.ms");
+    config->pending_max =
+        (int)stele_max_i64(stele_settings_int(settings, "max.unauthenticated.connections") / data_shards, 1);
+}
+
+static enum stele_err take_own(struct stele_login_config *config, const struct stele_settings *settings,
+                               const struct stele_listener *peer, struct stele_error *error)
+{
+    const char *name = stele_settings_text(settings, "sasl.mechanism.inter.broker.protocol");
+    const char *user = stele_settings_text(settings, "sasl.inter.broker.username");
+    if (config->user_count == 0)
+        return stele_error_set(error, STELE_INVALID_CONFIG,
+                               "listener %s is for other nodes and uses SASL: set sasl.credentials.file to a file with "
+                               "a line NAME=PASSWORD, the same on every node",
+                               peer->name);
+    if (config->own.user[0] == 0)
+        return stele_error_set(error, STELE_INVALID_CONFIG,
+                               "sasl.inter.broker.username: sasl.credentials.file has no user %.255s", user);
+    config->own.mechanism = stele_sasl_mechanism_of(name);
+    if (!stele_login_config_offers(config, config->own.mechanism, peer->has_tls))
+        return stele_error_set(error, STELE_INVALID_CONFIG,
+                               "sasl.mechanism.inter.broker.protocol: listener %s does not offer %s; it must be in "
+                               "sasl.enabled.mechanisms, and PLAIN needs SASL_SSL",
+                               peer->name, name);
+    return STELE_OK;
+}
+
+static enum stele_err load_sasl(struct stele_login_config *config, struct stele_env *env,
+                                const struct stele_settings *settings, const struct stele_listeners *listeners,
+                                struct stele_error *error)
+{
+    const struct stele_listener *peer = stele_listeners_peer(listeners);
+    const char *path = stele_settings_text(settings, "sasl.credentials.file");
+    for (const struct stele_listener *at = listeners->items; at < listeners->items + listeners->count; at++) {
+        if (at->has_sasl && (config->mechanisms & ~(at->has_tls ? 0 : 1u << STELE_SASL_PLAIN)) == 0)
+            return stele_error_set(
+                error, STELE_INVALID_CONFIG,
+                "listener %s offers no SASL mechanism: add SCRAM-SHA-512 to sasl.enabled.mechanisms; "
+                "PLAIN needs SASL_SSL",
+                at->name);
+    }
+    if (!stele_sasl_random(env, config->decoy_key))
+        return stele_error_set(error, STELE_NO_MEMORY, "the secure random generator failed");
+    const char *own_name = peer->has_sasl ? stele_settings_text(settings, "sasl.inter.broker.username") : NULL;
+    enum stele_err err = path[0] != 0 ? read_file(config, env, path, own_name, error) : STELE_OK;
+    return err == STELE_OK && peer->has_sasl ? take_own(config, settings, peer, error) : err;
+}
+
+enum stele_err stele_login_config_load(struct stele_login_config *config, struct stele_env *env,
+                                       const struct stele_settings *settings, const struct stele_listeners *listeners,
+                                       int data_shards, struct stele_error *error)
+{
+    static const char rules[] = "ssl.principal.mapping.rules";
+    bool has_sasl = false;
+    for (int i = 0; i < listeners->count; i++)
+        has_sasl = has_sasl || listeners->items[i].has_sasl;
+    enum stele_err err = STELE_OK;
+    if (stele_settings_is_set(settings, rules))
+        err = stele_principal_mapping_new(env->mem, stele_settings_text(settings, rules), &config->mapping, error);
+    if (err != STELE_OK || !has_sasl)
+        return err;
+    read_limits(config, settings, data_shards);
+    return load_sasl(config, env, settings, listeners, error);
+}
+
+void stele_login_config_deinit(struct stele_login_config *config, struct stele_mem *mem)
+{
+    if (config->users != NULL)
+        stele_wipe(config->users, config->user_count * sizeof(*config->users));
+    stele_mem_free(mem, config->users);
+    stele_principal_mapping_free(config->mapping);
+    stele_wipe(config, sizeof(*config));
+}

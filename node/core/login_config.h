@@ -1,0 +1,50 @@
+/* How a node authenticates others and itself: the sasl.* settings and the credentials file. It needs no metadata, so it
+ * works before the quorum exists. It is constant from the node's start, and all zero without TLS or SASL.
+ *
+ * The credentials file has one NAME=PASSWORD a line. Both parts are taken literally, up to the line's LF or CRLF. Empty
+ * lines and lines that start with # are skipped. */
+#ifndef STELE_NODE_CORE_LOGIN_CONFIG_H
+#define STELE_NODE_CORE_LOGIN_CONFIG_H
+
+#include "node/core/listeners.h"
+#include "node/core/principal_mapping.h"
+#include "proto/sasl_client.h"
+
+enum { STELE_FILE_USERS_MAX = 64 };
+
+struct stele_file_user {
+    char name[STELE_USER_BYTES_MAX + 1];
+    struct stele_verifier sha_256, sha_512;
+};
+
+struct stele_login_config {
+    unsigned mechanisms; /* 1 << mechanism for each enabled one */
+    uint32_t frame_bytes_max;
+    int64_t timeout_ms, failure_delay_ms;
+    int pending_max; /* unauthenticated connections of one listener on one shard */
+    struct stele_file_user *users;
+    size_t user_count;
+    struct stele_credentials own;                /* for connections to other nodes */
+    char decoy_key[STELE_SASL_RANDOM_BYTES + 1]; /* for the salts of unknown users, until there is a cluster id */
+    struct stele_principal_mapping *mapping;     /* NULL: DEFAULT */
+};
+
+/** Reads the settings and the credentials file; each user takes some milliseconds. `config` must be zero. Call deinit
+ * after a failure too. Errors: INVALID_CONFIG, NO_MEMORY; `error` says why, and quotes nothing from the file. */
+STELE_MUST_CHECK enum stele_err stele_login_config_load(struct stele_login_config *config, struct stele_env *env,
+                                                        const struct stele_settings *settings,
+                                                        const struct stele_listeners *listeners, int data_shards,
+                                                        struct stele_error *error);
+void stele_login_config_deinit(struct stele_login_config *config, struct stele_mem *mem);
+
+/** Whether the mechanism is offered on a connection. PLAIN needs encryption. */
+bool stele_login_config_offers(const struct stele_login_config *config, enum stele_sasl_mechanism mechanism,
+                               bool is_encrypted);
+/** NULL: the credentials file does not have that user. */
+const struct stele_file_user *stele_login_config_user(const struct stele_login_config *config, const char *name);
+
+/** Parses one line of a credentials file, without its LF. `out->user` is empty for a line to skip. Returns why the line
+ * is not valid, as a constant sentence, or NULL. */
+const char *stele_credentials_line(const char *line, size_t count, struct stele_credentials *out);
+
+#endif

@@ -1,0 +1,297 @@
+/* A link that authenticates, against a scripted node. */
+#include "base/test/secret_watch.h"
+#include "proto/frame.h"
+#include "proto/link.h"
+#include "proto/sasl_client.h"
+#include "proto/sasl_server.h"
+
+#include <stdio.h>
+
+#define PASSWORD "correct horse"
+
+enum script { HONEST, WRONG_SIGNATURE, NO_CHALLENGE, STARTING };
+
+struct stele_conn {
+    const struct stele_conn_handler *handler; /* NULL: closed */
+    void *arg;
+    bool is_open, is_frozen;
+    struct stele_buf *frame; /* the request that waits */
+    struct stele_scram_server scram;
+};
+
+static struct {
+    struct stele_test_env env;
+    struct stele_test_mem own;
+    struct stele_net net;
+    struct stele_conn conns[2];
+    struct stele_credentials credentials;
+    struct stele_verifier verifier;
+    struct stele_link_group group;
+    struct stele_link link;
+    struct stele_call call;
+    enum script script;
+    bool is_encrypted, has_frozen_node, is_done;
+    enum stele_err result;
+    int connects;
+    char seen[64]; /* a letter for each request: SASL, hello, metadata */
+} w;
+
+static enum stele_err net_connect(struct stele_net *net, const char *address, const struct stele_conn_handler *handler,
+                                  void *arg, struct stele_conn **out_conn)
+{
+    (void)net;
+    *out_conn = &w.conns[w.conns[0].handler != NULL];
+    **out_conn = (struct stele_conn){.handler = handler, .arg = arg, .is_frozen = strcmp(address, "10.0.0.0:1") == 0};
+    w.connects++;
+    return STELE_OK;
+}
+
+static enum stele_err net_send(struct stele_conn *conn, const struct stele_piece *pieces, int count)
+{
+    assert_true(count == 1 && conn->frame == NULL);
+    conn->frame = stele_buf_ref(pieces->buf);
+    return STELE_OK;
+}
+
+static void net_close(struct stele_conn *conn, bool flush)
+{
+    (void)flush;
+    stele_buf_unref(conn->frame);
+    conn->frame = NULL;
+    conn->handler = NULL;
+}
+
+static struct stele_conn_security net_security(struct stele_conn *conn)
+{
+    (void)conn;
+    return (struct stele_conn_security){.is_encrypted = w.is_encrypted};
+}
+
+static enum stele_err authenticate(struct stele_conn *conn, const struct stele_sasl_authenticate_request *request,
+                                   struct stele_sasl_token *token)
+{
+    const struct stele_crypto *crypto = w.env.env.ops->crypto;
+    struct stele_plain plain;
+    if (w.script == STARTING || w.script == NO_CHALLENGE)
+        return w.script == STARTING ? STELE_BROKER_NOT_AVAILABLE : STELE_OK;
+    if (strcmp(request->mechanism, "PLAIN") == 0) {
+        assert_true(stele_plain_parse(request->token, request->token_bytes, &plain));
+        return stele_plain_check(crypto, &w.verifier, plain.password);
+    }
+    if (request->mechanism[0] != 0) {
+        assert_true(stele_scram_server_begin(&conn->scram, request->token, request->token_bytes));
+        conn->scram.verifier = w.verifier;
+        conn->scram.verifier.server_key[0] ^= w.script == WRONG_SIGNATURE;
+        stele_scram_server_challenge(&conn->scram, "nonce", token);
+        return STELE_OK;
+    }
+    return stele_scram_server_finish(&conn->scram, crypto, request->token, request->token_bytes, token);
+}
+
+static void serve(struct stele_conn *conn)
+{
+    struct stele_sasl_token token = {.count = 0};
+    struct stele_request request;
+    struct stele_arena arena;
+    struct stele_buf *frame = conn->frame;
+    conn->frame = NULL;
+    stele_arena_init(&arena, &w.own.mem, STELE_MEM_TOOL, 0);
+    assert_ok(stele_request_decode(&arena, frame->bytes + STELE_FRAME_HEADER_BYTES,
+                                   frame->count - STELE_FRAME_HEADER_BYTES, &request));
+    const enum stele_api api = request.header.api;
+    struct stele_response response = {
+        .header = {.api = api, .version = 1, .correlation_id = request.header.correlation_id}};
+    if (strlen(w.seen) + 1 < sizeof(w.seen))
+        w.seen[strlen(w.seen)] = "shm"[api == STELE_API_SASL_AUTHENTICATE ? 0 : api == STELE_API_HELLO ? 1 : 2];
+    if (api == STELE_API_SASL_AUTHENTICATE) {
+        response.body.sasl_authenticate.err = authenticate(conn, &request.body.sasl_authenticate, &token);
+        response.body.sasl_authenticate.message = "no\x1b";
+        response.body.sasl_authenticate.token = (const uint8_t *)token.bytes;
+        response.body.sasl_authenticate.token_bytes = token.count;
+    }
+    stele_buf_unref(frame);
+    assert_ok(stele_response_encode(&arena, &response, 0, &frame));
+    for (size_t at = 0, bytes = 0; at < frame->count && conn->handler != NULL; at += bytes) {
+        uint8_t *to = NULL;
+        conn->handler->space(conn->arg, &to, &bytes);
+        memcpy(to, frame->bytes + at, bytes);
+        conn->handler->received(conn->arg, bytes);
+    }
+    stele_buf_unref(frame);
+    stele_arena_deinit(&arena);
+}
+
+static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS_BYTES])
+{
+    (void)snprintf(out_address, STELE_ADDRESS_BYTES, "10.0.0.%d:1", w.has_frozen_node ? link->address_at++ : 1);
+}
+
+static void done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+{
+    (void)call;
+    (void)answer;
+    w.is_done = true;
+    w.result = err;
+}
+
+static void begin(enum stele_sasl_mechanism mechanism, const char *password)
+{
+    static const struct stele_net_ops ops = {
+        .connect = net_connect, .send = net_send, .close = net_close, .security = net_security};
+    memset(&w, 0, sizeof(w));
+    stele_test_env_init(&w.env, NULL);
+    stele_test_watch_secret(&w.env.mem, PASSWORD);
+    stele_test_mem_init(&w.own);
+    w.net.ops = &ops;
+    w.credentials = (struct stele_credentials){.mechanism = mechanism, .user = "alice"};
+    (void)snprintf(w.credentials.password, sizeof(w.credentials.password), "%s", password);
+    assert_true(stele_verifier_new(&w.env.env, STELE_SASL_SCRAM_SHA_256, 4096, PASSWORD, &w.verifier));
+    stele_link_group_init(&w.group, &w.env.env, &w.net, STELE_MEM_CLIENT);
+    w.group.credentials = &w.credentials;
+    w.group.request_timeout_ms = w.group.set_up_timeout_ms = 5000;
+    w.group.backoff_ms = w.group.backoff_max_ms = 1000;
+    w.group.in_flight_max = w.group.rejections_max = 1;
+    w.group.has_scouts = true;
+    stele_link_init(&w.link, &w.group);
+    w.link.next_address = next_address;
+}
+
+static enum stele_err call(void)
+{
+    w.call = (struct stele_call){.done = done};
+    w.is_done = false;
+    stele_list_init(&w.call.link);
+    enum stele_err err =
+        stele_link_call(&w.link, &w.call, &(struct stele_request){.header.api = STELE_API_METADATA}, NULL);
+    for (; err == STELE_OK && !w.is_done; w.env.mono_us += 1000) {
+        for (struct stele_conn *conn = w.conns; conn < w.conns + STELE_ARRAY_LEN(w.conns); conn++) {
+            if (conn->handler != NULL && !conn->is_open) {
+                conn->is_open = true;
+                conn->handler->opened(conn->arg, STELE_OK);
+            } else if (conn->frame != NULL && !conn->is_frozen) {
+                serve(conn);
+            }
+        }
+        if (stele_link_deadline(&w.link) <= w.env.mono_us / 1000)
+            stele_link_tick(&w.link, w.env.mono_us / 1000);
+    }
+    return err != STELE_OK ? err : w.result;
+}
+
+static void end(const char *seen)
+{
+    if (seen != NULL)
+        assert_string_equal(w.seen, seen);
+    stele_link_close(&w.link);
+    stele_link_group_deinit(&w.group);
+    stele_test_mem_check_empty(&w.env.mem);
+}
+
+static void test_calls_wait_for_the_exchange(void **state)
+{
+    (void)state;
+    begin(STELE_SASL_SCRAM_SHA_256, PASSWORD);
+    assert_ok(call());
+    assert_ok(call());
+    stele_link_drop(&w.link);
+    assert_ok(call());
+    assert_int_equal(w.group.keys->next, 1); /* one derivation */
+    end("sshmmsshm");
+}
+
+static void test_a_wrong_password_fails_calls_until_the_next_attempt(void **state)
+{
+    (void)state;
+    begin(STELE_SASL_SCRAM_SHA_256, "wrong");
+    for (int i = 0; i < 10; i++)
+        assert_int_equal(call(), STELE_SASL_AUTHENTICATION_FAILED);
+    assert_int_equal(w.connects, 1);
+    assert_string_equal(w.group.trouble, "10.0.0.1:1: no\\x1b");
+    assert_true(stele_verifier_new(&w.env.env, STELE_SASL_SCRAM_SHA_256, 4096, "wrong", &w.verifier));
+    w.env.mono_us += 2000000;
+    assert_ok(call());
+    end("sssshm");
+}
+
+static void test_nodes_and_starting_nodes_are_retried(void **state)
+{
+    (void)state;
+    begin(STELE_SASL_SCRAM_SHA_256, "wrong");
+    w.group.rejections_max = 0;
+    assert_int_equal(call(), STELE_REQUEST_TIMED_OUT);
+    assert_true(w.connects > 2);
+    assert_int_equal(w.env.traces[STELE_TRACE_LOGIN_FAILED], 1);
+    end(NULL);
+    begin(STELE_SASL_SCRAM_SHA_256, PASSWORD);
+    w.script = STARTING;
+    assert_int_equal(call(), STELE_REQUEST_TIMED_OUT);
+    assert_true(w.connects > 2);
+    end(NULL);
+}
+
+static void test_an_impostor_gets_no_request(void **state)
+{
+    (void)state;
+    for (int script = WRONG_SIGNATURE; script <= NO_CHALLENGE; script++) {
+        begin(STELE_SASL_SCRAM_SHA_256, PASSWORD);
+        w.script = (enum script)script;
+        assert_int_equal(call(), STELE_SASL_AUTHENTICATION_FAILED);
+        end(script == WRONG_SIGNATURE ? "ss" : "s");
+    }
+}
+
+static void test_plain_needs_tls(void **state)
+{
+    (void)state;
+    for (int is_encrypted = 0; is_encrypted <= 1; is_encrypted++) {
+        begin(STELE_SASL_PLAIN, PASSWORD);
+        w.is_encrypted = is_encrypted;
+        assert_int_equal(call(), is_encrypted ? STELE_OK : STELE_UNSUPPORTED_SASL_MECHANISM);
+        end(is_encrypted ? "shm" : "");
+    }
+}
+
+static void test_a_scout_authenticates(void **state)
+{
+    (void)state;
+    for (int is_right = 0; is_right <= 1; is_right++) {
+        begin(STELE_SASL_SCRAM_SHA_256, is_right ? PASSWORD : "wrong");
+        w.has_frozen_node = true;
+        assert_int_equal(call(), is_right ? STELE_OK : STELE_SASL_AUTHENTICATION_FAILED);
+        assert_int_equal(w.connects, 3);
+        end(NULL);
+    }
+}
+
+static void test_every_allocation_may_fail(void **state)
+{
+    (void)state;
+    for (int is_plain = 0; is_plain <= 1; is_plain++) {
+        bool has_failed = true;
+        for (int64_t n = 1; has_failed; n++) {
+            begin(is_plain ? STELE_SASL_PLAIN : STELE_SASL_SCRAM_SHA_256, PASSWORD);
+            w.is_encrypted = true;
+            stele_test_mem_fail(&w.env.mem, n, false);
+            enum stele_err err = call();
+            has_failed = w.env.mem.has_failed;
+            assert_true(err == STELE_OK || (has_failed && stele_err_class(err) == STELE_CLASS_RETRIABLE));
+            stele_test_mem_fail(&w.env.mem, 0, false);
+            assert_ok(call());
+            end(NULL);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_calls_wait_for_the_exchange),
+        cmocka_unit_test(test_a_wrong_password_fails_calls_until_the_next_attempt),
+        cmocka_unit_test(test_nodes_and_starting_nodes_are_retried),
+        cmocka_unit_test(test_an_impostor_gets_no_request),
+        cmocka_unit_test(test_plain_needs_tls),
+        cmocka_unit_test(test_a_scout_authenticates),
+        cmocka_unit_test(test_every_allocation_may_fail),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
