@@ -125,7 +125,7 @@ def users_and_clients(cluster: Cluster) -> None:
 
 
 def a_node_with_a_wrong_password(cluster: Cluster) -> None:
-    """Without TLS. The cluster forms only when the password is fixed; the administrator can look before that."""
+    """Without TLS. The cluster forms only when the password is fixed."""
     good, bad = cluster.credentials_file, cluster.work / "bad"
     bad.write_text(good.read_text().replace("node-secret", "outdated"))
     cluster[3].settings["sasl.credentials.file"] = bad
@@ -133,7 +133,7 @@ def a_node_with_a_wrong_password(cluster: Cluster) -> None:
         node.start(wait=False)
     wait_for("the refusal", lambda: "wrong password for user node" in cluster[1].log_text())
     wait_for("the complaint", lambda: "cannot authenticate to the node at" in cluster[3].log_text())
-    assert cluster.json("quorum", "status", "--local", via=cluster[1].address)["leader"] is None
+    assert cluster[1].get("/readyz")[0] == 503
     cluster[3].kill()
     cluster[3].settings["sasl.credentials.file"] = good
     cluster[3].start()
