@@ -448,7 +448,10 @@ static void connect_when_needed(struct stele_link *link, int64_t now_ms)
 {
     if (link->conn != NULL || stele_list_is_empty(&link->calls) || now_ms < link->backoff.at_ms)
         return;
+    if (link->rejections > 0) /* every address gets its attempt, also one whose turn a scout has taken */
+        link->address_at = link->own_address_at;
     link->next_address(link, link->address);
+    link->own_address_at = link->address_at;
     start_connection(link, now_ms);
 }
 

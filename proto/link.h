@@ -108,6 +108,7 @@ struct stele_link {
     int64_t set_up_ms;                 /* when a connection that is not ready is given up */
     struct stele_backoff backoff;      /* no new connection before; reset by a hello that succeeds */
     char address[STELE_ADDRESS_BYTES]; /* of the connection */
+    int32_t own_address_at;            /* address_at before this connection's scouts moved it */
     int32_t address_at;                /* the owner's, for next_address */
     int32_t rejections;                /* since it was last ready */
     int32_t sent_count;                /* calls that wait for an answer */

@@ -792,6 +792,12 @@ static bool step_conn(struct stele_conn *conn)
         conn_free(conn);
         return true;
     }
+    if (conn->is_opening && conn->node != NULL && conn->node->rejects_from > 0) {
+        conn->is_closed = conn->peer->connects >= conn->node->rejects_from;
+        if (conn->is_closed)
+            conn->handler->opened(conn->arg, STELE_TLS_FAILED);
+        return conn->is_closed;
+    }
     if (conn->is_opening) {
         conn->is_opening = false;
         if (conn->is_refused)

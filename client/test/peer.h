@@ -43,15 +43,16 @@ struct peer_node {
     int32_t id;
     char host[16];
     int32_t port;
-    bool is_down;                                      /* refuses connections */
-    bool is_stale;                                     /* learns of no new leader */
-    bool has_old_topic;                                /* has not heard that the topic was made anew */
-    bool is_mute;                                      /* reads and never answers */
-    bool holds_produces;                               /* reads none until it is false again, */
-    int produces_let;                                  /* but so many */
-    bool is_frozen;                                    /* accepts connections, and does nothing else */
-    bool holds_answers;                                /* sends none until it is false again */
-    struct peer_leader leaders[PEER_PARTITIONS];       /* as it knows them */
+    bool is_down;                                /* refuses connections */
+    int rejects_from;                            /* TLS fails once the peer has had so many connections; 0: never */
+    bool is_stale;                               /* learns of no new leader */
+    bool has_old_topic;                          /* has not heard that the topic was made anew */
+    bool is_mute;                                /* reads and never answers */
+    bool holds_produces;                         /* reads none until it is false again, */
+    int produces_let;                            /* but so many */
+    bool is_frozen;                              /* accepts connections, and does nothing else */
+    bool holds_answers;                          /* sends none until it is false again */
+    struct peer_leader leaders[PEER_PARTITIONS]; /* as it knows them */
     int connects, produces, fetches, lists, metadatas; /* requests that it answered */
 };
 

@@ -89,6 +89,20 @@ static void test_frozen_bootstrap(void **state)
     }
 }
 
+/* A call fails only when TLS has failed at every bootstrap address, even if a race has taken the good one's turn. */
+static void test_rejecting_bootstrap(void **state)
+{
+    for (int good = 0; good < 2; good++) {
+        struct peer *peer = &start_over(state)->peer;
+        struct stele_client *client = client_at(peer, "n1:1,n2:2");
+        peer_node(peer, 1)->rejects_from = 2; /* when the race has begun */
+        peer_node(peer, 2)->rejects_from = good ? 0 : 3;
+        assert_int_equal(stele_topic_create(client, "t", 1, NULL).code, good ? STELE_OK : STELE_TLS_FAILED);
+        assert_int_equal(peer->creates, good);
+        stele_client_free(client);
+    }
+}
+
 /* Whichever allocation fails during the race, the call ends and nothing leaks. */
 static void test_race_without_memory(void **state)
 {
@@ -329,6 +343,7 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, producer_world_tear_down)
     const struct CMUnitTest tests[] = {
         CASE(test_frozen_bootstrap),
+        CASE(test_rejecting_bootstrap),
         CASE(test_race_without_memory),
         CASE(test_slow_bootstrap_is_kept),
         CASE(test_frozen_leader),

@@ -209,7 +209,9 @@ def reloading(cluster: Cluster) -> None:
 
     expiry = node.metric("stele_tls_certificate_expiry_timestamp_seconds")
     assert "[nodes.certificate_expires]" in cluster.stele("doctor", check=False).stdout
-    reader = cluster.spawn(cluster.command("consume", "t", "-n", 1), stdout=subprocess.PIPE)
+    reader = cluster.spawn(cluster.command("consume", "t", "-n", 2), stdout=subprocess.PIPE)
+    cluster.stele("produce", "t", stdin="before\n")
+    assert reader.stdout is not None and reader.stdout.readline() == b"before\n"
     other = Authority(cluster.work / "other", "Other CA")
     for text, complaint in [
         (keystore.read_text()[:-100], "cannot be used"),
@@ -230,7 +232,7 @@ def reloading(cluster: Cluster) -> None:
     cluster.client_properties = {**cluster.client_properties, "ssl.ca.location": truststore}
     cluster.client_properties |= other.issue("admin").client_properties
     cluster.stele("produce", "t", stdin="after\n")
-    assert reader.communicate(timeout=60)[0] == b"after\n"  # it does not trust the new CA, but stayed connected
+    assert reader.wait(60) == 0  # it does not trust the new CA, but stayed connected
     assert node.log_text().count("keeps its previous TLS certificates") == 3
 
 
@@ -262,7 +264,7 @@ def rolling_move_to_tls(cluster: Cluster) -> None:
         node.peers = lambda: peers[0]
 
     def start_producer(name: str) -> subprocess.Popen[bytes]:
-        count = f'i=0; until [ -e "$0/{name}.stop" ]; do i=$((i + 1)); echo {name}$i; sleep 0.01; done'
+        count = f'i=0; until [ -e "$0/{name}.stop" ]; do i=$((i + 1)); echo {name}$i; sleep 0.03; done'
         lines = cluster.spawn(["sh", "-c", f'{count}; echo $i >"$0/{name}.count"', cluster.work], stdout=subprocess.PIPE)
         return cluster.spawn(cluster.command("produce", "t"), stdin=lines.stdout)
 
@@ -284,12 +286,12 @@ def rolling_move_to_tls(cluster: Cluster) -> None:
     peers[0] = ",".join(secure.values())
     cluster.upgrade({"inter.broker.listener.name": "SSL"})
     for node in cluster.nodes:
+        assert "sent plaintext" not in node.log_text() and "a TLS hello" not in node.log_text()
         node.settings["listeners"] = f"SSL://{secure[node.id]}"
     cluster.upgrade({"inter.broker.extra.listener.names": ""})
     expected += finish("secure", producer)
 
     for node in cluster.nodes:
-        assert "sent plaintext" not in node.log_text() and "a TLS hello" not in node.log_text()
         node.kill()
     cluster.start()
     assert sorted(cluster.stele("consume", "t", "--to", "end").stdout.splitlines()) == sorted(expected)

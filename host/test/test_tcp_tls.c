@@ -9,6 +9,7 @@
 #include <event2/event.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -22,15 +23,15 @@ enum { CLIENT, SERVER, OTHER, NETS, FILE_BYTES = 3 << 20, TURNS_MAX = 100000 };
 static int send_calls;
 static bool fails_reads;
 
-ssize_t __wrap_send(int fd, const void *bytes, size_t count, int flags);
-ssize_t __wrap_send(int fd, const void *bytes, size_t count, int flags)
+ssize_t wrapped_send(int fd, const void *bytes, size_t count, int flags) __asm__("__wrap_send");
+ssize_t wrapped_send(int fd, const void *bytes, size_t count, int flags)
 {
     send_calls++;
     return sendto(fd, bytes, count, flags, NULL, 0);
 }
 
-ssize_t __wrap_pread(int fd, void *out, size_t count, off_t pos);
-ssize_t __wrap_pread(int fd, void *out, size_t count, off_t pos)
+ssize_t wrapped_pread(int fd, void *out, size_t count, off_t pos) __asm__("__wrap_pread");
+ssize_t wrapped_pread(int fd, void *out, size_t count, off_t pos)
 {
     errno = EIO;
     return fails_reads ? -1 : syscall(SYS_pread64, fd, out, count, pos);
@@ -433,9 +434,16 @@ static void test_no_memory(void **state)
     enum { BYTES = 600000 };
     (void)state;
     bool has_failed = true;
+    open_connection(); /* so that the client's net has its scratch memory, and the numbering stays the same */
+    close_ends();
     for (int64_t at = 1; has_failed; at++) {
         stele_test_mem_fail(&world.mem, at, false);
-        bool is_good = start_connection() == STELE_OK && send_next(&world.client, 40000, false) == STELE_OK;
+        bool is_good = start_connection() == STELE_OK;
+        if (is_good) { /* it is accepted in this round, whatever becomes of the client */
+            assert_int_equal(poll(&(struct pollfd){.fd = world.fd, .events = POLLIN}, 1, 60000), 1);
+            stele_loop_run_once(world.loops[SERVER], 0);
+        }
+        is_good = is_good && send_next(&world.client, 40000, false) == STELE_OK;
         world.server.room_max = 1000;
         world.server.moves_at = 1;
         RUN_UNTIL(!is_good || world.client.is_closed || world.server.received == 40000);
