@@ -2,7 +2,7 @@
 add_library(stele_bench STATIC bench_peer.c bench_sink.c bench_util.c)
 target_link_libraries(stele_bench PRIVATE stele_flags PUBLIC stele::host stele::storage)
 
-foreach(topic append clean codecs fetch flush read recovery requests timers)
+foreach(topic acls append clean codecs fetch flush read recovery requests timers)
     add_executable(bench_${topic} bench_${topic}.c)
     target_link_libraries(bench_${topic} PRIVATE stele_flags stele_bench)
     add_test(NAME bench_${topic} COMMAND bench_${topic} --quick)

@@ -1,7 +1,9 @@
 stele_module(cli
     SOURCES
+        acl_line.c
         bench.c
         cluster_layout.c
+        cmd_acl.c
         cmd_bench.c
         cmd_bench_consume.c
         cmd_cluster.c

@@ -100,6 +100,10 @@ struct stele_cli {
     size_t property_count;
 };
 
+extern const struct stele_cli_command stele_cmd_acl_add;
+extern const struct stele_cli_command stele_cmd_acl_explain;
+extern const struct stele_cli_command stele_cmd_acl_list;
+extern const struct stele_cli_command stele_cmd_acl_remove;
 extern const struct stele_cli_command stele_cmd_bench_consume;
 extern const struct stele_cli_command stele_cmd_bench_end_to_end;
 extern const struct stele_cli_command stele_cmd_bench_produce;

@@ -1,6 +1,7 @@
 stele_module(client
     SOURCES
         admin.c
+        admin_acls.c
         admin_cluster.c
         admin_config.c
         admin_group_list.c

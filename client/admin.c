@@ -164,7 +164,7 @@ void stele_waited_end(struct stele_waited *waited, enum stele_err err, const cha
     waited->is_final = err == STELE_UNKNOWN_TOPIC_OR_PARTITION;
     if (err != STELE_OK)
         (void)stele_error_set(waited->error, err, "%s",
-                              message == NULL || message[0] == 0 ? stele_err_text(err) : message);
+                              message == NULL || message[0] == 0 ? STELE_CLIENT_ERR_TEXT(err, "Describe") : message);
 }
 
 enum stele_err stele_client__no_topic(struct stele_error *error, const char *topic)
@@ -211,6 +211,11 @@ static void take_topic(struct stele_waited *waited, const struct stele_response 
     waited->is_final = waited->err == STELE_UNKNOWN_TOPIC_OR_PARTITION;
     if (waited->is_final)
         (void)stele_client__no_topic(waited->error, wanted->name);
+    if (waited->err == STELE_TOPIC_AUTHORIZATION_FAILED)
+        (void)stele_error_set(waited->error, waited->err,
+                              "not authorized: this user needs Describe on topic %.200s, which Read and Write "
+                              "include%s; see stele acl explain",
+                              wanted->name, wanted->may_make ? ", and Create if it does not exist" : "");
 }
 
 static enum stele_err find_topic(struct stele_client *client, struct topic_wanted *wanted, struct stele_error *error)
@@ -346,7 +351,8 @@ const char *stele_answer_error(struct stele_answer_memory *memory, enum stele_er
 {
     if (err == STELE_OK)
         return "";
-    return message == NULL || message[0] == 0 ? stele_err_text(err) : stele_answer_text(memory, message);
+    return message == NULL || message[0] == 0 ? STELE_CLIENT_ERR_TEXT(err, "Describe")
+                                              : stele_answer_text(memory, message);
 }
 
 struct stele_result stele_answer_finish(enum stele_err err, const struct stele_error *error, void *object,

@@ -132,7 +132,8 @@ static void append_shadows(struct stele_config_shadows *result, const struct ste
 static void take_start_shadows(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_describe_settings_response *described = &response->body.describe_settings;
-    stele_waited_end(waited, described->setting_count > 0 ? STELE_UNSUPPORTED_VERSION : described->err, NULL);
+    stele_waited_end(waited, described->setting_count > 0 ? STELE_UNSUPPORTED_VERSION : described->err,
+                     described->message);
     if (waited->err == STELE_OK)
         append_shadows(waited->arg, described->shadows, described->shadow_count);
 }

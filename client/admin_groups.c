@@ -308,7 +308,10 @@ static void take_offsets(struct stele_waited *waited, const struct stele_respons
 {
     const struct stele_offset_fetch_response *from = &response->body.offset_fetch;
     struct stele_committed_offsets *to = waited->arg;
-    stele_waited_end(waited, from->err, from->message);
+    enum stele_err err = from->err;
+    for (size_t i = 0; i < from->offset_count && err == STELE_OK; i++)
+        err = from->offsets[i].is_denied != 0 ? STELE_TOPIC_AUTHORIZATION_FAILED : STELE_OK;
+    stele_waited_end(waited, err, from->message);
     to->offset_count = from->offset_count;
     STELE_ANSWER_LIST(stele_answer_of(to), to->offsets, from->offset_count, from->offsets,
                       struct stele_committed_offset, make_offset);

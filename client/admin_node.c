@@ -57,7 +57,7 @@ static void take_node(struct stele_waited *waited, const struct stele_response *
     const struct stele_node_status_response *from = &response->body.node_status;
     struct stele_node_description *node = waited->arg;
     struct stele_answer_memory *memory = stele_answer_of(node);
-    stele_waited_end(waited, from->err, NULL);
+    stele_waited_end(waited, from->err, from->message);
     if (from->err != STELE_OK)
         return;
     *node = (struct stele_node_description){.node_id = from->node_id,

@@ -160,4 +160,10 @@ struct stele_result stele_client__check_offsets(const struct stele_topic_offset 
 uint32_t stele_murmur2(const void *bytes, size_t count);
 int32_t stele_partition_of_key(const void *key, size_t bytes, int32_t partitions);
 
+/** The text of an error that came without a message. `right` is what the request needs on its topic. */
+#define STELE_CLIENT_ERR_TEXT(err, right)                                                                              \
+    ((err) == STELE_TOPIC_AUTHORIZATION_FAILED ? "not authorized: this user needs " right                              \
+                                                 " on the topic; see stele acl explain"                                \
+                                               : stele_err_text(err))
+
 #endif

@@ -163,7 +163,7 @@ static void take_refusal(struct stele_consumer *consumer, struct assigned *assig
             text, sizeof(text),
             "offsets %lld to %lld are missing or fail their checksum; restore the files, or continue from offset %lld",
             (long long)assigned->fetched, (long long)damaged_end - 1, (long long)damaged_end);
-    stele_consumer__fail(consumer, assigned, err, damaged_end > 0 ? text : stele_err_text(err));
+    stele_consumer__fail(consumer, assigned, err, damaged_end > 0 ? text : STELE_CLIENT_ERR_TEXT(err, "Read"));
 }
 
 /* Not one whole batch that is new: a larger one than was asked for, or bytes that are none. */

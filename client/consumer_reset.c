@@ -198,7 +198,7 @@ static void take_offset(struct stele_consumer *consumer, struct assigned *assign
     if (err != STELE_OK) {
         stele_refresh__note(&consumer->refresh, err);
         if (!stele_client__retry(consumer->client, &assigned->backoff, err))
-            stele_consumer__fail(consumer, assigned, err, stele_err_text(err));
+            stele_consumer__fail(consumer, assigned, err, STELE_CLIENT_ERR_TEXT(err, "Describe"));
     } else if (offset >= 0) {
         finish_reset(consumer, assigned, offset);
     } else if (!assigned->resets_to_latest) {

@@ -78,6 +78,11 @@ static void take_offsets(struct group_request *request, const struct stele_offse
     for (size_t i = 0; i < response->offset_count; i++) {
         const struct stele_group_offset *offset = &response->offsets[i];
         struct group_topic *topic = NULL;
+        if (offset->is_denied != 0) {
+            fail(request, STELE_TOPIC_AUTHORIZATION_FAILED,
+                 STELE_CLIENT_ERR_TEXT(STELE_TOPIC_AUTHORIZATION_FAILED, "Describe"));
+            return;
+        }
         struct group_slot *slot = slot_of(request, offset->topic, offset->partition, &topic);
         if (slot == NULL || slot->state != SLOT_FETCHING)
             continue;

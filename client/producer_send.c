@@ -128,6 +128,7 @@ static bool is_refusal(enum stele_err err)
     static const enum stele_err refusals[] = {STELE_CORRUPT_MESSAGE,
                                               STELE_UNKNOWN_TOPIC_OR_PARTITION,
                                               STELE_UNKNOWN_TOPIC_ID,
+                                              STELE_TOPIC_AUTHORIZATION_FAILED,
                                               STELE_MESSAGE_TOO_LARGE,
                                               STELE_RECORD_LIST_TOO_LARGE,
                                               STELE_NOT_ENOUGH_REPLICAS,

@@ -480,6 +480,72 @@ STELE_EXPORT struct stele_result stele_cluster_unregister(struct stele_client *c
 /** Lets features be used that nodes of an older version do not know: there is no way back. */
 STELE_EXPORT struct stele_result stele_cluster_set_level(struct stele_client *client, int32_t level);
 
+/* ACLs. They need feature level 5, and nodes with an authorizer (otherwise code 54). Any call of this library that is
+ * denied fails at once with code 29, 30 or 31, and a text that names the missing right. The numbers are Kafka's. */
+
+enum { STELE_ACL_ANY = 1 }; /* in a filter, for each of the four numbers */
+enum { STELE_ACL_TOPIC = 2, STELE_ACL_GROUP = 3, STELE_ACL_CLUSTER = 4, STELE_ACL_TRANSACTIONAL_ID = 5 };
+/** MATCH is for filters: it selects every pattern that covers the name. */
+enum { STELE_ACL_MATCH = 2, STELE_ACL_LITERAL = 3, STELE_ACL_PREFIXED = 4 };
+enum {
+    STELE_ACL_ALL = 2,
+    STELE_ACL_READ = 3,
+    STELE_ACL_WRITE = 4,
+    STELE_ACL_CREATE = 5,
+    STELE_ACL_DELETE = 6,
+    STELE_ACL_ALTER = 7,
+    STELE_ACL_DESCRIBE = 8,
+    STELE_ACL_CLUSTER_ACTION = 9,
+    STELE_ACL_DESCRIBE_CONFIGS = 10,
+    STELE_ACL_ALTER_CONFIGS = 11,
+    STELE_ACL_IDEMPOTENT_WRITE = 12
+};
+enum { STELE_ACL_DENY = 2, STELE_ACL_ALLOW = 3 };
+
+/** An ACL, or a filter. In a filter, NULL selects every string. */
+struct stele_acl {
+    int resource_type;
+    const char *name; /* "kafka-cluster" for the cluster; the literal "*" covers every name */
+    int pattern_type;
+    const char *principal; /* such as "User:alice"; "User:*": everyone */
+    const char *host;      /* an IP address; "*": every host */
+    int operation;
+    int permission;
+};
+
+struct stele_acls {
+    size_t acl_count;
+    const struct stele_acl *const *acls;
+};
+
+enum {
+    STELE_ACL_BY_SUPER_USER = 1,
+    STELE_ACL_BY_ACL = 2,
+    STELE_ACL_BY_NO_MATCH = 3, /* the resource has ACLs, but none allows this */
+    STELE_ACL_BY_NO_ACL = 4    /* it has none, so allow.everyone.if.no.acl.found decides */
+};
+
+struct stele_acl_decision {
+    bool is_allowed;
+    int reason;                  /* a STELE_ACL_BY_ value */
+    const struct stele_acl *acl; /* with STELE_ACL_BY_ACL, the one that decides; otherwise NULL */
+};
+
+/** Creating an ACL that exists is no error. Code 42: one is not valid; 44: a limit is exceeded. */
+STELE_EXPORT struct stele_result stele_acl_create(struct stele_client *client, const struct stele_acl *acls,
+                                                  size_t count);
+/** Lists the ACLs that any of the filters selects, sorted by resource and principal. */
+STELE_EXPORT struct stele_result stele_acl_list(struct stele_client *client, const struct stele_acl *filters,
+                                                size_t count, struct stele_acls **out_acls);
+/** Deletes them. *out_deleted has an ACL once for each filter that selected it. */
+STELE_EXPORT struct stele_result stele_acl_delete(struct stele_client *client, const struct stele_acl *filters,
+                                                  size_t count, struct stele_acls **out_deleted);
+STELE_EXPORT void stele_acls_free(struct stele_acls *acls);
+/** Asks a node how it would decide. The pattern type and permission of `access` are not used; its host may be NULL. */
+STELE_EXPORT struct stele_result stele_acl_explain(struct stele_client *client, const struct stele_acl *access,
+                                                   struct stele_acl_decision **out_decision);
+STELE_EXPORT void stele_acl_decision_free(struct stele_acl_decision *decision);
+
 /* Client quotas. They need feature level 5. */
 
 /** The rates of a user, a client id, or a user's client id, in bytes per second on each node; 0: no limit. */

@@ -69,6 +69,10 @@ static int status_of(int code)
 {
     if (code == STELE_INVALID_ARGUMENT || code == STELE_INVALID_GROUP_ID || code == STELE_INVALID_TOPIC_EXCEPTION)
         return 400;
+    if (code == STELE_SASL_AUTHENTICATION_FAILED)
+        return 401;
+    if (code >= STELE_TOPIC_AUTHORIZATION_FAILED && code <= STELE_CLUSTER_AUTHORIZATION_FAILED)
+        return 403;
     return code == STELE_UNKNOWN_TOPIC_OR_PARTITION || code == STELE_GROUP_ID_NOT_FOUND || code == STELE_NOT_FOUND
                ? 404
                : 503;

@@ -288,6 +288,45 @@ static bool reports_revoked(const struct coord_member *member)
            stele_partition_set_common(&member->reported, &member->revoking) == 0;
 }
 
+static bool is_hidden(const struct stele_groups *groups, const struct coord_topic *topic)
+{
+    return topic != NULL && !groups->step->may_see(groups->step->viewer, topic->name);
+}
+
+/** Returns whether the hidden part of the member's assignment has changed. */
+static bool note_hidden(const struct stele_groups *groups, struct coord_member *member, bool may_hide)
+{
+    const struct stele_partition_set *assigned = &member->assigned;
+    const uint64_t before = member->hidden_hash;
+    member->hidden_hash = 0;
+    for (size_t i = 0; may_hide && i < assigned->count; i = stele_partition_set_topic_end(assigned, i)) {
+        const struct coord_topic *topic = stele_coord_topic_by_id(groups, &assigned->items[i].topic_id);
+        if (is_hidden(groups, topic))
+            member->hidden_hash = member->hidden_hash * UINT64_C(1099511628211) + topic->serial;
+    }
+    return member->hidden_hash != before;
+}
+
+/** Subscriptions are shared and outlive connections, so a pattern matches topics whatever the member's rights. The
+ * member is not told of those that it may not see, and so never owns them. */
+static void tell_assignment(struct stele_groups *groups, const struct coord_member *member,
+                            struct stele_group_heartbeat_response *response)
+{
+    size_t count = 0;
+    const struct stele_topic_partitions *all = stele_coord_response_set(groups, &member->assigned, &count);
+    response->assignment = all;
+    response->assignment_count = count;
+    if (member->hidden_hash == 0 || coord_has_failed(groups))
+        return;
+    struct stele_topic_partitions *shown = stele_coord_arena_alloc(groups, groups->step->arena, count, sizeof *shown);
+    response->assignment = shown;
+    response->assignment_count = 0;
+    for (size_t i = 0; shown != NULL && i < count; i++) {
+        if (!is_hidden(groups, stele_coord_topic_by_id(groups, &all[i].topic_id)))
+            shown[response->assignment_count++] = all[i];
+    }
+}
+
 static void serve(struct heartbeat *heartbeat)
 {
     const struct stele_group_heartbeat_request *request = heartbeat->request;
@@ -336,9 +375,10 @@ static void serve(struct heartbeat *heartbeat)
     if (groups->step->is_kafka && (!member->is_settled || group->assignment_epoch < group->epoch))
         response->next_heartbeat_ms = (int32_t)stele_min_i64(response->next_heartbeat_ms, KAFKA_UNSETTLED_HEARTBEAT_MS);
     response->disconnect_grace_ms = groups->config.disconnect_grace_ms;
+    has_changed |= note_hidden(groups, member, groups->step->may_see != NULL && member->subscription->pattern[0] != 0);
     response->has_assignment = has_changed || is_full || !is_in_sync;
     if (response->has_assignment)
-        response->assignment = stele_coord_response_set(groups, &member->assigned, &response->assignment_count);
+        tell_assignment(groups, member, response);
     else if (groups->step->waiter != NULL && !coord_has_failed(groups))
         stele_list_push(&member->waiters, &groups->step->waiter->link);
 }

@@ -92,6 +92,7 @@ struct coord_member {
 
     /* The rest is not stored. */
     uint64_t topics_hash; /* its share of the group's */
+    uint64_t hidden_hash; /* of the assigned topics that its last heartbeat was not told of */
     bool is_settled;      /* it owns exactly its target */
     bool has_instance_entry;
     bool is_connected; /* a heartbeat has come over a connection that is still open */

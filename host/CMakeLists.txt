@@ -21,6 +21,7 @@ stele_module(host
         http.c
         http_console.c
         http_head.c
+        http_login.c
         io_errors.c
         io_watch.c
         jobs.c

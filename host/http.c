@@ -25,6 +25,8 @@ static const char console_fields[] =
     "require-trusted-types-for 'script'; trusted-types 'none'\r\n"
     "X-Content-Type-Options: nosniff\r\nCross-Origin-Resource-Policy: same-origin\r\nReferrer-Policy: no-referrer\r\n";
 
+static const char challenge[] = "WWW-Authenticate: Basic realm=\"Stele\", charset=\"UTF-8\"\r\n";
+
 struct stele_http {
     struct stele_mem *mem;
     struct stele_loop *loop;
@@ -76,6 +78,8 @@ static const char *reason_of(int status)
         return "OK";
     case 400:
         return "Bad Request";
+    case 401:
+        return "Unauthorized";
     case 403:
         return "Forbidden";
     case 404:
@@ -106,7 +110,10 @@ static void answer(struct http_conn *conn, int status, const char *type, struct 
         int bytes = snprintf((char *)head->bytes, head->capacity,
                              "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\nCache-Control: no-store\r\n"
                              "%s%sConnection: close\r\n\r\n",
-                             status, reason_of(status), type, body->count, status == 405 ? "Allow: GET, HEAD\r\n" : "",
+                             status, reason_of(status), type, body->count,
+                             status == 405   ? "Allow: GET, HEAD\r\n"
+                             : status == 401 ? challenge
+                                             : "",
                              conn->is_for_console ? console_fields : "");
         head->count = (size_t)bytes;
         struct stele_piece pieces[2] = {{.buf = head, .at = head->bytes, .bytes = head->count},

@@ -1,6 +1,7 @@
 /* A thread touches only its own request, and the console's constant fields and is_stopped. */
 #include "host/http_console.h"
 
+#include "base/crypto.h"
 #include "base/list.h"
 #include "console/api.h"
 #include "console/assets.h"
@@ -10,6 +11,7 @@
 #include "host/clock.h"
 #include "host/doctor_run.h"
 #include "host/heap.h"
+#include "host/http_login.h"
 #include "host/jobs.h"
 
 #include <stdio.h>
@@ -27,6 +29,7 @@ struct stele_http_console {
     bool refuses_proxies;        /* records are not shown to a forwarded request */
     char local_address[STELE_ADDRESS_BYTES], advertised_address[STELE_ADDRESS_BYTES];
     struct stele_tls *tls; /* the node's; NULL: plaintext */
+    struct stele_http_login login;
     atomic_bool is_stopped;
     struct stele_jobs *jobs; /* NULL until the first API request */
     struct stele_list pending;
@@ -38,6 +41,7 @@ struct pending {
     struct stele_http_console *console;
     struct stele_job job;
     int64_t deadline_us;
+    struct stele_credentials credentials; /* of the browser's user; all zero if none are needed */
     struct stele_console_request request;
     struct stele_console_response response;
     stele_http_console_done *done;
@@ -54,13 +58,19 @@ static bool is_late(struct stele_console_request *request)
 
 static struct stele_result run_doctor(struct stele_console_request *request, cJSON **out_report)
 {
-    const struct stele_http_console *console = STELE_CONTAINER_OF(request, struct pending, request)->console;
+    const struct pending *pending = STELE_CONTAINER_OF(request, struct pending, request);
+    const struct stele_http_console *console = pending->console;
+    struct stele_result admitted =
+        console->login.is_needed ? stele_http_login_check(request->client) : (struct stele_result){.code = 0};
+    if (admitted.code != 0)
+        return admitted;
     struct stele_mem mem;
     struct stele_report report;
     stele_mem_init(&mem, stele_heap_source(), 0);
     const struct stele_doctor_options options = {.mem = &mem,
                                                  .bootstrap = console->local_address,
                                                  .tls = console->tls,
+                                                 .credentials = console->login.is_needed ? &pending->credentials : NULL,
                                                  .command_bootstrap = console->advertised_address,
                                                  .timeout_ms = DOCTOR_TIMEOUT_MS,
                                                  .is_stopped = &console->is_stopped};
@@ -79,9 +89,19 @@ static struct stele_result run_doctor(struct stele_console_request *request, cJS
 /* The only place where a request gets its client. Requests share no client, and none stays connected between them. */
 static void work(struct stele_job *job)
 {
-    static const struct stele_setting settings[] = {
-        {"client.id", "stele-console"}, {"request.timeout.ms", CALL_TIMEOUT_MS}, {NULL, NULL}};
+    enum { WITHOUT_LOGIN = 2 };
     struct pending *pending = STELE_CONTAINER_OF(job, struct pending, job);
+    const struct stele_http_login *login = &pending->console->login;
+    struct stele_setting settings[] = {
+        {"client.id", "stele-console"},
+        {"request.timeout.ms", CALL_TIMEOUT_MS},
+        {"security.protocol", pending->console->tls != NULL ? "sasl_ssl" : "sasl_plaintext"},
+        {"sasl.mechanism", stele_sasl_name(login->mechanism)},
+        {"sasl.username", pending->credentials.user},
+        {"sasl.password", pending->credentials.password},
+        {NULL, NULL}};
+    if (!login->is_needed)
+        settings[WITHOUT_LOGIN] = (struct stele_setting){NULL, NULL};
     struct stele_result result;
     pending->request.client = stele_client_new(pending->console->local_address, settings, &result);
     if (pending->request.client != NULL)
@@ -117,6 +137,7 @@ static void pending_free(struct pending *pending)
     pending->console->pending_count--;
     stele_list_remove(&pending->link);
     free(pending->response.json);
+    stele_wipe(&pending->credentials, sizeof(pending->credentials));
     stele_mem_free(pending->console->env->mem, pending);
 }
 
@@ -129,7 +150,7 @@ static void finish(struct stele_task *task)
 
 /* Returns why the request cannot start, or NULL when it has started. */
 static const char *start(struct stele_http_console *console, const struct stele_console_request *request,
-                         stele_http_console_done *done, void *arg)
+                         const struct stele_credentials *credentials, stele_http_console_done *done, void *arg)
 {
     if (console->is_stopped)
         return "this node is stopping; open the console of another node";
@@ -146,6 +167,7 @@ static const char *start(struct stele_http_console *console, const struct stele_
     *pending = (struct pending){.console = console,
                                 .job = {.work = work, .env = console->env, .task.run = finish},
                                 .deadline_us = stele_clock_mono_us() + (int64_t)REQUEST_MS * 1000,
+                                .credentials = *credentials,
                                 .request = *request,
                                 .done = done,
                                 .arg = arg};
@@ -162,6 +184,9 @@ static struct stele_console_response admit(struct stele_http_console *console, c
     struct stele_console_request request = {
         .route = stele_console_route(head->path), .is_late = is_late, .doctor = run_doctor};
     struct stele_error error;
+    struct stele_credentials credentials = {.mechanism = STELE_SASL_NONE};
+    if (console->login.refusal != NULL)
+        return stele_console_refusal(403, console->login.refusal);
     if (request.route->shows_records && console->records_refusal != NULL)
         return stele_console_refusal(403, console->records_refusal);
     if (request.route->shows_records && console->refuses_proxies && head->is_forwarded)
@@ -169,7 +194,10 @@ static struct stele_console_response admit(struct stele_http_console *console, c
                                           "to everyone who can open the console, set http.console.records=always");
     if (stele_console_query_read(head->query, head->query_bytes, &request.query, &error) != STELE_OK)
         return stele_console_refusal(400, error.text);
-    const char *why = start(console, &request, done, arg);
+    if (console->login.is_needed && !stele_http_login_read(&console->login, head, &credentials))
+        return stele_console_refusal(401, "sign in with the name and password of a user of this cluster");
+    const char *why = start(console, &request, &credentials, done, arg);
+    stele_wipe(&credentials, sizeof(credentials));
     return why != NULL ? stele_console_refusal(503, why) : (struct stele_console_response){.status = 0};
 }
 
@@ -215,9 +243,10 @@ static void set_records_policy(struct stele_http_console *console, const char *s
 }
 
 struct stele_http_console *stele_http_console_new(struct stele_env *env, const struct stele_settings *settings,
-                                                  const char *host, const struct stele_listener *listener,
+                                                  const char *host, const struct stele_listeners *listeners,
                                                   struct stele_tls *tls)
 {
+    const struct stele_listener *listener = stele_listeners_peer(listeners);
     const char *hosts = stele_settings_text(settings, "http.console.hosts");
     const char *loopback = strcmp(listener->host, "::") == 0 ? "::1" : "127.0.0.1";
     size_t hosts_bytes = strlen(host) + strlen(hosts) + sizeof(",");
@@ -232,6 +261,7 @@ struct stele_http_console *stele_http_console_new(struct stele_env *env, const s
                        console->local_address);
     stele_address_join(listener->told_host, listener->told_port, console->advertised_address);
     console->tls = tls;
+    console->login = stele_http_login_of(settings, listeners, host);
     if (tls != NULL) /* the certificate need not name the loopback address */
         memcpy(console->local_address, console->advertised_address, sizeof(console->local_address));
     stele_list_init(&console->pending);

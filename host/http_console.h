@@ -19,12 +19,12 @@ struct stele_http_console;
 /** Receives a response. `body` is borrowed; NULL: out of memory. */
 typedef void stele_http_console_done(void *arg, int status, const char *type, struct stele_buf *body);
 
-/** `env` is the control shard's, `host` that of http.listener, and `listener` the one through which the console reaches
- * the cluster, with `tls` unless that is NULL. Keeps no pointer to `settings`, `host` and `listener`. NULL: out of
- * memory. */
+/** `env` is the control shard's, `host` that of http.listener, and `listeners` has the peer listener, through which the
+ * console reaches the cluster, with `tls` unless that is NULL. Keeps no pointer to `settings`, `host` and `listeners`.
+ * NULL: out of memory. */
 STELE_MUST_CHECK struct stele_http_console *
 stele_http_console_new(struct stele_env *env, const struct stele_settings *settings, const char *host,
-                       const struct stele_listener *listener, struct stele_tls *tls);
+                       const struct stele_listeners *listeners, struct stele_tls *tls);
 /** Sets how many API requests may be pending, and how many threads the first one starts. */
 void stele_http_console_limit(struct stele_http_console *console, int pending_max, int threads);
 /** Whether the path is one of the console's. */

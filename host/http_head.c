@@ -83,14 +83,28 @@ static bool is_name(struct span span, const char *name)
     return span.count == strlen(name) && strncasecmp(span.at, name, span.count) == 0;
 }
 
-static void take_host(const char *at, const char *end, struct stele_http_head *head)
+static struct span trim(const char *at, const char *end)
 {
     while (at < end && (*at == ' ' || *at == '\t'))
         at++;
     while (at < end && (end[-1] == ' ' || end[-1] == '\t'))
         end--;
-    head->host_bytes = head->host == NULL ? (size_t)(end - at) : 0;
-    head->host = at;
+    return (struct span){.at = at, .count = (size_t)(end - at)};
+}
+
+static void take_host(struct span value, struct stele_http_head *head)
+{
+    head->host_bytes = head->host == NULL ? value.count : 0;
+    head->host = value.at;
+}
+
+static void take_authorization(struct span value, struct stele_http_head *head)
+{
+    if (!is_name(take_word(&value), "basic"))
+        return;
+    value = trim(value.at, value.at + value.count);
+    head->basic = value.at;
+    head->basic_bytes = value.count;
 }
 
 /* A body is announced by either of two fields. */
@@ -101,7 +115,9 @@ static int read_field(struct span line, struct stele_http_head *head)
         return 400;
     struct span name = {.at = line.at, .count = (size_t)(colon - line.at)};
     if (is_name(name, "host"))
-        take_host(colon + 1, line.at + line.count, head);
+        take_host(trim(colon + 1, line.at + line.count), head);
+    if (is_name(name, "authorization"))
+        take_authorization(trim(colon + 1, line.at + line.count), head);
     if (is_name(name, "forwarded") || is_name(name, "x-forwarded-for"))
         head->is_forwarded = true;
     if (is_name(name, "transfer-encoding"))

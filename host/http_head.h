@@ -15,7 +15,8 @@ struct stele_http_head {
     /* These point into the request's bytes, and are not terminated. */
     const char *query; /* after the question mark */
     const char *host;  /* the Host header; empty if there is none, or more than one */
-    size_t query_bytes, host_bytes;
+    const char *basic; /* the base64 text of an Authorization header of the Basic scheme; NULL: none */
+    size_t query_bytes, host_bytes, basic_bytes;
     bool is_forwarded; /* a proxy has added Forwarded or X-Forwarded-For */
 };
 

@@ -543,9 +543,8 @@ static enum stele_err make_console(struct server *server, const char *address)
     if (err != STELE_OK)
         return err;
     /* Only the addresses of the inter-broker listener are sure to be reachable from this node. */
-    server->console =
-        stele_http_console_new(server->envs[STELE_SHARD_CONTROL], server->options->settings, host,
-                               stele_listeners_peer(&server->listeners), stele_node_tls_of_peers(server->tls));
+    server->console = stele_http_console_new(server->envs[STELE_SHARD_CONTROL], server->options->settings, host,
+                                             &server->listeners, stele_node_tls_of_peers(server->tls));
     return server->console != NULL ? STELE_OK : STELE_NO_MEMORY;
 }
 

@@ -1,9 +1,13 @@
 stele_module(node
     SOURCES
+        api/access.c
+        api/access_filters.c
+        api/access_guard.c
         api/auto_create.c
         api/dispatch.c
         api/failover_wait.c
         api/forward_call.c
+        api/handle_acls.c
         api/handle_admin.c
         api/handle_alter_partition.c
         api/handle_delete_records.c
@@ -85,6 +89,7 @@ stele_module(node
         core/slowlog.c
         core/stages.c
         core/throttle.c
+        kafka/kafka_acls.c
         kafka/kafka_alter_configs.c
         kafka/kafka_cluster.c
         kafka/kafka_configs.c
@@ -179,6 +184,7 @@ endif()
 
 # A node with its shards, jobs and connections in drawn order, for the tests.
 add_library(stele_node_world STATIC
+    test/access_world.c
     test/node_script.c
     test/node_world.c
     test/node_world_kafka.c
@@ -202,6 +208,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     target_link_libraries(node_node_guarded PRIVATE stele_flags stele_guarded stele_node_world)
 endif()
 
+stele_test(test/test_access_table.c DEPS stele_node_world)
 stele_test(test/test_active_partitions.c DEPS stele_node_world)
 stele_test(test/test_authorizer.c DEPS stele::node stele_test_support)
 stele_test(test/test_formation_file.c DEPS stele_node_world)
@@ -214,6 +221,7 @@ stele_test(test/test_metadata_snapshot.c DEPS stele_node_world)
 stele_test(test/test_metadata_tail.c DEPS stele_node_world)
 stele_test(test/test_metadata_view.c DEPS stele_node_world)
 stele_test(test/test_node.c DEPS stele_node_world)
+stele_test(test/test_node_access.c DEPS stele_node_world)
 stele_test(test/test_node_compaction.c DEPS stele_node_world)
 target_sources(node_node_compaction PRIVATE test/keyed_log.c)
 stele_test(test/test_node_disk.c DEPS stele_node_world)

@@ -2,6 +2,7 @@
 
 #include "base/types.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static const char *const resource_names[] = {"Unknown",         "Any", "Topic", "Group", "Cluster", "TransactionalId",
@@ -113,6 +114,45 @@ bool stele_acl_filter_matches(const struct stele_acl_binding *filter, const stru
            (filter->permission == STELE_PERMISSION_ANY || filter->permission == binding->permission) &&
            pattern_matches(filter, binding) && text_matches(filter->principal, binding->principal) &&
            text_matches(filter->host, binding->host);
+}
+
+/* Reads up to eight groups that single colons separate, and returns how many. */
+static int read_groups(const char **inout_at, unsigned out_groups[8])
+{
+    static const char digits[] = "0123456789abcdefABCDEF";
+    int count = 0;
+    for (const char *at = *inout_at; count < 8 && is_in((unsigned)strspn(at, digits), 1, 4); at++) {
+        for (out_groups[count] = 0; strspn(at, digits) > 0; at++)
+            out_groups[count] = out_groups[count] * 16 + (unsigned)(*at <= '9' ? *at - '0' : (*at | 0x20) - 'a' + 10);
+        count++;
+        *inout_at = at;
+        if (*at != ':')
+            break;
+    }
+    return count;
+}
+
+void stele_acl_host(const char *address, char out_host[STELE_ACL_HOST_BYTES_MAX + 1])
+{
+    enum { BYTES = STELE_ACL_HOST_BYTES_MAX + 1 };
+    static const char mapped[] = "::ffff:";
+    unsigned groups[8] = {0}, tail[8];
+    const char *at = address;
+    int count = read_groups(&at, groups), tail_count = 0;
+    bool has_gap = strncmp(at, "::", 2) == 0;
+    if (has_gap) {
+        at += 2;
+        tail_count = read_groups(&at, tail);
+    }
+    if ((*at != 0 && *at != '%') || (has_gap ? count + tail_count >= 8 : count != 8)) {
+        bool is_mapped = strncmp(address, mapped, strlen(mapped)) == 0 && strchr(address, '.') != NULL;
+        (void)snprintf(out_host, BYTES, "%s", is_mapped ? address + strlen(mapped) : address);
+        return;
+    }
+    for (int i = 0; i < tail_count; i++)
+        groups[8 - tail_count + i] = tail[i];
+    (void)snprintf(out_host, BYTES, "%x:%x:%x:%x:%x:%x:%x:%x", groups[0], groups[1], groups[2], groups[3], groups[4],
+                   groups[5], groups[6], groups[7]);
 }
 
 enum stele_err stele_denial_of(enum stele_resource_type type)

@@ -21,6 +21,10 @@ int stele_acl_compare(const struct stele_acl_binding *a, const struct stele_acl_
 /** Whether the filter selects the valid binding, by the rules of Kafka's AclBindingFilter. */
 bool stele_acl_filter_matches(const struct stele_acl_binding *filter, const struct stele_acl_binding *binding);
 
+/** An IP address in the form that bindings are compared with, which is Java's: IPv6 with all eight groups and no zone,
+ * and an IPv4-mapped address as IPv4. Any other text is copied, and truncated if it is too long. */
+void stele_acl_host(const char *address, char out_host[STELE_ACL_HOST_BYTES_MAX + 1]);
+
 /* Kafka's names, such as "Topic" and "DescribeConfigs". Any other value is "Unknown". */
 const char *stele_resource_type_name(enum stele_resource_type type);
 const char *stele_operation_name(enum stele_operation operation);

@@ -1,37 +1,46 @@
 #!/usr/bin/env bash
 # librdkafka's integration tests, most in quick mode, against three nodes. The logs are in build/logs/librdkafka.
-# Left out: what needs transactions (0103, 0129), ACLs (0115, 0119), share groups, TLS or SASL, and what uses fixed
+# Left out: what needs transactions (0103, 0129), share groups, TLS or SASL, and what uses fixed
 # ports or no broker.
 # shellcheck source=cluster-tests/compat/compat_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/compat_lib.sh"
 # shellcheck source=cluster-tests/kafka/java_lib.sh
 . "$root/cluster-tests/kafka/java_lib.sh"
 
-# NUMBER/TEXT runs only the subtests whose names have that text. The others need ACLs, SCRAM or transactions, or use a
+# NUMBER/TEXT runs only the subtests whose names have that text. The others need SCRAM or transactions, or use a
 # mock cluster or a fixed port. 0081/AlterConfigs and 0081/IncrementalAlterConfigs set a Kerberos config of the broker.
 tests=(00{01,02,03,05,07,08,11,12,13,14,15,16,17,20,21,22,26,29,30,31,33,34,35,36,38,39,40,41,42,44,45,48}
     00{50,51,52,54,56,57,59,60,63,64,65,67,69,70,73,77,83,84,85,89,90,91,93,99}
-    01{02,09,12,13,14,18,22,23,25,27,30,32,37,40} 0018/with_queue 0019/list_groups: 0061/without
+    01{02,12,13,14,18,22,23,25,27,30,32,37,40} 0018/with_queue 0019/list_groups: 0061/without
     0081/do_test_{unclean_destroy,{Create,Delete,Describe}Topics,CreatePartitions,DescribeConfigs:,DeleteRecords}
     0081/do_test_{DescribeCluster,DeleteGroups,ListOffsets,ListConsumerGroups,DescribeConsumerGroups:}
     0081/do_test_{Alter,Delete,List}ConsumerGroupOffsets)
+# These run against one node with an authorizer, one after another, because they delete each other's ACLs.
+with_acls=(0109 0115 0119 0081/do_test_{Create,Describe,Delete}Acls)
 # Quick mode would skip all of these group tests.
 in_full=(0018 0019 0026 0045 0050 0061 0089 0102 0122 0132)
-[ -z "${TESTS:-}" ] || read -r -a tests <<<"$TESTS"
+if [ -n "${TESTS:-}" ]; then
+    known_acls=" ${with_acls[*]} " tests=() with_acls=()
+    for one in $TESTS; do
+        if [[ $known_acls == *" $one "* ]]; then with_acls+=("$one"); else tests+=("$one"); fi
+    done
+fi
 
 install librdkafka
 start_cluster num.partitions=4 group.initial.rebalance.delay.ms=3000 # 0089 needs two members in the first generation
 logs=$root/build/logs/librdkafka suite=$clients/librdkafka
 mkdir -p "$work/kafka/bin" "$logs"
-printf '#!/bin/sh\nexec "%s" tool org.apache.kafka.tools.TopicCommand "$@"\n' "$kafka" >"$work/kafka/bin/kafka-topics.sh"
-chmod +x "$work/kafka/bin/kafka-topics.sh"
+for tool in topics:Topic acls:Acl; do
+    printf '#!/bin/sh\nexec "%s" tool org.apache.kafka.tools.%sCommand "$@"\n' "$kafka" "${tool#*:}" \
+        >"$work/kafka/bin/kafka-${tool%:*}.sh"
+done
+chmod +x "$work"/kafka/bin/*
 echo "bootstrap.servers=$peers" >"$work/test.conf"
 
 # Prints the verdict. A skipped test also exits with 0, and quick mode passes a test whose parts it has all skipped.
 run() {
     local log=$logs/${1/\//-}.log number=${1%/*} verdict=passed mode=(-Q) options=(TEST_KAFKA_VERSION=4.4.0)
     [[ " ${in_full[*]} " != *" $number "* ]] || mode=()
-    [ "$number" != 0109 ] || options=(TEST_KAFKA_VERSION=2.0.0) # it then leaves out its cases with ACLs
     [ "$number" = "$1" ] || options+=("SUBTESTS=${1#*/}")
     env "${options[@]}" TESTS="$number" LD_LIBRARY_PATH="$suite/src:$suite/src-cpp" CI=true BROKERS="$peers" \
         KAFKA_PATH="$work/kafka" timeout 400 "$suite/tests/test-runner" "${mode[@]}" -L -E -p1 >"$log" 2>&1 || verdict=FAILED
@@ -50,7 +59,16 @@ for lane in {0..7}; do # the tests mostly wait
     lanes+=($!)
 done
 wait "${lanes[@]}"
+stop_cluster
+
+rm -rf data1
+peers=${peers%%,*}
+printf '%s\n' "bootstrap.servers=$peers" test.timeout.multiplier=5 >test.conf # 0119 starts four JVMs
+begin_with 1 --set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+    --set allow.everyone.if.no.acl.found=true --set num.partitions=4
+ready 1
+for one in "${with_acls[@]}"; do run "$one"; done >>verdicts
 sort verdicts
 echo "librdkafka: $(cut -d ' ' -f 2 verdicts | sort | uniq -c | xargs)"
 ! grep -q FAILED verdicts || die "see $logs"
-stop_cluster
+end 1 TERM

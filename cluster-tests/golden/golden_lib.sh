@@ -1,11 +1,12 @@
 # What make.sh and test_golden.sh share; sourced after `bin` and `work` are set. A single node listens anywhere; those of a cluster have addresses that their disks know.
 peers=127.61.7.1:27091,127.61.7.2:27091,127.61.7.3:27091
+authorizer=(--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer --set super.users=User:ANONYMOUS)
 nodes=()
 start_with() { # DIRECTORY OPTION...: STELE_BOOTSTRAP is its address then, and those of the nodes that run already
     local ready at fd; ready=$work/ready$((${#nodes[@]} + 1)); at=$1; shift
     rm -f "$ready"; mkfifo "$ready"
     exec {fd}<>"$ready" # a node does not wait for its reader
-    "$bin/steled" --data "$at" --set offsets.retention.minutes=2147483647 --set log.cleaner.backoff.ms=200 "$@" >"$ready" 2>>"$work/steled.log" &
+    "$bin/steled" --data "$at" --set offsets.retention.minutes=2147483647 --set log.cleaner.backoff.ms=200 "${authorizer[@]}" "$@" >"$ready" 2>>"$work/steled.log" &
     nodes+=($!)
     waits+=("$fd")
 }
@@ -34,6 +35,10 @@ stop() { # SIGNAL: sets `failed` to the number of nodes that did not end with 0
 }
 topics() { "$bin/stele" topic list -o json | python3 -c 'import json, sys; [print(t["name"]) for t in json.load(sys.stdin)["topics"]]' | sort; }
 records() { "$bin/stele" consume "$1" --from beginning --to end -f '%p %o %T %k %S %s %h\n' | sort -n -k1,1 -k2,2; } # TOPIC
+security() { # the fields that are stored, whatever later versions add
+    { "$bin/stele" acl list -o json && "$bin/stele" user list -o json && "$bin/stele" quota list -o json; } |
+        grep -oE '"(permission|principal|host|operation|resource_type|pattern_type|name|user|mechanism|iterations|client_id|[a-z]+_byte_rate)": ?[^,}]*'
+}
 offsets() { # GROUP, PARTITION and committed OFFSET of every group
     local group
     for group in $("$bin/stele" group list -o json | python3 -c 'import json, sys; [print(g["name"]) for g in json.load(sys.stdin)["groups"]]' | sort); do

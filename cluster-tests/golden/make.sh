@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Writes the data directories of this version that every later one must open:  make.sh VERSION  (once, with the last commit of a version)
+# Writes the data directories of this version that every later one must open:  make.sh VERSION [PROGRAMS]  (once, with the last commit of a version)
 # In it: `clean`, a node's directory after a stop; `crashed`, the same after more records and a SIGKILL; `cluster-clean` and `cluster-crashed`, so of three
 # nodes; `expected`, what consume and list print of each.
 set -euo pipefail
 version=${1:?usage: make.sh VERSION}
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-bin=$root/build/bin
+bin=${2:-$root/build/bin}
 work=$(mktemp -d)
 . "$root/cluster-tests/golden/golden_lib.sh"
 trap 'stop -KILL; rm -rf "$work"' EXIT
@@ -15,6 +15,20 @@ expected() { # STATE
     topics >"$work/expected/$1/topics"
     while read -r topic; do records "$topic" >"$work/expected/$1/$topic"; done <"$work/expected/$1/topics"
     offsets >"$work/expected/$1/offsets"
+    security >"$work/expected/$1/security"
+}
+# ACLs, SCRAM verifiers and quotas, and the removal of one of each.
+secure() {
+    local user
+    for user in alice bob; do
+        echo "$user-secret" | "$bin/stele" user create $user
+        "$bin/stele" acl add --allow $user --consumer --topic codec- --group read --prefixed >/dev/null
+        "$bin/stele" quota set --user $user --default-client-id --produce 1MiB --consume 2MiB
+    done
+    "$bin/stele" acl add --deny 'User:*' --host ::1 --operation Alter --cluster >/dev/null
+    "$bin/stele" user delete bob
+    "$bin/stele" acl remove --principal bob >/dev/null
+    "$bin/stele" quota delete --user bob --default-client-id
 }
 # A compacted topic with gaps and tombstones, and a group with offsets in it. Nothing is left for the cleaner to do.
 compact_and_commit() {
@@ -37,6 +51,7 @@ done
 "$bin/stele" topic create many -p 5 --config flush.before.ack=true
 seq 1 500 | awk '{print $1 "\t" $1 * 7}' | "$bin/stele" produce many -K $'\t'
 "$bin/stele" topic create empty -p 2 --config retention.ms=1000 --config message.timestamp.type=LogAppendTime
+secure
 compact_and_commit
 expected clean
 stop -TERM
@@ -56,6 +71,7 @@ start_three "$work/cluster-clean"
 "$bin/stele" topic delete gone
 seq 1 3000 | awk '{print $1 "\t" $1 * 7}' | "$bin/stele" produce many -K $'\t' --compression lz4
 seq 1 1000 | "$bin/stele" produce two
+secure
 compact_and_commit
 expected cluster-clean
 stop -TERM

@@ -2,7 +2,7 @@
 # Every data directory that an earlier version wrote is opened, read, written to, stopped and verified by this one.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-bin=$root/build/bin
+bin=${1:-$root/build/bin}
 work=$(mktemp -d)
 . "$root/cluster-tests/golden/golden_lib.sh"
 trap 'stop -KILL; rm -rf "$work"' EXIT
@@ -27,6 +27,7 @@ for golden in "$root"/cluster-tests/golden/v*.tar.zst; do
         topics | cmp - "$expected/topics" || die "$version/$state: topics"
         while read -r topic; do records "$topic" | cmp - "$expected/$topic" || die "$version/$state: $topic"; done <"$expected/topics"
         [ ! -f "$expected/offsets" ] || offsets | cmp - "$expected/offsets" || die "$version/$state: committed offsets"
+        [ ! -f "$expected/security" ] || security | cmp - "$expected/security" || die "$version/$state: ACLs, users and quotas"
         echo more | "$bin/stele" produce many || die "$version/$state: produce"
         stop -TERM
         [ "$failed" = 0 ] || die "$version/$state: $failed nodes failed as they stopped"

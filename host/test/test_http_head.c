@@ -85,6 +85,10 @@ static void test_query_host_and_proxy(void **state)
     assert_int_equal(head.query_bytes, 0);
     assert_int_equal(head.host_bytes, 0);
     assert_true(head.is_forwarded);
+    assert_null(read_head("GET / HTTP/1.1\r\nAuthorization: Bearer YTpi\r\n\r\n").basic);
+    head = read_head("GET / HTTP/1.1\r\nauthorization: BASIC  YTpi \r\n\r\n");
+    assert_int_equal(head.basic_bytes, 4);
+    assert_memory_equal(head.basic, "YTpi", 4);
     assert_true(read_head("GET / HTTP/1.1\r\nx-forwarded-for: d\r\n\r\n").is_forwarded);
 }
 

@@ -44,6 +44,8 @@ void stele_auto_create_begin(struct stele_auto_create *create, const char *name)
         .header = {.api = STELE_API_CREATE_TOPIC},
         .body.create_topic = {
             .name = name, .is_internal = is_internal, .partition_count = -1, .replication_factor = -1}};
+    if (!is_internal) /* the node creates that one for itself */
+        stele_access_forward(create->call, &create->request.header);
     create->ask = (struct stele_forward_ask){
         .request = &create->request, .response = &create->response, .arena = &create->call->arena, .done = forwarded};
     stele_forward_take(services->forward, &create->ask);

@@ -35,6 +35,28 @@ static bool has_too_many_entries(const struct stele_server_call *call)
     return call->parent == NULL && count > FREE_ENTRIES + call->frame->count / sizeof(struct stele_uuid);
 }
 
+static void refuse_below_level(struct stele_server_call *call)
+{
+    stele_response_set_error(&call->response, call->request.header.api, STELE_UNSUPPORTED_VERSION,
+                             "this needs feature level 5; upgrade every node, then run: stele cluster level 5");
+    stele_server_call_done(call);
+}
+
+static void pass_on(struct stele_server_call *call, const struct stele_route *route, bool is_ready)
+{
+    const struct stele_node_context *node = call->shard->node;
+    if ((route->flags & STELE_ROUTE_LEVEL_5) != 0 && node->feature_level < STELE_FEATURE_SECURITY)
+        refuse_below_level(call);
+    else if (is_ready && route->is_for_controller && node->is_clustered)
+        stele_forward_call(call, handle);
+    else if (call->request.header.api == STELE_API_METADATA)
+        stele_failover_wait(call, handle);
+    else if (call->request.header.api == STELE_API_PRODUCE || call->request.header.api == STELE_API_FETCH)
+        stele_quota_gate(call, handle);
+    else
+        handle(call);
+}
+
 static void route_call(struct stele_server_call *call, const struct stele_route *route)
 {
     if (has_too_many_entries(call)) {
@@ -51,14 +73,8 @@ static void route_call(struct stele_server_call *call, const struct stele_route 
         stele_forward_refuse(call);
     else if (!is_ready && (route->flags & STELE_ROUTE_EARLY) == 0)
         stele_server_call_fail(call, "the node is not ready to serve yet");
-    else if (is_ready && route->is_for_controller && node->is_clustered)
-        stele_forward_call(call, handle);
-    else if (call->request.header.api == STELE_API_METADATA)
-        stele_failover_wait(call, handle);
-    else if (call->request.header.api == STELE_API_PRODUCE || call->request.header.api == STELE_API_FETCH)
-        stele_quota_gate(call, handle);
-    else
-        handle(call);
+    else if (!stele_services_of(call->session)->access.is_on || stele_access_guard(call))
+        pass_on(call, route, is_ready);
 }
 
 static void dispatch(struct stele_server_call *call)
@@ -117,6 +133,7 @@ void stele_services_init(struct stele_services *services, struct stele_broker *b
                                         .forward = forward};
     stele_list_init(&services->producer_ids.asking);
     stele_list_init(&services->parked);
+    stele_access_control_init(&services->access, broker->node->options.settings);
 }
 
 void stele_services_deinit(struct stele_services *services)

@@ -95,6 +95,7 @@ void stele_forward_call(struct stele_server_call *call, void (*handle)(struct st
         stele_server_call_fail(call, "memory ran out");
         return;
     }
+    stele_access_forward(call, &call->request.header);
     *forwarded = (struct forwarded){.task = {.run = arrived}, .call = call, .handle = handle};
     forwarded->ask = (struct stele_forward_ask){
         .request = &call->request, .response = &call->response, .arena = &call->arena, .done = ask_done};

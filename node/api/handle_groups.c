@@ -154,6 +154,8 @@ static enum stele_err run_heartbeat(struct stele_coordinator_request *request, s
     step.client_id = call->request.header.client_id != NULL ? call->request.header.client_id : "";
     step.client_host = group->client_host;
     step.connection_id = group->connection_id;
+    struct stele_authorizer viewer;
+    stele_access_limit_step(call, coordinator->all->shard, &viewer, &step);
     step.waiter = heartbeat->max_wait_ms > 0 ? &group->group.waiter : NULL;
     stele_list_init(&group->group.waiter.link);
     enum stele_err err = stele_groups_heartbeat(coordinator->machine, &step, heartbeat, response);

@@ -139,7 +139,7 @@ static bool names_missing_topic(const struct stele_server_call *call)
     const struct stele_metadata_request *request = &call->request.body.metadata;
     const struct stele_metadata_view *view = stele_shard_view(call->shard);
     for (size_t i = 0; i < request->topic_count; i++) {
-        if (stele_metadata_view_topic(view, request->topics[i]) == NULL)
+        if (stele_metadata_view_topic(view, request->topics[i]) == NULL && stele_access_may_create(call, i))
             return true;
     }
     return false;
@@ -171,7 +171,8 @@ static void make_missing(struct metadata *metadata)
     metadata->make_count = request->topic_count;
     size_t left = call->parent != NULL ? KAFKA_CREATIONS_MAX : request->topic_count;
     for (size_t i = 0; i < request->topic_count && left > 0; i++) {
-        if (stele_image_topic_named(&services->mlog->image, request->topics[i]) != NULL)
+        if (stele_image_topic_named(&services->mlog->image, request->topics[i]) != NULL ||
+            !stele_access_may_create(call, i))
             continue;
         struct stele_auto_create *one = stele_arena_alloc(&call->arena, sizeof(*one));
         if (one == NULL) {

@@ -19,6 +19,7 @@ enum {
     EARLY = STELE_ROUTE_EARLY,
     HAS_RECORDS = STELE_ROUTE_HAS_RECORDS,
     CHANGES = STELE_ROUTE_CHANGES,
+    LEVEL_5 = STELE_ROUTE_LEVEL_5,
 };
 #define UNLESS(field, flags) (body->field ? 0 : (flags))
 #define IF_METADATA_LOG(flags) (stele_is_metadata_fetch(body) ? (flags) : 0)
@@ -41,11 +42,11 @@ enum {
 struct stele_route stele_route_of(const struct stele_request *request)
 {
     switch (request->header.api) {
-#define STELE_API(key, name, stem, version_min, version_max, acl, route, errors, flag_bits)                            \
+#define STELE_API(key, name, stem, version_min, version_max, rule, route, errors, flag_bits)                           \
     case STELE_API_##name: {                                                                                           \
         const struct stele_##stem##_request *body = &request->body.stem;                                               \
         (void)body;                                                                                                    \
-        return (struct stele_route){.operation = STELE_OPERATION_##acl, .flags = (flag_bits), ROUTE_##route};          \
+        return (struct stele_route){.flags = (flag_bits), ROUTE_##route};                                              \
     }
 #include "proto/api.def"
 #undef STELE_API
@@ -58,7 +59,7 @@ bool stele_response_has_error(const struct stele_response *response)
 {
     bool has_error = false;
     switch (response->header.api) {
-#define STELE_API(key, name, stem, version_min, version_max, acl, route, errors, flag_bits)                            \
+#define STELE_API(key, name, stem, version_min, version_max, rule, route, errors, flag_bits)                           \
     case STELE_API_##name: {                                                                                           \
         const struct stele_##stem##_response *body = &response->body.stem;                                             \
         ERRORS_##errors;                                                                                               \
@@ -75,7 +76,7 @@ void stele_response_set_error(struct stele_response *response, enum stele_api ap
 {
     *response = (struct stele_response){.header = {.api = api}};
     switch ((int)api) {
-#define STELE_API(key, name, stem, version_min, version_max, acl, route, errors, flag_bits)                            \
+#define STELE_API(key, name, stem, version_min, version_max, rule, route, errors, flag_bits)                           \
     IF_FORWARDED_##route(case STELE_API_##name                                                                         \
                          : response->body.stem.err = err;                                                              \
                          response->body.stem.message = message; break;)
@@ -87,7 +88,7 @@ void stele_response_set_error(struct stele_response *response, enum stele_api ap
 enum stele_err stele_response_error(const struct stele_response *response, enum stele_api api)
 {
     switch ((int)api) {
-#define STELE_API(key, name, stem, version_min, version_max, acl, route, errors, flag_bits)                            \
+#define STELE_API(key, name, stem, version_min, version_max, rule, route, errors, flag_bits)                           \
     IF_FORWARDED_##route(case STELE_API_##name : return response->body.stem.err;)
 #include "proto/api.def"
 #undef STELE_API

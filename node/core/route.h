@@ -10,10 +10,10 @@ enum {
     STELE_ROUTE_EARLY = 2,
     STELE_ROUTE_HAS_RECORDS = 4,
     STELE_ROUTE_CHANGES = 8,
+    STELE_ROUTE_LEVEL_5 = 16,
 };
 
 struct stele_route {
-    enum stele_operation operation;
     unsigned flags;
     bool is_for_controller;
     int32_t timeout_ms; /* of a request for the controller; 0 or less: it names none */

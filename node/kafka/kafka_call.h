@@ -4,6 +4,7 @@
 #ifndef STELE_NODE_KAFKA_KAFKA_CALL_H
 #define STELE_NODE_KAFKA_KAFKA_CALL_H
 
+#include "node/api/access.h"
 #include "node/kafka/kafka_keys.h"
 #include "node/net/session.h"
 #include "node/net/subcall.h"
@@ -19,13 +20,6 @@ struct kafka_call {
     const struct kafka_repeat *repeats; /* of the request's items, if the handler looked for them */
     struct kafka_items *items;          /* node/kafka/kafka_items.h */
     void *state;                        /* the handler's */
-};
-
-/** Bits of Kafka's ACL operations that apply to each kind of resource. Everything is allowed. */
-enum {
-    KAFKA_TOPIC_OPERATIONS = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11,
-    KAFKA_GROUP_OPERATIONS = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11,
-    KAFKA_CLUSTER_OPERATIONS = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12,
 };
 
 /** stele_service.dispatch_kafka. */
@@ -53,8 +47,12 @@ int16_t stele_kafka_error(enum stele_err err);
 /** NULL for an empty message. */
 const char *stele_kafka_message(const char *message);
 
-/** The id of a topic in the shard's view; zero, which no partition has, if there is no such topic. */
-struct stele_uuid stele_kafka_topic_id(struct stele_shard *shard, const char *name);
+/** The id of a topic in the shard's view, for a subcall that needs `operation` on it. If there is no such topic, an id
+ * that no partition has: zero, or stele_denied_topic_id if the client may not learn that. */
+struct stele_uuid stele_kafka_topic_id(const struct kafka_call *kafka, enum stele_operation operation,
+                                       const char *name);
+/** The cluster's authorized operations, as Metadata and DescribeCluster report them. */
+int32_t stele_kafka_cluster_operations(const struct kafka_call *kafka);
 
 /** What a client that produced to or read from a partition is told. */
 struct kafka_partition_error {

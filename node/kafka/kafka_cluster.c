@@ -18,7 +18,7 @@ static void respond_cluster(struct stele_server_call *call)
     response->cluster_id = native->cluster_id;
     response->controller_id = stele_kafka_controller_id(native);
     if (request->include_cluster_authorized_operations)
-        response->cluster_authorized_operations = KAFKA_CLUSTER_OPERATIONS;
+        response->cluster_authorized_operations = stele_kafka_cluster_operations(kafka);
     for (; has_memory && count < native->node_count; count++) {
         const struct stele_metadata_node *node = &native->nodes[count];
         response->brokers[count] = (struct kafka_describe_cluster_response_brokers){

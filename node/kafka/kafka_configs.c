@@ -192,15 +192,24 @@ void stele_kafka_list_config_resources(struct kafka_call *kafka)
 {
     enum { ID_BYTES = 12 };
     struct kafka_list_config_resources_response *response = &kafka->response.list_config_resources;
+    response->error_code = stele_kafka_error(stele_access_require(
+        kafka->call, STELE_OPERATION_DESCRIBE_CONFIGS, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE, NULL));
+    if (response->error_code != 0) {
+        stele_kafka_respond(kafka, true);
+        return;
+    }
     const struct stele_metadata_view *view = stele_shard_view(kafka->call->shard);
     size_t topic_count = lists(kafka, KAFKA_RESOURCE_TOPIC) ? view->topic_count : 0;
     size_t node_count = lists(kafka, KAFKA_RESOURCE_BROKER) ? (size_t)stele_max_i64(view->nodes->count, 1) : 0;
     char *ids = stele_arena_array(kafka->arena, node_count, ID_BYTES);
     bool has_memory = ids != NULL && KAFKA_ARRAY(kafka->arena, response->config_resources, topic_count + node_count);
     struct kafka_list_config_resources_response_config_resources *out = response->config_resources;
-    for (size_t i = 0; has_memory && i < topic_count; i++, out++) {
-        out->resource_name = view->topics[i]->topic.name;
-        out->resource_type = KAFKA_RESOURCE_TOPIC;
+    for (size_t i = 0; has_memory && i < topic_count; i++) {
+        const char *name = view->topics[i]->topic.name;
+        if (stele_access_allows(kafka->call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC, name))
+            *out++ = (struct kafka_list_config_resources_response_config_resources){name, KAFKA_RESOURCE_TOPIC};
+        else
+            response->config_resources_count--;
     }
     for (size_t i = 0; has_memory && i < node_count; i++, out++) {
         int32_t id = view->nodes->count > 0 ? view->nodes->items[i].status.node_id : kafka->call->shard->node->node_id;

@@ -1,4 +1,5 @@
 /* Decodes a Kafka request and calls its handler. ApiVersions is here too, because it lists the handlers. */
+#include "node/api/services.h"
 #include "node/core/context.h"
 #include "node/kafka/kafka_call.h"
 #include "node/metadata/metadata_replay.h"
@@ -117,6 +118,8 @@ static const char *greet(struct stele_session *session)
 
 static void handle(struct kafka_call *kafka)
 {
+    if (stele_services_of(kafka->call->session)->access.is_on && !stele_access_begin(kafka->call))
+        return;
     switch (kafka->header.api_key) {
 #define KAFKA_HANDLER(name, stem)                                                                                      \
     case KAFKA_##name:                                                                                                 \

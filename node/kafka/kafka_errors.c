@@ -15,10 +15,13 @@ const char *stele_kafka_message(const char *message)
     return message != NULL && message[0] != 0 ? message : NULL;
 }
 
-struct stele_uuid stele_kafka_topic_id(struct stele_shard *shard, const char *name)
+struct stele_uuid stele_kafka_topic_id(const struct kafka_call *kafka, enum stele_operation operation, const char *name)
 {
-    const struct stele_metadata_topic *topic = stele_metadata_view_topic(stele_shard_view(shard), name);
-    return topic != NULL ? topic->topic_id : (struct stele_uuid){.bytes = {0}};
+    const struct stele_metadata_topic *topic = stele_metadata_view_topic(stele_shard_view(kafka->call->shard), name);
+    if (topic != NULL)
+        return topic->topic_id;
+    bool is_denied = stele_access_require(kafka->call, operation, STELE_RESOURCE_TOPIC, name, NULL) != STELE_OK;
+    return is_denied ? stele_denied_topic_id() : (struct stele_uuid){.bytes = {0}};
 }
 
 struct kafka_partition_error stele_kafka_partition_error(struct stele_shard *shard, const struct stele_uuid *topic_id,

@@ -113,7 +113,7 @@ static struct stele_uuid resolve(const struct kafka_call *kafka, const struct ka
 {
     struct stele_shard *shard = kafka->call->shard;
     if (!is_by_id(kafka))
-        return stele_kafka_topic_id(shard, target->topic);
+        return stele_kafka_topic_id(kafka, STELE_OPERATION_READ, target->topic);
     bool is_known = stele_metadata_view_topic_of(stele_shard_view(shard), &target->topic_id) != NULL;
     return is_known ? target->topic_id : (struct stele_uuid){.bytes = {0}};
 }

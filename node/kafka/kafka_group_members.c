@@ -44,6 +44,8 @@ static enum stele_err run(struct stele_coordinator_request *request, struct stel
     step.client_id = member->kafka->header.client_id;
     step.client_host = member->client_host;
     step.waiter = &member->group.waiter;
+    struct stele_authorizer viewer;
+    stele_access_limit_step(member->kafka->call, coordinator->all->shard, &viewer, &step);
     enum stele_err err = member->step(member, coordinator->machine, &step);
     request->wait_offset = step.wait_offset;
     if (!stele_list_is_empty(&member->group.waiter.link))
@@ -71,15 +73,30 @@ static void hurry(struct stele_server_call *call)
     stele_coordinator_hurry(&member->group.request);
 }
 
+/* Only a ConsumerGroupHeartbeat has topics. */
+static enum stele_err authorize(struct member_call *member, enum stele_operation operation, const char *group_id,
+                                struct stele_error *error)
+{
+    struct stele_server_call *call = member->kafka->call;
+    const struct stele_group_heartbeat_request *heartbeat = &member->heartbeat;
+    const char *message = "";
+    enum stele_err err = stele_access_require(call, operation, STELE_RESOURCE_GROUP, group_id, &message);
+    for (size_t i = 0; err == STELE_OK && heartbeat->member_epoch >= 0 && i < heartbeat->topic_count; i++)
+        err =
+            stele_access_require(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC, heartbeat->topics[i], &message);
+    return err == STELE_OK ? STELE_OK : stele_error_set(error, err, "%s", message);
+}
+
 /* `finish` may be called from inside. */
-static void submit(struct member_call *member, const char *group_id)
+static void submit(struct member_call *member, enum stele_operation operation, const char *group_id)
 {
     struct stele_server_call *call = member->kafka->call;
     struct stele_coordinator_request *request = &member->group.request;
     const struct stele_metadata_topic *topic = NULL;
     member->group = (struct stele_group_request){.request = {.run = run, .released = released, .done = done}};
     stele_list_init(&member->group.waiter.link);
-    if (stele_group_id_check(group_id, &request->error) != STELE_OK ||
+    if (authorize(member, operation, group_id, &request->error) != STELE_OK ||
+        stele_group_id_check(group_id, &request->error) != STELE_OK ||
         stele_offsets_topic(call->shard, &topic, &request->error) != STELE_OK) {
         done(request);
         return;
@@ -145,7 +162,7 @@ void stele_kafka_join_group(struct kafka_call *kafka)
     if (member == NULL)
         return;
     draw_nonce(member);
-    submit(member, kafka->request.join_group.group_id);
+    submit(member, STELE_OPERATION_READ, kafka->request.join_group.group_id);
 }
 
 /* SyncGroup and Heartbeat. Clients take COORDINATOR_LOAD_IN_PROGRESS from these for fatal, so Kafka never sends it. */
@@ -167,7 +184,7 @@ void stele_kafka_sync_group(struct kafka_call *kafka)
 {
     struct member_call *member = begin(kafka, step_sync, finish_sync);
     if (member != NULL)
-        submit(member, kafka->request.sync_group.group_id);
+        submit(member, STELE_OPERATION_READ, kafka->request.sync_group.group_id);
 }
 
 static enum stele_err step_heartbeat(struct member_call *member, struct stele_groups *groups,
@@ -189,7 +206,7 @@ void stele_kafka_heartbeat(struct kafka_call *kafka)
 {
     struct member_call *member = begin(kafka, step_heartbeat, finish_heartbeat);
     if (member != NULL)
-        submit(member, kafka->request.heartbeat.group_id);
+        submit(member, STELE_OPERATION_READ, kafka->request.heartbeat.group_id);
 }
 
 /* LeaveGroup. */
@@ -222,7 +239,7 @@ void stele_kafka_leave_group(struct kafka_call *kafka)
         return;
     struct member_call *member = begin(kafka, step_leave, finish_leave);
     if (member != NULL)
-        submit(member, kafka->request.leave_group.group_id);
+        submit(member, STELE_OPERATION_READ, kafka->request.leave_group.group_id);
 }
 
 /* ConsumerGroupHeartbeat. */
@@ -307,7 +324,7 @@ void stele_kafka_consumer_group_heartbeat(struct kafka_call *kafka)
         stele_group_member_id(kafka->header.client_id, &member->nonce, member->member_id);
         member->heartbeat.member_id = member->member_id;
     }
-    submit(member, request->group_id);
+    submit(member, STELE_OPERATION_READ, request->group_id);
 }
 
 /* DescribeGroups. The groups share the call's arena, so they are described one after another. */
@@ -332,7 +349,9 @@ static bool complete_description(struct member_call *member)
     if (out->error_code == STELE_GROUP_ID_NOT_FOUND && kafka->header.version < DESCRIBE_NOT_FOUND_VERSION)
         out->error_code = 0;
     out->authorized_operations =
-        request->include_authorized_operations && out->error_code == 0 ? KAFKA_GROUP_OPERATIONS : INT32_MIN;
+        request->include_authorized_operations && out->error_code == 0
+            ? stele_access_operations(kafka->call, STELE_RESOURCE_GROUP, request->groups[member->described])
+            : INT32_MIN;
     for (size_t i = 0; i < out->members_count; i++) {
         out->members[i].client_host = stele_kafka_client_host(kafka->arena, out->members[i].client_host);
         if (out->members[i].client_host == NULL)
@@ -354,7 +373,7 @@ static void describe_rest(struct member_call *member)
         }
         member->is_submitting = true;
         member->is_step_done = false;
-        submit(member, request->groups[member->described]);
+        submit(member, STELE_OPERATION_DESCRIBE, request->groups[member->described]);
         member->is_submitting = false;
         if (!member->is_step_done)
             return;

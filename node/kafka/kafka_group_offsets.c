@@ -101,7 +101,8 @@ static bool fill_topics(struct stele_arena *arena, struct kafka_item *item,
             bool has_metadata = stele_kafka_message(in->metadata) != NULL;
             item->keeps = item->keeps || asked == NULL || has_metadata;
             out->partitions[k] = (struct kafka_offset_fetch_response_groups_topics_partitions){
-                in->partition, in->offset, in->leader_epoch, has_metadata ? in->metadata : "", 0};
+                in->partition, in->offset, in->leader_epoch, has_metadata ? in->metadata : "",
+                in->is_denied != 0 ? STELE_TOPIC_AUTHORIZATION_FAILED : 0};
         }
     }
     return has_memory;
@@ -128,7 +129,7 @@ static bool unbatch_response(struct kafka_call *kafka)
         for (size_t k = 0; has_memory && !fails_partitions && k < out->partitions_count; k++) {
             const struct kafka_offset_fetch_response_groups_topics_partitions *in = &group->topics[i].partitions[k];
             out->partitions[k] = (struct kafka_offset_fetch_response_partitions){
-                in->partition_index, in->committed_offset, in->committed_leader_epoch, in->metadata, 0};
+                in->partition_index, in->committed_offset, in->committed_leader_epoch, in->metadata, in->error_code};
         }
     }
     return has_memory;

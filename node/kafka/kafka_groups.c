@@ -238,7 +238,7 @@ static bool fill_group(struct kafka_call *kafka, const struct stele_describe_gro
     out->assignment_epoch = in->assignment_epoch;
     out->assignor_name = in->assignor;
     if (kafka->request.consumer_group_describe.include_authorized_operations)
-        out->authorized_operations = KAFKA_GROUP_OPERATIONS;
+        out->authorized_operations = stele_access_operations(kafka->call, STELE_RESOURCE_GROUP, out->group_id);
     bool has_memory = KAFKA_ARRAY(kafka->arena, out->members, in->member_count);
     for (size_t i = 0; has_memory && i < in->member_count; i++)
         has_memory = fill_member(kafka->arena, &in->members[i], &out->members[i]);

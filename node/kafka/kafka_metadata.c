@@ -19,6 +19,13 @@ int32_t stele_kafka_controller_id(const struct stele_metadata_response *native)
     return stele_kafka_is_listed(native, native->controller_id) ? native->controller_id : native->nodes->node_id;
 }
 
+int32_t stele_kafka_cluster_operations(const struct kafka_call *kafka)
+{
+    bool may_describe =
+        stele_access_allows(kafka->call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE);
+    return may_describe ? stele_access_operations(kafka->call, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE) : 0;
+}
+
 static bool fill_partition(struct kafka_call *kafka, const struct stele_metadata_response *native,
                            const struct stele_metadata_partition *in, struct kafka_metadata_response_partitions *out)
 {
@@ -61,7 +68,7 @@ static bool fill_topic(struct kafka_call *kafka, const struct stele_metadata_res
     out->topic_id = in->topic_id;
     out->is_internal = in->is_internal;
     if (kafka->request.metadata.include_topic_authorized_operations)
-        out->topic_authorized_operations = KAFKA_TOPIC_OPERATIONS;
+        out->topic_authorized_operations = stele_access_operations(kafka->call, STELE_RESOURCE_TOPIC, in->name);
     bool has_memory = KAFKA_ARRAY(kafka->arena, out->partitions, in->partition_count);
     for (size_t i = 0; has_memory && i < in->partition_count; i++)
         has_memory = fill_partition(kafka, native, &in->partitions[i], &out->partitions[i]);
@@ -88,13 +95,14 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_metadata_
     response->cluster_id = native->cluster_id;
     response->controller_id = stele_kafka_controller_id(native);
     if (request->include_cluster_authorized_operations)
-        response->cluster_authorized_operations = KAFKA_CLUSTER_OPERATIONS;
+        response->cluster_authorized_operations = stele_kafka_cluster_operations(kafka);
     for (size_t i = 0; i < native->topic_count; i++) {
         struct kafka_metadata_response_topics *out = &response->topics[i];
         const struct kafka_metadata_request_topics *asked = i < request->topics_count ? &request->topics[i] : NULL;
         if (asked != NULL && is_by_id(asked) &&
             (native->topics[i].err != STELE_OK || !stele_uuid_equal(&asked->topic_id, &native->topics[i].topic_id))) {
-            out->error_code = STELE_UNKNOWN_TOPIC_ID;
+            out->error_code =
+                stele_is_denial(native->topics[i].err) ? STELE_TOPIC_AUTHORIZATION_FAILED : STELE_UNKNOWN_TOPIC_ID;
             out->name = NULL;
             out->topic_id = asked->topic_id;
         } else if (!fill_topic(kafka, native, &native->topics[i], out)) {

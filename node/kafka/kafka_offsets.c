@@ -64,7 +64,7 @@ void stele_kafka_list_offsets(struct kafka_call *kafka)
         return;
     }
     for (size_t i = 0; i < request->topics_count; i++) {
-        struct stele_uuid topic_id = stele_kafka_topic_id(native->shard, request->topics[i].name);
+        struct stele_uuid topic_id = stele_kafka_topic_id(kafka, STELE_OPERATION_DESCRIBE, request->topics[i].name);
         for (size_t k = 0; k < request->topics[i].partitions_count; k++) {
             const struct kafka_list_offsets_request_partitions *in = &request->topics[i].partitions[k];
             partitions[at++] = (struct stele_list_offsets_partition){
@@ -124,7 +124,7 @@ void stele_kafka_offset_for_leader_epoch(struct kafka_call *kafka)
         return;
     }
     for (size_t i = 0; i < request->topics_count; i++) {
-        struct stele_uuid topic_id = stele_kafka_topic_id(native->shard, request->topics[i].topic);
+        struct stele_uuid topic_id = stele_kafka_topic_id(kafka, STELE_OPERATION_DESCRIBE, request->topics[i].topic);
         for (size_t k = 0; k < request->topics[i].partitions_count; k++) {
             const struct kafka_offset_for_leader_epoch_request_partitions *in = &request->topics[i].partitions[k];
             struct stele_fetch_partition *out = &partitions[at++];

@@ -72,7 +72,7 @@ static bool fill_topic(struct kafka_call *kafka, const struct stele_described_to
     out->name = in->name;
     out->topic_id = in->topic_id;
     out->is_internal = in->is_internal;
-    out->topic_authorized_operations = KAFKA_TOPIC_OPERATIONS;
+    out->topic_authorized_operations = stele_access_operations(kafka->call, STELE_RESOURCE_TOPIC, in->name);
     bool has_memory = KAFKA_ARRAY(kafka->arena, out->partitions, count);
     for (size_t i = 0; has_memory && i < count; i++)
         has_memory = fill_partition(kafka, &in->partitions[first + i], &out->partitions[i]);
@@ -173,7 +173,15 @@ static void respond_reassignments(struct stele_server_call *call)
 void stele_kafka_list_partition_reassignments(struct kafka_call *kafka)
 {
     const struct kafka_list_partition_reassignments_request *request = &kafka->request.list_partition_reassignments;
+    struct kafka_list_partition_reassignments_response *response = &kafka->response.list_partition_reassignments;
     size_t count = 0;
+    response->error_code =
+        stele_kafka_error(stele_access_require(kafka->call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_CLUSTER,
+                                               STELE_CLUSTER_RESOURCE, &response->error_message));
+    if (response->error_code != 0) {
+        stele_kafka_respond(kafka, true);
+        return;
+    }
     for (size_t i = 0; i < request->topics_count; i++)
         count += request->topics[i].partition_indexes_count;
     struct kafka_partition_set *wanted = stele_kafka_set_new(kafka->arena, count);
@@ -247,11 +255,34 @@ void stele_kafka_alter_partition_reassignments(struct kafka_call *kafka)
 
 /* ElectLeaders. */
 
+/* Version 0 has no error of the whole request, so the named partitions get it too. NULL: no memory. */
+static const struct stele_elect_leaders_response *spread_error(struct stele_server_call *subcall)
+{
+    const struct stele_elect_leaders_request *request = &subcall->request.body.elect_leaders;
+    struct stele_elect_leaders_response *native = &subcall->response.body.elect_leaders;
+    if (!stele_is_denial(native->err))
+        return native;
+    struct stele_elect_leaders_result *results =
+        stele_arena_array(&subcall->arena, request->partition_count, sizeof(*results));
+    for (size_t i = 0; results != NULL && i < request->partition_count; i++)
+        results[i] = (struct stele_elect_leaders_result){.err = native->err,
+                                                         .message = native->message,
+                                                         .topic = request->partitions[i].topic,
+                                                         .partition = request->partitions[i].partition};
+    native->results = results;
+    native->result_count = request->partition_count;
+    return results != NULL ? native : NULL;
+}
+
 static void respond_elected(struct stele_server_call *call)
 {
     struct kafka_call *kafka = call->state;
     struct kafka_elect_leaders_response *response = &kafka->response.elect_leaders;
-    const struct stele_elect_leaders_response *native = &stele_subcall_next(call, NULL)->response.body.elect_leaders;
+    const struct stele_elect_leaders_response *native = spread_error(stele_subcall_next(call, NULL));
+    if (native == NULL) {
+        stele_kafka_respond(kafka, false);
+        return;
+    }
     struct kafka_elect_leaders_response_replica_election_results *topic = NULL;
     struct kafka_elect_leaders_response_partition_result *out =
         stele_arena_array(kafka->arena, native->result_count, sizeof(*out));

@@ -103,7 +103,7 @@ static bool fill_request(struct kafka_call *kafka, struct stele_server_call *nat
         return false;
     for (size_t i = 0; i < request->topic_data_count; i++) {
         const struct kafka_produce_request_topic_data *topic = &request->topic_data[i];
-        struct stele_uuid topic_id = stele_kafka_topic_id(native->shard, topic->name);
+        struct stele_uuid topic_id = stele_kafka_topic_id(kafka, STELE_OPERATION_WRITE, topic->name);
         for (size_t k = 0; k < topic->partition_data_count; k++, at++) {
             const struct kafka_records *records = &topic->partition_data[k].records;
             bool is_sent = records->at != NULL && !is_refused(kafka, records); /* an empty batch fails */
@@ -133,8 +133,9 @@ static void got_producer_id(struct stele_server_call *call)
     const struct stele_init_producer_id_response *native =
         &stele_subcall_next(call, NULL)->response.body.init_producer_id;
     struct kafka_init_producer_id_response *response = &kafka->response.init_producer_id;
-    /* The controller is away or busy. Most other codes would be fatal to a producer. */
-    response->error_code = native->err == STELE_OK ? 0 : STELE_COORDINATOR_LOAD_IN_PROGRESS;
+    /* Otherwise the controller is away or busy. Most other codes would be fatal to a producer. */
+    bool is_final = native->err == STELE_OK || stele_is_denial(native->err);
+    response->error_code = stele_kafka_error(is_final ? native->err : STELE_COORDINATOR_LOAD_IN_PROGRESS);
     response->producer_id = native->err == STELE_OK ? native->producer_id : -1;
     response->producer_epoch = (int16_t)(native->err == STELE_OK ? native->producer_epoch : -1);
     stele_kafka_respond(kafka, true);

@@ -83,9 +83,13 @@ static bool create_topic(struct kafka_call *kafka, struct kafka_item *item)
     const struct stele_create_topic_response *created = &item->subcalls[0]->response.body.create_topic;
     if (created->err != STELE_OK)
         return stele_kafka_item_error(kafka, created->err, created->message, &out->error_code, &out->error_message);
+    out->topic_id = created->topic_id;
+    if (!stele_access_allows(kafka->call, STELE_OPERATION_DESCRIBE_CONFIGS, STELE_RESOURCE_TOPIC, out->name)) {
+        out->topic_config_error_code = STELE_TOPIC_AUTHORIZATION_FAILED;
+        return true;
+    }
     if (item->subcall_count == 1 && kafka->header.version >= CREATED_CONFIGS_VERSION && !request->validate_only)
         return stele_kafka_describe_resource(kafka, item, STELE_SUBJECT_TOPIC, out->name);
-    out->topic_id = created->topic_id;
     out->num_partitions = created->partition_count;
     out->replication_factor = (int16_t)created->replication_factor;
     return fill_configs(kafka, item, out);
@@ -233,7 +237,7 @@ void stele_kafka_delete_records(struct kafka_call *kafka)
     }
     for (size_t i = 0; i < request->topics_count; i++) {
         const struct kafka_delete_records_request_topics *topic = &request->topics[i];
-        struct stele_uuid topic_id = stele_kafka_topic_id(native->shard, topic->name);
+        struct stele_uuid topic_id = stele_kafka_topic_id(kafka, STELE_OPERATION_DELETE, topic->name);
         for (size_t k = 0; k < topic->partitions_count; k++)
             partitions[at++] =
                 (struct stele_delete_records_partition){.topic_id = topic_id,

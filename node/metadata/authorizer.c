@@ -4,10 +4,13 @@
 
 #include <string.h>
 
-/* The bindings of one resource pattern, which are adjacent in the table. */
+enum { NARROW_BINDINGS_MAX = 4 }; /* so many are simply read */
+
+/* Adjacent bindings of the table: those of one resource pattern or, if it has many, those of one of its principals. */
 struct slot {
     uint32_t hash;
     uint32_t first, end; /* end 0: the slot is free */
+    bool is_of_principal, has_any_principal;
 };
 
 struct stele_acl_index {
@@ -16,7 +19,7 @@ struct stele_acl_index {
     size_t longest_prefix;
     uint64_t prefix_lengths[STELE_ACL_NAME_BYTES_MAX / 64 + 1]; /* a bit for each length that a prefix has */
     size_t mask;
-    struct slot slots[]; /* open addressing; more than half are free */
+    struct slot slots[]; /* open addressing; at least 40 % are free */
 };
 
 /* FNV-1a, because the hash of each prefix of a name is a step on the way to the hash of the name. */
@@ -30,11 +33,10 @@ static uint32_t hash_start(enum stele_resource_type type, enum stele_pattern_typ
     return hash_more(hash_more(2166136261U, (uint8_t)type), (uint8_t)pattern);
 }
 
-static uint32_t hash_of(enum stele_resource_type type, enum stele_pattern_type pattern, const char *name)
+static uint32_t hash_text(uint32_t hash, const char *text)
 {
-    uint32_t hash = hash_start(type, pattern);
-    for (; *name != 0; name++)
-        hash = hash_more(hash, (uint8_t)*name);
+    for (; *text != 0; text++)
+        hash = hash_more(hash, (uint8_t)*text);
     return hash;
 }
 
@@ -50,6 +52,32 @@ static bool has_pattern(const struct stele_acl_binding *acl, enum stele_resource
            acl->name[length] == 0;
 }
 
+static void insert(struct stele_acl_index *index, struct slot slot)
+{
+    size_t at = home_of(index, slot.hash);
+    while (index->slots[at].end != 0)
+        at = (at + 1) & index->mask;
+    index->slots[at] = slot;
+}
+
+static bool is_wide(const struct slot *pattern)
+{
+    return pattern->end - pattern->first > NARROW_BINDINGS_MAX;
+}
+
+static void insert_pattern(struct stele_acl_index *index, struct slot pattern)
+{
+    for (uint32_t first = pattern.first, end = first; first < pattern.end; first = end) {
+        const char *principal = index->entries[first]->acl.principal;
+        while (end < pattern.end && strcmp(index->entries[end]->acl.principal, principal) == 0)
+            end++;
+        pattern.has_any_principal |= strcmp(principal, STELE_ANY_PRINCIPAL) == 0;
+        if (is_wide(&pattern))
+            insert(index, (struct slot){hash_text(pattern.hash, principal), first, end, .is_of_principal = true});
+    }
+    insert(index, pattern);
+}
+
 struct stele_acl_index *stele_acl_index_new(struct stele_mem *mem, const struct stele_security_table *acls)
 {
     size_t slot_count = 1;
@@ -62,17 +90,14 @@ struct stele_acl_index *stele_acl_index_new(struct stele_mem *mem, const struct 
     index->entries = acls->entries;
     index->count = acls->count;
     index->mask = slot_count - 1;
-    for (size_t first = 0, end = 0; first < acls->count; first = end) {
+    for (uint32_t first = 0, end = 0; first < acls->count; first = end) {
         const struct stele_acl_binding *acl = &acls->entries[first]->acl;
         size_t length = strlen(acl->name);
         while (end < acls->count &&
                has_pattern(&acls->entries[end]->acl, acl->resource_type, acl->pattern_type, acl->name, length))
             end++;
-        uint32_t hash = hash_of(acl->resource_type, acl->pattern_type, acl->name);
-        size_t at = home_of(index, hash);
-        while (index->slots[at].end != 0)
-            at = (at + 1) & index->mask;
-        index->slots[at] = (struct slot){.hash = hash, .first = (uint32_t)first, .end = (uint32_t)end};
+        const uint32_t hash = hash_text(hash_start(acl->resource_type, acl->pattern_type), acl->name);
+        insert_pattern(index, (struct slot){.hash = hash, .first = first, .end = end});
         if (acl->pattern_type == STELE_PATTERN_PREFIXED) {
             index->prefix_lengths[length / 64] |= UINT64_C(1) << length % 64;
             index->longest_prefix = length > index->longest_prefix ? length : index->longest_prefix;
@@ -83,6 +108,8 @@ struct stele_acl_index *stele_acl_index_new(struct stele_mem *mem, const struct 
 
 bool stele_is_super_user(const char *super_users, const char *principal)
 {
+    if (strstr(super_users, principal) == NULL) /* the usual case, and much faster */
+        return false;
     const size_t length = strlen(principal);
     for (const char *at = super_users; *at != 0;) {
         at += strspn(at, "; \t");
@@ -116,48 +143,55 @@ static bool is_about(const struct stele_acl_binding *acl, enum stele_operation o
             acl->operation == STELE_OPERATION_DELETE || acl->operation == STELE_OPERATION_ALTER);
 }
 
-/* `host` NULL: before every host. */
-static int compare_who(const struct stele_acl_binding *acl, const char *principal, const char *host)
+/* The bindings from `first` to `end` have one pattern and one principal, so they are sorted by host. */
+static void search_host(struct search *search, size_t first, size_t end, const char *host)
 {
-    int order = strcmp(acl->principal, principal);
-    return order != 0 || host == NULL ? order : strcmp(acl->host, host);
-}
-
-static size_t lower_bound(const struct stele_acl_index *index, size_t low, size_t high, const char *principal,
-                          const char *host)
-{
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (compare_who(&index->entries[middle]->acl, principal, host) < 0)
-            low = middle + 1;
+    struct stele_security_entry *const *entries = search->authorizer->acls->entries;
+    for (size_t high = end; high - first > NARROW_BINDINGS_MAX;) {
+        size_t middle = first + (high - first) / 2;
+        if (strcmp(entries[middle]->acl.host, host) < 0)
+            first = middle + 1;
         else
             high = middle;
     }
-    return low;
-}
-
-static void search_host(struct search *search, size_t first, size_t end, const char *principal, const char *host)
-{
-    const struct stele_acl_index *index = search->authorizer->acls;
-    for (size_t i = lower_bound(index, first, end, principal, host); i < end; i++) {
-        const struct stele_acl_binding *acl = &index->entries[i]->acl;
-        if (compare_who(acl, principal, host) != 0)
-            return;
+    for (int order = 0; first < end && order <= 0; first++) {
+        const struct stele_acl_binding *acl = &entries[first]->acl;
         const struct stele_acl_binding **found =
             acl->permission == STELE_PERMISSION_DENY ? &search->deny : &search->allow;
-        if (*found == NULL && is_about(acl, search->operation))
+        order = strcmp(acl->host, host);
+        if (order == 0 && *found == NULL && is_about(acl, search->operation))
             *found = acl;
     }
 }
 
-static void search_principal(struct search *search, const struct slot *slot, const char *principal)
+/* The pattern's bindings for the principal. The range is empty if there are none. */
+static struct slot find_principal(const struct stele_acl_index *index, const struct slot *pattern,
+                                  const char *principal)
 {
-    const struct stele_acl_index *index = search->authorizer->acls;
-    size_t first = lower_bound(index, slot->first, slot->end, principal, NULL);
-    if (first == slot->end || compare_who(&index->entries[first]->acl, principal, NULL) != 0)
-        return;
-    search_host(search, first, slot->end, principal, search->authorizer->host);
-    search_host(search, first, slot->end, principal, "*");
+    struct slot range = {.first = pattern->first};
+    if (!is_wide(pattern)) {
+        while (range.first < pattern->end && strcmp(index->entries[range.first]->acl.principal, principal) != 0)
+            range.first++;
+        range.end = range.first + (range.first < pattern->end);
+        while (range.end < pattern->end && strcmp(index->entries[range.end]->acl.principal, principal) == 0)
+            range.end++;
+        return range;
+    }
+    const uint32_t hash = hash_text(pattern->hash, principal);
+    for (size_t at = home_of(index, hash); index->slots[at].end != 0; at = (at + 1) & index->mask) {
+        const struct slot *slot = &index->slots[at];
+        if (slot->hash == hash && slot->is_of_principal && slot->first >= pattern->first && slot->end <= pattern->end &&
+            strcmp(index->entries[slot->first]->acl.principal, principal) == 0)
+            return *slot;
+    }
+    return (struct slot){.end = 0};
+}
+
+static void search_principal(struct search *search, const struct slot *pattern, const char *principal)
+{
+    const struct slot range = find_principal(search->authorizer->acls, pattern, principal);
+    search_host(search, range.first, range.end, search->authorizer->host);
+    search_host(search, range.first, range.end, "*");
 }
 
 static void search_pattern(struct search *search, enum stele_pattern_type pattern, const char *name, size_t length,
@@ -166,10 +200,12 @@ static void search_pattern(struct search *search, enum stele_pattern_type patter
     const struct stele_acl_index *index = search->authorizer->acls;
     for (size_t at = home_of(index, hash); index->slots[at].end != 0; at = (at + 1) & index->mask) {
         const struct slot *slot = &index->slots[at];
-        if (slot->hash == hash && has_pattern(&index->entries[slot->first]->acl, search->type, pattern, name, length)) {
+        if (slot->hash == hash && !slot->is_of_principal &&
+            has_pattern(&index->entries[slot->first]->acl, search->type, pattern, name, length)) {
             search->is_covered = true;
             search_principal(search, slot, search->authorizer->principal);
-            search_principal(search, slot, STELE_ANY_PRINCIPAL);
+            if (slot->has_any_principal)
+                search_principal(search, slot, STELE_ANY_PRINCIPAL);
             return;
         }
     }
@@ -178,7 +214,7 @@ static void search_pattern(struct search *search, enum stele_pattern_type patter
 static void search_literal(struct search *search, const char *name)
 {
     search_pattern(search, STELE_PATTERN_LITERAL, name, strlen(name),
-                   hash_of(search->type, STELE_PATTERN_LITERAL, name));
+                   hash_text(hash_start(search->type, STELE_PATTERN_LITERAL), name));
 }
 
 static void search_prefixes(struct search *search, const char *name)

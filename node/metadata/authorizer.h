@@ -11,7 +11,7 @@
  *     denied.
  *
  * A decision takes one hash look-up for the name, one for the wildcard and one for each length of a prefixed binding,
- * and binary searches among the bindings of each pattern that it finds. */
+ * and one for the principal in each pattern that it finds. */
 #ifndef STELE_NODE_METADATA_AUTHORIZER_H
 #define STELE_NODE_METADATA_AUTHORIZER_H
 

@@ -8,6 +8,7 @@
 #include "node/core/stages.h"
 #include "proto/codec.h"
 
+struct stele_access;
 struct stele_session;
 
 struct stele_server_call;
@@ -60,6 +61,10 @@ struct stele_server_call {
     /* The handler's: gives back what it holds. NULL: nothing. */
     void (*release)(struct stele_server_call *call);
     void *state; /* the handler's, in the arena */
+
+    struct stele_access *access; /* node/api/access.h; NULL: there is no authorizer */
+    /* Runs when the call is done, before anybody sees its response. NULL: nothing. */
+    void (*finish)(struct stele_server_call *call);
 };
 
 /** A request whose parts hold more than this beside its frame is given up. */

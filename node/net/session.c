@@ -267,6 +267,8 @@ void stele_server_call_done(struct stele_server_call *call)
 {
     struct stele_session *session = call->session;
     STELE_ASSERT(!call->is_done);
+    if (call->finish != NULL)
+        call->finish(call);
     call->is_done = true;
     call->done_us = stele_env_mono_us(call->shard->env);
     call->hurry = NULL;

@@ -4,6 +4,7 @@
 #include "base/test/support.h"
 #include "proto/acl.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define TOPIC STELE_RESOURCE_TOPIC
@@ -133,6 +134,30 @@ static void test_a_right_on_any_topic(void **state)
     assert_false(may_write_any());
 }
 
+static void test_many_hosts_and_principals_on_one_topic(void **state)
+{
+    char text[32];
+    (void)state;
+    for (int i = 0; i < 100; i++) {
+        (void)snprintf(text, sizeof(text), "10.0.0.%d", i);
+        assert_ok(
+            change((struct stele_acl_binding){TOPIC, "t", LITERAL, "User:a", text, OP(READ), i % 3 == 0 ? DENY : ALLOW},
+                   false));
+        assert_ok(change((struct stele_acl_binding){TOPIC, "t", LITERAL, "User:a", text, OP(ALL), ALLOW}, false));
+        (void)snprintf(text, sizeof(text), "User:%d", i);
+        assert_ok(change((struct stele_acl_binding){TOPIC, "t", LITERAL, text, "*", OP(READ), ALLOW}, false));
+    }
+    for (int i = 0; i < 110; i++) {
+        struct stele_authorizer of = authorizer();
+        of.host = text;
+        (void)snprintf(text, sizeof(text), "10.0.0.%d", i);
+        assert_int_equal(stele_authorize(&of, OP(READ), TOPIC, "t").is_allowed, i < 100 && i % 3 != 0);
+        of.principal = text;
+        (void)snprintf(text, sizeof(text), "User:%d", i);
+        assert_int_equal(stele_authorize(&of, OP(READ), TOPIC, "t").is_allowed, i < 100);
+    }
+}
+
 #define PICK(array) (array)[stele_prng_below(prng, STELE_ARRAY_LEN(array))]
 
 static struct stele_acl_binding draw(struct stele_prng *prng)
@@ -177,16 +202,16 @@ static void test_the_index_agrees_with_a_scan(void **state)
 {
     int counts[2] = {0, 0};
     (void)state;
-    for (uint64_t seed = 0; seed < 40; seed++) {
+    for (uint64_t seed = 0; seed < 20; seed++) {
         struct stele_prng prng;
         stele_prng_init(&prng, seed, 0);
-        for (int step = 0; step < 100; step++) {
+        for (int step = 0; step < 300; step++) {
             const struct stele_security_table *acls = &image.tables.acls;
             if (acls->count > 0 && stele_prng_chance(&prng, 1, 3))
                 assert_ok(change(acls->entries[stele_prng_below(&prng, acls->count)]->acl, true));
             else
                 assert_ok(change(draw(&prng), false));
-            for (int i = 0; i < 20; i++) {
+            for (int i = 0; i < 15; i++) {
                 struct stele_acl_binding ask = draw(&prng);
                 struct stele_authorizer of = {authorizer().acls, seed % 2 == 0, false, ask.principal, ask.host};
                 bool is_allowed = stele_authorize(&of, ask.operation, ask.resource_type, ask.name).is_allowed;
@@ -281,6 +306,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_order_of_the_rules, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_super_users, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_right_on_any_topic, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_many_hosts_and_principals_on_one_topic, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_index_agrees_with_a_scan, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_copy_keeps_what_the_image_replaces, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_invalid_records_are_corrupt, set_up, tear_down),

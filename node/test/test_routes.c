@@ -3,6 +3,8 @@
 #include "node/core/route.h"
 #include "node/test/node_world.h"
 
+#include <string.h>
+
 static const enum stele_api apis[] = {
 #define STELE_API(key, name, ...) STELE_API_##name,
 #include "proto/api.def"
@@ -12,9 +14,14 @@ static const enum stele_api apis[] = {
 static void test_cluster_actions_are_peer_only(void **state)
 {
     (void)state;
+    static const char *const rules[] = {
+#define STELE_API(key, name, stem, version_min, version_max, rule, ...) #rule,
+#include "proto/api.def"
+#undef STELE_API
+    };
     for (size_t i = 0; i < STELE_ARRAY_LEN(apis); i++) {
         struct stele_route route = stele_route_of(&(struct stele_request){.header.api = apis[i]});
-        assert_int_equal((route.flags & STELE_ROUTE_PEER_ONLY) != 0, route.operation == STELE_OPERATION_CLUSTER_ACTION);
+        assert_int_equal((route.flags & STELE_ROUTE_PEER_ONLY) != 0, strcmp(rules[i], "PEER") == 0);
     }
 }
 

@@ -482,6 +482,7 @@ static const struct sample_request sample_requests[] = {
     {"describe_quotas_request", {{STELE_API_DESCRIBE_QUOTAS, 1, 48, "admin"}, {.describe_quotas = {"alice"}}}},
     {"alter_quota_request", {{STELE_API_ALTER_QUOTA, 1, 49, "admin"}, {.alter_quota = {"alice", "", 1024, 0, true}}}},
     SAMPLE_GROUP_REQUESTS,
+    SAMPLE_ACL_REQUESTS,
     SAMPLE_PEER_REQUESTS};
 
 static const struct stele_quota_record sample_quotas[] = {{"alice", NULL, 1024, 5000000000}};
@@ -601,6 +602,7 @@ static const struct sample_response sample_responses[] = {
     {"alter_quota_response",
      {{STELE_API_ALTER_QUOTA, 1, 49, 0, 0, false}, {.alter_quota = {STELE_INVALID_REQUEST, "no entity"}}}},
     SAMPLE_GROUP_RESPONSES,
+    SAMPLE_ACL_RESPONSES,
     SAMPLE_PEER_RESPONSES};
 
 static const struct stele_voter sample_voters[] = {{1, SAMPLE_ID, "node-1.example", 7836}, {2, {{0}}, "::1", 1}};

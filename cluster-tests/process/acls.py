@@ -1,0 +1,163 @@
+"""ACLs on real nodes: the command line, forwarding, start-up, the console, and a controller of release 0.3."""
+
+import base64
+import http.client
+import json
+import re
+
+from harness import Feature, run_test, wait_for
+from harness.common import require_programs, run
+from harness.release import RELEASE_0_3, build_steled
+
+AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+SETTINGS = {**AUTHORIZER, "num.network.threads": 2, "offsets.topic.num.partitions": 1}
+
+
+class User:
+    """A command that retried a denial would outlast `run`'s timeout."""
+
+    def __init__(self, cluster, properties):
+        self.cluster = cluster
+        self.options = [word for name, value in properties.items() for word in ("-X", f"{name}={value}")]
+
+    def stele(self, *words, via=None, stdin="x\n", check=True, timeout_ms=600000):
+        options = ["-b", via or self.cluster.bootstrap, *self.options, "-X", f"request.timeout.ms={timeout_ms}"]
+        return run(self.cluster.programs / "stele", *options, *words, stdin=stdin, check=check)
+
+    def denied(self, text, *words, via=None):
+        done = self.stele(*words, via=via, check=False)
+        assert done.returncode == 1 and text in done.stderr, done
+
+
+def change(cluster, *words):
+    """Runs `stele acl WORDS` through a node that forwards it, and waits until every node has the change."""
+    via = cluster.others(cluster.controller())[0].address
+    changed = cluster.json("acl", *words, via=via)["acls"]
+    acls = cluster.json("acl", "list", via=via)
+    for node in cluster.nodes:
+        wait_for(f"the ACLs on {node}", lambda at=node.address: cluster.json("acl", "list", via=at) == acls)
+    return changed
+
+
+def explain(cluster, operation, topic, *more):
+    return cluster.json("acl", "explain", "--principal", "alice", "--operation", operation, "--topic", topic, *more)
+
+
+def console(node, path, login=None):
+    connection = http.client.HTTPConnection(node.http_address, timeout=60)
+    headers = {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()} if login else {}
+    connection.request("GET", path, headers=headers)
+    response = connection.getresponse()
+    body = response.read().decode()
+    connection.close()
+    assert (response.status == 401) == (response.getheader("WWW-Authenticate") is not None)
+    return response.status, body
+
+
+def check_console(node):
+    for login in (None, "alice:wrong", "alice", ":"):
+        assert console(node, "/api/topics", login)[0] == 401, login
+    assert console(node, "/api/doctor", "alice:wrong")[0] == 401
+    status, body = console(node, "/api/topics", "alice:secret")
+    assert status == 200 and "shop.orders" in body and "payroll" not in body, body
+    assert "payroll" in console(node, "/api/topics", "admin:admin-secret")[1]
+    assert console(node, "/api/records?topic=shop.orders&partition=0", "alice:secret")[0] == 200
+    for path in ("cluster", "doctor", "records?topic=payroll&partition=0"):
+        status, body = console(node, f"/api/{path}", "alice:secret")
+        assert status == 403 and "not authorized" in json.loads(body)["error"], (path, body)
+    assert console(node, "/api/doctor", "admin:admin-secret")[0] == 200
+
+
+def rights_are_granted_and_revoked(cluster):
+    require_programs("kcat")
+    cluster.stele("user", "create", "alice", stdin="secret\n")
+    cluster.create_topic("payroll")
+    alice = User(cluster, cluster.sasl_properties("alice", "secret"))
+    change(cluster, "add", "--allow", "alice", "--operation", "describe", "--topic", "shop.", "--prefixed")
+    alice.denied("needs Describe on topic payroll", "consume", "payroll")
+    alice.denied("needs Describe on topic missing", "consume", "missing")
+    alice.denied("needs Describe on the cluster", "acl", "list")
+    alice.denied("needs Alter on the cluster", "acl", "add", "--allow", "alice", "--operation", "all", "--cluster")
+    for node in cluster.nodes:
+        alice.denied("User:alice needs Create on topic shop.orders", "topic", "create", "shop.orders", via=node.address)
+
+    assert len(change(cluster, "add", "--allow", "alice", "--producer", "--topic", "shop.", "--prefixed")) == 3
+    alice.stele("topic", "create", "shop.orders", "-p", 4, via=cluster.others(cluster.controller())[0].address)
+    cluster.wait_healthy()
+    for partition in range(4):  # some of these connections move to the other shard
+        alice.stele("produce", "shop.orders", "-p", partition)
+    alice.denied("needs Read on the topic", "consume", "shop.orders", "--to", "end")
+    alice.denied("User:alice needs Describe on group billing", "consume", "shop.orders", "--group", "billing")
+    assert [topic["name"] for topic in json.loads(alice.stele("topic", "list", "-o", "json").stdout)["topics"]] == ["shop.orders"]
+
+    change(cluster, "add", "--allow", "alice", "--consumer", "--topic", "shop.orders", "--group", "billing")
+    assert alice.stele("consume", "shop.orders", "--group", "billing", "--to", "end").stdout == "x\n" * 4
+    kcat = ["kcat", "-b", cluster.bootstrap, *alice.options, "-C", "-e", "-q", "-t"]
+    assert run(*kcat, "shop.orders").stdout == "x\n" * 4
+    assert "Topic authorization failed" in run(*kcat, "payroll", check=False).stderr
+    check_console(cluster[1])
+
+    change(cluster, "add", "--deny", "User:*", "--host", "127.0.0.1", "--operation", "Write", "--topic", "shop.orders")
+    alice.denied("User:alice needs Write on the topic", "produce", "shop.orders")
+    assert explain(cluster, "write", "shop.orders")["acls"][0]["pattern_type"] == "prefixed"
+    decision = explain(cluster, "write", "shop.orders", "--host", "127.0.0.1")
+    assert (decision["allowed"], decision["acls"][0]["principal"]) == (False, "User:*")
+    assert [explain(cluster, "delete", topic)["reason"] for topic in ("shop.x", "payroll")] == ["no_match", "no_acl"]
+    assert len(cluster.json("acl", "list", "--topic", "shop.orders")["acls"]) == 6
+    logged = r"denied: User:alice from 127\.0\.0\.1 needs Describe on Topic payroll: no ACL allows it"
+    assert any(re.search(logged, node.log_text()) for node in cluster.nodes)
+    assert sum(node.metric("stele_authorization_denied_total") for node in cluster.nodes) >= 10
+
+    assert len(change(cluster, "remove", "--principal", "alice")) == 6
+    assert cluster.stele("acl", "remove", "--principal", "alice", check=False).returncode == 3
+    alice.denied("needs Describe on topic shop.orders", "consume", "shop.orders")
+    for wrong in (["--topic", "t"], ["--operation", "Read"], ["--consumer", "--topic", "t"],
+                  ["--operation", "Reed", "--cluster"], ["--producer", "--topic", "shop.*"],
+                  ["--producer", "--topic", "t", "--host", "example.com"]):  # fmt: skip
+        assert cluster.stele("acl", "add", "--allow", "alice", *wrong, check=False).returncode == 2, wrong
+
+
+def a_starting_node_serves_only_super_users(cluster):
+    """The node's own log says that alice may ask, and allow.everyone.if.no.acl.found would say so of an empty one."""
+    alice, late = User(cluster, cluster.tls_properties("alice")), cluster[3]
+    right = ("--allow", "User:CN=alice", "--operation", "Describe", "--cluster")
+    change(cluster, "add", *right)
+    alice.stele("quorum", "status", "--local", via=late.address)
+    status, body = console(late, "/api/topics")
+    assert status == 403 and "needs SASL" in body, body
+    late.stop()
+    cluster.stele("acl", "add", "--deny", *right[1:], via=cluster[1].address)
+    for node in cluster.others(late):
+        node.kill()
+    late.start(wait=False)
+    wait_for("the administrator", lambda: cluster.stele("quorum", "status", "--local", via=late.address))
+    assert alice.stele("quorum", "status", "--local", via=late.address, check=False, timeout_ms=1000).returncode != 0
+    wait_for("the log line", lambda: "User:CN=alice" in late.log_text() and "not loaded yet" in late.log_text())
+    for node in cluster.others(late):
+        node.start(wait=False)
+    for node in cluster.nodes:
+        node.wait_ready()
+    alice.denied("needs Describe on the cluster", "quorum", "status", "--local", via=late.address)
+
+
+def a_controller_of_release_0_3_takes_forwarded_requests(cluster):
+    for node in cluster.nodes:
+        node.program = build_steled(RELEASE_0_3)
+    cluster.start()
+    node = cluster.others(cluster.controller())[0]
+    node.stop()
+    node.program = cluster.programs / "steled"
+    node.settings |= {**AUTHORIZER, "super.users": "User:ANONYMOUS"}
+    cluster.start()
+    cluster.stele("topic", "create", "t", via=node.address)
+    done = cluster.stele("acl", "add", "--allow", "a", "--producer", "--topic", "t", via=node.address, check=False)
+    assert done.returncode == 1 and "stele cluster level 5" in done.stderr, done
+
+
+run_test(rights_are_granted_and_revoked, features=[Feature.SASL], settings={**SETTINGS, "super.users": "User:node;User:admin"})
+run_test(
+    a_starting_node_serves_only_super_users,
+    features=[Feature.TLS],
+    settings={**SETTINGS, "super.users": "User:CN=node;User:CN=admin", "allow.everyone.if.no.acl.found": "true"},
+)
+run_test(a_controller_of_release_0_3_takes_forwarded_requests, start=False)

@@ -1,0 +1,287 @@
+/* Tries every API of both protocols against the rights that node/test/access_cases.def states for it. */
+#include "node/metadata/metadata_replay.h"
+#include "node/node_struct.h"
+#include "node/test/access_world.h"
+
+#include <string.h>
+
+struct right {
+    enum stele_operation operation; /* UNKNOWN ends a list */
+    enum stele_resource_type type;
+    const char *name;
+};
+
+struct outcome {
+    int err;                 /* CLOSED: there was no response */
+    struct stele_buf *bytes; /* the response; NULL without one */
+};
+
+struct access_case {
+    const char *label;
+    bool is_kafka;
+    int api;
+    struct right rights[3];
+    struct outcome (*send)(const struct access_world *access, const char *user, const struct stele_buf *batch);
+};
+
+static const uint8_t key[32] = {1};
+
+static struct stele_buf *encode(struct node_world *world, struct stele_response response)
+{
+    struct stele_buf *bytes = NULL;
+    response.header.correlation_id = 0;
+    assert_ok(stele_response_encode(&world->arena, &response, 0, &bytes));
+    return bytes;
+}
+
+static struct stele_buf *encode_kafka(struct node_world *world, int api, int version,
+                                      const union kafka_response *response)
+{
+    struct kafka_frame frame;
+    const struct kafka_header header = {.api_key = (int16_t)api, .version = (int16_t)version};
+    assert_ok(stele_kafka_response_encode(&world->arena, &header, response, &frame));
+    return frame.buf;
+}
+
+#define SEND_FUNCTION(name)                                                                                            \
+    static struct outcome name(const struct access_world *access, const char *user, const struct stele_buf *batch)
+#define NATIVE(label, API, stem, rights, outcome_of_r, ...)                                                            \
+    SEND_FUNCTION(native_##label)                                                                                      \
+    {                                                                                                                  \
+        __attribute__((unused)) const struct stele_uuid id = access->topic_id;                                         \
+        const struct stele_request request = {.header.api = STELE_API_##API, .body.stem = {__VA_ARGS__}};              \
+        struct stele_response response;                                                                                \
+        const struct stele_##stem##_response *r = &response.body.stem;                                                 \
+        if (!access_try(access_greet(access, user), request, request.header.api == STELE_API_PRODUCE ? batch : NULL,   \
+                        &response))                                                                                    \
+            return (struct outcome){STELE_CLOSED, NULL};                                                               \
+        return (struct outcome){(outcome_of_r), encode(access->world, response)};                                      \
+    }
+#define KAFKA(label, API, stem, version, rights, outcome_of_r, ...)                                                    \
+    SEND_FUNCTION(by_kafka_##label)                                                                                    \
+    {                                                                                                                  \
+        __attribute__((unused)) const struct stele_uuid id = access->topic_id;                                         \
+        const union kafka_request request = {.stem = {__VA_ARGS__}};                                                   \
+        const union kafka_response response =                                                                          \
+            node_kafka_call(access_connect(access, user), KAFKA_##API, version, &request);                             \
+        const struct kafka_##stem##_response *r = &response.stem;                                                      \
+        (void)batch;                                                                                                   \
+        return (struct outcome){(outcome_of_r), encode_kafka(access->world, KAFKA_##API, version, &response)};         \
+    }
+#include "node/test/access_cases.def"
+#undef NATIVE
+#undef KAFKA
+
+#define TOPIC(operation)                                                                                               \
+    {                                                                                                                  \
+        STELE_OPERATION_##operation, STELE_RESOURCE_TOPIC, "t"                                                         \
+    }
+#define NEW(operation)                                                                                                 \
+    {                                                                                                                  \
+        STELE_OPERATION_##operation, STELE_RESOURCE_TOPIC, "new"                                                       \
+    }
+#define GROUP(operation)                                                                                               \
+    {                                                                                                                  \
+        STELE_OPERATION_##operation, STELE_RESOURCE_GROUP, "g"                                                         \
+    }
+#define CLUSTER(operation)                                                                                             \
+    {                                                                                                                  \
+        STELE_OPERATION_##operation, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE                                    \
+    }
+#define NOTHING                                                                                                        \
+    {                                                                                                                  \
+        .operation = STELE_OPERATION_UNKNOWN                                                                           \
+    }
+#define LIST(...)                                                                                                      \
+    {                                                                                                                  \
+        __VA_ARGS__                                                                                                    \
+    }
+
+static const struct access_case cases[] = {
+#define NATIVE(label, API, stem, rights, ...) {"native " #label, false, STELE_API_##API, LIST rights, native_##label},
+#define KAFKA(label, API, stem, version, rights, ...)                                                                  \
+    {"kafka " #label, true, KAFKA_##API, LIST rights, by_kafka_##label},
+#include "node/test/access_cases.def"
+};
+
+static void expect_case(bool is_kafka, int api, const char *name)
+{
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        if (cases[i].is_kafka == is_kafka && cases[i].api == api)
+            return;
+    }
+    fail_msg("add a %s row for %s to node/test/access_cases.def", is_kafka ? "KAFKA" : "NATIVE", name);
+}
+
+static void test_every_api_has_a_case(void **state)
+{
+    (void)state;
+#define STELE_API(key, name, ...) expect_case(false, (key), #name);
+#include "proto/api.def"
+#define KAFKA_HANDLER(name, stem) expect_case(true, KAFKA_##name, #name);
+#include "node/kafka/kafka_handlers.def"
+}
+
+static struct outcome try_as(const struct access_world *access, const struct access_case *of, const char *user)
+{
+    struct stele_buf *batch = node_world_batch(access->world, &(struct node_shape){.count = 1, .value_bytes = 16}, 7);
+    struct outcome outcome = of->send(access, user, batch);
+    stele_buf_unref(batch);
+    node_world_run(access->world);
+    return outcome;
+}
+
+static int error_as(const struct access_world *access, const struct access_case *of, const char *user)
+{
+    struct outcome outcome = try_as(access, of, user);
+    stele_buf_unref(outcome.bytes);
+    return outcome.err;
+}
+
+static bool is_same(struct stele_buf *a, struct stele_buf *b)
+{
+    bool is_equal = a->count == b->count && memcmp(a->bytes, b->bytes, a->count) == 0;
+    stele_buf_unref(a);
+    stele_buf_unref(b);
+    return is_equal;
+}
+
+/* Everything that a request can change is a record of a log, the start of a log, its directory, or the quorum's state.
+ */
+static void take_state(const struct access_world *access, struct stele_buf *out_state[3])
+{
+    const struct stele_request requests[] = {
+        {.header.api = STELE_API_DESCRIBE_QUORUM, .body.describe_quorum.is_local = true},
+        {.header.api = STELE_API_DESCRIBE_LOG_DIRS, .body.describe_log_dirs.node_id = -1},
+        {.header.api = STELE_API_LIST_OFFSETS,
+         .body.list_offsets = {
+             ONE(partitions, partition_count, list_offsets_partition, access->topic_id, 0, -1, STELE_TIME_EARLIEST)}}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(requests); i++)
+        out_state[i] = encode(access->world, access_ask(access->admin, requests[i]));
+}
+
+static void expect_denial(const struct access_world *access, const struct access_case *of, const char *user,
+                          const struct right *missing)
+{
+    struct stele_buf *before[3], *after[3];
+    const int64_t offset = access->world->node->control.mlog.applied_offset;
+    take_state(access, before);
+    const int err = error_as(access, of, user);
+    const bool closes = missing->operation == STELE_OPERATION_CLUSTER_ACTION && err == STELE_CLOSED;
+    if (err != (int)stele_denial_of(missing->type) && !closes)
+        fail_msg("%s: %s got error %d without %s", of->label, user != NULL ? user : "ANONYMOUS", err,
+                 stele_operation_name(missing->operation));
+    take_state(access, after);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(before); i++) {
+        if (!is_same(before[i], after[i]) || offset != access->world->node->control.mlog.applied_offset)
+            fail_msg("%s: a denied request changed something", of->label);
+    }
+}
+
+static void grant(const struct access_world *access, const char *principal, const struct right *right)
+{
+    access_add(access, access_acl(principal, right->operation, right->type, right->name));
+}
+
+/* Allows the other rights, and every other operation on the resource that does not imply the missing one. */
+static void grant_all_but(const struct access_world *access, const char *principal, const struct access_case *of,
+                          const struct right *missing)
+{
+    for (const struct right *right = of->rights; right->operation != STELE_OPERATION_UNKNOWN; right++) {
+        if (right != missing)
+            grant(access, principal, right);
+    }
+    for (int operation = STELE_OPERATION_READ; operation <= STELE_OPERATION_IDEMPOTENT_WRITE; operation++) {
+        bool implies =
+            missing->operation == STELE_OPERATION_DESCRIBE
+                ? operation <= STELE_OPERATION_ALTER && operation != STELE_OPERATION_CREATE
+                : missing->operation == STELE_OPERATION_DESCRIBE_CONFIGS && operation == STELE_OPERATION_ALTER_CONFIGS;
+        if (operation != (int)missing->operation && !implies)
+            grant(access, principal, &(struct right){(enum stele_operation)operation, missing->type, missing->name});
+    }
+}
+
+static void check_case(const struct access_case *of)
+{
+    struct access_world access = access_world_new(1, NULL, NULL);
+    const int allowed = error_as(&access, of, "admin");
+    if (stele_is_denial((enum stele_err)allowed))
+        fail_msg("%s: a super user got error %d", of->label, allowed);
+    node_world_free(access.world);
+
+    access = access_world_new(1, NULL, NULL);
+    for (const struct right *right = of->rights; right->operation != STELE_OPERATION_UNKNOWN; right++) {
+        const char *principal = right == of->rights ? "User:first" : "User:second";
+        grant(&access, "User:exact", right);
+        grant_all_but(&access, principal, of, right);
+        expect_denial(&access, of, principal + strlen("User:"), right);
+    }
+    if (of->rights->operation != STELE_OPERATION_UNKNOWN) {
+        expect_denial(&access, of, NULL, of->rights);
+        expect_denial(&access, of, "nobody", of->rights);
+    } else {
+        assert_int_equal(error_as(&access, of, NULL), allowed);
+    }
+    const int64_t denials = access_denials(&access);
+    const int err = error_as(&access, of, "exact");
+    if (err != allowed || access_denials(&access) != denials)
+        fail_msg("%s: error %d with the stated rights, and %d as a super user", of->label, err, allowed);
+    if (err == STELE_CLOSED && denials == 0)
+        fail_msg("%s: the connection is closed for everyone, and no denial was counted", of->label);
+    node_world_free(access.world);
+}
+
+static void test_every_case_needs_exactly_its_rights(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++)
+        check_case(&cases[i]);
+}
+
+/* The user has the case's rights on groups and the cluster, but none on the topic. A topic id is not a secret. */
+static void test_a_response_does_not_tell_whether_a_topic_exists(void **state)
+{
+    int compared = 0;
+    (void)state;
+    for (const struct access_case *of = cases; of < cases + STELE_ARRAY_LEN(cases); of++) {
+        const struct right *last = &of->rights[of->rights[1].operation != STELE_OPERATION_UNKNOWN];
+        if (last->type != STELE_RESOURCE_TOPIC || of->rights->type == STELE_RESOURCE_CLUSTER)
+            continue;
+        struct access_world access = access_world_new(1, NULL, NULL);
+        if (of->rights->type == STELE_RESOURCE_GROUP) {
+            struct stele_uuid other; /* keeps the group alive */
+            grant(&access, "User:u", of->rights);
+            assert_ok(node_conn_create_topic(access.admin, "other", 1, &other));
+            (void)access_ask(access.admin,
+                             (struct stele_request){.header.api = STELE_API_OFFSET_COMMIT,
+                                                    .body.offset_commit = {.group_id = "g",
+                                                                           .member_epoch = -1,
+                                                                           ONE(partitions, partition_count,
+                                                                               commit_partition, .topic = "other")}});
+        }
+        const struct outcome with = try_as(&access, of, "u");
+        struct stele_uuid made;
+        if (strcmp(last->name, "new") == 0)
+            assert_ok(node_conn_create_topic(access.admin, "new", 1, &made));
+        else
+            assert_ok(access_ask(access.admin, (struct stele_request){.header.api = STELE_API_DELETE_TOPIC,
+                                                                      .body.delete_topic.name = "t"})
+                          .body.delete_topic.err);
+        const struct outcome without = try_as(&access, of, "u");
+        if (!is_same(with.bytes, without.bytes) && without.err != STELE_UNKNOWN_TOPIC_ID)
+            fail_msg("%s: the responses differ; the errors are %d and %d", of->label, with.err, without.err);
+        compared += without.err != STELE_UNKNOWN_TOPIC_ID;
+        node_world_free(access.world);
+    }
+    assert_true(compared >= 30);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_every_api_has_a_case),
+        cmocka_unit_test(test_every_case_needs_exactly_its_rights),
+        cmocka_unit_test(test_a_response_does_not_tell_whether_a_topic_exists),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
