@@ -181,5 +181,8 @@ await 60 "not all replicas are in sync in new containers" in_sync
 compare here
 echo "down and up again: everything is there"
 
-# The nodes have their default timeouts here, so a fault must last longer than broker.session.timeout.ms.
+# The nodes have their default timeouts here, so a fault lasts longer than broker.session.timeout.ms.
 "$root/cluster-tests/chaos/run.sh" --compose "$project" --programs "${STELE_PROGRAMS:-$root/build/bin}" --hold 10 14 --rate 30
+
+compose down --volumes --timeout 5 >/dev/null 2>&1
+"$here/test_secure.sh" "${STELE_PROGRAMS:-$root/build/bin}"

@@ -24,7 +24,7 @@ from harness.compose import ComposeCluster
 from harness.release import RELEASE_0_3, build_steled
 from harness.testing import SKIPPED
 from history import Event, Injection
-from runner import SETTINGS, Runner
+from runner import AUTHORIZER, SETTINGS, Runner
 from workload import Workload, find_library
 
 UPGRADE = "upgrade"  # It happens once, before the other faults.
@@ -43,11 +43,15 @@ def parse_arguments() -> argparse.Namespace:
     add("--rate", type=float, default=100, help="records a second from each of the four producers (100)")
     add("--programs", type=Path, default=ROOT / "build/bin", metavar="DIR", help="of steled and stele (build/bin)")
     add("--steled", type=Path, metavar="FILE", help="run this steled instead")
+    add("--secure", action="store_true", help="with TLS, SCRAM, ACLs and a quota; the upgrade from 0.3.0 is left out")
     add("--compose", metavar="PROJECT", help="use the containers of this Compose project, and leave them stopped")
     add("--out", type=Path, metavar="DIR", help="a new directory for the results (under build/chaos)")
     add("--recheck", type=Path, metavar="DIR", help="only check the history of an earlier run, and rewrite its report")
     options = parser.parse_args()
     possible = [name for name, fault in FAULTS.items() if fault.for_compose] if options.compose else ALL_FAULTS
+    if options.secure and options.compose:
+        parser.error("--secure starts its own nodes, and cannot be used with --compose")
+    possible = [name for name in possible if name != UPGRADE or not options.secure]
     options.faults = options.faults or possible
     if unknown := [name for name in options.faults if name not in possible]:
         parser.error(f"there is no fault {unknown[0]!r}; choose from {', '.join(possible)}")
@@ -100,14 +104,14 @@ def run(options: argparse.Namespace, out: Path) -> int:
     else:
         missing = probe_features(options.programs)
         skipped |= {name: missing[need] for name in faults if (need := FAULTS[name].needs) in missing}
-        cluster = Cluster(
-            options.programs, 3, SETTINGS, FAULT_FEATURES - set(missing), volume_bytes=2 << 30, steled=options.steled
-        )
+        features = FAULT_FEATURES - set(missing) | ({Feature.TLS, Feature.SASL} if options.secure else set())
+        settings = SETTINGS | (AUTHORIZER if options.secure else {})
+        cluster = Cluster(options.programs, 3, settings, features, volume_bytes=2 << 30, steled=options.steled)
     sandbox.exit_on_stop_signals()
 
     (out / "clients").mkdir(parents=True)
     workload = Workload(cluster, out / "clients", options.seed, options.rate)
-    runner, events, now = Runner(cluster, workload), workload.events, time.monotonic()
+    runner, events, now = Runner(cluster, workload, options.secure), workload.events, time.monotonic()
     events.append(history.Run(now, time.time(), options.seed, " ".join(sys.argv[1:]), options.faults))
     events += [Injection(now, now, None, name, "", "skipped", reason) for name, reason in skipped.items()]
     with cluster:

@@ -1,8 +1,12 @@
 """What client.py needs from a client library. client_native.py and client_kafka.py implement it."""
 
+import json
+import os
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
+
+PROPERTIES: dict[str, object] = json.loads(os.environ.get("CLIENT_PROPERTIES", "{}"))  # for security
 
 Partition = tuple[str, int]
 OnDelivery = Callable[[int, int | None, str | None], None]  # sequence, offset, error

@@ -6,7 +6,7 @@ from typing import Any
 
 import confluent_kafka as kafka  # type: ignore
 
-from client_api import ClientError, Message, OnDelivery, OnEpochBump, OnRebalance, Partition
+from client_api import PROPERTIES, ClientError, Message, OnDelivery, OnEpochBump, OnRebalance, Partition
 
 SETTINGS = {
     "socket.timeout.ms": 10000,
@@ -14,7 +14,7 @@ SETTINGS = {
     "reconnect.backoff.max.ms": 1000,
     "topic.metadata.refresh.interval.ms": 2000,
     "metadata.max.age.ms": 900000,
-}
+} | PROPERTIES
 
 
 def watch_log(on_epoch_bump: OnEpochBump) -> logging.Logger:

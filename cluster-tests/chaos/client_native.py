@@ -21,7 +21,7 @@ from ctypes import (
 )
 from typing import Any
 
-from client_api import ClientError, Message, OnDelivery, OnEpochBump, OnRebalance, Partition
+from client_api import PROPERTIES, ClientError, Message, OnDelivery, OnEpochBump, OnRebalance, Partition
 
 TIMED_OUT = 7
 REBALANCE_ASSIGNED = 1
@@ -94,7 +94,7 @@ def settings(values: dict[str, object]) -> Any:
 
 def new_client(bootstrap: str, name: str, request_timeout_ms: int) -> c_void_p:
     own = {"client.id": name, "request.timeout.ms": request_timeout_ms, "socket.connection.setup.timeout.ms": 3000}
-    return create(lib.stele_client_new, bootstrap.encode(), settings(own))
+    return create(lib.stele_client_new, bootstrap.encode(), settings(own | PROPERTIES))
 
 
 def milliseconds(seconds: float) -> int:

@@ -32,13 +32,17 @@ SETTINGS = SETTINGS_OF_0_3 | {
     "offsets.topic.segment.bytes": 32768,
     "group.initial.rebalance.delay.ms": 500,
 }
+AUTHORIZER: dict[str, object] = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:node;User:admin",
+}
 FEATURE_LEVEL = 5
 PATIENCE_S = 90  # for the clients, after the cluster is healthy
 
 
 class Runner:
-    def __init__(self, cluster: Cluster, workload: Workload) -> None:
-        self._cluster, self._workload = cluster, workload
+    def __init__(self, cluster: Cluster, workload: Workload, is_secure: bool) -> None:
+        self._cluster, self._workload, self._is_secure = cluster, workload, is_secure
         self._events = workload.events
         self._began = time.monotonic()
         self._allowed_exits: dict[int, int | None] = {}
@@ -83,6 +87,8 @@ class Runner:
             for node in self._cluster.nodes:
                 node.program, node.settings = old_steled, dict(SETTINGS_OF_0_3)
         self._cluster.start()
+        if self._is_secure:
+            self._create_user("app", "app-secret")
         self._workload.create_topic(EVENTS)
         if old_steled:
             self._workload.start_producer("native", EVENTS)
@@ -99,6 +105,17 @@ class Runner:
             for _ in range(MEMBERS):
                 self._workload.start_consumer(library)
         self._workload.wait_for_progress(PATIENCE_S)
+
+    def _create_user(self, user: str, password: str) -> None:
+        """The clients get only the rights that they need, all from the metadata log. Their quota is ample."""
+        stele = self._cluster.stele
+        stele("user", "create", user, stdin=password)
+        resources = [f"--topic={topic.name}" for topic in TOPICS] + [f"--group={group}" for group in LIBRARIES]
+        stele("acl", "add", "--allow", user, "--producer", "--consumer", *resources)
+        stele("quota", "set", "--user", user, "--produce", "10MiB", "--consume", "10MiB")
+        for node in self._cluster.nodes:
+            wait_for(f"the user at {node}", lambda: self._cluster.json("quota", "list", via=node.address)["quotas"])
+        self._workload.client_properties = self._cluster.sasl_properties(user, password)
 
     def _find_target(self, role: str, partition: int) -> Node:
         if role == "controller":

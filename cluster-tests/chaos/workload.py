@@ -52,6 +52,7 @@ class Workload:
     def __init__(self, cluster: Admin, directory: Path, seed: int, rate: float) -> None:
         self.events: list[Event] = []
         self.groups: list[str] = []
+        self.client_properties: dict[str, object] = {}  # for both libraries
         self._cluster, self._directory, self._seed, self._rate = cluster, directory, seed, rate
         self._producers: dict[str, subprocess.Popen[bytes]] = {}
         self._consumers: dict[str, subprocess.Popen[bytes]] = {}
@@ -67,6 +68,7 @@ class Workload:
         command = [sys.executable, str(Path(__file__).with_name("client.py")), action, library, name]
         command += [self._cluster.bootstrap, str(path), json.dumps(arguments)]
         environment = os.environ | {"STELE_LIBRARY": str(find_library(self._cluster.programs))}
+        environment["CLIENT_PROPERTIES"] = json.dumps(self.client_properties, default=str)
         with path.with_suffix(".log").open("wb") as log:
             return subprocess.Popen(
                 bound_to_parent(command), stdout=log, stderr=log, env=environment, start_new_session=True
