@@ -149,6 +149,8 @@ static void check_partition(struct cluster_node *node, struct cluster_topic *top
     if (state->is_recovering)
         note_forced(node, topic, number, state);
     log_state(node->run, topic, number, state);
+    /* A reassignment can lower the default while no leader runs. The controller then keeps no ELR. */
+    partition->least_min_isr = (int32_t)stele_min_i64(partition->least_min_isr, cluster_min_isr(topic, state));
     partition->state = *state;
     partition->has_state = true;
 }
