@@ -41,6 +41,7 @@ void cluster_back_up(struct cluster_node *node)
     if (node->backup != NULL)
         sim_disk_free(node->backup);
     node->backup = sim_disk_copy(node->server.disk);
+    node->may_backup_be_torn = node->server.state != SIM_SERVER_SERVING;
 }
 
 /* The first offset from `offset` on that the files do not hold. */
@@ -166,6 +167,9 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
         }
         /* Without the marker, nothing rewrites the pages that only the cache has. They are corruption from now on. */
         if (has_file(before, dir, STELE_SYNC_FAILED_FILE) && !has_file(node->server.disk, dir, STELE_SYNC_FAILED_FILE))
+            node->rots++;
+        /* So is the torn tail of a crash, once it is restored below the recovery point. */
+        if (loss >= SIM_LOSS_OLDER_COPY && node->may_backup_be_torn)
             node->rots++;
         if (node->before_loss != NULL)
             sim_disk_free(node->before_loss);
