@@ -1,7 +1,8 @@
-/* The librdkafka back end of bench_load. */
+/* The librdkafka back end of bench_load. If BENCH_CA names a PEM file, it connects over TLS and trusts that CA. */
 #include "bench/bench_load.h"
 
 #include <librdkafka/rdkafka.h>
+#include <stdlib.h>
 
 enum { ERROR_BYTES = 512 };
 
@@ -28,8 +29,13 @@ static void set(rd_kafka_conf_t *conf, const char *name, const char *value)
 static rd_kafka_t *open_client(struct load_client *client, rd_kafka_type_t type, const struct stele_setting *settings)
 {
     char error[ERROR_BYTES];
+    const char *ca = getenv("BENCH_CA");
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     set(conf, "bootstrap.servers", client->servers);
+    if (ca != NULL) {
+        set(conf, "security.protocol", "ssl");
+        set(conf, "ssl.ca.location", ca);
+    }
     for (; settings != NULL && settings->name != NULL; settings++)
         set(conf, settings->name, settings->value);
     rd_kafka_conf_set_opaque(conf, client);
