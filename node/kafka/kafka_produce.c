@@ -21,6 +21,10 @@ static void fill_partition(struct kafka_call *kafka, const struct stele_produce_
                                     result->current_leader_id, result->current_leader_epoch);
     if (error.code == STELE_UNSUPPORTED_FOR_MESSAGE_FORMAT)
         error.code = STELE_INVALID_RECORD;
+    /* librdkafka takes a timeout to mean that the batch may be stored, and fails for good if the next one is then out
+     * of sequence. So a batch that was refused gets another retriable error. */
+    if (error.code == STELE_REQUEST_TIMED_OUT && result->err != STELE_REQUEST_TIMED_OUT)
+        error.code = STELE_KAFKA_STORAGE_ERROR;
     if (error.code == STELE_KAFKA_STORAGE_ERROR && kafka->header.version < STORAGE_ERROR_VERSION)
         error.code = STELE_NOT_LEADER_OR_FOLLOWER;
     out->index = result->partition;

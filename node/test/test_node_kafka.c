@@ -329,12 +329,38 @@ static void test_a_crash_a_closed_connection_or_no_memory_at_any_step(void **sta
     }
 }
 
+/* librdkafka takes REQUEST_TIMED_OUT to mean that the batch may be stored. If the next batch is then out of sequence,
+ * its idempotent producer fails for good. */
+static void test_a_batch_refused_for_a_shortage_is_reported_as_not_stored(void **state)
+{
+    (void)state;
+    int refusals = 0;
+    begin(1);
+    for (int64_t n = 1; n < 20; n++) {
+        union kafka_response response;
+        struct node_conn *producer = node_world_connect(world, STELE_SHARD_DATA);
+        send_produce(producer, 9, "t", 0, -1, STELE_CODEC_GZIP);
+        stele_test_mem_fail(&world->mem, n, false);
+        const bool has_response = node_kafka_poll(producer, KAFKA_PRODUCE, 9, &response);
+        stele_test_mem_fail(&world->mem, 0, false);
+        if (has_response && response.produce.responses[0].partition_responses[0].error_code != 0) {
+            assert_int_equal(response.produce.responses[0].partition_responses[0].error_code,
+                             STELE_KAFKA_STORAGE_ERROR);
+            refusals++;
+        }
+        node_conn_drop(producer);
+    }
+    assert_true(refusals > 0);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_newer_api_versions_gets_the_range_in_version_0),
         cmocka_unit_test(test_every_version_produces_and_fetches),
         cmocka_unit_test(test_errors_are_per_partition),
+        cmocka_unit_test(test_a_batch_refused_for_a_shortage_is_reported_as_not_stored),
         cmocka_unit_test(test_a_refused_batch_names_its_invalid_records),
         cmocka_unit_test(test_acks_0_has_no_response_and_closes_on_an_error),
         cmocka_unit_test(test_a_fetch_session_sends_only_news),
