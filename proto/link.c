@@ -230,8 +230,8 @@ static void send_waiting(struct stele_link *link)
 static void hello_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
     struct stele_link *link = STELE_CONTAINER_OF(call, struct stele_link, hello);
-    const struct stele_hello_response *hello = answer->response != NULL ? &answer->response->body.hello : NULL;
     STELE_ASSERT(err == STELE_OK); /* a link that goes down forgets its hello */
+    const struct stele_hello_response *hello = &answer->response->body.hello;
     if (link->group->greeted != NULL)
         link->group->greeted(link, hello);
     if (hello->err == STELE_OK && link->node_id >= 0 && hello->node_id != link->node_id) {
