@@ -15,7 +15,7 @@ struct access_world {
 /** An array of one element, and its count, as initializers of a native message or of a Kafka message. */
 #define ONE(array, count, type, ...) .array = (struct stele_##type[]){{__VA_ARGS__}}, .count = 1
 #define KAFKA_ONE(array, type, ...) .array = (struct kafka_##type[]){{__VA_ARGS__}}, .array##_count = 1
-#define KAFKA_VALUE(array, type, value) .array = (type[]){value}, .array##_count = 1
+#define KAFKA_VALUE(array, type, value) .array = (__typeof__(type)[]){(value)}, .array##_count = 1
 
 /** `setting` and `value` may be NULL. */
 struct access_world access_world_new(int shards, const char *setting, const char *value);
