@@ -47,4 +47,5 @@ await "alice cannot consume" as_alice consume orders --group billing --to end
 grep -qx "a long password" "$work/said" || die "the record is gone"
 "$here/secure.sh" logs >"$work/said" 2>&1
 if grep -qFf <(cat "$STELE_SECRETS"/*.password "$STELE_SECRETS"/node1/*.password) "$work/said"; then die "a password is in the log"; fi
+if grep -q "open beyond" "$work/said"; then die "a SASL listener is reported as open"; fi
 echo "secured: the administrator's user may use only its topic, also after a restart"

@@ -605,15 +605,16 @@ static enum stele_err take_addresses(struct server *server)
     }
     (void)gethostname(machine, sizeof(machine) - 1);
     stele_listeners_settle(&server->listeners, machine);
+    const bool has_acls = stele_settings_text(server->options->settings, "authorizer.class.name")[0] != 0;
     for (int i = 0; i < server->listeners.count; i++) {
         const struct stele_listener *listener = &server->listeners.items[i];
-        if (stele_host_is_loopback(listener->host) || stele_node_tls_requires_certificate(server->tls, i))
+        if (stele_host_is_loopback(listener->host) || listener->has_sasl ||
+            stele_node_tls_requires_certificate(server->tls, i))
             continue;
         stele_address_join(listener->host, listener->port, address);
         (void)snprintf(text, sizeof(text),
-                       "listener %s (%s) is open beyond this machine, and nothing is asked of who connects: whoever "
-                       "reaches it may do everything",
-                       listener->name, address);
+                       "listener %s (%s) is open beyond this machine without authentication: anyone who reaches it %s",
+                       listener->name, address, has_acls ? "has the rights of User:ANONYMOUS" : "may do everything");
         say(server, STELE_LEVEL_WARN, text);
     }
     return STELE_OK;
