@@ -265,7 +265,10 @@ static void test_every_advertised_version_answers_an_empty_request(void **state)
             memset(&request, 0, sizeof(request));
             if (api->key == KAFKA_PRODUCE)
                 request.produce.acks = 1;
-            (void)node_kafka_call(conn, (enum kafka_api_key)api->key, version, &request);
+            /* On a listener without SASL, its requests get an error and end their connection. */
+            const bool is_sasl = api->key == KAFKA_SASL_HANDSHAKE || api->key == KAFKA_SASL_AUTHENTICATE;
+            (void)node_kafka_call(is_sasl ? node_world_connect(world, STELE_SHARD_DATA) : conn,
+                                  (enum kafka_api_key)api->key, version, &request);
         }
     }
     assert_false(conn->is_closed);

@@ -140,7 +140,7 @@ static void test_all_or_none(void **state)
         {STELE_SUBJECT_TOPIC, "t", {"max.compaction.lag.ms", "1"}, STELE_INVALID_CONFIG, "min.compaction.lag.ms"},
         {STELE_SUBJECT_TOPIC, "u", {"retention.ms", "1"}, STELE_UNKNOWN_TOPIC_OR_PARTITION, "'u'"},
         {STELE_SUBJECT_NODE, "2", {"log.retention.ms", "1"}, STELE_INVALID_REQUEST, "node 1"},
-        {STELE_SUBJECT_NODE, "", {"log.dirs", "c"}, STELE_INVALID_CONFIG, "start it again"},
+        {STELE_SUBJECT_NODE, "", {"log.dirs", "c"}, STELE_INVALID_CONFIG, "restart the node"},
         {STELE_SUBJECT_CLUSTER, "x", {"log.retention.ms", "1"}, STELE_INVALID_REQUEST, "no subject"},
     };
     struct node_world *world = node_world_new(1, 2);
