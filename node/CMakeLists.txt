@@ -93,6 +93,7 @@ stele_module(node
         kafka/kafka_alter_configs.c
         kafka/kafka_cluster.c
         kafka/kafka_configs.c
+        kafka/kafka_deposed.c
         kafka/kafka_dispatch.c
         kafka/kafka_errors.c
         kafka/kafka_fetch.c

@@ -16,10 +16,11 @@ struct kafka_call {
     struct stele_arena *arena; /* the call's */
     struct kafka_header header;
     union kafka_request request;
-    union kafka_response response;      /* starts with its defaults */
-    const struct kafka_repeat *repeats; /* of the request's items, if the handler looked for them */
-    struct kafka_items *items;          /* node/kafka/kafka_items.h */
-    void *state;                        /* the handler's */
+    union kafka_response response;           /* starts with its defaults */
+    const struct kafka_repeat *repeats;      /* of the request's items, if the handler looked for them */
+    struct kafka_items *items;               /* node/kafka/kafka_items.h */
+    struct kafka_deposal_wait *deposal_wait; /* node/kafka/kafka_deposed.h */
+    void *state;                             /* the handler's */
 };
 
 /** stele_service.dispatch_kafka. */

@@ -1,4 +1,5 @@
 /* Fetch. Whatever replica id it names, it is a consumer's: nodes replicate in the native protocol. */
+#include "node/kafka/kafka_deposed.h"
 #include "node/kafka/kafka_fetch_session.h"
 #include "node/kafka/kafka_refetch.h"
 #include "node/metadata/metadata_view.h"
@@ -17,13 +18,24 @@ static bool is_same_topic(const struct kafka_fetch_target *a, const struct kafka
     return stele_uuid_equal(&a->topic_id, &b->topic_id) && (a->topic == b->topic || strcmp(a->topic, b->topic) == 0);
 }
 
-static struct kafka_partition_error error_of(const struct kafka_call *kafka, const struct stele_fetch_result *result)
+/* A deposed leader would say this of an offset that its successor has. One that is told a newer epoch knows better. */
+static bool is_doubtful(const struct kafka_fetch_target *target, const struct stele_fetch_result *result)
+{
+    return result->err == STELE_OFFSET_OUT_OF_RANGE && target->partition.current_leader_epoch < 0 &&
+           target->partition.fetch_offset > result->high_watermark;
+}
+
+static struct kafka_partition_error error_of(const struct kafka_call *kafka, const struct kafka_fetch_target *target,
+                                             const struct stele_fetch_result *result)
 {
     struct kafka_partition_error error =
         stele_kafka_partition_error(kafka->call->shard, &result->topic_id, result->partition, result->err,
                                     result->current_leader_id, result->current_leader_epoch);
     if (is_by_id(kafka) && stele_uuid_is_zero(&result->topic_id))
         error.code = STELE_UNKNOWN_TOPIC_ID;
+    if (is_doubtful(target, result) &&
+        stele_kafka_may_be_deposed(kafka->call->shard, &result->topic_id, result->partition))
+        error.code = STELE_NOT_LEADER_OR_FOLLOWER;
     /* Java's consumer takes these for fatal. */
     if (error.code == STELE_REQUEST_TIMED_OUT ||
         (error.code == STELE_KAFKA_STORAGE_ERROR && kafka->header.version < STORAGE_ERROR_VERSION))
@@ -31,10 +43,10 @@ static struct kafka_partition_error error_of(const struct kafka_call *kafka, con
     return error;
 }
 
-static bool fill_partition(struct kafka_call *kafka, const struct stele_fetch_result *result,
-                           struct kafka_fetch_response_partitions *out)
+static bool fill_partition(struct kafka_call *kafka, const struct kafka_fetch_target *target,
+                           const struct stele_fetch_result *result, struct kafka_fetch_response_partitions *out)
 {
-    struct kafka_partition_error error = error_of(kafka, result);
+    struct kafka_partition_error error = error_of(kafka, target, result);
     bool is_good = error.code == 0;
     stele_kafka_defaults(KAFKA_TYPE_OF(out), out);
     out->partition_index = result->partition;
@@ -85,7 +97,7 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_server_ca
         return false;
     for (size_t i = 0; i < plan->count; i++) {
         const struct kafka_fetch_target *target = &plan->targets[i];
-        if (!fill_partition(kafka, &results[i], out))
+        if (!fill_partition(kafka, target, &results[i], out))
             return false;
         out->records.piece = results[i].records_bytes > 0 ? piece++ : NULL;
         if (out->records.piece != NULL)
@@ -103,9 +115,23 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_server_ca
     return fill_endpoints(kafka, &hints);
 }
 
+static void respond(struct kafka_call *kafka)
+{
+    stele_kafka_respond(kafka, fill_response(kafka, stele_subcall_next(kafka->call, NULL)));
+}
+
 static void fetched(struct stele_server_call *call)
 {
-    stele_kafka_respond(call->state, fill_response(call->state, stele_subcall_next(call, NULL)));
+    struct kafka_call *kafka = call->state;
+    const struct kafka_fetch_plan *plan = kafka->state;
+    const struct stele_fetch_result *results = stele_subcall_next(call, NULL)->response.body.fetch.results;
+    for (size_t i = 0; i < plan->count; i++) {
+        if (is_doubtful(&plan->targets[i], &results[i])) {
+            stele_kafka_wait_for_deposal(kafka, respond);
+            return;
+        }
+    }
+    respond(kafka);
 }
 
 /* Only ids of the view pass, so the metadata log cannot be named. */

@@ -1,6 +1,6 @@
 /* Produce and InitProducerId. */
 #include "node/api/services.h"
-#include "node/kafka/kafka_call.h"
+#include "node/kafka/kafka_deposed.h"
 #include "storage/log/validate.h"
 
 enum { ZSTD_VERSION = 7, STORAGE_ERROR_VERSION = 4 };
@@ -21,6 +21,9 @@ static void fill_partition(struct kafka_call *kafka, const struct stele_produce_
                                     result->current_leader_id, result->current_leader_epoch);
     if (error.code == STELE_UNSUPPORTED_FOR_MESSAGE_FORMAT)
         error.code = STELE_INVALID_RECORD;
+    if (result->err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER &&
+        stele_kafka_may_be_deposed(kafka->call->shard, &result->topic_id, result->partition))
+        error.code = STELE_NOT_LEADER_OR_FOLLOWER;
     /* librdkafka takes a timeout to mean that the batch may be stored, and fails for good if the next one is then out
      * of sequence. So a batch that was refused gets another retriable error. */
     if (error.code == STELE_REQUEST_TIMED_OUT && result->err != STELE_REQUEST_TIMED_OUT)
@@ -83,6 +86,11 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_server_ca
     return true;
 }
 
+static void respond(struct kafka_call *kafka)
+{
+    stele_kafka_respond(kafka, fill_response(kafka, stele_subcall_next(kafka->call, NULL)));
+}
+
 static void produced(struct stele_server_call *call)
 {
     struct kafka_call *kafka = call->state;
@@ -91,7 +99,14 @@ static void produced(struct stele_server_call *call)
         stele_server_call_done(call);
         return;
     }
-    stele_kafka_respond(kafka, fill_response(kafka, stele_subcall_next(call, NULL)));
+    const struct stele_produce_response *native = &stele_subcall_next(call, NULL)->response.body.produce;
+    for (size_t i = 0; i < native->result_count; i++) {
+        if (native->results[i].err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER) {
+            stele_kafka_wait_for_deposal(kafka, respond);
+            return;
+        }
+    }
+    respond(kafka);
 }
 
 static bool fill_request(struct kafka_call *kafka, struct stele_server_call *native)

@@ -133,17 +133,18 @@ static void end_loss(struct stele_leader_search *search, int64_t now_ms)
         stele_trace(shard->env, STELE_TRACE_QUORUM_FOUND, NULL, NULL, mlog->quorum.election.leader_id,
                     (now_ms - search->since_ms) / 1000, 0);
     shard->node->quorum_loss.duration_ms = 0;
-    search->is_leaderless = false;
+    shard->node->quorum_loss.is_leaderless = false;
 }
 
 static void track_loss(struct stele_leader_search *search, int64_t now_ms)
 {
+    struct stele_quorum_loss *loss = &search->peers->shard->node->quorum_loss;
     if (!needs_leader(search)) {
         end_loss(search, now_ms);
-    } else if (search->is_leaderless) {
+    } else if (loss->is_leaderless) {
         report_loss(search, now_ms);
     } else {
-        search->is_leaderless = true;
+        loss->is_leaderless = true;
         search->since_ms = search->warn_at_ms = now_ms;
     }
 }
@@ -184,7 +185,7 @@ void stele_leader_search_begin(struct stele_leader_search *search, struct stele_
 
 void stele_leader_search_check(struct stele_leader_search *search)
 {
-    if (search->peers == NULL || (!search->is_leaderless && !needs_leader(search)))
+    if (search->peers == NULL || (!search->peers->shard->node->quorum_loss.is_leaderless && !needs_leader(search)))
         return;
     int64_t now_ms = stele_env_mono_ms(search->peers->shard->env);
     track_loss(search, now_ms);

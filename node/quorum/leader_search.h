@@ -21,8 +21,8 @@ struct stele_leader_search {
     struct stele_timer timer;
     struct stele_quorum_input found;
     int next;                     /* index into the configured addresses followed by the peers */
-    int64_t since_ms, warn_at_ms; /* monotonic; valid while is_leaderless */
-    bool is_leaderless, is_searching, is_calling, is_found_queued;
+    int64_t since_ms, warn_at_ms; /* monotonic; valid while quorum_loss.is_leaderless */
+    bool is_searching, is_calling, is_found_queued;
 };
 
 /** `peers` and `configured` are borrowed until stele_leader_search_end. */

@@ -1,0 +1,48 @@
+#include "node/kafka/kafka_deposed.h"
+
+#include "node/core/context.h"
+#include "node/metadata/metadata_view.h"
+
+enum { WAIT_MS = 1000 };
+
+struct kafka_deposal_wait {
+    struct stele_timer timer;
+    struct kafka_call *kafka;
+    void (*respond)(struct kafka_call *kafka);
+};
+
+bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition)
+{
+    const struct stele_node_context *node = shard->node;
+    const struct stele_metadata_topic *topic = stele_metadata_view_topic_of(stele_shard_view(shard), topic_id);
+    const bool leads = topic != NULL && partition >= 0 && (size_t)partition < topic->partition_count &&
+                       topic->partitions[partition].leader_id == node->node_id;
+    return node->is_clustered && (!leads || node->is_view_stale || node->quorum_loss.is_leaderless);
+}
+
+static void timer_fired(struct stele_timer *timer)
+{
+    const struct kafka_deposal_wait *wait = STELE_CONTAINER_OF(timer, struct kafka_deposal_wait, timer);
+    wait->respond(wait->kafka);
+}
+
+static void release(struct stele_server_call *call)
+{
+    const struct kafka_call *kafka = call->state;
+    stele_timer_cancel(call->shard->wheel, &kafka->deposal_wait->timer);
+}
+
+void stele_kafka_wait_for_deposal(struct kafka_call *kafka, void (*respond)(struct kafka_call *kafka))
+{
+    struct stele_shard *shard = kafka->call->shard;
+    struct kafka_deposal_wait *wait = shard->node->is_clustered ? stele_arena_alloc(kafka->arena, sizeof(*wait)) : NULL;
+    if (wait == NULL) {
+        respond(kafka);
+        return;
+    }
+    *wait = (struct kafka_deposal_wait){.kafka = kafka, .respond = respond};
+    kafka->deposal_wait = wait;
+    kafka->call->release = release;
+    stele_timer_init(&wait->timer, timer_fired);
+    stele_shard_arm(shard, &wait->timer, stele_env_mono_ms(shard->env) + WAIT_MS);
+}

@@ -1,0 +1,17 @@
+/* Keeps a deposed leader from making a Kafka client give up its position.
+ *
+ * A leader that was frozen or cut off learns of its successor a moment after it runs again. A produce, and a fetch of a
+ * client without KIP-320, carry no leader epoch, so meanwhile it judges them by its old log. OFFSET_OUT_OF_RANGE then
+ * resets a consumer, and OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to librdkafka's producer. So a response with such an
+ * error waits for a second, and the error becomes NOT_LEADER_OR_FOLLOWER if the node may have been deposed by then. */
+#ifndef STELE_NODE_KAFKA_KAFKA_DEPOSED_H
+#define STELE_NODE_KAFKA_KAFKA_DEPOSED_H
+
+#include "node/kafka/kafka_call.h"
+
+/** Whether another node leads the partition, or this node cannot know. Never true for a single node. */
+bool stele_kafka_may_be_deposed(struct stele_shard *shard, const struct stele_uuid *topic_id, int32_t partition);
+/** Calls `respond` after the wait; at once on a single node, or without memory. */
+void stele_kafka_wait_for_deposal(struct kafka_call *kafka, void (*respond)(struct kafka_call *kafka));
+
+#endif
