@@ -3,7 +3,7 @@
 #include "node/kafka/kafka_deposed.h"
 #include "storage/log/validate.h"
 
-enum { ZSTD_VERSION = 7, STORAGE_ERROR_VERSION = 4 };
+enum { ZSTD_VERSION = 7, STORAGE_ERROR_VERSION = 4, REFUSAL_MEMORY_US = 1000000 };
 
 /* What the version of the request forbids. The partition checks everything else. */
 static bool is_refused(const struct kafka_call *kafka, const struct kafka_records *records)
@@ -11,6 +11,35 @@ static bool is_refused(const struct kafka_call *kafka, const struct kafka_record
     return kafka->header.version < ZSTD_VERSION && records->count >= STELE_BATCH_HEADER_BYTES &&
            records->at[STELE_BATCH_POS_MAGIC] == STELE_BATCH_MAGIC &&
            (records->at[STELE_BATCH_POS_ATTRIBUTES + 1] & STELE_BATCH_CODEC_MASK) == STELE_CODEC_ZSTD;
+}
+
+/* After a batch is refused, those that were sent behind it are out of sequence. librdkafka then starts a new epoch,
+ * which can duplicate records, or fails for good if the refused batch had once been in doubt. So they get the first
+ * batch's retriable error too. */
+
+static uint64_t bit_of(const struct stele_produce_result *result)
+{
+    return UINT64_C(1) << ((result->topic_id.bytes[0] + (uint32_t)result->partition) % 64);
+}
+
+static bool is_recent(const struct stele_server_call *call)
+{
+    return call->came_us - call->session->refusals.last_us < REFUSAL_MEMORY_US;
+}
+
+static void note_refusal(struct stele_server_call *call, const struct stele_produce_result *result, int16_t code)
+{
+    struct stele_produce_refusals *refusals = &call->session->refusals;
+    if (code == STELE_NOT_ENOUGH_REPLICAS || code == STELE_KAFKA_STORAGE_ERROR || code == STELE_NOT_LEADER_OR_FOLLOWER)
+        *refusals =
+            (struct stele_produce_refusals){.partitions = (is_recent(call) ? refusals->partitions : 0) | bit_of(result),
+                                            .last_us = stele_env_mono_us(call->shard->env),
+                                            .code = code};
+}
+
+static bool follows_refusal(const struct stele_server_call *call, const struct stele_produce_result *result)
+{
+    return is_recent(call) && (call->session->refusals.partitions & bit_of(result)) != 0;
 }
 
 static void fill_partition(struct kafka_call *kafka, const struct stele_produce_result *result,
@@ -30,6 +59,10 @@ static void fill_partition(struct kafka_call *kafka, const struct stele_produce_
         error.code = STELE_KAFKA_STORAGE_ERROR;
     if (error.code == STELE_KAFKA_STORAGE_ERROR && kafka->header.version < STORAGE_ERROR_VERSION)
         error.code = STELE_NOT_LEADER_OR_FOLLOWER;
+    if (result->err != STELE_OUT_OF_ORDER_SEQUENCE_NUMBER)
+        note_refusal(kafka->call, result, error.code);
+    else if (follows_refusal(kafka->call, result))
+        error.code = kafka->call->session->refusals.code;
     out->index = result->partition;
     out->error_code = error.code;
     out->error_message = stele_kafka_message(result->message);
@@ -101,7 +134,8 @@ static void produced(struct stele_server_call *call)
     }
     const struct stele_produce_response *native = &stele_subcall_next(call, NULL)->response.body.produce;
     for (size_t i = 0; i < native->result_count; i++) {
-        if (native->results[i].err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER) {
+        if (native->results[i].err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER &&
+            !follows_refusal(call, &native->results[i])) {
             stele_kafka_wait_for_deposal(kafka, respond);
             return;
         }

@@ -78,7 +78,12 @@ struct stele_session {
     bool is_life_told;           /* it is on its way, and holds a reference */
     void *protocol_state;        /* of the protocol's handlers; NULL: none */
     void (*free_protocol_state)(struct stele_session *session);
-    uint32_t *sent_fetches;         /* node/kafka/kafka_refetch.h; NULL: none */
+    uint32_t *sent_fetches; /* node/kafka/kafka_refetch.h; NULL: none */
+    struct stele_produce_refusals {
+        uint64_t partitions; /* a bit for each, by hash */
+        int64_t last_us;
+        int16_t code;
+    } refusals;                     /* recent ones; node/kafka/kafka_produce.c */
     bool has_group_members;         /* it has carried a group heartbeat (node/api/handle_groups.c) */
     struct stele_task members_task; /* tells the coordinators that the connection is gone, and holds a reference */
     int members_told;               /* the last shard that the task was sent to; 0: it is not under way */

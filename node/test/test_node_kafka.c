@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-enum { PARTITIONS = 3 };
+enum { PARTITIONS = 3, ALLOCATIONS_MAX = 19 };
 
 static struct node_world *world;
 static struct node_conn *conn;
@@ -24,17 +24,23 @@ static void end(void)
     node_world_free(world);
 }
 
-static void send_produce(struct node_conn *from, int version, const char *topic, int32_t partition, int16_t acks,
-                         enum stele_codec codec)
+static void send_shape(struct node_conn *from, int version, const char *topic, int32_t partition, int16_t acks,
+                       const struct node_shape *shape)
 {
-    struct stele_buf *batch =
-        node_world_batch(world, &(struct node_shape){.count = 2, .value_bytes = 20, .codec = codec}, 0);
+    struct stele_buf *batch = node_world_batch(world, shape, 0);
     struct kafka_produce_request_partition_data data = {partition, {.at = batch->bytes, .count = batch->count}};
     struct kafka_produce_request_topic_data topics = {topic, &data, 1};
     union kafka_request request = {
         .produce = {.acks = acks, .timeout_ms = 1000, .topic_data = &topics, .topic_data_count = 1}};
     node_kafka_send(from, KAFKA_PRODUCE, version, &request);
     stele_buf_unref(batch);
+}
+
+static void send_produce(struct node_conn *from, int version, const char *topic, int32_t partition, int16_t acks,
+                         enum stele_codec codec)
+{
+    send_shape(from, version, topic, partition, acks,
+               &(struct node_shape){.count = 2, .value_bytes = 20, .codec = codec});
 }
 
 static struct kafka_produce_response_partition_responses take_produce(struct node_conn *from, int version)
@@ -329,28 +335,54 @@ static void test_a_crash_a_closed_connection_or_no_memory_at_any_step(void **sta
     }
 }
 
-/* librdkafka takes REQUEST_TIMED_OUT to mean that the batch may be stored. If the next batch is then out of sequence,
- * its idempotent producer fails for good. */
+/* Produces to partition 0 on a new `conn` while the n-th allocation fails. A refusal must not be REQUEST_TIMED_OUT,
+ * which librdkafka takes to mean that the batch may be stored. */
+static bool is_refused_without_allocation(int64_t n)
+{
+    union kafka_response response;
+    conn = node_world_connect(world, STELE_SHARD_DATA);
+    send_produce(conn, 9, "t", 0, -1, STELE_CODEC_GZIP);
+    stele_test_mem_fail(&world->mem, n, false);
+    const bool has_response = node_kafka_poll(conn, KAFKA_PRODUCE, 9, &response);
+    stele_test_mem_fail(&world->mem, 0, false);
+    if (!has_response || response.produce.responses[0].partition_responses[0].error_code == 0)
+        return false;
+    assert_int_equal(response.produce.responses[0].partition_responses[0].error_code, STELE_KAFKA_STORAGE_ERROR);
+    return true;
+}
+
 static void test_a_batch_refused_for_a_shortage_is_reported_as_not_stored(void **state)
 {
     (void)state;
     int refusals = 0;
     begin(1);
-    for (int64_t n = 1; n < 20; n++) {
-        union kafka_response response;
-        struct node_conn *producer = node_world_connect(world, STELE_SHARD_DATA);
-        send_produce(producer, 9, "t", 0, -1, STELE_CODEC_GZIP);
-        stele_test_mem_fail(&world->mem, n, false);
-        const bool has_response = node_kafka_poll(producer, KAFKA_PRODUCE, 9, &response);
-        stele_test_mem_fail(&world->mem, 0, false);
-        if (has_response && response.produce.responses[0].partition_responses[0].error_code != 0) {
-            assert_int_equal(response.produce.responses[0].partition_responses[0].error_code,
-                             STELE_KAFKA_STORAGE_ERROR);
-            refusals++;
-        }
-        node_conn_drop(producer);
-    }
+    for (int64_t n = 1; n <= ALLOCATIONS_MAX; n++)
+        refusals += is_refused_without_allocation(n);
     assert_true(refusals > 0);
+    end();
+}
+
+static int16_t produce_sequence(int32_t partition, int32_t sequence)
+{
+    send_shape(conn, 9, "t", partition, -1,
+               &(struct node_shape){.count = 1, .value_bytes = 20, .producer_id = 7, .sequence = sequence});
+    return take_produce(conn, 9).error_code;
+}
+
+static void test_batches_behind_a_refused_one_get_its_error(void **state)
+{
+    (void)state;
+    begin(1);
+    assert_ok(produce_sequence(0, 0));
+    assert_ok(produce_sequence(1, 0));
+    for (int64_t n = 1; !is_refused_without_allocation(n); n++)
+        assert_in_range(n, 1, ALLOCATIONS_MAX);
+    node_world_pass(world, 900);
+    assert_int_equal(produce_sequence(1, 2), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_int_equal(produce_sequence(0, 2), STELE_KAFKA_STORAGE_ERROR);
+    node_world_pass(world, 200);
+    assert_int_equal(produce_sequence(0, 2), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_ok(produce_sequence(0, 1));
     end();
 }
 
@@ -361,6 +393,7 @@ int main(void)
         cmocka_unit_test(test_every_version_produces_and_fetches),
         cmocka_unit_test(test_errors_are_per_partition),
         cmocka_unit_test(test_a_batch_refused_for_a_shortage_is_reported_as_not_stored),
+        cmocka_unit_test(test_batches_behind_a_refused_one_get_its_error),
         cmocka_unit_test(test_a_refused_batch_names_its_invalid_records),
         cmocka_unit_test(test_acks_0_has_no_response_and_closes_on_an_error),
         cmocka_unit_test(test_a_fetch_session_sends_only_news),
