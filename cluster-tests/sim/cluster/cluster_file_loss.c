@@ -153,7 +153,8 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
     struct cluster *run = node->run;
     struct cluster_replica *replica = &node->replicas[topic - run->book.topics][number];
     const bool is_open = cluster_node_lives(node) && has_open_log(node, topic, number);
-    if (loss == SIM_LOSS_OLDER_FILES && topic->partitions[number].was_forced)
+    if ((loss == SIM_LOSS_OLDER_FILES || (loss == SIM_LOSS_OLDER_COPY && is_open)) &&
+        topic->partitions[number].was_forced)
         return; /* It would mix two histories in one log: a limit in docs/durability.md. */
     for (int i = 0; i < node->dir_count; i++) {
         char dir[64];
