@@ -2,6 +2,7 @@
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_client.h"
 #include "cluster-tests/test/one_partition.h"
+#include "node/net/login.h"
 
 #include <string.h>
 
@@ -125,32 +126,94 @@ static void script(struct sim_client *client)
     sim.client = NULL;
 }
 
-static void test_the_life_of_a_user(void **state)
+static void start_script(uint64_t seed, void (*client_script)(struct sim_client *client))
 {
     static const char file[] = "node=node-secret\nadmin=admin-secret\n";
+    memset(&sim, 0, sizeof(sim));
+    begin_nodes(seed, "offsets.topic.num.partitions", "3");
+    cluster_nodes_set(&cluster, "sasl.credentials.file", "etc/users");
+    for (int i = 0; i < CLUSTER_NODES; i++) {
+        struct stele_vfs *vfs = sim_disk_vfs(cluster.nodes[i].disk);
+        assert_ok(vfs->ops->mkdir(vfs, "etc"));
+        assert_ok(stele_vfs_replace(vfs, "etc", "users", file, strlen(file)));
+    }
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, all_registered, "all are registered");
+    cluster_nodes_run(&cluster, SECOND_US);
+    sim.script = client_script;
+    sim_client_start(&sim, &cluster.world, "client", 1);
+}
+
+static void await_script(void)
+{
+    while (!sim.is_done)
+        cluster_nodes_run(&cluster, SECOND_US / 10);
+    sim_client_deinit(&sim);
+    cluster_nodes_deinit(&cluster);
+}
+
+static void test_the_life_of_a_user(void **state)
+{
     (void)state;
     for (uint64_t seed = 1; seed <= 2; seed++) {
-        memset(&sim, 0, sizeof(sim));
-        begin_nodes(seed, "offsets.topic.num.partitions", "3");
-        cluster_nodes_set(&cluster, "sasl.credentials.file", "etc/users");
-        for (int i = 0; i < CLUSTER_NODES; i++) {
-            struct stele_vfs *vfs = sim_disk_vfs(cluster.nodes[i].disk);
-            assert_ok(vfs->ops->mkdir(vfs, "etc"));
-            assert_ok(stele_vfs_replace(vfs, "etc", "users", file, strlen(file)));
-        }
-        cluster_nodes_start(&cluster);
-        cluster_nodes_until(&cluster, all_registered, "all are registered");
-        sim.script = script;
-        sim_client_start(&sim, &cluster.world, "client", 1);
-        while (!sim.is_done)
-            cluster_nodes_run(&cluster, SECOND_US / 10);
-        sim_client_deinit(&sim);
-        cluster_nodes_deinit(&cluster);
+        start_script(seed, script);
+        await_script();
     }
+}
+
+static void log_in_as_nobody(struct sim_client *client)
+{
+    struct stele_users *users = NULL;
+    (void)client;
+    become("nobody", "x");
+    EXPECT(stele_user_list(sim.client, &users), STELE_SASL_AUTHENTICATION_FAILED);
+    stele_client_free(sim.client);
+    sim.client = NULL;
+}
+
+static const struct stele_login *login_in_exchange(void)
+{
+    for (int node = 0; node < CLUSTER_NODES; node++) {
+        const struct stele_node_context *context = &cluster.nodes[node].node->context;
+        for (int i = 0; i < context->shard_count; i++) {
+            struct stele_list *sessions = &context->shards[i].sessions;
+            for (struct stele_list *at = sessions->next; at != sessions; at = at->next) {
+                const struct stele_login *login = STELE_CONTAINER_OF(at, struct stele_session, link)->login;
+                if (login != NULL && login->exchange != NULL)
+                    return login;
+            }
+        }
+    }
+    return NULL;
+}
+
+static void set_ready(bool is_ready)
+{
+    for (int node = 0; node < CLUSTER_NODES; node++)
+        cluster.nodes[node].node->context.is_ready = is_ready;
+}
+
+static void test_a_refusal_is_retriable_if_the_node_became_ready_during_the_exchange(void **state)
+{
+    (void)state;
+    start_script(1, log_in_as_nobody);
+    set_ready(false);
+    while (!sim.is_done && login_in_exchange() == NULL)
+        cluster_nodes_run(&cluster, 10);
+    const struct stele_login *login = login_in_exchange();
+    assert_non_null(login);
+    set_ready(true);
+    while (login->reply.err == STELE_OK) /* the refusal is delayed, so the login stays */
+        cluster_nodes_run(&cluster, 10);
+    assert_int_equal(login->reply.err, STELE_BROKER_NOT_AVAILABLE);
+    await_script();
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_life_of_a_user)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_life_of_a_user),
+        cmocka_unit_test(test_a_refusal_is_retriable_if_the_node_became_ready_during_the_exchange),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

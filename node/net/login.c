@@ -12,6 +12,7 @@ enum { LOG_INTERVAL_MS = 1000, EVICTION_AGE_MS = 1000 };
 /* Allocated with the first token. */
 struct stele_login_exchange {
     enum stele_user_origin origin;
+    bool was_ready;                  /* the node, before the user was looked up */
     struct stele_scram_server scram; /* PLAIN uses its user and its verifier */
 
     /* PLAIN: the job reads the verifier and owns the rest. */
@@ -187,7 +188,7 @@ static void refuse_credentials(struct stele_server_call *call, stele_login_respo
     (void)snprintf(detail, sizeof(detail), "%s for user %s (%s)",
                    exchange->origin == STELE_USER_UNKNOWN ? "no credential" : "wrong password", exchange->scram.user,
                    stele_sasl_name(login->mechanism));
-    if (call->shard->node->is_ready)
+    if (exchange->was_ready)
         stele_login_refuse(call, STELE_SASL_AUTHENTICATION_FAILED,
                            "authentication failed: the user name or password is wrong, or the user has no credential "
                            "for this mechanism",
@@ -364,6 +365,8 @@ void stele_login_step(struct stele_server_call *call, const uint8_t *token, size
         return;
     }
     login->exchange = stele_mem_alloc(env->mem, STELE_MEM_CONNECTION, sizeof(*login->exchange));
+    if (login->exchange != NULL)
+        login->exchange->was_ready = call->shard->node->is_ready;
     enum stele_err err = login->exchange == NULL                ? STELE_NO_MEMORY
                          : login->mechanism == STELE_SASL_PLAIN ? begin_plain(call, token, count, respond)
                                                                 : begin_scram(call, token, count, respond);
