@@ -15,11 +15,16 @@ static struct slot slots[SLOTS_MAX + 1];
 static _Atomic int64_t thread_count;
 static _Thread_local struct slot *own;
 
-void stele_io_watch_begin(void)
+_Atomic int64_t *stele_io_watch_own(void)
 {
     if (own == NULL)
         own = &slots[stele_min_i64(thread_count++, SLOTS_MAX)];
-    atomic_store_explicit(&own->began_us, stele_clock_mono_us(), memory_order_relaxed);
+    return &own->began_us;
+}
+
+void stele_io_watch_begin(void)
+{
+    atomic_store_explicit(stele_io_watch_own(), stele_clock_mono_us(), memory_order_relaxed);
 }
 
 void stele_io_watch_end(void)

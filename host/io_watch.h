@@ -10,6 +10,8 @@ void stele_io_watch_begin(void);
 void stele_io_watch_end(void);
 /** When the oldest operation in progress began, by stele_clock_mono_us; -1: there is none. */
 int64_t stele_io_watch_oldest_us(void);
+/** When the calling thread's operation began; 0: it is in none. Any thread may read it, until the process ends. */
+_Atomic int64_t *stele_io_watch_own(void);
 
 /** Ends the operation and returns `result`. */
 static inline int64_t stele_io_watch_ended(int64_t result)

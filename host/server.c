@@ -63,6 +63,7 @@ struct server {
     const struct stele_server_options *options;
     struct stele_mem *mem;
     struct stele_jobs *jobs;
+    const _Atomic int64_t *control_io_us; /* stele_io_watch_own of the main thread, which runs the control shard */
     struct shard_thread *shards;
     struct stele_env **envs;
     struct stele_net **nets;
@@ -472,6 +473,13 @@ static int64_t node_oldest_io_us(void *arg)
     return stele_io_watch_oldest_us();
 }
 
+static int64_t node_control_blocked_ms(void *arg)
+{
+    const struct server *server = arg;
+    const int64_t began_us = *server->control_io_us;
+    return began_us == 0 ? 0 : (stele_clock_mono_us() - began_us) / 1000;
+}
+
 static void node_space_measured(void *arg, int dir, const char *path, int64_t free_bytes, int64_t reserve_bytes)
 {
     struct server *server = arg;
@@ -495,7 +503,9 @@ static bool make_node(struct server *server)
                                          .settings_changed = node_settings_changed,
                                          .oldest_io_us = node_oldest_io_us,
                                          .space_measured = node_space_measured,
+                                         .control_blocked_ms = node_control_blocked_ms,
                                          .arg = server};
+    server->control_io_us = stele_io_watch_own();
     if (stele_node_new(&options, &server->node) != STELE_OK)
         return false;
     for (int i = 0; i < server->shard_count; i++) {

@@ -53,14 +53,22 @@ def full_disks(cluster):
     cluster.stele("produce", "t", stdin="there is room again")
 
 
+def describe_via(cluster, *nodes):
+    via = ",".join(node.address for node in nodes)
+    return cluster.stele("topic", "describe", "-X", "request.timeout.ms=8000", via=via, check=False)
+
+
 def hung_disk(cluster):
     cluster.create_topic("t", partitions=2)
     cluster.stele("config", "set", "--cluster", "log.dir.io.timeout.ms=2000")
     partition = 0 if cluster.leader("t", 0) is not cluster.controller() else 1
     leader = cluster.leader("t", partition)
     cluster.stele("produce", "t", "-p", partition, stdin="before")
+    healthy = cluster.controller().address
     leader.preload.hang_disk()
-    cluster.stele("produce", "t", "-p", partition, "-X", "request.timeout.ms=3000", stdin="during")
+    cluster.stele("produce", "t", "-p", partition, "-X", "request.timeout.ms=3000", stdin="during", via=healthy)
+    wait_for("a refusal", lambda: "disk of this node's metadata log" in describe_via(cluster, leader).stderr)
+    assert describe_via(cluster, leader, *cluster.others(leader)).returncode == 0
     assert cluster.leader("t", partition) is not leader
     leader.preload.heal_disk()
     cluster.wait_healthy()

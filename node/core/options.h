@@ -43,7 +43,9 @@ struct stele_node_options {
     void (*settings_changed)(void *arg, const struct stele_settings *settings);
     /* When the oldest disk operation that is in progress on any thread began; -1: there is none. NULL: not known. */
     int64_t (*oldest_io_us)(void *arg);
-    /* The exception: called in a job, one call at a time, with the free space of log directory `dir`. May be NULL. */
+    /* An exception: called on any shard. For how long a disk operation has blocked the control shard. May be NULL. */
+    int64_t (*control_blocked_ms)(void *arg);
+    /* An exception: called in a job, one call at a time, with the free space of log directory `dir`. May be NULL. */
     void (*space_measured)(void *arg, int dir, const char *path, int64_t free_bytes, int64_t reserve_bytes);
     void *arg;
 };
