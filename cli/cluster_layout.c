@@ -81,6 +81,12 @@ static int add_topic(const struct stele_cli *cli, struct stele_layout *layout, s
     return STELE_CLI_DONE;
 }
 
+/* A node places a new replica in a log directory that has room. */
+static bool is_full(const struct stele_member_description *member)
+{
+    return member->full_directory_count > 0 && (size_t)member->full_directory_count >= member->directory_count;
+}
+
 int stele_layout_read(const struct stele_cli *cli, struct stele_client *client, struct stele_layout *out_layout)
 {
     struct stele_layout *layout = out_layout;
@@ -99,7 +105,8 @@ int stele_layout_read(const struct stele_cli *cli, struct stele_client *client, 
         layout->plan.nodes[i] =
             (struct stele_plan_node){.id = member->node_id,
                                      .rack = member->rack,
-                                     .takes_replicas = !member->is_fenced && !member->is_shutting_down};
+                                     .takes_replicas = !member->is_fenced && !member->is_shutting_down,
+                                     .is_full = is_full(member)};
     }
     (void)stele_topic_logs(client, NULL, -1, 0, &logs); /* sizes only break ties and show progress */
     for (size_t i = 0; i < layout->topics->topic_count && status == STELE_CLI_DONE; i++)

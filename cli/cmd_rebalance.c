@@ -54,17 +54,25 @@ static int run(struct command *command, int (*body)(struct command *command))
 
 static int plan_rebalance(const struct command *command, struct stele_layout *layout)
 {
+    const struct stele_plan_node *full = NULL;
     for (size_t i = 0; i < layout->plan.node_count; i++) {
         const struct stele_plan_node *node = &layout->plan.nodes[i];
+        full = node->is_full ? node : full;
         if (!node->takes_replicas)
             return stele_cli_fail(command->cli, STELE_CLI_FAILED,
                                   "node %d is not online; start it, or remove it with 'stele node decommission %d'",
                                   (int)node->id, (int)node->id);
     }
-    if (stele_plan_grow(&layout->plan, (size_t)command->line->min_replicas) != NULL)
+    const int64_t min_replicas = command->line->min_replicas;
+    if (stele_plan_grow(&layout->plan, (size_t)min_replicas) != NULL) {
+        if (full != NULL && (size_t)min_replicas <= layout->plan.node_count)
+            return stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                                  "--min-replicas %lld needs node %d, whose disk is full; free space there first",
+                                  (long long)min_replicas, (int)full->id);
         return stele_cli_fail(command->cli, STELE_CLI_FAILED,
                               "--min-replicas %lld needs as many nodes, and the cluster has %zu; add nodes first",
-                              (long long)command->line->min_replicas, layout->plan.node_count);
+                              (long long)min_replicas, layout->plan.node_count);
+    }
     stele_plan_balance(&layout->plan);
     return STELE_CLI_DONE;
 }
@@ -139,8 +147,8 @@ static int plan_decommission(const struct command *command, struct stele_layout 
         return STELE_CLI_DONE;
     stele_layout_name(layout, stuck, name, sizeof(name));
     return stele_cli_fail(command->cli, STELE_CLI_FAILED,
-                          "no online node can take node %d's replica of %s; add a node first, or give the partition "
-                          "fewer replicas with 'stele partition reassign'",
+                          "no online node with free disk space can take node %d's replica of %s; add a node first, or "
+                          "give the partition fewer replicas with 'stele partition reassign'",
                           id, name);
 }
 
@@ -244,7 +252,8 @@ const struct stele_cli_command stele_cmd_cluster_rebalance = {
     .arguments = "",
     .summary = "spread replicas and leaders evenly over the nodes",
     .details = "It evens out the number of replicas and of preferred leaders, not their size or load, and never puts "
-               "a partition into fewer racks. Every node must be online. " INTERRUPT_HELP,
+               "a partition into fewer racks. Every node must be online, and one with a full disk gets "
+               "nothing. " INTERRUPT_HELP,
     .options = options,
     .line_bytes = sizeof(struct line),
     .initial = &initial,

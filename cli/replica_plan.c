@@ -26,6 +26,11 @@ static bool holds(const struct stele_plan_node *node, const struct stele_plan_pa
     return position_of(partition, node->id) < partition->replica_count;
 }
 
+static bool has_room(const struct stele_plan_node *node)
+{
+    return node->takes_replicas && !node->is_full;
+}
+
 static int32_t *topic_replicas(const struct stele_plan *plan, const struct stele_plan_partition *partition,
                                const struct stele_plan_node *node)
 {
@@ -102,7 +107,7 @@ static bool fill(struct stele_plan *plan, struct stele_plan_partition *partition
     const struct stele_plan_node *best = NULL;
     for (size_t i = 0; i < plan->node_count && at < STELE_PLAN_REPLICAS_MAX; i++) {
         const struct stele_plan_node *node = &plan->nodes[i];
-        if (node->takes_replicas && !holds(node, partition) &&
+        if (has_room(node) && !holds(node, partition) &&
             (best == NULL || is_better_node(plan, partition, at, node, best)))
             best = node;
     }
@@ -167,7 +172,7 @@ static bool move_between_extremes(struct stele_plan *plan)
             const struct stele_plan_node *from = &plan->nodes[pair / plan->node_count];
             const struct stele_plan_node *to = &plan->nodes[pair % plan->node_count];
             const int32_t difference = from->replicas - to->replicas;
-            if (!from->takes_replicas || !to->takes_replicas)
+            if (!from->takes_replicas || !has_room(to))
                 continue;
             if (difference == below && move_one(plan, from, to))
                 return true;
@@ -184,7 +189,7 @@ static bool hand_over_leadership(struct stele_plan *plan, struct stele_plan_part
     const struct stele_plan_node *leader = find_node(plan, partition->replicas[0]), *best = NULL;
     for (size_t at = 1; at < partition->replica_count; at++) {
         const struct stele_plan_node *node = find_node(plan, partition->replicas[at]);
-        if (node != NULL && node->takes_replicas && (best == NULL || node->leaders < best->leaders))
+        if (node != NULL && has_room(node) && (best == NULL || node->leaders < best->leaders))
             best = node;
     }
     if (leader == NULL || best == NULL || leader->leaders - best->leaders < 2)

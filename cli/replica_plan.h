@@ -15,6 +15,7 @@ struct stele_plan_node {
     int32_t id;
     const char *rack; /* "": none */
     bool takes_replicas;
+    bool is_full;              /* it keeps or gives up replicas and leaderships, and gets no more */
     int32_t replicas, leaders; /* set by the plan: its replicas, and how many of them are preferred leaders */
 };
 

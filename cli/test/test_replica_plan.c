@@ -144,6 +144,25 @@ static void test_draining_needs_an_online_node(void **unused)
     stele_plan_deinit(&plan);
 }
 
+static void test_a_full_node_gets_no_replica_and_no_leadership(void **unused)
+{
+    (void)unused;
+    struct stele_plan plan = striped(5, 3, 30, 2, 0);
+    nodes[0].is_full = nodes[3].is_full = true;
+    stele_plan_balance(&plan);
+    assert_int_equal(nodes[0].replicas, 15);
+    assert_int_equal(nodes[4].replicas, 15);
+    assert_null(stele_plan_drain(&plan, 2));
+    assert_non_null(stele_plan_grow(&plan, 3));
+    (void)check(&plan);
+    assert_int_equal(nodes[3].replicas, 0);
+    for (size_t i = 0; i < plan.partition_count; i++) {
+        assert_false(node_bits(&partitions[i]) & ~node_bits(&before[i]) & 1U << 1);
+        assert_true(partitions[i].replicas[0] != 1 || before[i].replicas[0] == 1);
+    }
+    stele_plan_deinit(&plan);
+}
+
 static void test_growing_keeps_the_replicas_that_exist(void **unused)
 {
     (void)unused;
@@ -165,6 +184,7 @@ int main(void)
         cmocka_unit_test(test_balancing_keeps_racks_and_is_stable),
         cmocka_unit_test(test_draining_moves_only_that_node_and_keeps_racks),
         cmocka_unit_test(test_draining_needs_an_online_node),
+        cmocka_unit_test(test_a_full_node_gets_no_replica_and_no_leadership),
         cmocka_unit_test(test_growing_keeps_the_replicas_that_exist),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
