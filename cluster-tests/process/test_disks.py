@@ -1,3 +1,6 @@
+import socket
+import struct
+
 import confluent_kafka as kafka
 
 from harness import Feature, run_test, wait_for
@@ -23,6 +26,18 @@ def kafka_error(cluster, topic):
     return errors[0]
 
 
+def assert_plans_avoid(cluster, full):
+    holder, other = cluster.others(full)
+    cluster.stele("topic", "create", "single", "-p", 6, "-r", 1, via=holder.address)
+    moves = [f"single/{partition}={holder.id}" for partition in range(6)]
+    cluster.stele("partition", "reassign", "--wait", *moves, via=holder.address)
+    plan = cluster.json("cluster", "rebalance", "--dry-run", via=holder.address)
+    assert {row["node"]: row["replicas_after"] for row in plan["nodes"]} == {full.id: 3, holder.id: 6, other.id: 6}, plan
+    refused = cluster.stele("cluster", "rebalance", "--min-replicas", 3, via=holder.address, check=False)
+    assert refused.returncode == 1 and f"needs node {full.id}, whose disk is full" in refused.stderr, refused
+    cluster.stele("topic", "delete", "single", via=holder.address)
+
+
 def full_disks(cluster):
     cluster.create_topic("t", partitions=3, settings={"file.delete.delay.ms": 600000})
     cluster.stele("produce", "t", stdin=RECORDS)
@@ -36,6 +51,7 @@ def full_disks(cluster):
     assert f'stele_directory_full{{directory="{first.data}"}} 1' in first.get("/metrics")[1]
     for partition in range(3):
         cluster.stele("produce", "t", "-p", partition, stdin="written without the full node", via=first.address)
+    assert_plans_avoid(cluster, first)
     first.volume.release()
     cluster.wait_healthy()
 
@@ -58,6 +74,13 @@ def describe_via(cluster, *nodes):
     return cluster.stele("topic", "describe", "-X", "request.timeout.ms=8000", via=via, check=False)
 
 
+def serves_kafka(node):
+    host, port = node.address.rsplit(":", 1)
+    with socket.create_connection((host, int(port)), timeout=60) as connection:
+        connection.sendall(struct.pack(">ihhih", 10, 18, 0, 1, -1))  # ApiVersions
+        return connection.recv(4) != b""
+
+
 def hung_disk(cluster):
     cluster.create_topic("t", partitions=2)
     cluster.stele("config", "set", "--cluster", "log.dir.io.timeout.ms=2000")
@@ -69,6 +92,7 @@ def hung_disk(cluster):
     cluster.stele("produce", "t", "-p", partition, "-X", "request.timeout.ms=3000", stdin="during", via=healthy)
     wait_for("a refusal", lambda: "disk of this node's metadata log" in describe_via(cluster, leader).stderr)
     assert describe_via(cluster, leader, *cluster.others(leader)).returncode == 0
+    assert not serves_kafka(leader) and serves_kafka(cluster.controller())
     assert cluster.leader("t", partition) is not leader
     leader.preload.heal_disk()
     cluster.wait_healthy()

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { STRANGER_TOLD_MS = 60000, BLOCKED_MS_MAX = 2000 };
+enum { STRANGER_TOLD_MS = 60000 };
 
 /* It tries again many times a second. */
 static void tell_stranger(const struct stele_server_call *call)
@@ -27,13 +27,6 @@ static bool is_admitted(const struct stele_server_call *call, bool is_peer)
 {
     const struct stele_net_ops *ops = call->shard->net->ops;
     return ops->admit == NULL || call->session->conn == NULL || ops->admit(call->session->conn, is_peer);
-}
-
-/* The data shards would accept the client, and its requests to the control shard would never end. */
-static bool is_control_blocked(const struct stele_node_context *node)
-{
-    return node->is_clustered && node->options.control_blocked_ms != NULL &&
-           node->options.control_blocked_ms(node->options.arg) > BLOCKED_MS_MAX;
 }
 
 /* NULL: there is none, or no memory for it. */
@@ -82,7 +75,7 @@ void stele_handle_hello(struct stele_server_call *call)
         call->close_why = "no file descriptors are left for connections";
     } else if (is_of_node) {
         call->session->is_of_node = true;
-    } else if (is_control_blocked(node)) {
+    } else if (stele_node_is_control_blocked(node)) {
         response->err = STELE_BROKER_NOT_AVAILABLE;
         response->message = "the disk of this node's metadata log does not respond; use another node";
         call->close_why = "the metadata log's disk hangs";

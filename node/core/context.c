@@ -154,6 +154,13 @@ void stele_node_fatal(struct stele_node_context *node, enum stele_err err, const
     node->options.fatal(node->options.arg, STELE_EXIT_STORAGE, &error);
 }
 
+bool stele_node_is_control_blocked(const struct stele_node_context *node)
+{
+    enum { BLOCKED_MS_MAX = 2000 };
+    return node->is_clustered && node->options.control_blocked_ms != NULL &&
+           node->options.control_blocked_ms(node->options.arg) > BLOCKED_MS_MAX;
+}
+
 struct stele_clock_reading stele_node_clock(const struct stele_node_context *node, struct stele_env *env)
 {
     struct stele_clock_reference reference = {.basis = node->clock_basis};

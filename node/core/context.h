@@ -167,6 +167,9 @@ void stele_node_dirs_job(struct stele_node_context *node, struct stele_job *job)
 void stele_node_check_stopped(struct stele_node_context *node);
 /** On the control shard: tells the host to end the process with STELE_EXIT_STORAGE. */
 void stele_node_fatal(struct stele_node_context *node, enum stele_err err, const char *what);
+/** On any shard: whether the control shard has waited for the metadata log's disk for over 2 s. New clients are then
+ * refused, because they would get stale metadata, and their requests to the control shard would never end. */
+bool stele_node_is_control_blocked(const struct stele_node_context *node);
 /** The time now and whether it is trusted. May be called from any thread, with that thread's env. */
 struct stele_clock_reading stele_node_clock(const struct stele_node_context *node, struct stele_env *env);
 /** The id of the metadata log, the same as in Kafka. */

@@ -110,6 +110,8 @@ static const char *greet(struct stele_session *session)
         return NULL;
     if (!session->shard->node->is_ready)
         return "the node is not ready to serve yet";
+    if (stele_node_is_control_blocked(session->shard->node))
+        return "the metadata log's disk hangs";
     if (ops->admit != NULL && session->conn != NULL && !ops->admit(session->conn, false))
         return "no file descriptors are left for connections";
     session->is_greeted = true;
