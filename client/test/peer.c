@@ -565,16 +565,17 @@ static void on_fetch(struct stele_conn *conn, const struct stele_request *reques
 static void on_metadata(struct stele_conn *conn, const struct stele_request *request)
 {
     struct peer *peer = conn->peer;
-    struct stele_metadata_partition partitions[PEER_PARTITIONS];
+    struct stele_metadata_partition partitions[PEER_LISTED_MAX];
     struct stele_metadata_node nodes[PEER_NODES];
     const struct stele_metadata_request *asked = &request->body.metadata;
     peer->metadatas++;
     peer->may_make = asked->allow_auto_topic_creation;
-    for (int32_t i = 0; i < PEER_PARTITIONS; i++)
+    const int32_t filled = peer->listed_count > 0 ? peer->listed_count : PEER_PARTITIONS;
+    for (int32_t i = 0; i < filled; i++)
         partitions[i] = (struct stele_metadata_partition){.partition = i, .leader_id = 1};
-    for (int32_t i = 0; i < PEER_PARTITIONS && conn->node != NULL; i++) {
-        partitions[i].leader_id = conn->node->leaders[i].node_id;
-        partitions[i].leader_epoch = conn->node->leaders[i].epoch;
+    for (int32_t i = 0; i < filled && conn->node != NULL; i++) {
+        partitions[i].leader_id = conn->node->leaders[i % PEER_PARTITIONS].node_id;
+        partitions[i].leader_epoch = conn->node->leaders[i % PEER_PARTITIONS].epoch;
     }
     if (conn->node != NULL)
         conn->node->metadatas++;
@@ -584,7 +585,7 @@ static void on_metadata(struct stele_conn *conn, const struct stele_request *req
         {.name = peer->topic,
          .topic_id = peer->topic_id,
          .partitions = partitions,
-         .partition_count = (size_t)peer->partition_count},
+         .partition_count = (size_t)(peer->listed_count > 0 ? peer->listed_count : peer->partition_count)},
         {.name = "apple", .topic_id = peer->topic_id, .partitions = partitions, .partition_count = 2}};
     if (conn->node != NULL && conn->node->has_old_topic)
         memset(topics[1].topic_id.bytes, 0x11, sizeof(topics[1].topic_id.bytes));

@@ -8,6 +8,7 @@
 #include "client/client_internal.h"
 #include "proto/record_batch.h"
 
+enum { PEER_LISTED_MAX = 400 };
 enum { PEER_PARTITIONS = 4, PEER_PRODUCERS = 8, PEER_BATCHES = 4096, PEER_SCRIPT = 16, PEER_NODES = 4 };
 
 struct peer_batch {
@@ -65,6 +66,7 @@ struct peer {
     struct stele_list conns;
     struct peer_log logs[PEER_PARTITIONS];
     int32_t partition_count;
+    int32_t listed_count; /* if not 0, Metadata lists this many partitions; those without a log share leaders in turn */
     const char *topic;
     const char *address; /* at which it is; elsewhere is nobody */
     struct stele_uuid topic_id;

@@ -285,6 +285,26 @@ static void test_offsets_at_frozen_leader(void **state)
     stele_client_free(client);
 }
 
+static void test_logs_of_a_frozen_leader_cost_one_timeout(void **state)
+{
+    static const struct stele_setting settings[] = {{"request.timeout.ms", "2000"}, {NULL, NULL}};
+    struct peer *peer = &((struct producer_world *)*state)->peer;
+    struct stele_client *client = peer_client(peer, settings);
+    struct stele_log_descriptions *logs = NULL;
+    const int64_t from_ms = now_ms(peer);
+    peer->listed_count = PEER_LISTED_MAX;
+    for (int32_t partition = 0; partition < PEER_PARTITIONS; partition++)
+        peer_move(peer, partition, 3);
+    peer_node(peer, 3)->is_frozen = true;
+    assert_int_equal(stele_topic_logs(client, "t", -1, 0, &logs).code, 0);
+    assert_in_range(now_ms(peer) - from_ms, 2000, 3900);
+    assert_int_equal(logs->log_count, PEER_LISTED_MAX);
+    for (size_t i = 0; i < logs->log_count; i++)
+        assert_int_equal(logs->logs[i]->code, STELE_REQUEST_TIMED_OUT);
+    stele_log_descriptions_free(logs);
+    stele_client_free(client);
+}
+
 /* The node that the client is connected to freezes between two calls. */
 static void test_admin_call_leaves_frozen_node(void **state)
 {
@@ -351,6 +371,7 @@ int main(void)
         CASE(test_rare_polls),
         CASE(test_frozen_replica),
         CASE(test_offsets_at_frozen_leader),
+        CASE(test_logs_of_a_frozen_leader_cost_one_timeout),
         CASE(test_admin_call_leaves_frozen_node),
         CASE(test_status),
         CASE(test_long_queue),
