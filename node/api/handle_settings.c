@@ -478,9 +478,12 @@ static void turn_done(struct stele_active_turn *turn, enum stele_err err)
         answer_alter(settings, err, error.text);
         return;
     }
+    char subject[16 + STELE_TOPIC_NAME_MAX] = "the cluster";
+    if (settings->kind != STELE_SUBJECT_CLUSTER)
+        (void)snprintf(subject, sizeof(subject), "%s %s", settings->kind == STELE_SUBJECT_NODE ? "node" : "topic",
+                       settings->subject);
     for (size_t i = 0; i < request->setting_count; i++)
-        stele_trace(services->shard->env, STELE_TRACE_SETTING_CHANGED, settings->subject, request->settings[i].name, 0,
-                    0, 0);
+        stele_trace(services->shard->env, STELE_TRACE_SETTING_CHANGED, subject, request->settings[i].name, 0, 0, 0);
     stele_broker_take_new_settings(services->broker);
     stele_reconcile_look(&services->broker->reconcile);
     answer_alter(settings, STELE_OK, "");
