@@ -83,9 +83,9 @@ struct stele_net_ops {
     /* Valid from the first `received` of an accepted connection, and from `opened` of an outgoing one. NULL: no
      * connection is encrypted. */
     struct stele_conn_security (*security)(struct stele_conn *conn);
-    /* Only inside `opened` and `closed`: the cause of the error and the way out, or NULL if the error code says it all.
-     * May be NULL. */
-    const char *(*failure)(struct stele_conn *conn);
+    /* The cause of the error `why` and the way out, or NULL if the error code says it all. Only inside `opened` and
+     * `closed`, or with `conn` NULL right after `connect` has failed. Borrowed until the next call. May be NULL. */
+    const char *(*failure)(struct stele_net *net, struct stele_conn *conn, enum stele_err why);
 };
 
 struct stele_net {

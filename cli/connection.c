@@ -84,7 +84,7 @@ static void on_link_change(struct stele_link *link, enum stele_err err)
     if (err != STELE_UNREACHABLE || state.failures_left == 0 || --state.failures_left > 0)
         return;
     (void)stele_cli_fail(state.cli, STELE_CLI_UNREACHABLE, "cannot connect to %s: %s; retrying for %g s",
-                         state.cli->bootstrap, stele_tcp_dial_failure(link->group->net),
+                         state.cli->bootstrap, stele_tcp_last_failure(link->group->net),
                          (double)link->group->request_timeout_ms / 1000);
 }
 

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
@@ -91,10 +92,28 @@ void stele_tcp__conn_lost(struct stele_conn *conn, enum stele_err why)
     if (!tells)
         return;
     conn->is_closing = true;
+    if (why == STELE_NO_MEMORY)
+        conn->tcp->last_errno = ENOMEM;
     if (was_connecting)
         conn->handler->opened(conn->arg, why == STELE_TLS_FAILED ? why : STELE_UNREACHABLE);
     else
         conn->handler->closed(conn->arg, why);
+}
+
+void stele_tcp__conn_failed(struct stele_conn *conn, int number)
+{
+    conn->tcp->last_errno = number;
+    stele_tcp__conn_lost(conn, STELE_IO);
+}
+
+static const char *tcp_failure(struct stele_net *net, struct stele_conn *conn, enum stele_err why)
+{
+    struct stele_tcp *tcp = STELE_CONTAINER_OF(net, struct stele_tcp, net);
+    const char *of_tls = conn != NULL ? stele_tcp__tls_failure(conn) : NULL;
+    if (of_tls != NULL || (why != STELE_IO && why != STELE_UNREACHABLE))
+        return of_tls;
+    (void)snprintf(tcp->failure, sizeof(tcp->failure), "%s: %s", stele_err_text(why), stele_tcp_last_failure(net));
+    return tcp->failure;
 }
 
 static enum stele_err grow(struct stele_conn *conn, int more)
@@ -245,7 +264,7 @@ static bool send_plain(struct stele_conn *conn, size_t budget)
         if (count <= 0) {                             /* a file that ends too early counts as one that cannot be read */
             if (count < 0 && is_file && errno == EIO) /* by what sendfile says of the file, not of the socket */
                 piece_at(conn, 0)->file->is_bad = true;
-            stele_tcp__conn_lost(conn, STELE_IO);
+            stele_tcp__conn_failed(conn, count < 0 ? errno : EIO);
             return false;
         }
         stele_tcp__dequeue(conn, (size_t)count);
@@ -281,7 +300,7 @@ static void connected(struct stele_conn *conn)
     int failure = 0;
     socklen_t bytes = sizeof(failure);
     if (getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &failure, &bytes) != 0 || failure != 0) {
-        conn->tcp->dial_errno = failure;
+        conn->tcp->last_errno = failure;
         if (stele_tcp__dial_next(conn) != STELE_OK)
             stele_tcp__conn_lost(conn, STELE_UNREACHABLE);
         return;
@@ -396,7 +415,7 @@ static const struct stele_net_ops net_ops = {
     .move = stele_tcp__move,
     .admit = stele_tcp__admit,
     .security = stele_tcp__security,
-    .failure = stele_tcp__failure,
+    .failure = tcp_failure,
 };
 
 struct stele_tcp *stele_tcp_new(struct stele_loop *loop)

@@ -22,8 +22,8 @@ STELE_MUST_CHECK struct stele_tcp *stele_tcp_new(struct stele_loop *loop);
 /** Drops every connection without calling its handler. NULL is fine. Before the loop. */
 void stele_tcp_free(struct stele_tcp *tcp);
 struct stele_net *stele_tcp_net(struct stele_tcp *tcp);
-/** Why the last connection attempt of this net ended with UNREACHABLE, such as "Connection refused". */
-const char *stele_tcp_dial_failure(struct stele_net *net);
+/** The cause of this net's last UNREACHABLE or IO error, such as "Connection refused". */
+const char *stele_tcp_last_failure(struct stele_net *net);
 /** From here on threads look up names (host/lookup.h), by `find`: connect does not wait for them. Once. Errors:
  * NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_tcp_look_up_aside(struct stele_tcp *tcp,

@@ -96,16 +96,16 @@ enum stele_err stele_tcp__dial_next(struct stele_conn *conn)
         int fd = start(to);
         if (fd >= 0)
             return take_up(conn, fd);
-        conn->tcp->dial_errno = errno;
+        conn->tcp->last_errno = errno;
     }
     if (dial->to.count == 0)
-        conn->tcp->dial_errno = 0;
+        conn->tcp->last_errno = 0;
     return STELE_UNREACHABLE;
 }
 
-const char *stele_tcp_dial_failure(struct stele_net *net)
+const char *stele_tcp_last_failure(struct stele_net *net)
 {
-    int failure = STELE_CONTAINER_OF(net, struct stele_tcp, net)->dial_errno;
+    int failure = STELE_CONTAINER_OF(net, struct stele_tcp, net)->last_errno;
     return failure == 0 ? "the host name is unknown" : strerror(failure);
 }
 
@@ -138,6 +138,7 @@ static enum stele_err dial(struct stele_conn *conn, const char *address)
     enum stele_err err = tcp->lookups == NULL ? stele_addresses_find(address, &conn->dial->to)
                                               : stele_addresses_read(address, &conn->dial->to);
     conn->dial->name = hash_name(address);
+    tcp->last_errno = 0;
     if (err == STELE_OK) {
         choose_first(conn);
         return stele_tcp__dial_next(conn);

@@ -107,7 +107,7 @@ static bool read_once(struct stele_conn *conn)
         if (errno == EINTR)
             return true;
         if (errno != EAGAIN && errno != EWOULDBLOCK)
-            stele_tcp__conn_lost(conn, STELE_IO);
+            stele_tcp__conn_failed(conn, errno);
         return false;
     }
     if (conn->turn_name != 0)

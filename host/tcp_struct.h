@@ -39,7 +39,8 @@ struct stele_tcp {
     struct stele_list acceptors;
     struct stele_lookups *lookups; /* NULL: connect waits for names */
     struct stele_name_turn turns[STELE_NAME_TURNS];
-    int dial_errno;     /* of the last failed connection attempt; 0: its host name is unknown */
+    int last_errno;     /* of the last connection that ended with IO or UNREACHABLE; 0: its host name is unknown */
+    char failure[160];  /* what `failure` of base/net.h returned last */
     unsigned next_turn; /* the entry that is replaced next */
 
     pthread_mutex_t arrivals_lock;
@@ -143,6 +144,8 @@ void stele_tcp__acceptors_free(struct stele_tcp *tcp);
 void stele_tcp__read_ready(evutil_socket_t fd, short what, void *arg);
 /** The world ended the connection: its handler is told. */
 void stele_tcp__conn_lost(struct stele_conn *conn, enum stele_err why);
+/** The same with IO, after a system call has failed with the errno `number`. */
+void stele_tcp__conn_failed(struct stele_conn *conn, int number);
 
 /** Gives a new connection a client slot or makes it pending. False: it is refused, and the caller drops it. */
 bool stele_tcp__slot_take(struct stele_conn *conn, const struct stele_tcp_accept *accept);

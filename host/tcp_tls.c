@@ -245,7 +245,7 @@ struct stele_conn_security stele_tcp__security(struct stele_conn *conn)
     return (struct stele_conn_security){.is_encrypted = true, .subject = conn->tls->subject};
 }
 
-const char *stele_tcp__failure(struct stele_conn *conn)
+const char *stele_tcp__tls_failure(struct stele_conn *conn)
 {
     return conn->tls != NULL && conn->tls->has_failed ? conn->tcp->tls_scratch->failure.text : NULL;
 }

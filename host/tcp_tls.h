@@ -69,9 +69,10 @@ void stele_tcp__tls_refuse(struct stele_conn *conn, enum stele_err err, const ch
 /** Just before the socket is closed. */
 void stele_tcp__tls_end(struct stele_conn *conn);
 void stele_tcp__tls_free(struct stele_conn *conn);
-/** Implement security and failure of base/net.h. */
+/** Implements security of base/net.h. */
 struct stele_conn_security stele_tcp__security(struct stele_conn *conn);
-const char *stele_tcp__failure(struct stele_conn *conn);
+/** While its handler is told of the end: why TLS failed, or NULL. */
+const char *stele_tcp__tls_failure(struct stele_conn *conn);
 
 /* tcp_tls_handshake.c */
 

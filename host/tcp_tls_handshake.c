@@ -115,7 +115,7 @@ static void refuse_plaintext(struct stele_conn *conn)
 static void closed_early(struct stele_conn *conn)
 {
     if (conn->tls->opener != 0)
-        conn->tcp->dial_errno = ECONNRESET;
+        conn->tcp->last_errno = ECONNRESET;
     if (conn->tls->ssl == NULL)
         stele_tcp__conn_lost(conn, STELE_CLOSED);
     else if (conn->tls->opener == 0)

@@ -58,8 +58,10 @@ static bool fill(struct stele_conn *conn, size_t wanted)
 {
     const size_t records = stele_min_size(wanted / STELE_TLS_RECORD_BYTES + 1, STELE_TLS_BATCH_RECORDS);
     const ssize_t got = stele_tcp__tls_receive(conn, conn->tcp->tls_scratch->received, records * STELE_TLS_WIRE_BYTES);
-    if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR))
-        stele_tcp__conn_lost(conn, got == 0 ? STELE_CLOSED : STELE_IO);
+    if (got == 0)
+        stele_tcp__conn_lost(conn, STELE_CLOSED);
+    else if (got < 0 && errno != EAGAIN && errno != EINTR)
+        stele_tcp__conn_failed(conn, errno);
     return got == (ssize_t)(records * STELE_TLS_WIRE_BYTES);
 }
 
@@ -168,12 +170,13 @@ static bool stage(struct stele_conn *conn, enum stele_err *out_err)
  * explains more than the failed send. */
 static void fail_send(struct stele_conn *conn)
 {
+    const int number = errno;
     uint8_t byte = 0;
     struct stele_tcp_tls *tls = conn->tls;
     if (tls->opener != 0 && tls->is_established && !tls->has_data && tls->input_bytes == 0 &&
         stele_tcp__tls_receive(conn, conn->tcp->tls_scratch->gathered, STELE_TLS_WIRE_BYTES) > 0)
         (void)decrypt(conn, &byte, 1);
-    stele_tcp__conn_lost(conn, STELE_IO);
+    stele_tcp__conn_failed(conn, number);
 }
 
 /* Returns how many bytes the socket took, or -1 if the connection has ended. */
@@ -235,7 +238,9 @@ bool stele_tcp__tls_send(struct stele_conn *conn, size_t budget)
             return false;
         budget -= stele_min_size(budget, conn->tcp->tls_scratch->staged_bytes);
     }
-    if (err != STELE_OK)
+    if (err == STELE_IO)
+        stele_tcp__conn_failed(conn, EIO);
+    else if (err != STELE_OK)
         stele_tcp__conn_lost(conn, err);
     return err == STELE_OK;
 }

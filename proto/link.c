@@ -135,16 +135,11 @@ static void link_down_with(struct stele_link *link, enum stele_err why, const ch
         link->changed(link, why);
 }
 
-static void link_down(struct stele_link *link, enum stele_err why)
-{
-    link_down_with(link, why, stele_err_text(why));
-}
-
-/* The net has ended the connection, and may know more than the error code says. */
+/* The net has ended the connection or could not start it, and may know more than the error code says. */
 static void conn_ended(struct stele_link *link, enum stele_err why)
 {
-    const struct stele_net_ops *ops = link->group->net->ops;
-    const char *text = ops->failure != NULL ? ops->failure(link->conn) : NULL;
+    struct stele_net *net = link->group->net;
+    const char *text = net->ops->failure != NULL ? net->ops->failure(net, link->conn, why) : NULL;
     link_down_with(link, why, text != NULL ? text : stele_err_text(why));
 }
 
@@ -441,7 +436,7 @@ static void start_connection(struct stele_link *link, int64_t now_ms)
     stele_link_scout__arm(link, now_ms);
     enum stele_err err = net->ops->connect(net, link->address, &link_handler, link, &link->conn);
     if (err != STELE_OK)
-        link_down(link, err);
+        conn_ended(link, err);
 }
 
 static void connect_when_needed(struct stele_link *link, int64_t now_ms)

@@ -6,7 +6,7 @@ import resource
 import signal
 import subprocess
 
-from harness import Cluster, run_test
+from harness import Cluster, run_test, wait_for
 
 
 def sighup_stops_cleanly(cluster: Cluster) -> None:
@@ -53,4 +53,27 @@ def no_room_to_preallocate(cluster: Cluster) -> None:
     assert f"cannot preallocate {node.data.resolve()}/p-0/00000000000000000000.log: File too large (EFBIG)" in node.log_text()
 
 
-run_test(sighup_stops_cleanly, shards_follow_the_affinity, unread_standard_error, no_room_to_preallocate, size=1, start=False)
+def changed_settings_are_logged(cluster: Cluster) -> None:
+    cluster.start()
+    cluster.create_topic("t")
+    cluster.stele("config", "set", "--cluster", "num.partitions=2")
+    cluster.stele("config", "set", "--topic", "t", "retention.ms=7d")
+    lines = ("setting num.partitions of the cluster changed", "setting retention.ms of topic t changed")
+    wait_for("both log lines", lambda: all(line in cluster[1].log_text() for line in lines))
+
+
+def client_errors_name_the_errno(cluster: Cluster) -> None:
+    failed = cluster.stele("topic", "list", "-X", "request.timeout.ms=1000", check=False)
+    assert "no connection could be made: Connection refused" in failed.stderr.splitlines()[-1], failed
+
+
+run_test(
+    sighup_stops_cleanly,
+    shards_follow_the_affinity,
+    unread_standard_error,
+    no_room_to_preallocate,
+    changed_settings_are_logged,
+    client_errors_name_the_errno,
+    size=1,
+    start=False,
+)

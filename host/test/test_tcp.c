@@ -40,6 +40,7 @@ struct end {
     uint8_t room[256];
     bool is_closed;
     enum stele_err why;
+    char failure[160];
 };
 
 struct range {
@@ -82,12 +83,20 @@ static void end_sent(void *arg, size_t queued_bytes)
     (void)queued_bytes;
 }
 
+static void note_failure(struct end *end, enum stele_err why)
+{
+    struct stele_net *net = stele_tcp_net(world.tcp);
+    const char *text = net->ops->failure(net, end->conn, why);
+    (void)snprintf(end->failure, sizeof(end->failure), "%s", text != NULL ? text : "");
+}
+
 static void end_closed(void *arg, enum stele_err why)
 {
     struct end *end = arg;
     assert_false(end->is_closed);
     end->is_closed = true;
     end->why = why;
+    note_failure(end, why);
 }
 
 static const struct stele_conn_handler handler = {
@@ -653,6 +662,7 @@ static void call_opened(void *arg, enum stele_err err)
     struct call *call = STELE_CONTAINER_OF(arg, struct call, end);
     call->opened++;
     call->err = err;
+    note_failure(&call->end, err);
 }
 
 static const struct stele_conn_handler call_handler = {
@@ -724,6 +734,30 @@ static void test_names(void **state)
                      STELE_INVALID_ARGUMENT);
 }
 
+static void test_failures_name_the_errno(void **state)
+{
+    static const struct linger reset = {.l_onoff = 1};
+    struct call call;
+    (void)state;
+    begin_names();
+    start_call(&call, "dead.test:1");
+    await_call(&call);
+    assert_string_equal(call.end.failure, "no connection could be made: Connection refused");
+    start_call(&call, "no.test:1");
+    await_call(&call);
+    assert_string_equal(call.end.failure, "no connection could be made: the host name is unknown");
+    for (int is_reset = 1; is_reset >= 0; is_reset--) {
+        int fd = -1;
+        const struct end *end = dial_end(&fd);
+        assert_true(!is_reset || setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)) == 0);
+        close(fd);
+        for (int i = 0; i < ROUNDS_MAX && !end->is_closed; i++)
+            turn();
+        assert_true(end->is_closed);
+        assert_string_equal(end->failure, is_reset ? "I/O error: Connection reset by peer" : "");
+    }
+}
+
 /* A name server that does not answer holds up nobody else. Who gives up and comes again for the same name waits for the
  * same question; what was queued meanwhile leaves when the connection is up. */
 static void test_slow_name(void **state)
@@ -784,6 +818,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_small_frames, setup, teardown),
         cmocka_unit_test_setup_teardown(test_move, setup, teardown),
         cmocka_unit_test_setup_teardown(test_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_failures_name_the_errno, setup, teardown),
         cmocka_unit_test_setup_teardown(test_slow_name, setup, teardown),
         cmocka_unit_test_setup(test_end_amid_lookups, setup),
     };
