@@ -171,7 +171,7 @@ static int run_consume(const struct stele_cli *cli, void *line)
     if (client != NULL) {
         status = consume(bench, client, result);
         if (status == STELE_CLI_DONE)
-            stele_bench_print(bench, result, "from when a record was asked for until it was there", &status);
+            stele_bench_print(bench, result, "from the request for a record until it arrived", &status);
     }
     stele_client_free(client);
     free(result);

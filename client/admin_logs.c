@@ -249,7 +249,8 @@ static void take_logs(struct stele_waited *waited, const struct stele_response *
         struct stele_log_description **to = &part->to[part->at[i]];
         if (from->partition != wanted->partition.partition ||
             !stele_uuid_equal(&from->topic_id, &wanted->partition.topic_id)) {
-            stele_waited_end(waited, STELE_UNKNOWN_SERVER_ERROR, "the node answers for other partitions than asked");
+            stele_waited_end(waited, STELE_UNKNOWN_SERVER_ERROR,
+                             "the node's response names other partitions than the request");
             return;
         }
         *to = stele_answer_alloc(part->memory, sizeof(**to));

@@ -172,7 +172,7 @@ static enum stele_err run_search(struct search *search)
         err = stele_client__topic(search->client, search->topic, &search->leaders, search->error);
         if (err == STELE_OK && !stele_uuid_equal(&topic_id, &search->leaders.topic_id))
             return stele_error_set(search->error, STELE_INCONSISTENT_TOPIC_ID,
-                                   "topic '%.200s' was made anew meanwhile; try again", search->topic);
+                                   "topic '%.200s' was deleted and created again meanwhile; try again", search->topic);
         if (err == STELE_OK)
             err = ask_leaders(search);
     }

@@ -75,7 +75,7 @@ static void report_node(struct stele_survey *survey, const struct stele_doctor_n
         stele_rule_cause(survey, finding, "A batch fails its CRC or a segment is missing; the node's log names it.");
         stele_rule_fix(survey, finding, STELE_FIX_STELE,
                        "Make sure that the other replicas run. The node then repairs its copy from them.",
-                       "topic describe --ailing");
+                       "topic describe --under-replicated");
     }
     if (offline.first != NULL) {
         struct stele_finding *finding =

@@ -87,7 +87,7 @@ static void explain_running(struct stele_survey *survey, struct stele_finding *f
                          "The node runs. It is catching up, repairs a replica, or cannot reach the leaders.");
         stele_rule_fix(survey, finding, STELE_FIX_STELE,
                        "Watch the lag. If it does not shrink, check the node's log, disk and network.",
-                       "topic describe --ailing");
+                       "topic describe --under-replicated");
     }
 }
 
@@ -152,7 +152,7 @@ static void report_offline(struct stele_survey *survey, const struct offline *of
     if (down[0] == 0)
         stele_rule_fix(survey, finding, STELE_FIX_STELE,
                        "All replicas run, so the controller should elect one soon. Watch the partitions.",
-                       "topic describe --ailing");
+                       "topic describe --unavailable");
     if (has_running)
         stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
                        "As a last resort, elect a replica that may lack acknowledged records.",

@@ -9,11 +9,11 @@ static void disk_went_back(struct stele_controller *control)
     struct stele_node_context *node = control->node;
     struct stele_error error;
     stele_metadata_log_halt(&control->mlog);
-    (void)stele_error_set(&error, STELE_INVALID_VOTER_KEY,
-                          "the leader of the metadata quorum knows this disk to have had more of the metadata log than "
-                          "it has: an older copy was put back, or it lost what it had synced. Empty the data "
-                          "directory, start the node again and readmit it: stele quorum readmit %d",
-                          (int)node->node_id);
+    (void)stele_error_set(
+        &error, STELE_INVALID_VOTER_KEY,
+        "this node's metadata log is shorter than it had acknowledged: an older copy was put back, or the disk lost "
+        "synced data. Empty the data directory, start the node again and readmit it: stele quorum readmit %d",
+        (int)node->node_id);
     node->options.fatal(node->options.arg, STELE_EXIT_DIR, &error);
 }
 

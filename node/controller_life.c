@@ -595,7 +595,7 @@ void stele_controller_stop(struct stele_controller *control)
     control->is_leaving = true;
     stele_growth_end(&control->growth);
     stele_formation_end(&control->formation);
-    stele_trace(control->shard->env, STELE_TRACE_NODE_STOPPING, NULL, "it was asked to", node->node_id, 0, 0);
+    stele_trace(control->shard->env, STELE_TRACE_NODE_STOPPING, NULL, "a shutdown was requested", node->node_id, 0, 0);
     stele_life_leave(&control->broker.life);
 }
 

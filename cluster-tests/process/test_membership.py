@@ -69,7 +69,7 @@ def join(cluster: Cluster) -> None:
     cluster[2].wipe()
     cluster[2].peers = lambda: ",".join(node.address for node in reversed(cluster.nodes))
     cluster.start()
-    assert "this node's number" not in cluster[2].log_text()
+    assert "this node's id" not in cluster[2].log_text()
 
 
 def recover(cluster: Cluster, *arguments: object, stdin: str = "", code: int = 0) -> subprocess.CompletedProcess[str]:

@@ -290,8 +290,8 @@ static void tell_refusal(const struct quorum_call *asked)
 {
     const struct stele_fetch_request *request = &asked->call->request.body.fetch;
     stele_trace(asked->services->shard->env, STELE_TRACE_PEER_REFUSED, "a voter of the metadata quorum",
-                "it asks for less of the metadata log than its disk had acknowledged. A request came late; or, if the "
-                "node ends now, an older copy of the disk was put back, or it lost what it had synced",
+                "it fetches the metadata log below an offset that it had acknowledged. Either the request was delayed, "
+                "or, if that node exits now, its disk was restored from an older copy or lost synced data",
                 request->replica_id, request->partitions[0].fetch_offset, 0);
 }
 
@@ -419,7 +419,7 @@ static void arrived(struct stele_task *task)
         if (take_##stem(&call->request.body.stem, &asked->input.event.u.request.request))                              \
             go_there(asked, arrived);                                                                                  \
         else                                                                                                           \
-            stele_server_call_fail(call, "a request of another node that makes no sense");                             \
+            stele_server_call_fail(call, "an invalid request from another node");                                      \
     }
 
 #define take_begin_quorum_epoch take_begin
@@ -440,7 +440,7 @@ void stele_handle_metadata_fetch(struct stele_server_call *call)
         call->hurry = hurry_fetch;
         go_there(asked, arrived);
     } else
-        stele_server_call_fail(call, "a fetch of the metadata log beside others");
+        stele_server_call_fail(call, "a fetch that names the metadata log and other partitions");
 }
 
 /* What is known of the quorum. */
@@ -488,7 +488,8 @@ static void describe_arrived(struct stele_task *task)
         .message = "", .node_id = asked->services->node->node_id, .role = "", .leader_id = STELE_NO_NODE};
     if (!is_running || (!is_leader && !call->request.body.describe_quorum.is_local)) {
         response->err = is_running ? STELE_NOT_CONTROLLER : STELE_BROKER_NOT_AVAILABLE;
-        response->message = is_running ? "this node does not lead the quorum: ask the one that does, or locally"
+        response->message = is_running ? "this node does not lead the quorum: send the request to the leader, or "
+                                         "request this node's local view"
                                        : "the node takes no part in a quorum yet";
     }
     if (is_running) {

@@ -211,7 +211,7 @@ static void fail(struct stele_life *life, enum stele_err err)
 {
     struct stele_node_context *node = life->broker->node;
     struct stele_error error;
-    (void)stele_error_set(&error, err, "the controller, node %d, does not take this node, %d, into the cluster: %s%s",
+    (void)stele_error_set(&error, err, "the controller, node %d, refuses to register this node, %d: %s%s",
                           (int)life->machine.controller_id, (int)node->node_id, stele_err_text(err),
                           err == STELE_DUPLICATE_BROKER_REGISTRATION ? " (check node.id, --node, of both)" : "");
     node->options.fatal(node->options.arg, STELE_EXIT_FAILED, &error);
@@ -274,7 +274,7 @@ static void mark_done(struct stele_job *job)
     struct stele_broker *broker = life->broker;
     life->is_marking = false;
     if (life->mark_err != STELE_OK)
-        stele_broker_look_for_failed(broker, life->mark_err, "the epoch of this life cannot be written");
+        stele_broker_look_for_failed(broker, life->mark_err, "the broker epoch cannot be written");
     if (!life->is_begun)
         return;
     if (life->mark_err == STELE_NO_SPACE || life->mark_err == STELE_NO_MEMORY) {

@@ -93,7 +93,7 @@ static void place(struct stele_places *places, const struct stele_place_topic *t
     item->has_directory = item->is_made || item->is_unmade;
     if (!item->has_directory)
         stele_trace(places->env, STELE_TRACE_LOG_FAILED, topic->name,
-                    "a directory that could not be made (is there another of that name?)", item->number, 0, 0);
+                    "a failure to create a directory (does one of that name exist?)", item->number, 0, 0);
 }
 
 struct forgetting {

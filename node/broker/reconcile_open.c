@@ -62,7 +62,7 @@ static enum stele_err take_config(struct stele_opener *opener, const struct stel
     enum stele_err err = stele_broker_topic_config(broker, topic, &opener->config);
     if (err == STELE_INVALID_CONFIG) {
         /* Settings that an older version took: this topic is offline and says why, the others go on. */
-        opener->why_offline = "a setting of its topic is not legal any more";
+        opener->why_offline = "a setting of its topic is no longer valid";
         stele_log_config_default(&opener->config);
         err = STELE_OK;
     }

@@ -178,9 +178,9 @@ static const char *why_refused(enum stele_err err)
     case STELE_INCONSISTENT_CLUSTER_ID:
         return "it belongs to another cluster: check its peers and its data directory";
     case STELE_INVALID_REGISTRATION:
-        return "its listeners or log directories are not legal, or are another node's (was a directory copied?)";
+        return "its listeners or log directories are invalid, or belong to another node (was a directory copied?)";
     case STELE_DUPLICATE_BROKER_REGISTRATION:
-        return "a node with that number is alive: check node.id (--node) of both, or wait until the other has gone";
+        return "a running node has the same id: check node.id (--node) of both, or wait until the other has stopped";
     }
     return stele_err_text(err);
 }
@@ -188,16 +188,15 @@ static const char *why_refused(enum stele_err err)
 static const char *how_came(const struct stele_registration_verdict *verdict, bool was_known)
 {
     if (!was_known)
-        return "it is new here";
+        return "it is new";
     if (verdict->is_same_incarnation)
         return "again";
     if (verdict->older_directories != 0)
-        return "an older copy of a log directory was put back: all that lay there counts as lost";
+        return "an older copy of a log directory was put back: its replicas count as lost";
     if (verdict->lost_directories != 0)
-        return "a log directory of its is gone or was broken: all that lay there counts as lost";
-    return verdict->has_lost_memory
-               ? "its machine stopped under it, or a sync failed: what was not synced counts as lost"
-               : "it kept all that it had";
+        return "one of its log directories is missing or has failed: the replicas in it count as lost";
+    return verdict->has_lost_memory ? "it shut down uncleanly, or a sync failed: what was not synced counts as lost"
+                                    : "it kept all its data";
 }
 
 static void refuse(struct stele_active_nodes *nodes, struct stele_node_ask *ask, enum stele_err err, const char *why)
@@ -207,8 +206,8 @@ static void refuse(struct stele_active_nodes *nodes, struct stele_node_ask *ask,
     ask->message = why;
     if (err == STELE_UNSUPPORTED_VERSION) {
         (void)snprintf(ask->text, sizeof(ask->text),
-                       "its program (version %.40s) runs levels %d to %d, and this cluster is at level %d: install the "
-                       "version that the others run",
+                       "its program (version %.40s) supports feature levels %d to %d, and this cluster is at level %d: "
+                       "install the version that the others run",
                        node->version, (int)node->feature_min, (int)node->feature_max,
                        (int)log_of(nodes->active)->image.level);
         ask->message = ask->text;
@@ -450,9 +449,9 @@ static void tell_heartbeat(const struct stele_active *active, const struct stele
         trace(active, STELE_TRACE_NODE_LEAVING, NULL, node_id, node_epoch);
     else
         trace(active, STELE_TRACE_NODE_FENCED,
-              verdict->to == STELE_NODE_SHUTDOWN_NOW ? "it leaves in order"
+              verdict->to == STELE_NODE_SHUTDOWN_NOW ? "it is shutting down"
               : ask->heartbeat.disks.is_hung         ? "its disk hangs"
-                                                     : "it asked for it",
+                                                     : "it requested that",
               node_id, node_epoch);
 }
 
@@ -566,8 +565,8 @@ static void fence_done(struct stele_active_turn *turn, enum stele_err err)
     nodes->is_fencing = false;
     settle_more(nodes);
     if (err == STELE_OK)
-        trace(nodes->active, STELE_TRACE_NODE_FENCED, "it is silent, or its connections closed", nodes->fenced_id,
-              nodes->fenced_epoch);
+        trace(nodes->active, STELE_TRACE_NODE_FENCED, "its heartbeats stopped, or its connections closed",
+              nodes->fenced_id, nodes->fenced_epoch);
     if (err == STELE_NO_MEMORY || err == STELE_NO_SPACE)
         rest(nodes);
     else

@@ -149,7 +149,7 @@ void stele_node_check_stopped(struct stele_node_context *node)
 void stele_node_fatal(struct stele_node_context *node, enum stele_err err, const char *what)
 {
     struct stele_error error;
-    (void)stele_error_set(&error, err, "%s (%s): the node cannot go on without it; %s and start again", what,
+    (void)stele_error_set(&error, err, "%s (%s): the node cannot continue without it; %s and start again", what,
                           stele_err_text(err), err == STELE_NO_MEMORY ? "give it more memory" : "repair the disk");
     node->options.fatal(node->options.arg, STELE_EXIT_STORAGE, &error);
 }

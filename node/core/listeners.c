@@ -140,14 +140,14 @@ static enum stele_err read_listeners(const struct stele_settings *settings, stru
                                    fits ? item : "one that is too long");
         if (find(listeners, place.name) != NULL)
             return stele_error_set(error, STELE_INVALID_CONFIG,
-                                   "listeners: the name %s is there twice: each listener needs a name of its own, as "
-                                   "in INSIDE://:7835,OUTSIDE://:7836",
+                                   "listeners: the name %s is there twice: each listener needs its own name, as in "
+                                   "INSIDE://:7835,OUTSIDE://:7836",
                                    place.name);
         enum stele_err err = check_port(listeners, &place, error);
         if (err != STELE_OK)
             return err;
         if (listeners->count == STELE_LISTENERS_MAX)
-            return stele_error_set(error, STELE_INVALID_CONFIG, "listeners: there may be %d of them",
+            return stele_error_set(error, STELE_INVALID_CONFIG, "listeners: at most %d are allowed",
                                    (int)STELE_LISTENERS_MAX);
         struct stele_listener *listener = &listeners->items[listeners->count++];
         memcpy(listener->name, place.name, sizeof(listener->name));

@@ -8,7 +8,7 @@ static enum stele_err take(struct stele_peer_list *list, const char *from, size_
     char address[STELE_ADDRESS_BYTES], host[STELE_HOST_BYTES];
     int32_t port = 0;
     if (list->count == STELE_VOTERS_MAX)
-        return stele_error_set(error, STELE_INVALID_CONFIG, "peers: there may be %d of them", (int)STELE_VOTERS_MAX);
+        return stele_error_set(error, STELE_INVALID_CONFIG, "peers: at most %d are allowed", (int)STELE_VOTERS_MAX);
     bool is_good = bytes < sizeof(address);
     if (is_good) {
         memcpy(address, from, bytes);
@@ -22,7 +22,7 @@ static enum stele_err take(struct stele_peer_list *list, const char *from, size_
     stele_address_join(host, port, address);
     for (int i = 0; i < list->count; i++) {
         if (strcmp(list->addresses[i], address) == 0)
-            return stele_error_set(error, STELE_INVALID_CONFIG, "peers: %s is there twice: each node has a place",
+            return stele_error_set(error, STELE_INVALID_CONFIG, "peers: %s appears twice: list each node once",
                                    address);
     }
     memcpy(list->addresses[list->count++], address, sizeof(address));

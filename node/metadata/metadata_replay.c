@@ -47,8 +47,8 @@ static enum stele_err replay_record(struct stele_metadata_replay *replay, const 
     if (err == STELE_UNSUPPORTED_VERSION)
         return stele_metadata_replay_fail(replay, err, "a record of a newer version of steled: start that version");
     if (err == STELE_MALFORMED || err == STELE_CORRUPT)
-        return stele_metadata_replay_fail(
-            replay, STELE_CORRUPT, "a record makes no sense after those before it: restore the directory from a copy");
+        return stele_metadata_replay_fail(replay, STELE_CORRUPT,
+                                          "a record contradicts those before it: restore the directory from a copy");
     return err;
 }
 

@@ -457,7 +457,7 @@ enum stele_err stele_metadata_snapshot_load(struct stele_env *env, struct stele_
     struct stele_metadata_point wanted = {.end_offset = start, .epoch = 1};
     stele_metadata_snapshot_name(found.count > 0 ? &found.points[found.count - 1] : &wanted, "", name);
     return stele_error_set(error, STELE_CORRUPT,
-                           "%.250s: the log begins at offset %lld and no snapshot that is sound reaches it: restore %s "
-                           "from a copy of this directory",
+                           "%.250s: the log begins at offset %lld and no valid snapshot reaches it: restore %s from a "
+                           "copy of this directory",
                            dir, (long long)start, name);
 }

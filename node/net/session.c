@@ -182,7 +182,7 @@ static void idle_fired(struct stele_timer *timer)
     if (!stele_list_is_empty(&session->calls))
         due_ms = now_ms + shard->node->limits.idle_ms;
     if (due_ms <= now_ms)
-        close_conn(session, "it was silent for connections.max.idle.ms", false);
+        close_conn(session, "it was idle for connections.max.idle.ms", false);
     else
         stele_shard_arm(shard, timer, due_ms);
 }
@@ -233,7 +233,7 @@ static void send_answers(struct stele_session *session)
         struct stele_server_call *call = first_call(session);
         const char *close_why = call->close_why;
         if (!call->has_no_answer && !send_answer(session, call))
-            close_why = call->close_why = "an answer could not be made";
+            close_why = call->close_why = "a response could not be encoded";
         session->service->responded(call);
         if (call->request.header.api == STELE_API_HELLO && close_why == NULL)
             session->is_greeted = true;

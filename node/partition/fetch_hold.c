@@ -109,7 +109,8 @@ static bool revoke(struct stele_fetch_hold *hold, const struct stele_truncate_op
         return false;
     }
     hold->send.is_revoked = true; /* the net may still be sending for a session that is gone */
-    return hold->home->node->root->drop_session(hold->home, hold->session_id, "what it was being sent is cut away");
+    return hold->home->node->root->drop_session(hold->home, hold->session_id,
+                                                "the records that were being sent were truncated");
 }
 
 void stele_fetch_revoke(struct stele_shard *shard, const struct stele_truncate_op *truncate)

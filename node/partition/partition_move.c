@@ -375,7 +375,7 @@ static void resumed(struct stele_job *job)
 static void cut(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
-    if (!is_settled(mover, "its copy could not be cut"))
+    if (!is_settled(mover, "its copy could not be truncated"))
         return;
     if (mover->cut_offset >= mover->from) /* otherwise there was another one */
         mover->cut_offset = INT64_MAX;
@@ -470,7 +470,7 @@ static void open_empty_work(struct stele_job *job)
 static void opened_empty(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
-    if (!is_settled(mover, "its copy could not be made"))
+    if (!is_settled(mover, "its copy could not be created"))
         return;
     mover->copy_end = mover->synced_end = stele_log_end_offset(mover->copy);
     step(mover);

@@ -181,7 +181,7 @@ static void give_up_range(struct stele_repairs *repairs)
         return;
     partition->is_unrepaired_told = true;
     stele_trace(repairs->shard->env, STELE_TRACE_REPLICA_UNREPAIRED, partition->name,
-                "no other replica has them; it is tried again, in case one comes back that does", range->next_offset,
+                "no other replica has them; the repair will be retried in case one returns", range->next_offset,
                 range->last_offset, 0);
 }
 

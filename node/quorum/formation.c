@@ -14,14 +14,15 @@ enum trouble { FINE, OTHER_LIST, OTHER_CLUSTER, SAME_NODE, ID_IN_USE, OTHER_NODE
 
 static const char *const troubles[] = {
     [FINE] = "",
-    [OTHER_LIST] = "its list of peers is another: start both nodes with the same --peers",
+    [OTHER_LIST] = "its list of peers differs: start both nodes with the same --peers",
     [OTHER_CLUSTER] = "its disk belongs to another cluster: give it an empty directory, or check --peers",
-    [SAME_NODE] = "it has this node's number: check --node and --peers of both",
+    [SAME_NODE] = "it has this node's id: check --node and --peers of both",
     [ID_IN_USE] =
         "the cluster knows this node id, its position in --peers, at another address: choose the id with --node",
     [OTHER_NODE] = "another node serves at its address: check --peers",
-    [OTHER_DISK] = "forming began with another disk of it: empty the directories of all nodes, nothing is stored yet",
-    [REFUSES] = "it says no",
+    [OTHER_DISK] = "its disk has changed since the cluster began to form: empty the directories of all nodes; no data "
+                   "is stored yet",
+    [REFUSES] = "it refuses this node",
 };
 
 bool stele_formation_is_wanted(const struct stele_formation *formation)
@@ -104,13 +105,13 @@ static void write_work(struct stele_job *job)
 static const char *stage_text(const struct stele_formation *formation)
 {
     static const char *const texts[] = {[STELE_FORM_EMPTY] = "waits for its peers",
-                                        [STELE_FORM_FORMING] = "has heard of all and begins to form it",
-                                        [STELE_FORM_FORMED] = "is one of those that formed it"};
+                                        [STELE_FORM_FORMING] = "has reached all peers and begins to form it",
+                                        [STELE_FORM_FORMED] = "is a founding voter"};
     if (formation->file.stage != STELE_FORM_FORMED || formation->file.voters.count > 0)
         return texts[formation->file.stage];
     return formation->mlog->image.cluster_id != NULL
                ? "was a single node and is now its only voter: other nodes can join it"
-               : "comes to it with a new disk, as an observer: it votes once it is readmitted";
+               : "joins with a new disk, as an observer: it votes once it is readmitted";
 }
 
 static void write_done(struct stele_job *job)
@@ -420,8 +421,8 @@ static void tell_silent(struct stele_formation *formation)
         const char *text = heard->is_self
                                ? "this node listens there: in a new cluster, --node is its position in --peers"
                            : heard->trouble != FINE ? troubles[heard->trouble]
-                           : peer->is_up            ? "it gives no answer"
-                                         : "no connection to it could be made: does it run, and is --peers right?";
+                           : peer->is_up            ? "it does not respond"
+                                         : "it cannot be reached: check that it is running, and check --peers";
         stele_trace(formation->shard->env, STELE_TRACE_PEER_SILENT, address_of(formation, i + 1), text, i + 1, 0, 0);
     }
 }
@@ -524,7 +525,7 @@ void stele_formation_respond(struct stele_formation *formation, const struct ste
     if (!formation->is_begun || is_from_self || stele_uuid_is_zero(&formation->file.directory_id) ||
         (formation->is_writing && formation->next.stage == STELE_FORM_EMPTY)) {
         response->err = STELE_BROKER_NOT_AVAILABLE;
-        response->message = "the node is alone, or only starts";
+        response->message = "the node runs alone, or is still starting";
     } else {
         stele_peer_list_text(&formation->file.peers, texts->peers);
         enum trouble trouble = check_request(formation, request, texts->peers);

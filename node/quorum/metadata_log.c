@@ -56,11 +56,11 @@ void stele_metadata_log_deinit(struct stele_metadata_log *mlog)
 
 const char *stele_metadata_log_why(enum stele_err err)
 {
-    return err == STELE_NO_SPACE    ? "the disk of the metadata log is full: make room, then try again"
-           : err == STELE_NO_MEMORY ? "memory ran out"
-           : err == STELE_NOT_CONTROLLER
-               ? "the controller has changed, and whether it was done is not known: look, then try again"
-               : "the metadata log could not be written";
+    return err == STELE_NO_SPACE         ? "the disk of the metadata log is full: make room, then try again"
+           : err == STELE_NO_MEMORY      ? "memory ran out"
+           : err == STELE_NOT_CONTROLLER ? "the controller has changed, so the outcome is unknown: check whether the "
+                                           "change was applied before you retry"
+                                         : "the metadata log could not be written";
 }
 
 bool stele_metadata_log_is_idle(const struct stele_metadata_log *mlog)

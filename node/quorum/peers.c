@@ -262,8 +262,8 @@ static void look_for_double(struct stele_peer *peer, const struct stele_quorum_a
     }
     if (++peers->misnamed_count == MISNAMED_MAX)
         stele_trace(peers->shard->env, STELE_TRACE_PEER_REFUSES, peer->address,
-                    "it hears a leader that has this node's number: check node.id (--node) of all", peer->node_id, 0,
-                    0);
+                    "it follows a leader that has this node's id: check node.id (--node) of all nodes", peer->node_id,
+                    0, 0);
 }
 
 static void call_done(struct stele_call *call, enum stele_err err, const struct stele_answer *got)

@@ -138,7 +138,7 @@ static void test_refused(void **state)
         {{"A://a:1,B://a:2,C://a:3,D://a:4,E://a:5,F://a:6,G://a:7,H://a:8,I://a:9,J://a:10,K://a:11,L://a:12,M://a:13,"
           "N://a:14,O://a:15,P://a:16,Q://a:17",
           NULL, NULL, NULL},
-         "there may be 16"},
+         "at most 16 are allowed"},
     };
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {

@@ -233,8 +233,8 @@ enum stele_err stele_log_dirs__read_moved(struct stele_log_dirs *dirs, struct st
     if (err == STELE_CORRUPT)
         return stele_error_set(error, err,
                                "%.300s/" STELE_MOVED_FILE
-                               " is damaged, so nobody knows in which of two directories a partition is: where one "
-                               "is in two, move the older one away; then remove the file",
+                               " is damaged, so a moved partition's directory is unknown: if a partition is in two "
+                               "directories, move the older one away; then remove the file",
                                dirs->dirs[0].path);
     return err == STELE_OK ? err
                            : stele_error_set(error, err, "%.300s/" STELE_MOVED_FILE ": %s", dirs->dirs[0].path,

@@ -196,7 +196,7 @@ enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
     log->suspect_offset = -1;
     log->has_new_names = true;
     STELE_METRIC_ADD(log->env->metrics, log_truncations, 1);
-    stele_trace(log->env, STELE_TRACE_LOG_TRUNCATED, log->name, "it starts anew", offset, 0, 0);
+    stele_trace(log->env, STELE_TRACE_LOG_TRUNCATED, log->name, "the log restarts there", offset, 0, 0);
     return STELE_OK;
 }
 

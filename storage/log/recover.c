@@ -235,7 +235,7 @@ static enum stele_err resync(struct stele_recovery *rec)
     if (err == STELE_OK)
         err = resync_segments(rec, first);
     if (err != STELE_OK)
-        return stele_recovery_fail(rec, err, NULL, "a sync failed before, and what it left cannot be written anew");
+        return stele_recovery_fail(rec, err, NULL, "an earlier sync failed, and the unsynced data cannot be rewritten");
     stele_trace(rec->env, STELE_TRACE_LOG_RESYNCED, rec->open->name, NULL,
                 files->count == 0 ? 0 : files->segments[first].base_offset, 0, 0);
     return STELE_OK;
@@ -446,7 +446,7 @@ static enum stele_err load_epochs(struct stele_recovery *rec, int count)
                                  &is_bad);
     if (err == STELE_OK && is_bad)
         stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name,
-                    "the file of leader epochs is not what the log says", 0, 0, 0);
+                    "leader-epoch-checkpoint does not match the log", 0, 0, 0);
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, NULL, "its batches cannot be read");
     return is_bad ? stele_recovery_rebuild_epochs(rec, count) : STELE_OK;
@@ -490,8 +490,8 @@ static enum stele_err check_clean_epochs(struct stele_recovery *rec)
         return stele_recovery_fail(rec, err, NULL, "its batches cannot be read");
     if (!is_bad)
         return STELE_OK;
-    stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name,
-                "the file of leader epochs is not what the log says", 0, 0, 0);
+    stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name, "leader-epoch-checkpoint does not match the log",
+                0, 0, 0);
     return stele_recovery_rebuild_epochs(rec, rec->log->segment_count);
 }
 
@@ -625,7 +625,7 @@ static enum stele_err new_segment(struct stele_recovery *rec, int64_t base_offse
     }
     rec->end = base_offset;
     rec->is_changed = true;
-    return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "a new segment cannot be made");
+    return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "a new segment cannot be created");
 }
 
 static enum stele_err roll_at(struct stele_recovery *rec, int64_t base_offset, enum stele_reason reason)

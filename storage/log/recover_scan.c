@@ -489,7 +489,7 @@ static enum stele_err cut_tail(struct stele_recovery *rec, struct stele_segment 
     if (err == STELE_OK)
         err = sync_cached(rec, seg->file);
     if (err != STELE_OK)
-        return stele_recovery_fail(rec, err, seg, "its torn tail cannot be cut off");
+        return stele_recovery_fail(rec, err, seg, "its torn tail cannot be truncated");
     seg->bytes = pos;
     rec->report.bytes_cut += bytes;
     note_cut(rec, rec->end, bytes, STELE_REASON_TORN_TAIL);
@@ -537,7 +537,8 @@ static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum jo
         if (err == STELE_OK)
             err = sync_cached(rec, before->file);
         if (err != STELE_OK)
-            return stele_recovery_fail(rec, err, before, "its end, which the next segment replaces, cannot be cut off");
+            return stele_recovery_fail(rec, err, before,
+                                       "its end, which the next segment replaces, cannot be truncated");
         rec->report.bytes_cut += cut;
         note_cut(rec, seg->base_offset, cut, STELE_REASON_TRUNCATED);
         *out_join = JOIN_AGAIN;

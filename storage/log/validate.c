@@ -56,7 +56,7 @@ static enum stele_err check_header(struct checking *c)
 {
     struct stele_batch_header *header = &c->out->header;
     if (c->count > STELE_BATCH_POS_MAGIC && (int8_t)c->batch[STELE_BATCH_POS_MAGIC] != STELE_BATCH_MAGIC)
-        return stele_error_set(c->error, STELE_INVALID_RECORD, "a batch of format %d; only format 2 is taken",
+        return stele_error_set(c->error, STELE_INVALID_RECORD, "a batch of format %d; only format 2 is supported",
                                (int)(int8_t)c->batch[STELE_BATCH_POS_MAGIC]);
     if (c->count >= STELE_BATCH_POS_LENGTH && stele_get_i64(c->batch) != 0)
         return stele_error_set(c->error, STELE_INVALID_RECORD, "the base offset of a batch sent must be 0, it is %lld",
@@ -108,8 +108,8 @@ static enum stele_err refuse_record(struct checking *c, enum stele_err err)
     const struct stele_log_config *config = c->config;
     int32_t index = c->out->bad_record;
     if (err == STELE_INVALID_RECORD)
-        return stele_error_set(c->error, err,
-                               "record %d has no key; a topic with cleanup.policy=compact takes none without", index);
+        return stele_error_set(c->error, err, "record %d has no key; a topic with cleanup.policy=compact requires one",
+                               index);
     if (config->log_append_time || c->bad_timestamp == STELE_NO_TIMESTAMP)
         return stele_error_set(c->error, err, "clients may not send batches of log append time");
     return stele_error_set(c->error, err,
@@ -167,11 +167,11 @@ static enum stele_err open_records(struct checking *c)
     enum stele_err err = stele_record_walker_init(&c->walker, c->mem, c->batch, c->count, (size_t)unpacked_bytes_max);
     if (err == STELE_INVALID_RECORD)
         return stele_error_set(c->error, err,
-                               "a batch of %zu bytes unpacks to more than max.unpacked.bytes "
+                               "a batch of %zu bytes decompresses to more than max.unpacked.bytes "
                                "(message.max.unpacked.bytes), which is %lld",
                                c->count, (long long)unpacked_bytes_max);
     if (err != STELE_OK)
-        return stele_error_set(c->error, err, "a batch of %zu bytes cannot be unpacked with %s: %s", c->count,
+        return stele_error_set(c->error, err, "a batch of %zu bytes cannot be decompressed with %s: %s", c->count,
                                stele_codec_name(source_codec(c)),
                                err == STELE_NO_MEMORY ? stele_err_text(err)
                                : source_codec(c) == STELE_CODEC_LZ4
@@ -210,15 +210,14 @@ static enum stele_err copy_records(struct checking *c, struct stele_batch_builde
     while (err == STELE_OK && (err = stele_record_next(&c->walker, &record)) == STELE_OK) {
         if (record.timestamp < STELE_NO_TIMESTAMP) {
             c->out->bad_record = c->walker.done - 1;
-            return stele_error_set(c->error, STELE_UNKNOWN_SERVER_ERROR,
-                                   "record %d has timestamp %lld, which no batch can be built of", c->out->bad_record,
-                                   (long long)record.timestamp);
+            return stele_error_set(c->error, STELE_UNKNOWN_SERVER_ERROR, "record %d has the invalid timestamp %lld",
+                                   c->out->bad_record, (long long)record.timestamp);
         }
         err = stele_batch_builder_add_walked(builder, &record);
     }
     if (err == STELE_END)
         return STELE_OK;
-    return stele_error_set(c->error, err, "a batch could not be built anew: %s", stele_err_text(err));
+    return stele_error_set(c->error, err, "a batch could not be rebuilt: %s", stele_err_text(err));
 }
 
 static enum stele_err finish_rebuilt(struct checking *c, struct stele_batch_builder *builder)
@@ -226,9 +225,9 @@ static enum stele_err finish_rebuilt(struct checking *c, struct stele_batch_buil
     struct stele_buf *rebuilt = NULL;
     enum stele_err err = stele_batch_builder_finish(builder, &rebuilt);
     if (err != STELE_OK)
-        return stele_error_set(c->error, err, "a batch could not be compressed anew: %s", stele_err_text(err));
+        return stele_error_set(c->error, err, "a batch could not be recompressed: %s", stele_err_text(err));
     if (rebuilt->count > (size_t)c->config->max_message_bytes) {
-        err = refuse_size(c, rebuilt->count, "a batch compressed anew");
+        err = refuse_size(c, rebuilt->count, "a recompressed batch");
         stele_buf_unref(rebuilt);
         return err;
     }
@@ -257,7 +256,7 @@ static enum stele_err rebuild(struct checking *c, enum stele_codec target)
         options.attributes |= STELE_BATCH_LOG_APPEND_TIME;
     struct stele_batch_builder *builder = stele_batch_builder_new(c->mem, &options);
     if (builder == NULL)
-        return stele_error_set(c->error, STELE_NO_MEMORY, "no memory to build a batch of %zu bytes anew", c->count);
+        return stele_error_set(c->error, STELE_NO_MEMORY, "no memory to rebuild a batch of %zu bytes", c->count);
     enum stele_err err = copy_records(c, builder);
     if (err == STELE_OK)
         err = finish_rebuilt(c, builder);

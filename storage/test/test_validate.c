@@ -193,7 +193,7 @@ static void test_sizes(void **state)
     config.max_unpacked_bytes = 1 << 20;
     config.compression_producer = false;
     config.compression = STELE_CODEC_NONE;
-    expect(build(&options, 9, "k", NOW_MS), STELE_MESSAGE_TOO_LARGE, "compressed anew");
+    expect(build(&options, 9, "k", NOW_MS), STELE_MESSAGE_TOO_LARGE, "recompressed");
 }
 
 /* Both bounds are held, to the millisecond and at the ends of 64 bits. */
