@@ -31,8 +31,10 @@ def assert_plans_avoid(cluster, full):
     cluster.stele("topic", "create", "single", "-p", 6, "-r", 1, via=holder.address)
     moves = [f"single/{partition}={holder.id}" for partition in range(6)]
     cluster.stele("partition", "reassign", "--wait", *moves, via=holder.address)
+    wait_for("a controller that knows of the full disk", lambda: member(cluster, full)["state"] == "full")
     plan = cluster.json("cluster", "rebalance", "--dry-run", via=holder.address)
-    assert {row["node"]: row["replicas_after"] for row in plan["nodes"]} == {full.id: 3, holder.id: 6, other.id: 6}, plan
+    counts = {row["node"]: row["replicas_after"] for row in plan["nodes"]}
+    assert counts == {full.id: 3, holder.id: 6, other.id: 6}, plan
     refused = cluster.stele("cluster", "rebalance", "--min-replicas", 3, via=holder.address, check=False)
     assert refused.returncode == 1 and f"needs node {full.id}, whose disk is full" in refused.stderr, refused
     cluster.stele("topic", "delete", "single", via=holder.address)
