@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# kafka-acls and `stele acl` manage the same ACLs, and Kafka's admin client is held to them.
+# kafka-acls and `stele acl` manage the same ACLs, and Kafka's admin client is held to them. Likewise,
+# kafka-configs and `stele quota` manage the same quotas.
 #   test_kafka_acls.sh [DIRECTORY OF THE PROGRAMS]
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -41,6 +42,19 @@ expect 1 'TopicAuthorizationException' ConfigCommand --alter --topic payroll --a
 expect 0 '\A(?![\s\S]*payroll)' TopicCommand --list
 expect 0 '.*' AclCommand --remove --force --topic payroll --resource-pattern-type match
 expect 0 'payroll' TopicCommand --list
+
+expect 0 'Completed' ConfigCommand --alter --user alice --add-config producer_byte_rate=1048576,consumer_byte_rate=2048
+expect 0 'Completed' ConfigCommand --alter --user-defaults --client app --add-config producer_byte_rate=4096
+"$stele" quota list >"$work/by-kafka"
+"$stele" quota delete --user alice >/dev/null
+"$stele" quota delete --default-user --client-id app >/dev/null
+expect 0 '\A(?![\s\S]*alice)' ConfigCommand --describe --entity-type users
+"$stele" quota set --user alice --produce 1MiB --consume 2KiB >/dev/null
+"$stele" quota set --default-user --client-id app --produce 4KiB >/dev/null
+"$stele" quota list | cmp - "$work/by-kafka" || die "stele quota and kafka-configs set different quotas"
+expect 0 "user-principal 'alice' are (?=.*consumer_byte_rate=2048)(?=.*producer_byte_rate=1048576)" \
+    ConfigCommand --describe --user alice
+expect 1 'request_percentage' ConfigCommand --alter --user alice --add-config request_percentage=50
 
 expect 0 'Adding ACLs' AclCommand --add --deny-principal User:ANONYMOUS --deny-host 127.0.0.1 --operation All --cluster
 expect 1 'User:ANONYMOUS needs Describe on the cluster' AclCommand --list
