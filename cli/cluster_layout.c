@@ -98,6 +98,11 @@ int stele_layout_read(const struct stele_cli *cli, struct stele_client *client, 
     int status = stele_cli_report_controlled(cli, &result);
     if (status != STELE_CLI_DONE)
         return status;
+    if (layout->topics->hidden_count > 0)
+        return stele_cli_fail(cli, STELE_CLI_FAILED,
+                              "a plan needs Describe on every topic, and ACLs hide %d from this user; grant it with "
+                              "'stele acl add --allow USER --operation Describe --topic \"*\"'",
+                              (int)layout->topics->hidden_count);
     if (!allocate(layout))
         return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
     for (size_t i = 0; i < layout->plan.node_count; i++) {

@@ -78,6 +78,11 @@ static int check_quorum_is_lost(const struct command *command)
                                 "the cluster was already recovered, and node %d leads it. Start this node with an "
                                 "empty data directory",
                                 (int)cluster->controller_id);
+    else if (result.code != 0 && !result.is_retriable)
+        status = stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                                "another node runs and may have a quorum: %s. Give this command a profile (-F) that "
+                                "may describe the cluster, or stop the other nodes",
+                                result.text);
     else if (result.code != 0 && stele_cli_exit_of(result.code) != STELE_CLI_UNREACHABLE)
         (void)stele_cli_fail(command->cli, STELE_CLI_FAILED, "warning: the other nodes may have a quorum: %s",
                              result.text);
@@ -311,7 +316,8 @@ const struct stele_cli_command stele_cmd_quorum_recover = {
     .details = "Run it on the machine of a stopped node, with that node's log directories in the order of log.dirs. It "
                "prints what may be lost, asks, and then makes the node a new cluster with one voter and one replica "
                "of each partition. The other nodes can join that cluster only with empty data directories.\n\n"
-               "It refuses if the other nodes have a quorum. If it is interrupted, run it again.",
+               "It refuses if the other nodes have a quorum, or if one runs and rejects its credentials. If it is "
+               "interrupted, run it again.",
     .options = options,
     .line_bytes = sizeof(struct line),
     .run = run,

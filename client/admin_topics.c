@@ -131,6 +131,7 @@ static void take_descriptions(struct stele_waited *waited, const struct stele_re
     if (described->err != STELE_OK)
         return;
     topics->topic_count = described->topic_count;
+    topics->hidden_count = described->hidden_count;
     STELE_ANSWER_LIST(memory, topics->topics, described->topic_count, described->topics, struct stele_topic_description,
                       make_topic);
     if (!memory->is_out_of_memory)

@@ -295,6 +295,14 @@ int64_t stele_group_consumer_position(const struct stele_group_consumer *consume
     return slot != NULL && slot->state == SLOT_ACTIVE ? stele_consumer_position(found->reader, partition) : -1;
 }
 
+struct stele_result stele_group_consumer_status(const struct stele_group_consumer *consumer)
+{
+    struct stele_result status = stele_client__result(STELE_OK, "");
+    for (size_t i = 0; i < consumer->topic_count && status.code == 0; i++)
+        status = stele_consumer_status(consumer->topics[i].reader);
+    return status;
+}
+
 size_t stele_group_consumer_assignment(const struct stele_group_consumer *consumer,
                                        struct stele_topic_offset *out_partitions, size_t capacity)
 {

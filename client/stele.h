@@ -114,6 +114,9 @@ struct stele_topic_description {
 struct stele_topic_descriptions {
     size_t topic_count;
     const struct stele_topic_description *const *topics; /* in the order of their names */
+    /* Of every topic: how many are left out because the user may not describe them. Always 0 for a user who may not
+     * describe the cluster. */
+    int32_t hidden_count;
 };
 
 /** `topics` ends with NULL; NULL itself: every topic. A topic that is not there comes with its code. Offsets and how
@@ -886,6 +889,8 @@ STELE_EXPORT struct stele_result stele_group_consumer_resume(struct stele_group_
 /** As stele_consumer_position. -1: not assigned, or not known yet. */
 STELE_EXPORT int64_t stele_group_consumer_position(const struct stele_group_consumer *consumer, const char *topic,
                                                    int32_t partition);
+/** As stele_consumer_status, for the first topic that has assigned partitions which cannot be read. */
+STELE_EXPORT struct stele_result stele_group_consumer_status(const struct stele_group_consumer *consumer);
 
 /** How a commit ended. A partition whose commit timed out may have been committed. */
 struct stele_commit_report {

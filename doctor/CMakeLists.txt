@@ -9,6 +9,7 @@ stele_module(doctor
         check_limits.c
         check_nodes.c
         check_quorum.c
+        check_rights.c
         check_segments.c
         check_tls.c
         facts.c

@@ -117,7 +117,7 @@ static void check_bootstrap(struct stele_survey *survey, const struct stele_doct
     stele_rule_cause(survey, finding, "It %s, and no node advertises it.", stele_rule_failure(survey, endpoint));
     stele_rule_subject(survey, finding, endpoint->address);
     finding->fixes[finding->fix_count++] = (struct stele_fix){
-        .text = "Remove it from the clients' bootstrap lists.",
+        .text = "Remove it from the clients' bootstrap lists, and from bootstrap.servers if you use a profile.",
         .command = stele_rule_text(survey, "export STELE_BOOTSTRAP=%s", stele_rule_quote(survey, working))};
 }
 

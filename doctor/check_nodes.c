@@ -1,18 +1,33 @@
 /* Nodes that are down, hang, start or are fenced. */
 #include "doctor/rules.h"
+#include "proto/sasl.h"
 
 #include <string.h>
+
+static bool has_rejected(const struct stele_doctor_endpoint *endpoint)
+{
+    return endpoint->tls_failure != NULL || stele_sasl_is_refusal(endpoint->err);
+}
 
 void stele_check_no_response(struct stele_survey *survey)
 {
     const struct stele_doctor_facts *facts = survey->facts;
     const char *failures = "";
+    bool is_rejected = false;
+    for (size_t i = 0; i < facts->endpoint_count; i++)
+        is_rejected = is_rejected || has_rejected(&facts->endpoints[i]);
     struct stele_finding *finding =
-        stele_rule_finding(survey, STELE_CHECK_NODES, "none_responds", STELE_SEVERITY_CRITICAL, -1, "No node responds");
+        stele_rule_finding(survey, STELE_CHECK_NODES, "none_responds", STELE_SEVERITY_CRITICAL, -1,
+                           is_rejected ? "A node runs, but TLS or authentication fails" : "No node responds");
     for (size_t i = 0; i < facts->endpoint_count; i++)
         failures = stele_rule_text(survey, "%s%s%s %s.", failures, i > 0 ? " " : "", facts->endpoints[i].address,
                                    stele_rule_failure(survey, &facts->endpoints[i]));
     stele_rule_cause(survey, finding, "%s", failures);
+    if (is_rejected) {
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "Use a profile with the right protocol, CA and credentials.",
+                       "-F PROFILE doctor");
+        return;
+    }
     stele_rule_fix(survey, finding, STELE_FIX_ON_NODE, "Start the nodes, or read their logs if they run.",
                    "steled USUAL_OPTIONS");
     finding->fixes[finding->fix_count++] =

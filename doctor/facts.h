@@ -45,6 +45,7 @@ struct stele_doctor_facts {
     struct stele_doctor_node *nodes;
     struct stele_doctor_group *groups; /* those that have committed offsets */
     size_t endpoint_count, node_count, group_count;
+    bool is_denied;         /* the user may not describe the cluster */
     const char *cluster_id; /* of the first node that named one; NULL: none did */
     const char *listener;   /* the name of the listener that the bootstrap addresses lead to; NULL: not known */
     const struct stele_describe_quorum_response *quorum;   /* the leader's view; NULL: no leader was found */

@@ -252,6 +252,7 @@ static void take_quorum(struct stele_doctor_gather *gather, struct probe *probe,
                         const struct stele_describe_quorum_response *quorum)
 {
     const struct stele_describe_quorum_response *known = gather->facts.quorum;
+    gather->facts.is_denied = gather->facts.is_denied || quorum->err == STELE_CLUSTER_AUTHORIZATION_FAILED;
     if (quorum->err == STELE_OK && strcmp(quorum->role, "leader") == 0 &&
         (known == NULL || quorum->leader_epoch >= known->leader_epoch))
         gather->facts.quorum = quorum;

@@ -46,7 +46,9 @@ enum stele_err stele_report_init(struct stele_report *report, struct stele_mem *
     count(&survey);
     if (facts->node_count == 0)
         stele_check_no_response(&survey);
-    for (size_t i = 0; facts->node_count > 0 && i < STELE_ARRAY_LEN(checks); i++)
+    else
+        stele_check_rights(&survey);
+    for (size_t i = 0; facts->node_count > 0 && !facts->is_denied && i < STELE_ARRAY_LEN(checks); i++)
         checks[i](&survey);
     if (report->finding_count > 0)
         stele_sort(report->findings, report->finding_count, sizeof(struct stele_finding *), compare_findings);

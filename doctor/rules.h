@@ -122,9 +122,11 @@ void stele_rule_skip_without_replicas(struct stele_survey *survey, enum stele_ch
 /** What happened at an endpoint, as the end of a sentence that begins with its address. */
 const char *stele_rule_failure(struct stele_survey *survey, const struct stele_doctor_endpoint *endpoint);
 
-/* The checks; each is in check_NAME.c. They run only if a node responded, and no_response only if none did. */
+/* The checks; each is in check_NAME.c. They run only if a node responded, and no_response only if none did. If the
+ * user is denied, only `rights` runs. */
 
 void stele_check_no_response(struct stele_survey *survey);
+void stele_check_rights(struct stele_survey *survey);
 void stele_check_quorum(struct stele_survey *survey);
 void stele_check_nodes(struct stele_survey *survey);
 void stele_check_addresses(struct stele_survey *survey);

@@ -65,6 +65,7 @@ void stele_json_cluster(struct stele_document *document, const struct stele_clus
     stele_document_number(document, root, "level", cluster->level);
     stele_document_known(document, root, "metadata_offset", cluster->metadata_offset);
     stele_document_number(document, root, "topics", health.topics);
+    stele_document_number(document, root, "hidden_topics", topics->hidden_count);
     stele_document_number(document, root, "partitions", health.partitions);
     stele_document_number(document, root, "leaderless_partitions", health.leaderless);
     stele_document_number(document, root, "lagging_partitions", health.lagging);

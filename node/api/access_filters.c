@@ -157,8 +157,12 @@ void stele_filter_describe_topic(struct stele_server_call *call)
 {
     struct stele_describe_topic_response *response = &call->response.body.describe_topic;
     struct stele_described_topic *topics = stele_access_writable(response->topics);
+    const size_t count = response->topic_count;
     if (call->request.body.describe_topic.all_topics)
         KEEP(struct stele_described_topic, topics, response->topic_count, may_see_topic(call, item->name));
+    if (response->topic_count < count &&
+        stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE))
+        response->hidden_count = (int32_t)(count - response->topic_count);
     FOR_REFUSED(struct stele_described_topic, topics, response->topic_count,
                 (result->err = item->err, result->name = item->name))
     for (size_t i = 0; i < response->topic_count; i++) {
