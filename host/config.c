@@ -110,6 +110,20 @@ static void check_node_id(struct stele_node_config *config)
                             "broker.id=%s contradicts node.id=%s (%s): remove one of them", other, id, origin);
 }
 
+/* A warning, because such a listener may be behind a proxy that does what its name says. */
+static void warn_of_plaintext(struct stele_node_config *config, const struct stele_listeners *listeners)
+{
+    for (int i = 0; i < listeners->count; i++) {
+        const char *name = listeners->items[i].name;
+        if (!listeners->items[i].has_protocol &&
+            (strstr(name, "SSL") != NULL || strstr(name, "TLS") != NULL || strstr(name, "SASL") != NULL))
+            stele_config_report(config, STELE_LEVEL_WARN, stele_config__origin(config, "listeners"),
+                                "listener %s serves plaintext without authentication: name it SSL, SASL_SSL or "
+                                "SASL_PLAINTEXT, or give it a protocol in listener.security.protocol.map",
+                                name);
+    }
+}
+
 /* Sets node.id to the node's place in peers, unless it is given. That comes first, for a listener may name it. */
 static void check_addresses(struct stele_node_config *config)
 {
@@ -130,6 +144,8 @@ static void check_addresses(struct stele_node_config *config)
     }
     if (err != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
+    else
+        warn_of_plaintext(config, &listeners);
 }
 
 static void check_http(struct stele_node_config *config)

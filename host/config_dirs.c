@@ -67,6 +67,16 @@ static const char *mistake_in(const char *path)
     return NULL;
 }
 
+static bool is_listed(const char *list, const char *path)
+{
+    char other[PATH_MAX];
+    while (next_dir(&list, other)) {
+        if (strcmp(other, path) == 0)
+            return true;
+    }
+    return false;
+}
+
 void stele_config__check_dirs(struct stele_node_config *config)
 {
     const char *at = stele_settings_text(config->settings, "log.dirs");
@@ -79,6 +89,8 @@ void stele_config__check_dirs(struct stele_node_config *config)
     bool doubts_backslashes = config->keeps_backslashes && !stele_config__has_backslash_dir(at);
     while (next_dir(&at, path)) {
         const char *mistake = mistake_in(path);
+        if (is_listed(at, path))
+            stele_config_report(config, STELE_LEVEL_ERROR, origin, "log.dirs names %.300s twice", path);
         if (mistake == NULL && doubts_backslashes && strchr(path, '\\') != NULL)
             mistake = "a backslash begins an escape or continues the line: double it to keep it in the name";
         if (mistake != NULL && holds_files(path))

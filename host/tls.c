@@ -2,6 +2,7 @@
 
 #include "host/clock.h"
 
+#include <openssl/x509v3.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -108,6 +109,16 @@ struct stele_tls_status stele_tls_status(struct stele_tls *tls)
     return status;
 }
 
+static bool covers(const struct stele_tls_loaded *loaded, const char *host)
+{
+    X509 *certificate = SSL_CTX_get0_certificate(loaded->context);
+    if (certificate == NULL || host[0] == 0)
+        return false;
+    const int of_ip = X509_check_ip_asc(certificate, host, 0); /* -2: it is no IP address */
+    return (of_ip != -2 ? of_ip : X509_check_host(certificate, host, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL)) ==
+           1;
+}
+
 /* A mistake would show only at the next connection, possibly days later. */
 static enum stele_err check_replacement(const struct stele_tls *tls, const struct stele_tls_loaded *next,
                                         struct stele_error *error)
@@ -121,6 +132,11 @@ static enum stele_err check_replacement(const struct stele_tls *tls, const struc
         return stele_error_set(error, STELE_INVALID_CONFIG, "the certificate in %.200s, or an issuer, %s %s",
                                options->certificate, has_expired ? "expired at" : "is not valid before", time);
     }
+    if (covers(&tls->loaded, options->host) && !covers(next, options->host))
+        return stele_error_set(error, STELE_INVALID_CONFIG,
+                               "the certificate in %.200s is not valid for %.200s, which this node advertises: add "
+                               "that to its subjectAltName",
+                               options->certificate, options->host);
     if (options->is_node && options->connects && tls->loaded.own_verdict == X509_V_OK && next->own_verdict != X509_V_OK)
         return stele_error_set(error, STELE_INVALID_CONFIG,
                                "other nodes would reject the certificate in %.200s (%s): first add its CA to "

@@ -3,6 +3,7 @@
 #ifndef STELE_HOST_TLS_H
 #define STELE_HOST_TLS_H
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/mem.h"
 
@@ -10,12 +11,13 @@ enum stele_tls_client_auth { STELE_TLS_AUTH_NONE, STELE_TLS_AUTH_REQUESTED, STEL
 
 /** No text is NULL; "" means unset. */
 struct stele_tls_options {
-    const char *certificate;   /* a file with the certificate, then its issuers */
-    const char *key;           /* a file; "": the key is in the certificate's file */
-    const char *key_password;  /* for an encrypted key */
-    const char *ca;            /* a file or a hashed directory; "": the system's CAs, if it `connects` */
-    const char *protocols;     /* "TLSv1.2", "TLSv1.3" or both */
-    const char *cipher_suites; /* IANA or OpenSSL names, separated by commas or colons */
+    const char *certificate;     /* a file with the certificate, then its issuers */
+    const char *key;             /* a file; "": the key is in the certificate's file */
+    const char *key_password;    /* for an encrypted key */
+    const char *ca;              /* a file or a hashed directory; "": the system's CAs, if it `connects` */
+    const char *protocols;       /* "TLSv1.2", "TLSv1.3" or both */
+    const char *cipher_suites;   /* IANA or OpenSSL names, separated by commas or colons */
+    char host[STELE_HOST_BYTES]; /* that a node advertises on this port */
     enum stele_tls_client_auth client_auth;
     int64_t handshake_timeout_ms; /* for accepted connections */
     bool connects;                /* it is used for outgoing connections */
@@ -47,8 +49,8 @@ struct stele_tls_status stele_tls_status(struct stele_tls *tls);
  * in a row see the same files, so that a certificate and its key can be replaced one after the other.
  *
  * The previous files stay in use, and `error` says why, if the new ones cannot be loaded, if the new certificate is not
- * valid now, or if a node that `connects` would stop trusting its own certificate. Every further call then tries again.
- * May block on the file system. */
+ * valid now or stops covering `host`, or if a node that `connects` would stop trusting its own certificate. Every
+ * further call then tries again. May block on the file system. */
 enum stele_tls_reload stele_tls_reload(struct stele_tls *tls, struct stele_error *error);
 
 /** Counts all memory of OpenSSL in `mem`, which must live until the process has exited. Call it before any other use of

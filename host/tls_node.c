@@ -96,7 +96,8 @@ static enum stele_err load_port(struct stele_node_tls *tls, int index, const str
     struct stele_error cause = {.text = ""};
     if (!listener->has_tls)
         return STELE_OK;
-    const struct stele_tls_options options = options_for(settings, listener);
+    struct stele_tls_options options = options_for(settings, listener);
+    memcpy(options.host, listener->told_host[0] != 0 ? listener->told_host : listener->host, sizeof(options.host));
     (void)snprintf(port->name, sizeof(port->name), "listener %s", listener->name);
     port->requires_certificate = options.client_auth == STELE_TLS_AUTH_REQUIRED;
     enum stele_err err = check_store_type(settings, listener->name, false, &cause);

@@ -216,6 +216,7 @@ def reloading(cluster: Cluster) -> None:
     for text, complaint in [
         (keystore.read_text()[:-100], "cannot be used"),
         (cluster.authority.issue("expired", ["127.0.0.1"], days=-1).keystore.read_text(), "or an issuer, expired at"),
+        (cluster.authority.issue("moved", ["other.test"]).keystore.read_text(), "is not valid for 127.0.0.1"),
         (other.issue("second", ["127.0.0.1"]).keystore.read_text(), "first add its CA"),
     ]:
         replace(keystore, text)
@@ -233,7 +234,7 @@ def reloading(cluster: Cluster) -> None:
     cluster.client_properties |= other.issue("admin").client_properties
     cluster.stele("produce", "t", stdin="after\n")
     assert reader.wait(60) == 0  # it does not trust the new CA, but stayed connected
-    assert node.log_text().count("keeps its previous TLS certificates") == 3
+    assert node.log_text().count("keeps its previous TLS certificates") == 4
 
 
 def unfinished_handshakes(cluster: Cluster) -> None:

@@ -222,6 +222,7 @@ static void test_unintended_directories(void **state)
     assert_refused("log.dir=/a, ~/d", "~ is not expanded");
     assert_refused("log.dirs=$HOME/d", "variables are not expanded");
     assert_refused("log.dirs=/a;/b", "separate directories with commas");
+    assert_refused("log.dirs=/a,/b, /a", "log.dirs names /a twice");
     assert_refused("log.dirs:C:\\temp", "control character");
     assert_refused("log.dirs:C:\\data", "would be dropped");
     assert_int_equal(load_with("", "log.dirs", "~/d"), 1);
@@ -272,6 +273,22 @@ static void test_warnings(void **state)
     assert_reported("WARN f:4: broker.rack='a' is taken literally");
 }
 
+static void test_warnings_about_security(void **state)
+{
+#define CLUSTER                                                                                                        \
+    "peers=127.0.0.1:7835,b:1\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+    (void)state;
+    assert_accepted("listeners=SASL_SLL://:1");
+    assert_reported("WARN f:1: listener SASL_SLL serves plaintext without authentication");
+    assert_accepted("listeners=TLS://:1\nlistener.security.protocol.map=TLS:PLAINTEXT,CONTROLLER:SSL");
+    assert_string_equal(reports, "");
+    assert_accepted(CLUSTER "super.users=User:ANONYMOUS,User:admin");
+    assert_reported("WARN f:3: super.users lacks User:ANONYMOUS");
+    assert_accepted(CLUSTER "super.users=User:ANONYMOUS;User:admin");
+    assert_string_equal(reports, "");
+#undef CLUSTER
+}
+
 static int enter(void **state)
 {
     (void)state;
@@ -301,6 +318,7 @@ int main(void)
         cmocka_unit_test(test_unintended_directories),
         cmocka_unit_test(test_backslashes_of_release_0_3),
         cmocka_unit_test(test_warnings),
+        cmocka_unit_test(test_warnings_about_security),
     };
     return cmocka_run_group_tests(tests, enter, leave);
 }

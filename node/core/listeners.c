@@ -203,6 +203,7 @@ static bool is_protocol(const char *name)
 
 static void set_protocol(struct stele_listener *listener, const char *protocol)
 {
+    listener->has_protocol = true;
     listener->has_tls = strstr(protocol, "SSL") != NULL;
     listener->has_sasl = strstr(protocol, "SASL") != NULL;
 }
@@ -211,8 +212,8 @@ static enum stele_err read_protocols(const struct stele_settings *settings, stru
                                      struct stele_error *error)
 {
     const char *at = stele_settings_text(settings, "listener.security.protocol.map");
-    bool has_protocol[STELE_LISTENERS_MAX] = {false};
     char item[ITEM_BYTES] = "", name[STELE_LISTENER_NAME_BYTES], protocol[STELE_LISTENER_NAME_BYTES];
+    char unused[ITEM_BYTES] = ""; /* a pair that secures no listener, and is not in Kafka's default */
     bool fits = false;
     while (at != NULL && at[0] != 0 && next_item(&at, item, &fits)) {
         const char *colon = fits ? strchr(item, ':') : NULL;
@@ -223,19 +224,24 @@ static enum stele_err read_protocols(const struct stele_settings *settings, stru
                                    "NAME:SSL, NAME:SASL_PLAINTEXT or NAME:SASL_SSL",
                                    fits ? item : "one that is too long");
         struct stele_listener *listener = find(listeners, name);
+        if (listener == NULL && strcmp(protocol, plain) != 0 && !is_protocol(name))
+            memcpy(unused, item, sizeof(unused));
         if (listener == NULL)
-            continue; /* as Kafka's own default has them */
-        bool *has = &has_protocol[listener - listeners->items];
-        if (*has)
+            continue;
+        if (listener->has_protocol)
             return stele_error_set(error, STELE_INVALID_CONFIG,
                                    "listener.security.protocol.map: the name %s is there twice", name);
-        *has = true;
         set_protocol(listener, protocol);
     }
     for (int i = 0; i < listeners->count; i++) {
         struct stele_listener *listener = &listeners->items[i];
-        if (!has_protocol[i] && is_protocol(listener->name))
+        if (!listener->has_protocol && is_protocol(listener->name))
             set_protocol(listener, listener->name);
+        if (!listener->has_protocol && unused[0] != 0)
+            return stele_error_set(error, STELE_INVALID_CONFIG,
+                                   "listener.security.protocol.map: %.200s names no listener, and %s would serve "
+                                   "plaintext: correct the name, or add %s:PLAINTEXT",
+                                   unused, listener->name, listener->name);
     }
     return STELE_OK;
 }

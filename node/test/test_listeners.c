@@ -133,6 +133,7 @@ static void test_refused(void **state)
         {{"a:1", NULL, NULL, "B"}, "'B' is not among listeners (PLAINTEXT)"},
         {{"a:1", NULL, NULL, "no name"}, "'no name' is not among listeners"},
         {{"A://a:1", NULL, "A:PLAINTEXT,a:PLAINTEXT", NULL}, "the name A is there twice"},
+        {{"OUT://a:1", NULL, "SSL:SSL,OTU:SASL_SSL", NULL}, "OTU:SASL_SSL names no listener, and OUT would serve"},
         {{"A://a:1", NULL, "A:TELNET", NULL}, "'A:TELNET' is no pair: write NAME:PLAINTEXT"},
         {{"A://a:1", NULL, "A", NULL}, "'A' is no pair"},
         {{"A://a:1,B://a:2,C://a:3,D://a:4,E://a:5,F://a:6,G://a:7,H://a:8,I://a:9,J://a:10,K://a:11,L://a:12,M://a:13,"
