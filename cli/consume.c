@@ -3,14 +3,20 @@
 #include "base/err.h"
 #include "cli/options.h"
 #include "cli/places.h"
+#include "host/clock.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { PROGRESS_RECORDS = 1024 };
+enum {
+    PROGRESS_RECORDS = 1024,
+    CHECK_MS = 500,
+    NOTICE_MS = 3000, /* an ordinary failover is over sooner */
+};
 
 static volatile sig_atomic_t is_interrupted;
 
@@ -56,6 +62,32 @@ void stele_consume_say(struct stele_consume *consume, const char *format, ...)
 void stele_consume_say_reset(void *arg, const struct stele_reset *reset)
 {
     stele_consume_say(arg, "%s", reset->text);
+}
+
+bool stele_consume_outage_is_due(struct stele_consume_outage *outage)
+{
+    const int64_t now_ms = stele_clock_mono_us() / 1000;
+    if (now_ms < outage->check_at_ms)
+        return false;
+    outage->check_at_ms = now_ms + CHECK_MS;
+    return true;
+}
+
+void stele_consume_outage_note(struct stele_consume *consume, struct stele_consume_outage *outage,
+                               const struct stele_result *status, const char *subject)
+{
+    const int64_t now_ms = stele_clock_mono_us() / 1000;
+    if (status->code == 0) {
+        if (outage->has_warned)
+            stele_consume_say(consume, "reading %s again", subject);
+        outage->since_ms = 0;
+        outage->has_warned = false;
+    } else if (outage->since_ms == 0) {
+        outage->since_ms = now_ms;
+    } else if (!outage->has_warned && now_ms - outage->since_ms >= NOTICE_MS) {
+        stele_consume_say(consume, "%s; retrying", status->text);
+        outage->has_warned = true;
+    }
 }
 
 /* A partition that is not selected is not looked up, since it may be offline. */
@@ -122,7 +154,10 @@ int stele_consume_end(struct stele_consume *consume, const struct stele_result *
     bool is_early = stele_consume_is_interrupted() && is_before_to;
     stele_progress_end(&consume->progress);
     if (consume->printer.error != 0)
-        stele_consume_say(consume, "standard output: %s", strerror(consume->printer.error));
+        stele_consume_say(consume, "standard output: %s",
+                          consume->printer.error == EINTR
+                              ? "stopped while it was blocked, so the last record may be incomplete"
+                              : strerror(consume->printer.error));
     if (is_early)
         stele_consume_say(consume, "stopped before --to was reached");
     if (consume->printer.error != 0 || is_early)

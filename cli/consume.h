@@ -43,6 +43,17 @@ __attribute__((format(printf, 2, 3))) void stele_consume_say(struct stele_consum
 /** An on_reset callback; `arg` is the struct stele_consume. */
 void stele_consume_say_reset(void *arg, const struct stele_reset *reset);
 
+/** Reports a lasting outage once, and its end. All zero at first. */
+struct stele_consume_outage {
+    int64_t check_at_ms, since_ms; /* since_ms 0: there is none */
+    bool has_warned;
+};
+/** Whether it is time to look at the consumer's status again. */
+bool stele_consume_outage_is_due(struct stele_consume_outage *outage);
+/** `subject` names what is read. */
+void stele_consume_outage_note(struct stele_consume *consume, struct stele_consume_outage *outage,
+                               const struct stele_result *status, const char *subject);
+
 /** Where one partition is read. */
 struct stele_consume_span {
     bool is_selected;

@@ -7,16 +7,12 @@
 #include "client/consumer_internal.h"
 #include "host/clock.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    WAIT_MS = 200,
-    CHECK_MS = 500,
-    TURN_RECORDS = 1024,
-    NOTICE_MS = 3000, /* an ordinary failover is over sooner */
-};
+enum { WAIT_MS = 200, TURN_RECORDS = 1024, DRAIN_MS = 1000 };
 
 struct reader {
     struct stele_consume *consume;
@@ -25,10 +21,8 @@ struct reader {
     struct stele_consume_span *spans; /* a partition is selected until it has reached --to */
     int32_t partitions;               /* of `spans` */
     int32_t open_count;
-    int64_t check_at_ms;
-    int64_t trouble_since_ms; /* -1: every partition can be read */
-    bool has_warned;          /* of that trouble */
-    bool reads_all;           /* no partition was named */
+    struct stele_consume_outage outage;
+    bool reads_all; /* no partition was named */
 };
 
 /* Choosing partitions */
@@ -71,7 +65,13 @@ static struct stele_result select_partitions(struct reader *reader)
     return result;
 }
 
-/* Without --to, an offset beyond the end is refused. */
+/* The consumer then finds each start by itself, so that an offline partition does not hold up the others. */
+static bool starts_lazily(const struct stele_consume *consume)
+{
+    return !consume->to.is_there && !consume->from.is_offset && !consume->from.is_from_end && consume->from.value < 0;
+}
+
+/* An offset beyond the end is refused, unless --to leaves nothing to read. */
 static struct stele_result check_from(const struct reader *reader)
 {
     struct stele_consume probe = *reader->consume;
@@ -101,9 +101,10 @@ static struct stele_result open_reader(struct reader *reader)
     if (reader->spans == NULL)
         return (struct stele_result){.code = STELE_NO_MEMORY, .text = "out of memory"};
     result = select_partitions(reader);
-    if (result.code == 0 && consume->from.is_offset && !consume->to.is_there)
+    if (result.code == 0 && consume->from.is_offset &&
+        (!consume->to.is_there || (consume->to.is_offset && consume->to.value > consume->from.value)))
         result = check_from(reader);
-    if (result.code == 0)
+    if (result.code == 0 && !starts_lazily(consume))
         result = stele_consume_find_spans(consume, reader->topic, reader->partitions, reader->spans);
     return result;
 }
@@ -113,10 +114,13 @@ static struct stele_result open_reader(struct reader *reader)
 static struct stele_result assign_all(struct reader *reader)
 {
     struct stele_result result = {.code = 0};
+    const bool is_lazy = starts_lazily(reader->consume);
     for (int32_t p = 0; p < reader->partitions && result.code == 0; p++) {
         struct stele_consume_span *span = &reader->spans[p];
-        span->is_selected = span->is_selected && span->start < span->stop;
-        if (span->is_selected)
+        span->is_selected = span->is_selected && (is_lazy || span->start < span->stop);
+        if (span->is_selected && is_lazy)
+            stele_consumer__start_at_time(reader->consumer, p, reader->consume->from.value);
+        else if (span->is_selected)
             result = stele_consumer_assign(reader->consumer, p, span->start);
         reader->open_count += span->is_selected;
     }
@@ -140,25 +144,29 @@ static struct stele_result assign_added(struct reader *reader)
 /* Follows the topic, and reports lasting trouble once. Fails if the topic was deleted. */
 static struct stele_result check_topic(struct reader *reader)
 {
-    int64_t now_ms = stele_clock_mono_us() / 1000;
-    if (now_ms < reader->check_at_ms)
+    if (!stele_consume_outage_is_due(&reader->outage))
         return (struct stele_result){.code = 0};
-    reader->check_at_ms = now_ms + CHECK_MS;
     struct stele_result status = stele_consumer_status(reader->consumer);
     if (status.code != 0 && !status.is_retriable)
         return status;
-    if (status.code == 0) {
-        if (reader->has_warned)
-            stele_consume_say(reader->consume, "reading %s again", reader->topic);
-        reader->trouble_since_ms = -1;
-        reader->has_warned = false;
-    } else if (reader->trouble_since_ms < 0) {
-        reader->trouble_since_ms = now_ms;
-    } else if (!reader->has_warned && now_ms - reader->trouble_since_ms >= NOTICE_MS) {
-        stele_consume_say(reader->consume, "%s; retrying", status.text);
-        reader->has_warned = true;
-    }
+    stele_consume_outage_note(reader->consume, &reader->outage, &status, reader->topic);
     return assign_added(reader);
+}
+
+/* After a signal, it gives up on a reader that takes nothing for DRAIN_MS. */
+static void flush(struct stele_printer *printer)
+{
+    int64_t progress_ms = stele_clock_mono_us() / 1000;
+    while (printer->error == 0 && printer->written < printer->bytes) {
+        const size_t before = printer->written;
+        stele_printer_write(printer);
+        const int64_t now_ms = stele_clock_mono_us() / 1000;
+        if (printer->written > before || !stele_consume_is_interrupted())
+            progress_ms = now_ms;
+        else if (printer->error == 0 && now_ms - progress_ms >= DRAIN_MS)
+            printer->error = EINTR;
+    }
+    printer->bytes = printer->written = 0;
 }
 
 static void close_partition(struct reader *reader, int32_t partition)
@@ -186,7 +194,7 @@ static void take_record(struct reader *reader, const struct stele_record_view *r
         stele_consume_count(consume, reader->topic, record);
     }
     if (consume->printer.bytes >= STELE_PRINTER_FULL_BYTES)
-        stele_printer_flush(&consume->printer);
+        flush(&consume->printer);
     if (consume->to.is_there && record->offset + 1 >= stop)
         close_partition(reader, record->partition);
 }
@@ -228,7 +236,7 @@ static struct stele_result read_all(struct stele_consume *consume, struct reader
     while (result.code == 0 && wants_more(consume) && has_open(readers, consume->topic_count)) {
         bool has_records = false;
         if (is_idle)
-            stele_printer_flush(&consume->printer);
+            flush(&consume->printer);
         (void)stele_client_poll(consume->client, is_idle ? WAIT_MS : 0);
         for (size_t i = 0; i < consume->topic_count && result.code == 0; i++)
             result = take_turn(&readers[i], &has_records);
@@ -243,14 +251,14 @@ int stele_consume_alone(struct stele_consume *consume)
     struct stele_result result = {.code = 0};
     size_t count = consume->topic_count;
     for (size_t i = 0; i < count; i++)
-        readers[i] = (struct reader){.consume = consume, .topic = consume->topics[i], .trouble_since_ms = -1};
+        readers[i] = (struct reader){.consume = consume, .topic = consume->topics[i]};
     for (size_t i = 0; i < count && result.code == 0; i++)
         result = open_reader(&readers[i]);
     for (size_t i = 0; i < count && result.code == 0; i++)
         result = assign_all(&readers[i]);
     if (result.code == 0)
         result = read_all(consume, readers);
-    stele_printer_flush(&consume->printer);
+    flush(&consume->printer);
     for (size_t i = 0; i < count; i++) {
         stele_consumer_free(readers[i].consumer);
         free(readers[i].spans);

@@ -43,7 +43,7 @@ struct partition {
     struct topic *topic;
     int32_t number;
     int64_t group_offset; /* scratch of count_left */
-    int64_t start;        /* where --from is; -1: the beginning */
+    int64_t start;        /* where --from is; -1: auto.offset.reset decides */
     int64_t stop;         /* where --to is; INT64_MAX: nowhere */
     int64_t position;     /* the offset to commit; -1: none */
     int64_t committed;    /* the last position sent in a commit; -1: none, or that commit failed */
@@ -67,9 +67,10 @@ struct member {
     bool was_member;    /* there was one at some time */
     bool is_held;       /* all partitions are paused, for the reader or at --count */
     bool is_committing; /* a periodic commit is pending */
-    bool has_warned;    /* of the present outage */
+    bool has_warned;    /* of the coordinator's present outage */
     bool is_done;
     int64_t commit_at_ms;
+    struct stele_consume_outage outage; /* of partitions */
 
     /* Waiting at the end: the last observed progress and its time; -1: not waiting. */
     int64_t reader_at, reader_since_ms;
@@ -551,6 +552,16 @@ static bool read_one(struct member *member, int wait_ms)
     return result.code == 0;
 }
 
+/* Paused partitions have no status, and check_deletion reports a deleted topic. */
+static void check_outage(struct member *member)
+{
+    if (member->is_held || !stele_consume_outage_is_due(&member->outage))
+        return;
+    const struct stele_result status = stele_group_consumer_status(member->consumer);
+    if (status.code == 0 || status.is_retriable)
+        stele_consume_outage_note(member->consume, &member->outage, &status, "all assigned partitions");
+}
+
 static bool should_stop(const struct member *member)
 {
     return member->is_done || member->failure.code != 0 || member->consume->printer.error != 0 ||
@@ -569,6 +580,7 @@ static void read_all(struct member *member)
         write_some(member);
         /* Pausing drops fetched records, so a slow reader first lets the buffer grow by a record per write. */
         hold(member, is_at_limit(member) || stele_output_level(output) > 1);
+        check_outage(member);
         if (!should_stop(member))
             check_end(member);
         for (size_t i = 0; i < member->consume->topic_count && !should_stop(member); i++) {
@@ -617,7 +629,9 @@ static bool find_places(struct member *member, struct topic *topic)
     if (!check(member, stele_places_topic(consume->client, topic->name, &topic->found)) ||
         !grow(member, topic, topic->found.partitions))
         return false;
-    if (!consume->to.is_there && !consume->from.is_offset && consume->from.value == STELE_OFFSET_EARLIEST)
+    const bool is_from_earliest = !consume->from.is_offset && consume->from.value == STELE_OFFSET_EARLIEST;
+    const bool follows_policy = is_from_earliest && stele_cli_property(consume->cli, "auto.offset.reset") != NULL;
+    if (!consume->to.is_there && is_from_earliest)
         return true;
     topic->has_places = true;
     struct stele_consume_span *spans = calloc((size_t)topic->count + 1, sizeof(*spans));
@@ -627,7 +641,7 @@ static bool find_places(struct member *member, struct topic *topic)
         spans[number].is_selected = true;
     bool is_found = check(member, stele_consume_find_spans(consume, topic->name, topic->count, spans));
     for (int32_t number = 0; is_found && number < topic->count; number++) {
-        member->partitions[topic->indexes[number]].start = spans[number].start;
+        member->partitions[topic->indexes[number]].start = follows_policy ? -1 : spans[number].start;
         member->partitions[topic->indexes[number]].stop = spans[number].stop;
     }
     free(spans);

@@ -7,23 +7,16 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/time.h>
 #include <unistd.h>
 
-enum { WRITE_US = 100000, FULL_RECORDS = 1 << 15 };
-
-static void on_alarm(int signal_number)
-{
-    (void)signal_number;
-}
+enum { FULL_RECORDS = 1 << 15 };
 
 void stele_output_init(struct stele_output *output, struct stele_printer *printer)
 {
-    const struct sigaction wake = {.sa_handler = on_alarm}, ignore = {.sa_handler = SIG_IGN};
+    const struct sigaction ignore = {.sa_handler = SIG_IGN};
     struct stat about;
     *output = (struct stele_output){.printer = printer,
                                     .is_pipe = fstat(STDOUT_FILENO, &about) == 0 && S_ISFIFO(about.st_mode)};
-    (void)sigaction(SIGALRM, &wake, NULL);
     (void)sigaction(SIGPIPE, &ignore, NULL);
     (void)sigaction(SIGXFSZ, &ignore, NULL);
 }
@@ -102,16 +95,10 @@ static void update_delivered(struct stele_output *output)
         output->delivered = written - unread;
 }
 
-/* A timer interrupts a blocked write. O_NONBLOCK would also change the descriptor of every process that shares it. */
 void stele_output_write(struct stele_output *output)
 {
-    static const struct itimerval armed = {{0, WRITE_US}, {0, WRITE_US}}, disarmed = {{0, 0}, {0, 0}};
     struct stele_printer *printer = output->printer;
-    if (stele_output_is_behind(output)) {
-        (void)setitimer(ITIMER_REAL, &armed, NULL);
-        stele_printer_write(printer);
-        (void)setitimer(ITIMER_REAL, &disarmed, NULL);
-    }
+    stele_printer_write(printer);
     update_delivered(output);
     if (stele_output_is_behind(output))
         return;

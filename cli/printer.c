@@ -5,12 +5,14 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/time.h>
 #include <unistd.h>
 
-enum { WRITABLE_WAIT_MS = 100 };
+enum { WRITE_MS = 100 };
 
 static bool grow(struct stele_printer *printer, size_t count)
 {
@@ -156,8 +158,14 @@ static bool parse_format(struct stele_printer *printer, const char *format)
     return printer->literals != NULL;
 }
 
+static void on_alarm(int signal_number)
+{
+    (void)signal_number;
+}
+
 bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *cli, const char *format, bool shows_null)
 {
+    (void)sigaction(SIGALRM, &(const struct sigaction){.sa_handler = on_alarm}, NULL);
     *printer = (struct stele_printer){.cli = cli, .shows_null = shows_null};
     return parse_format(printer, format);
 }
@@ -168,23 +176,22 @@ void stele_printer_deinit(struct stele_printer *printer)
     free(printer->text);
 }
 
+/* A timer interrupts a blocked write. O_NONBLOCK would also change the descriptor of every process that shares it. */
 void stele_printer_write(struct stele_printer *printer)
 {
+    static const struct timeval period = {.tv_usec = WRITE_MS * 1000L};
+    const struct itimerval armed = {period, period}, disarmed = {{0, 0}, {0, 0}};
     struct pollfd out = {.fd = STDOUT_FILENO, .events = POLLOUT};
     if (printer->error != 0 || printer->written == printer->bytes)
         return;
+    (void)setitimer(ITIMER_REAL, &armed, NULL);
     ssize_t done = write(STDOUT_FILENO, printer->text + printer->written, printer->bytes - printer->written);
+    const int failure = errno;
+    (void)setitimer(ITIMER_REAL, &disarmed, NULL);
     if (done >= 0)
         printer->written += (size_t)done;
-    else if (errno == EAGAIN) /* the parent made the descriptor non-blocking */
-        (void)poll(&out, 1, WRITABLE_WAIT_MS);
-    else if (errno != EINTR)
-        printer->error = errno;
-}
-
-void stele_printer_flush(struct stele_printer *printer)
-{
-    while (printer->error == 0 && printer->written < printer->bytes)
-        stele_printer_write(printer);
-    printer->bytes = printer->written = 0;
+    else if (failure == EAGAIN) /* the parent made the descriptor non-blocking */
+        (void)poll(&out, 1, WRITE_MS);
+    else if (failure != EINTR)
+        printer->error = failure;
 }

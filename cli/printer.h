@@ -32,9 +32,7 @@ bool stele_printer_init(struct stele_printer *printer, const struct stele_cli *c
 void stele_printer_deinit(struct stele_printer *printer);
 /** Appends the record to the buffer and writes nothing. */
 void stele_printer_add(struct stele_printer *printer, const char *topic, const struct stele_record_view *record);
-/** Makes one attempt to write the rest of the buffer. It may block; a signal ends it early. */
+/** Makes one attempt to write the rest of the buffer. It blocks for at most 100 ms, by using SIGALRM. */
 void stele_printer_write(struct stele_printer *printer);
-/** Writes the rest of the buffer and empties it. */
-void stele_printer_flush(struct stele_printer *printer);
 
 #endif

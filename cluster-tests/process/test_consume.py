@@ -1,6 +1,7 @@
 """See test_consume.sh."""
 
 import re
+import subprocess
 
 from harness import Cluster, run_test, wait_for
 
@@ -58,6 +59,35 @@ def follows_the_topic(cluster: Cluster) -> None:
     assert member.process.poll() is None
 
 
+def reads_beside_an_offline_partition(cluster: Cluster) -> None:
+    cluster.stele("topic", "create", "t", "-p", 3, "-r", 1)
+    cluster.wait_healthy()
+    for partition in range(3):
+        cluster.stele("produce", "t", "-p", partition, stdin=f"{partition}\n")
+    cluster.stele("consume", "t", "--group", "first", "-e")  # __consumer_offsets needs three nodes
+    cluster.wait_healthy()
+    dead = cluster.leader("t", 0)
+    dead.kill()
+    wait_for("an offline partition", lambda: cluster.partitions()["t", 0]["leader"] is None)
+    consumers = Consumer(cluster, "alone"), Consumer(cluster, "member", "--group", "g")
+    for consumer in consumers:
+        consumer.prints("1", "2")
+        consumer.says("cannot read t-0: the partition has no leader")
+    dead.start()
+    for consumer in consumers:
+        consumer.prints("0", "1", "2")
+        consumer.says(" again")
+
+
+def a_signal_ends_a_blocked_consumer(cluster: Cluster) -> None:
+    cluster.create_topic("t")
+    cluster.stele("produce", "t", stdin=f"{'x' * 999}\n" * 2000)
+    process = cluster.spawn(cluster.command("consume", "t"), stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    assert process.stdout.read(1) == b"x"
+    process.terminate()
+    assert process.wait(timeout=60) == 1 and b"stopped while it was blocked" in process.stderr.read()
+
+
 def request_bytes(node) -> int:
     return int(re.search(r"^stele_received_bytes_total (\d+)", node.get("/metrics")[1], re.MULTILINE)[1])
 
@@ -76,7 +106,9 @@ def more_partitions_than_open_files(cluster: Cluster) -> None:
 
 
 run_test(more_partitions_than_open_files, size=1, start=False, settings={"num.network.threads": 2})
+run_test(a_signal_ends_a_blocked_consumer, size=1)
 run_test(
     follows_the_topic,
+    reads_beside_an_offline_partition,
     settings={"broker.session.timeout.ms": 3000, "broker.heartbeat.interval.ms": 500, "offsets.topic.num.partitions": 1},
 )
