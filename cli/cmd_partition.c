@@ -244,7 +244,7 @@ static int run_reassign(const struct stele_cli *cli, void *line)
 {
     struct reassign *options = line;
     int status = STELE_CLI_DONE;
-    if (options->rate != NULL && !stele_cli_number(options->rate, 1, INT64_MAX, &options->bytes_per_second))
+    if (options->rate != NULL && !stele_cli_quantity("BYTES", options->rate, 1, INT64_MAX, &options->bytes_per_second))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "--throttle: '%s' is not a number of bytes per second",
                               options->rate);
     if (options->rate != NULL && (options->is_cancel || !options->is_wait))

@@ -165,13 +165,20 @@ static void send_file(struct produce *produce, const char *path, enum stele_inpu
 /* Refuses a missing file before anything is sent, and adds its size to the total. */
 static bool check_file(struct produce *produce, const char *path)
 {
-    struct stat about;
+    struct stat about, report;
     int failure = (is_standard_input(path) ? fstat(STDIN_FILENO, &about) : stat(path, &about)) != 0 ? errno : 0;
     if (failure == 0 && S_ISDIR(about.st_mode))
         failure = EISDIR;
     if (failure != 0) {
         stele_sender_fail(&produce->sender, "%s: %s", is_standard_input(path) ? "standard input" : path,
                           strerror(failure));
+        return false;
+    }
+    if (produce->sender.report_path != NULL && S_ISREG(about.st_mode) &&
+        stat(produce->sender.report_path, &report) == 0 && report.st_dev == about.st_dev &&
+        report.st_ino == about.st_ino) {
+        stele_sender_fail(&produce->sender, "--report %s would overwrite the input; name another file",
+                          produce->sender.report_path);
         return false;
     }
     produce->sender.file_bytes += S_ISREG(about.st_mode) ? about.st_size : 0;

@@ -18,6 +18,16 @@ static struct {
 
 /* Properties */
 
+/* The library wants one source of the password, so the one that -X names replaces the profile's. */
+static void override_password(struct stele_cli *cli, size_t profile_count, const char *name)
+{
+    static const char prefix[] = "sasl.password";
+    for (size_t i = 0; i < profile_count && strncmp(name, prefix, sizeof(prefix) - 1) == 0; i++) {
+        if (strncmp(cli->properties[i].name, prefix, sizeof(prefix) - 1) == 0)
+            cli->properties[i].value = "";
+    }
+}
+
 int stele_cli_take_properties(struct stele_cli *cli)
 {
     int count = 0;
@@ -25,12 +35,14 @@ int stele_cli_take_properties(struct stele_cli *cli)
     const int status = stele_cli_read_profile(cli);
     if (status != STELE_CLI_DONE)
         return status;
+    const size_t profile_count = cli->property_count;
     for (size_t i = 0; i < cli->property_texts.count; i++) {
         const char *text = cli->property_texts.items[i], *equals = strchr(text, '=');
         struct stele_error error = {.text = ""};
         char name[128];
-        if (equals == NULL)
-            return stele_cli_fail(cli, STELE_CLI_USAGE, "-X %s: want PROPERTY=VALUE, or -X list", text);
+        if (equals == NULL) /* what follows another separator may be a password */
+            return stele_cli_fail(cli, STELE_CLI_USAGE, "-X %.*s: want PROPERTY=VALUE, or -X list",
+                                  (int)strcspn(text, ": "), text);
         (void)snprintf(name, sizeof(name), "%.*s", (int)(equals - text), text);
         if (strcmp(name, "bootstrap.servers") == 0) {
             cli->bootstrap = equals + 1;
@@ -39,6 +51,7 @@ int stele_cli_take_properties(struct stele_cli *cli)
         const struct stele_setting_row *row = stele_settings_find(rows, count, name, false, &error);
         if (row == NULL)
             return stele_cli_fail(cli, STELE_CLI_USAGE, "-X %s is not a client property; -X list shows them", name);
+        override_password(cli, profile_count, row->name);
         cli->properties[cli->property_count++] = (struct stele_cli_property){.name = row->name, .value = equals + 1};
     }
     return STELE_CLI_DONE;

@@ -160,7 +160,7 @@ static bool take_value(const struct reader *reader, const struct stele_cli_optio
         *(bool *)to = true;
         return value == NULL;
     case STELE_CLI_NUMBER:
-        if (!stele_cli_number(value, option->min, option->max, &number))
+        if (!stele_cli_quantity(option->value, value, option->min, option->max, &number))
             return false;
         *(int64_t *)to = number;
         return true;
@@ -302,6 +302,8 @@ bool stele_cli_parse(struct stele_cli *cli, int argc, char **argv, int64_t now_m
         return refuse(cli, "%.*s is missing", (int)strcspn(cli->command->arguments, " ["), cli->command->arguments);
     if (words->count < cli->command->words_min)
         return refuse(cli, "an argument is missing");
+    if (words->count > cli->command->words_max && stele_cli_is_of(cli->command, "user", strlen("user")))
+        return refuse(cli, "too many arguments; a password is never an argument");
     if (words->count > cli->command->words_max)
         return refuse(cli, "unexpected %s", argv[cli->command->words_max]);
     return true;

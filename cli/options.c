@@ -1,6 +1,7 @@
 #include "cli/options.h"
 
 #include "base/err.h"
+#include "base/units.h"
 #include "cli/connection.h"
 #include "cli/format.h"
 #include "cli/quorum_warning.h"
@@ -228,6 +229,20 @@ static bool parse_date(const char *text, int64_t *out_ms)
     time_t seconds = timegm(&parts);
     *out_ms = ((int64_t)seconds - (int64_t)zone_minutes * 60) * 1000 + ms;
     return parts.tm_mday == day; /* not the 31st of a month of 30 days */
+}
+
+bool stele_cli_quantity(const char *name, const char *text, int64_t min, int64_t max, int64_t *out_number)
+{
+    const int64_t unit_ms = strcmp(name, "MS") == 0 ? 1 : strcmp(name, "SECONDS") == 0 ? 1000 : 0;
+    int64_t number = 0;
+    if (unit_ms > 0 && stele_parse_duration(text, &number) && number % unit_ms == 0)
+        number /= unit_ms;
+    else if (strcmp(name, "BYTES") != 0 || !stele_parse_size(text, &number))
+        return stele_cli_number(text, min, max, out_number);
+    if (number < min || number > max)
+        return false;
+    *out_number = number;
+    return true;
 }
 
 bool stele_cli_span(const char *text, int64_t *out_ms)

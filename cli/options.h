@@ -31,6 +31,8 @@ bool stele_cli_is_json(const struct stele_cli *cli);
 
 /** A whole decimal number within bounds. */
 bool stele_cli_number(const char *text, int64_t min, int64_t max, int64_t *out_number);
+/** The same, or with a unit (base/units.h) if `name`, the value's name in the help, is BYTES, MS or SECONDS. */
+bool stele_cli_quantity(const char *name, const char *text, int64_t min, int64_t max, int64_t *out_number);
 /** "90s", "1h30m", "500ms": numbers with ms, s, m, h, d or w behind them, added up. */
 bool stele_cli_span(const char *text, int64_t *out_ms);
 /** beginning or earliest, end or latest (STELE_OFFSET_ values), now, "-" and a span before now, "@MS" (milliseconds

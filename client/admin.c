@@ -83,6 +83,9 @@ enum stele_err stele_client__explain(struct stele_client *client, struct stele_w
         return stele_error_set(waited->error, err, "%s", client->group.trouble);
     if (err != STELE_CLOSED && err != STELE_REQUEST_TIMED_OUT && err != STELE_UNREACHABLE)
         return stele_error_set(waited->error, err, "%s", stele_err_text(err));
+    if (client->group.trouble[0] != 0 && client->group.is_trouble_refusal)
+        return stele_error_set(waited->error, err, "no node served the request in time (%.400s)",
+                               client->group.trouble);
     bool is_named = waited->node != NULL && waited->node->node_id >= 0;
     return stele_error_set(waited->error, err, "no response from %.150s (%.250s): is steled running there?",
                            is_named ? waited->node->address : client->bootstrap,

@@ -132,6 +132,7 @@ static bool is_refusal(enum stele_err err)
                                               STELE_MESSAGE_TOO_LARGE,
                                               STELE_RECORD_LIST_TOO_LARGE,
                                               STELE_NOT_ENOUGH_REPLICAS,
+                                              STELE_INVALID_TOPIC_EXCEPTION,
                                               STELE_INVALID_REQUIRED_ACKS,
                                               STELE_INVALID_TIMESTAMP,
                                               STELE_INVALID_REQUEST,

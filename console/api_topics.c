@@ -142,9 +142,11 @@ struct stele_result stele_console_partitions(struct stele_console_call *call)
     if (state[0] != 0 && strcmp(state, "offline") != 0 && strcmp(state, "under-replicated") != 0)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "state must be offline or under-replicated");
     struct stele_result result = stele_topic_describe(call->client, is_one ? names : NULL, &topics);
-    if (result.code == 0 && is_one && topics->topic_count == 1 && topics->topics[0]->code != 0)
-        result =
-            stele_client__failure((enum stele_err)topics->topics[0]->code, "%s: %s", names[0], topics->topics[0]->text);
+    const int code = result.code == 0 && is_one && topics->topic_count == 1 ? topics->topics[0]->code : 0;
+    if (code != 0)
+        result = stele_client__failure((enum stele_err)code, "%s: %s", names[0],
+                                       code == STELE_UNKNOWN_TOPIC_OR_PARTITION ? "there is no such topic"
+                                                                                : topics->topics[0]->text);
     if (result.code == 0)
         add_partitions(call, topics);
     stele_topic_descriptions_free(topics);

@@ -112,8 +112,10 @@ static void link_down_with(struct stele_link *link, enum stele_err why, const ch
 {
     struct stele_link_group *group = link->group;
     enum stele_err err = why == STELE_REQUEST_TIMED_OUT ? why : STELE_CLOSED;
-    if (why != STELE_CANCELLED)
+    if (why != STELE_CANCELLED) {
         (void)snprintf(group->trouble, sizeof(group->trouble), "%.150s: %.350s", link->address, text);
+        group->is_trouble_refusal = why < STELE_IO && why != STELE_REQUEST_TIMED_OUT;
+    }
     link->refusal = group->rejections_max > 0 && stele_sasl_is_refusal(why) ? why : STELE_OK;
     forget_connection(link);
     stele_backoff_next(&link->backoff, group->env, group->backoff_ms, group->backoff_max_ms);

@@ -66,6 +66,7 @@ def check_console(node):
         status, body = console(node, f"/api/{path}", "alice:secret")
         assert status == 403 and "not authorized" in json.loads(body)["error"], (path, body)
     assert console(node, "/api/doctor", "admin:admin-secret")[0] == 200
+    assert "there is no such topic" in console(node, "/api/partitions?topic=nope", "admin:admin-secret")[1]
 
 
 def rights_are_granted_and_revoked(cluster):
@@ -117,6 +118,55 @@ def rights_are_granted_and_revoked(cluster):
         assert cluster.stele("acl", "add", "--allow", "alice", *wrong, check=False).returncode == 2, wrong
 
 
+def findings(user):
+    done = user.stele("doctor", "-o", "json", check=False)
+    return done.returncode, {f"{row['check']}.{row['rule']}": row for row in json.loads(done.stdout)["findings"]}
+
+
+def missing_rights_are_not_taken_for_health(cluster):
+    cluster.stele("user", "create", "bob", stdin="secret\n")
+    cluster.create_topic("payroll")
+    bob = User(cluster, cluster.sasl_properties("bob", "secret"))
+    change(cluster, "add", "--allow", "bob", "--operation", "Describe", "--topic", "other")
+    profile, wrong = cluster.work / "bob.properties", cluster.work / "wrong"
+    wrong.write_text("wrong")
+    wrong.chmod(0o600)
+    profile.write_text(f"sasl.password.file={wrong}\n")
+    bob.stele("-F", profile, "topic", "list")  # -X sasl.password replaces the file
+    code, found = findings(bob)
+    assert (code, list(found)) == (6, ["nodes.not_authorized"])
+    code, found = findings(User(cluster, cluster.sasl_properties("bob", "wrong")))
+    assert code == 5 and "authentication fails" in found["nodes.none_responds"]["summary"], found
+
+    change(cluster, "add", "--allow", "bob", "--operation", "Alter", "--cluster")
+    bob.denied("ACLs hide 1 from this user", "node", "decommission", 3)
+    bob.denied("ACLs hide 1 from this user", "cluster", "rebalance")
+    status = bob.stele("cluster", "status", "-o", "json")
+    assert json.loads(status.stdout)["hidden_topics"] == 1 and "may not describe (1)" in status.stderr, status
+    assert "isr.hidden_topics" in findings(bob)[1]
+    change(cluster, "add", "--allow", "bob", "--operation", "Describe", "--topic", "*")
+    assert "isr.hidden_topics" not in findings(bob)[1]
+    bob.stele("cluster", "rebalance", "--dry-run")
+
+    change(cluster, "remove", "--principal", "bob")
+    stopped = cluster[1]
+    stopped.stop()
+    for user in bob, User(cluster, cluster.sasl_properties("bob", "wrong")), User(cluster, {}):
+        done = run(cluster.programs / "stele", *user.options, "quorum", "recover", stopped.data, "--yes", check=False)
+        assert done.returncode == 1 and "another node runs and may have a quorum" in done.stderr, done
+    cluster[2].kill()
+    wait_for("the report of the lost quorum", lambda: findings(bob)[0] == 7)
+
+    # Until it has a quorum, a restarted node does not know bob.
+    cluster[3].stop()
+    cluster[3].start(wait=False)
+
+    def failure():
+        return bob.stele("topic", "list", via=cluster[3].address, check=False, timeout_ms=1000).stderr
+
+    wait_for("the refusal", lambda: re.search(r"no node served the request in time \(.*still starting", failure()))
+
+
 def a_starting_node_serves_only_super_users(cluster):
     """The node's own log says that alice may ask, and allow.everyone.if.no.acl.found would say so of an empty one."""
     alice, late = User(cluster, cluster.tls_properties("alice")), cluster[3]
@@ -154,7 +204,12 @@ def a_controller_of_release_0_3_takes_forwarded_requests(cluster):
     assert done.returncode == 1 and "stele cluster level 5" in done.stderr, done
 
 
-run_test(rights_are_granted_and_revoked, features=[Feature.SASL], settings={**SETTINGS, "super.users": "User:node;User:admin"})
+run_test(
+    rights_are_granted_and_revoked,
+    missing_rights_are_not_taken_for_health,
+    features=[Feature.SASL],
+    settings={**SETTINGS, "super.users": "User:node;User:admin"},
+)
 run_test(
     a_starting_node_serves_only_super_users,
     features=[Feature.TLS],

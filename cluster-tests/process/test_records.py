@@ -175,6 +175,42 @@ def choosing_records(cluster):
         run(cluster, "consume", "a", "-p", wrong, code=USAGE)
 
 
+def start_positions(cluster):
+    cluster.create_topic("three")
+    run(cluster, "produce", "three", stdin=b"1\n2\n3\n")
+    assert b"ends at offset 3" in run(cluster, "consume", "three", "--from=100", "--to=200", "-n2", code=FAILED).stderr
+    assert read(cluster, "three", "--from=100") == b""
+    assert read(cluster, "three", "-Glatest", "-Xauto.offset.reset=latest") == b""
+    assert b"no committed offset" in run(cluster, "consume", "three", "-e", "-Gnone", "-Xauto.offset.reset=none", code=FAILED).stderr
+    assert read(cluster, "three", "-Gearliest", "-Xauto.offset.reset=earliest", "--session-timeout=6s") == b"1\n2\n3\n"
+
+
+def refusals_lose_and_reveal_nothing(cluster):
+    lines = cluster.work / "input"
+    lines.write_text("kept\n")
+    assert b"would overwrite" in run(cluster, "produce", "three", "-l", lines, "--report", lines, code=FAILED).stderr
+    assert lines.read_text() == "kept\n"
+    said = run(cluster, "produce", "__consumer_offsets", stdin=b"x\n", code=FAILED).stderr
+    assert b"not stored" in said and b"may be stored" not in said, said
+    for words in ("user", "create", "carol", "hunter2"), ("topic", "list", "-Xsasl.password:hunter2"):
+        assert b"hunter2" not in run(cluster, *words, code=USAGE).stderr
+
+
+def units_and_synonyms(cluster):
+    run(cluster, "cluster", "rebalance", "--dry-run", "--throttle=1MiB")
+    for option in "--throttle=1s", "--batch=1KiB":
+        run(cluster, "cluster", "rebalance", "--dry-run", option, code=USAGE)
+    run(cluster, "bench", "produce", "--seconds=1500ms", code=USAGE)
+    run(cluster, "config", "set", "--cluster", "log.retention.hours=5")
+    listed = {row["name"]: row["value"] for row in cluster.json("config", "describe", "--cluster")["settings"]}
+    assert listed["log.retention.ms"] == "18000000"
+
+
+def group_names_in_metrics(cluster):
+    read(cluster, "three", "-G", 'a"\x1b\x9bä')
+    wait_for("the group's lag", lambda: r'{group="a\"\\x1b\\xc2\\x9bä"}' in cluster[1].get("/metrics")[1])
+
+
 def one_node(cluster: Cluster) -> None:
     json_round_trip(cluster)
     input_options(cluster)
@@ -182,6 +218,10 @@ def one_node(cluster: Cluster) -> None:
     refusal_with_requests_in_flight(cluster)
     signal_reports_the_lines(cluster)
     choosing_records(cluster)
+    start_positions(cluster)
+    refusals_lose_and_reveal_nothing(cluster)
+    units_and_synonyms(cluster)
+    group_names_in_metrics(cluster)
 
 
 def three_nodes(cluster: Cluster) -> None:
@@ -205,5 +245,5 @@ def three_nodes(cluster: Cluster) -> None:
     wait_for("smaller ISRs", lambda: described("--under-replicated") == {"single": 1, "triple": 3})
 
 
-run_test(one_node, size=1, settings={"offsets.topic.num.partitions": 1})
+run_test(one_node, size=1, settings={"offsets.topic.num.partitions": 1, "group.lag.interval.ms": 100})
 run_test(three_nodes)

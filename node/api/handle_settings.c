@@ -216,9 +216,12 @@ static bool is_wanted(const struct view *view, const struct stele_setting_row *r
     }
     if (request->name_count > 0)
         return false;
-    /* Of the cluster: what was changed for all nodes. */
-    return settings->kind != STELE_SUBJECT_CLUSTER ||
-           stele_image_setting(&settings->services->mlog->image.cluster, row->name) != NULL;
+    /* Of the cluster: what was changed for all nodes, under any of its names. */
+    bool is_listed = settings->kind != STELE_SUBJECT_CLUSTER;
+    for (int rank = 0; !is_listed && stele_setting_name(row, rank) != NULL; rank++)
+        is_listed =
+            stele_image_setting(&settings->services->mlog->image.cluster, stele_setting_name(row, rank)) != NULL;
+    return is_listed;
 }
 
 static bool view_changes(struct view *view, struct stele_describe_settings_response *response)

@@ -1,6 +1,8 @@
 /* Prometheus' text format 0.0.4, and the host's way to it. */
 #include "node/observe/observe.h"
 
+#include "base/utf8.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -37,15 +39,27 @@ static void append_string(struct text *text, const char *string)
 }
 
 /* Backslash, quote and newline are escaped. */
+/* The format has no escape for other control characters, and Prometheus drops a whole page that is not UTF-8. Such
+ * bytes become the text \xHH. */
 static void append_label_value(struct text *text, const char *value)
 {
-    for (; *value != 0; value++) {
-        if (*value == '\n')
+    const char *end = value + strlen(value);
+    for (size_t bytes = 0; value < end; value += bytes) {
+        const uint8_t *at = (const uint8_t *)value;
+        char escape[8];
+        bool is_valid = false;
+        bytes = stele_utf8_next(at, (size_t)(end - value), &is_valid);
+        if (*value == '\n') {
             append_string(text, "\\n");
-        else if (*value == '\\' || *value == '"')
+        } else if (*value == '\\' || *value == '"') {
             append(text, (const char[]){'\\', *value}, 2);
-        else
-            append(text, value, 1);
+        } else if (is_valid && at[0] >= 0x20 && at[0] != 0x7f && (at[0] != 0xc2 || at[1] >= 0xa0)) {
+            append(text, value, bytes);
+        } else {
+            bytes = 1;
+            (void)snprintf(escape, sizeof(escape), "\\\\x%02x", at[0]);
+            append_string(text, escape);
+        }
     }
 }
 
