@@ -23,6 +23,9 @@ struct stele_conn_handler {
     void (*sent)(void *arg, size_t queued_bytes);
     /* The peer or the world closed it; the connection is gone after this call. Not called after close(). */
     void (*closed)(void *arg, enum stele_err why);
+    /* The peer is bound to fill every large space, such as the rest of a frame. The net may then wait for 128 KiB of it
+     * before it calls `received`. */
+    bool is_space_exact;
 };
 
 /** One piece to send: bytes of a buffer, or a range of a file. The connection holds a reference until it has left. */

@@ -47,8 +47,9 @@ struct stele_tcp_tls {
     bool is_staging; /* OpenSSL writes to the scratch memory instead of `output` */
     bool is_starved; /* the last call of OpenSSL ended for lack of input */
     bool is_established;
-    bool has_data;   /* the peer has sent data, so it has accepted this side's certificate */
-    bool has_failed; /* the scratch memory says why */
+    bool has_low_mark; /* SO_RCVLOWAT is raised */
+    bool has_data;     /* the peer has sent data, so it has accepted this side's certificate */
+    bool has_failed;   /* the scratch memory says why */
 };
 
 /* tcp_tls.c */

@@ -77,13 +77,27 @@ static size_t decrypt(struct stele_conn *conn, uint8_t *out, size_t bytes)
     return 0;
 }
 
+/* librdkafka sends a large request as many small records. While most of it is still to come, the socket wakes the loop
+ * only for a whole batch of input. The margin covers a record that OpenSSL holds in part. */
+static void set_low_mark(struct stele_conn *conn, size_t missing)
+{
+    enum { MARK_BYTES = STELE_TLS_BATCH_RECORDS * STELE_TLS_RECORD_BYTES };
+    const bool is_raised = missing >= MARK_BYTES + 2 * STELE_TLS_WIRE_BYTES && conn->handler->is_space_exact;
+    const int mark = is_raised ? MARK_BYTES : 1;
+    if (is_raised != conn->tls->has_low_mark && !conn->is_dead &&
+        setsockopt(conn->fd, SOL_SOCKET, SO_RCVLOWAT, &mark, sizeof(mark)) == 0)
+        conn->tls->has_low_mark = is_raised;
+}
+
 void stele_tcp__tls_read(struct stele_conn *conn)
 {
     int rounds = READ_ROUNDS;
+    size_t missing = 0;
     while (!stele_tcp__is_over(conn) && (rounds > 0 || stele_tcp__tls_has_input(conn))) {
         uint8_t *at = NULL;
         size_t bytes = 0;
         conn->handler->space(conn->arg, &at, &bytes);
+        missing = 0;
         if (stele_tcp__is_over(conn))
             break;
         if (bytes == 0) {
@@ -93,11 +107,13 @@ void stele_tcp__tls_read(struct stele_conn *conn)
         if (!stele_tcp__tls_has_input(conn))
             rounds = fill(conn, bytes) ? rounds - 1 : 0;
         const size_t count = stele_tcp__tls_has_input(conn) ? decrypt(conn, at, bytes) : 0;
+        missing = bytes - count;
         if (count > 0) {
             conn->tls->has_data = true;
             conn->handler->received(conn->arg, count);
         }
     }
+    set_low_mark(conn, missing);
     keep_input(conn);
     if (conn->tls->output_bytes > 0) /* OpenSSL has responded to something */
         stele_tcp__mark_dirty(conn);

@@ -70,7 +70,7 @@ static const struct stele_net_ops *ops(void)
     return stele_tcp_net(world.nets[CLIENT])->ops;
 }
 
-static const struct stele_conn_handler handler;
+static struct stele_conn_handler handler;
 
 static enum stele_err taken(void *arg, struct stele_conn *conn, const struct stele_conn_handler **out_handler,
                             void **out_arg)
@@ -95,7 +95,8 @@ static void on_space(void *arg, uint8_t **out_at, size_t *out_bytes)
     struct end *end = arg;
     assert_true(end->is_open);
     *out_at = end->room;
-    *out_bytes = stele_min_size(end->allowed - end->received, 1 + stele_prng_below(&world.prng, end->room_max));
+    const size_t room = handler.is_space_exact ? end->room_max : 1 + stele_prng_below(&world.prng, end->room_max);
+    *out_bytes = stele_min_size(end->allowed - end->received, room);
 }
 
 static void on_received(void *arg, size_t count)
@@ -125,7 +126,7 @@ static void on_closed(void *arg, enum stele_err why)
     end->why = why;
 }
 
-static const struct stele_conn_handler handler = {
+static struct stele_conn_handler handler = {
     .opened = on_opened, .space = on_space, .received = on_received, .sent = on_sent, .closed = on_closed};
 
 static void file_ref(struct stele_send_file *file)
@@ -169,6 +170,7 @@ static int setup(void **state)
     struct stele_mem *mem = &world.mem.mem;
     int32_t port = 0;
     memset(&world, 0, sizeof(world));
+    handler.is_space_exact = false;
     stele_test_mem_init(&world.mem);
     stele_prng_init(&world.prng, 1, 0);
     (void)snprintf(world.dir, sizeof(world.dir), "/tmp/stele-tls-XXXXXX");
@@ -457,6 +459,39 @@ static void test_no_memory(void **state)
     }
 }
 
+/* Sends in pieces of up to `piece_max` bytes. Returns how often the server has read. */
+static int send_expected(size_t bytes, size_t piece_max)
+{
+    int reads = 0;
+    world.server.allowed = world.client.sent + bytes;
+    ops()->resume(world.server.conn);
+    while (world.client.sent < world.server.allowed) {
+        const size_t before = world.server.received, piece = 1 + stele_prng_below(&world.prng, piece_max);
+        assert_ok(send_next(&world.client, stele_min_size(piece, world.server.allowed - world.client.sent), false));
+        turn();
+        reads += world.server.received > before;
+    }
+    RUN_UNTIL(world.server.received == world.server.allowed);
+    return reads;
+}
+
+/* The end of a large frame must arrive without further bytes, also through a buffer that is smaller than the mark. */
+static void test_large_frames_are_read_in_batches(void **state)
+{
+    (void)state;
+    handler.is_space_exact = true;
+    for (int is_small = 0; is_small < 2; is_small++) {
+        assert_true(!is_small || setsockopt(world.fd, SOL_SOCKET, SO_RCVBUF, &(int){40000}, sizeof(int)) == 0);
+        assert_ok(start_connection());
+        RUN_UNTIL(world.client.is_open && world.server.is_open);
+        const int reads = send_expected(1 << 20, 4000); /* about 520 pieces, 80 of them in the last 160 KiB */
+        assert_true(is_small || reads < 200);
+        for (size_t bytes = 128000; bytes < 200000; bytes += 9000)
+            (void)send_expected(bytes, 40000);
+        close_ends();
+    }
+}
+
 int main(void)
 {
     static char old[] = "TLSv1.2", current[] = "TLSv1.3";
@@ -466,6 +501,7 @@ int main(void)
     const struct CMUnitTest tests[] = {TEST(test_streams),
                                        TEST(test_buffered_input),
                                        TEST(test_batching),
+                                       TEST(test_large_frames_are_read_in_batches),
                                        TEST(test_closing_loses_nothing),
                                        TEST(test_bad_ranges),
                                        TEST(test_fork),

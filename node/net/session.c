@@ -546,6 +546,7 @@ static void session_closed(void *arg, enum stele_err why)
 
 static const struct stele_conn_handler session_handler = {
     .space = session_space,
+    .is_space_exact = true,
     .received = session_received,
     .sent = session_sent,
     .closed = session_closed,
