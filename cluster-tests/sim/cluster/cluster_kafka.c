@@ -69,7 +69,8 @@ void cluster_kafka_close(struct cluster_kafka *kafka)
 
 bool cluster_kafka_connect(struct cluster_kafka *kafka, const char *address, int64_t timeout_ms)
 {
-    static const struct stele_conn_handler handler = {opened, space, received, sent, closed};
+    static const struct stele_conn_handler handler = {
+        .opened = opened, .space = space, .received = received, .sent = sent, .closed = closed};
     struct sim_net *net = &kafka->sim->net;
     cluster_kafka_close(kafka);
     kafka->is_open = false;
