@@ -386,7 +386,7 @@ static void start_fetch(struct fetcher *fetcher, int64_t now_ms)
                        .max_bytes = (int32_t)stele_settings_int(consumer->settings, "fetch.max.bytes"),
                        .isolation = consumer->isolation, .partitions = consumer->asked, .partition_count = count,
                        .rack = rack}};
-    fetcher->call = (struct stele_call){.done = fetch_done};
+    fetcher->call = (struct stele_call){.done = fetch_done, .may_trickle = true};
     stele_list_init(&fetcher->call.link);
     fetcher->is_calling = true;
     if (stele_link_call(&fetcher->connection, &fetcher->call, &request, NULL) == STELE_OK) {

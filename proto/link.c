@@ -394,6 +394,9 @@ static void on_received(void *arg, size_t count)
     struct stele_frame_header header;
     note_activity(link);
     if (link->incoming != NULL) {
+        struct stele_call *call = first_call(link);
+        if (call != NULL && call->is_sent && call->may_trickle)
+            call->deadline_ms = stele_max_i64(call->deadline_ms, link->active_ms + link->group->request_timeout_ms);
         link->incoming->count += count;
         if (link->incoming->count == link->incoming->capacity)
             take_frame(link);

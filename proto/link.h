@@ -41,6 +41,7 @@ struct stele_call {
     /* The request timeout starts when it is sent or a connection fails, so it can wait in a long queue. Until then
      * only the deadline of stele_link_set_deadline applies. */
     bool may_queue;
+    bool may_trickle; /* the request timeout starts again whenever a part of its response arrives */
     stele_call_done done;
 };
 

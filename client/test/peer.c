@@ -768,13 +768,18 @@ static bool deliver(struct stele_conn *conn)
 {
     uint8_t *at = NULL;
     size_t room = 0;
-    if (conn->out.count == 0 || conn->is_closed || (conn->node != NULL && conn->node->holds_answers))
+    size_t *let = conn->node != NULL && conn->node->holds_answers ? &conn->node->answer_bytes_let : NULL;
+    if (conn->out.count == 0 || conn->is_closed || (let != NULL && *let == 0))
         return false;
     conn->handler->space(conn->arg, &at, &room);
     if (room == 0 || conn->is_closed)
         return false;
     size_t count = stele_min_size(stele_min_size(room, conn->out.count),
                                   1 + (size_t)stele_prng_below(&conn->peer->prng, conn->peer->chunk_max));
+    if (let != NULL) {
+        count = stele_min_size(count, *let);
+        *let -= count;
+    }
     memcpy(at, conn->out.bytes, count);
     pipe_drop(&conn->out, count);
     conn->handler->received(conn->arg, count);

@@ -52,7 +52,8 @@ struct peer_node {
     bool holds_produces;                         /* reads none until it is false again, */
     int produces_let;                            /* but so many */
     bool is_frozen;                              /* accepts connections, and does nothing else */
-    bool holds_answers;                          /* sends none until it is false again */
+    bool holds_answers;                          /* sends none until it is false again, */
+    size_t answer_bytes_let;                     /* but so many bytes */
     struct peer_leader leaders[PEER_PARTITIONS]; /* as it knows them */
     int connects, produces, fetches, lists, metadatas; /* requests that it answered */
 };

@@ -199,6 +199,31 @@ static void test_slow_leader_is_kept(void **state)
     stele_client_free(client);
 }
 
+/* On a slow link, a fetch that was sent again after each timeout would never end. */
+static void test_slow_fetch_response_is_awaited(void **state)
+{
+    static const struct stele_setting settings[] = {{"request.timeout.ms", "1000"}, {NULL, NULL}};
+    struct peer *peer = &((struct producer_world *)*state)->peer;
+    struct peer_node *leader = peer_node(peer, 1);
+    struct stele_client *client = peer_client(peer, settings);
+    struct stele_consumer *consumer = consumer_at(client, 0, NULL);
+    struct stele_record_view record;
+    int turns = 0;
+    append(peer, 0);
+    expect_record(consumer, 1000, 0);
+    leader->holds_answers = true;
+    for (int i = 0; i < 4; i++)
+        append(peer, 0);
+    do {
+        assert_true(++turns < 100);
+        leader->answer_bytes_let = 20;
+    } while (stele_consumer_next(consumer, 400, &record).code != 0);
+    assert_int_equal(record.offset, 1);
+    assert_true(turns > 10);
+    stele_consumer_free(consumer);
+    stele_client_free(client);
+}
+
 /* The node takes 600 ms for each of four partitions. Waiting for its turn does not use up a request's timeout. */
 static void test_long_queue(void **state)
 {
@@ -368,6 +393,7 @@ int main(void)
         CASE(test_slow_bootstrap_is_kept),
         CASE(test_frozen_leader),
         CASE(test_slow_leader_is_kept),
+        CASE(test_slow_fetch_response_is_awaited),
         CASE(test_rare_polls),
         CASE(test_frozen_replica),
         CASE(test_offsets_at_frozen_leader),
