@@ -196,7 +196,8 @@ static struct stele_result plan(struct reset *reset)
 
 /* Committing and showing */
 
-/* The coordinator decides whether the group has members, so that one that joins meanwhile counts too. */
+/* The coordinator decides whether the group has members, so that one that joins meanwhile counts too. Keeps only the
+ * changes that were made; the outcomes are sorted like them. */
 static int commit(struct reset *reset)
 {
     struct stele_partition_results *outcomes = NULL;
@@ -216,12 +217,15 @@ static int commit(struct reset *reset)
                        "expire",
                        reset->group_id);
     int status = stele_cli_report_coded(reset->cli, &result);
-    for (size_t i = 0; result.code == 0 && i < outcomes->outcome_count; i++) {
+    const size_t count = result.code == 0 ? stele_min_size(outcomes->outcome_count, reset->count) : 0;
+    reset->count = 0;
+    for (size_t i = 0; i < count; i++) {
         const struct stele_partition_result *outcome = outcomes->outcomes[i];
-        if (outcome->code != 0)
-            status = stele_cli_fail(reset->cli, stele_cli_exit_of(outcome->code),
-                                    "%s/%d was not reset: %s; partitions without an error were reset", outcome->topic,
-                                    outcome->partition, outcome->text);
+        if (outcome->code == 0)
+            reset->changes[reset->count++] = reset->changes[i];
+        else
+            status = stele_cli_fail(reset->cli, stele_cli_exit_of(outcome->code), "%s/%d was not reset: %s",
+                                    outcome->topic, outcome->partition, outcome->text);
     }
     stele_partition_results_free(outcomes);
     free(offsets);
@@ -275,8 +279,9 @@ static int reset_offsets(struct reset *reset)
         (void)stele_cli_fail(reset->cli, STELE_CLI_DONE,
                              "warning: group '%s' has active members, so the reset itself would be refused",
                              reset->group_id);
-    int status = reset->is_dry_run ? STELE_CLI_DONE : commit(reset);
-    return status == STELE_CLI_DONE ? show(reset) : status;
+    const int status = reset->is_dry_run ? STELE_CLI_DONE : commit(reset);
+    const int shown = reset->count > 0 ? show(reset) : STELE_CLI_DONE;
+    return status != STELE_CLI_DONE ? status : shown;
 }
 
 static int run(const struct stele_cli *cli, void *line)
@@ -311,7 +316,7 @@ static const struct stele_cli_option options[] = {
     {.name = "--all-topics",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct reset, is_all_topics),
-     .help = "every topic in which the group has a committed offset"},
+     .help = "every topic in which the group has a committed offset, except those that ACLs hide"},
     {.name = "--dry-run",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct reset, is_dry_run),

@@ -181,6 +181,18 @@ static int count_moving(const struct stele_topic_descriptions *topics, const str
     return count;
 }
 
+/* A topic that the user may not describe would look like a deleted one, which has nothing left to move. */
+static int check_visible(const struct stele_cli *cli, const struct stele_topic_descriptions *topics)
+{
+    for (size_t i = 0; i < topics->topic_count; i++) {
+        if (topics->topics[i]->code == STELE_TOPIC_AUTHORIZATION_FAILED)
+            return stele_cli_fail(cli, STELE_CLI_FAILED,
+                                  "the reassignment continues, but --wait needs Describe on topic %s",
+                                  topics->topics[i]->name);
+    }
+    return STELE_CLI_DONE;
+}
+
 /* Until none of them is under way, however long that takes. */
 static int wait_for(const struct stele_cli *cli, struct stele_client *client, const struct wishes *wishes)
 {
@@ -195,6 +207,8 @@ static int wait_for(const struct stele_cli *cli, struct stele_client *client, co
         struct stele_result result = stele_topic_describe(client, names, &topics);
         stele_progress_wipe(&progress);
         status = stele_cli_report(cli, &result);
+        if (status == STELE_CLI_DONE)
+            status = check_visible(cli, topics);
         left = status == STELE_CLI_DONE ? count_moving(topics, wishes) : 0;
         stele_topic_descriptions_free(topics);
         if (left > 0 && stele_progress_is_due(&progress))
@@ -343,6 +357,10 @@ static int take_choice(const struct stele_cli *cli, struct stele_client *client,
     status = stele_cli_report(cli, &result);
     if (status == STELE_CLI_DONE && topics->topic_count == 1 && topics->topics[0]->code == 0)
         status = add_choices(cli, choices, name, topics->topics[0]);
+    else if (status == STELE_CLI_DONE && topics->topic_count == 1 &&
+             topics->topics[0]->code == STELE_TOPIC_AUTHORIZATION_FAILED)
+        status =
+            stele_cli_fail(cli, STELE_CLI_FAILED, "listing the partitions needs Describe on topic %s", name->topic);
     else if (status == STELE_CLI_DONE)
         status = stele_cli_fail(cli, STELE_CLI_MISSING, "there is no topic '%s'; see stele topic list", name->topic);
     stele_topic_descriptions_free(topics);
@@ -403,7 +421,7 @@ static const struct stele_cli_option elect_options[] = {
     {.name = "--all",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct elect, is_all),
-     .help = "every partition that needs an election"},
+     .help = "every partition that needs an election and has a running candidate"},
     {.name = "--unclean",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct elect, is_unclean),

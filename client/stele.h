@@ -770,9 +770,10 @@ STELE_EXPORT int64_t stele_consumer_position(const struct stele_consumer *consum
  * partition is assigned anew. */
 STELE_EXPORT struct stele_result stele_consumer_next(struct stele_consumer *consumer, int wait_ms,
                                                      struct stele_record_view *out_record);
-/** Why assigned partitions cannot be read now, which next does not report while it retries. Code 0: all can. A
- * retriable result names a partition and the cause, such as a missing or unreachable leader, and is normal for a moment
- * during a failover. A result that is not retriable has code 3: the topic was deleted. Does not poll. */
+/** Why assigned partitions cannot be read now, which next does not report while it retries. A retriable result names a
+ * partition and the cause, such as a missing or unreachable leader, and is normal for a moment during a failover. A
+ * result that is not retriable has code 3: the topic was deleted. Partitions that are paused, or whose error next
+ * returns, such as a denial, do not count. Does not poll. */
 STELE_EXPORT struct stele_result stele_consumer_status(const struct stele_consumer *consumer);
 STELE_EXPORT bool stele_record_view_header(const struct stele_record_view *record, size_t index, const char **out_key,
                                            size_t *out_key_bytes, const void **out_value, size_t *out_value_bytes);

@@ -141,12 +141,21 @@ def missing_rights_are_not_taken_for_health(cluster):
     change(cluster, "add", "--allow", "bob", "--operation", "Alter", "--cluster")
     bob.denied("ACLs hide 1 from this user", "node", "decommission", 3)
     bob.denied("ACLs hide 1 from this user", "cluster", "rebalance")
+    bob.denied("--wait needs Describe on topic payroll", "partition", "reassign", "payroll/0=1,2,3", "--wait")
+    bob.denied("needs Describe on topic payroll", "partition", "elect", "payroll")
     status = bob.stele("cluster", "status", "-o", "json")
     assert json.loads(status.stdout)["hidden_topics"] == 1 and "may not describe (1)" in status.stderr, status
     assert "isr.hidden_topics" in findings(bob)[1]
     change(cluster, "add", "--allow", "bob", "--operation", "Describe", "--topic", "*")
     assert "isr.hidden_topics" not in findings(bob)[1]
     bob.stele("cluster", "rebalance", "--dry-run")
+
+    cluster.create_topic("other")
+    change(cluster, "add", "--allow", "bob", "--consumer", "--topic", "other", "--group", "g")
+    reset = ("group", "reset-offsets", "g", "payroll", "other", "--create", "--to", "earliest", "-o", "json")
+    done = bob.stele(*reset, check=False)
+    assert done.returncode == 1 and "payroll/0 was not reset" in done.stderr, done
+    assert [row["topic"] for row in json.loads(done.stdout)["partitions"]] == ["other"]
 
     change(cluster, "remove", "--principal", "bob")
     stopped = cluster[1]
