@@ -245,7 +245,8 @@ struct cluster_epoch *cluster_epoch_at(struct cluster_partition *partition, int3
 /* What was deleted, a log may know nothing of any more: who sends it again, for want of an answer, writes it again. */
 static bool is_forgotten(const struct cluster_partition *partition, const struct cluster_record *record)
 {
-    return record->offset >= 0 && record->offset < partition->start_offset;
+    return record->offset >= 0 && (record->offset < partition->start_offset ||
+                                   (record->offset >= partition->unseen_from && record->offset < partition->unseen_to));
 }
 
 static void place(struct cluster *run, struct cluster_topic *topic, int partition, int64_t offset, int64_t tag)

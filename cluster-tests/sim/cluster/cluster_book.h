@@ -99,6 +99,7 @@ struct cluster_partition {
     int32_t out_epochs[CLUSTER_NODES_MAX]; /* + 1: the last partition epoch in which a node was no replica; 0: none */
     int32_t least_min_isr;                 /* the lowest min.insync.replicas of any leader so far; 0: there was none */
     bool was_overruled;                    /* a client may have forced an election while a replica was absent */
+    int64_t unseen_from, unseen_to; /* the last damaged range of a forced leader, which may take its batches again */
     int64_t given_up_to;     /* the end of a damaged log that a client made the leader while a replica was absent */
     int64_t lost_gaps_below; /* the highest gaps_below of a replica at the time that it lost files */
     bool has_state;

@@ -103,7 +103,10 @@ static void note_durable(struct cluster *run)
     }
     for (int64_t i = classic->durable_count; i < classic->snapshot_count; i++) {
         const struct cluster_classic_snapshot *snapshot = &classic->snapshots[i];
-        if (snapshot->load == classic->loads && snapshot->end_offset <= run->groups->committed_offset)
+        /* Loading the committed state again does not rule out a later one that only an absent replica has. */
+        const bool is_repeated =
+            classic->durable_count > 0 && is_same(snapshot, &classic->snapshots[classic->durable_count - 1]);
+        if (!is_repeated && snapshot->load == classic->loads && snapshot->end_offset <= run->groups->committed_offset)
             classic->durable_count = i + 1;
     }
 }

@@ -148,6 +148,18 @@ static bool has_open_log(struct cluster_node *node, const struct cluster_topic *
     return false;
 }
 
+/* Takes ownership. */
+static void remember_disk(struct cluster_node *node, struct sim_disk *disk)
+{
+    for (size_t i = 0; i < STELE_ARRAY_LEN(node->before_loss); i++) {
+        struct sim_disk *older = node->before_loss[i];
+        node->before_loss[i] = disk;
+        disk = older;
+    }
+    if (disk != NULL)
+        sim_disk_free(disk);
+}
+
 static void lose_files(struct cluster_node *node, struct cluster_topic *topic, int number, enum sim_file_loss loss)
 {
     struct cluster *run = node->run;
@@ -172,9 +184,7 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
         /* So is the torn tail of a crash, once it is restored below the recovery point. */
         if (loss >= SIM_LOSS_OLDER_COPY && node->may_backup_be_torn)
             node->rots++;
-        if (node->before_loss != NULL)
-            sim_disk_free(node->before_loss);
-        node->before_loss = before;
+        remember_disk(node, before);
         replica->files = is_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;
         struct cluster_partition *partition = &topic->partitions[number];
         partition->lost_gaps_below = stele_max_i64(partition->lost_gaps_below, replica->gaps_below);

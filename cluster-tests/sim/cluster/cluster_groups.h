@@ -58,6 +58,7 @@ struct cluster_groups {
     int node;
     int32_t leader_epoch;
     int64_t load_began_ms, first_offset, end_offset; /* first_offset: the log end at the epoch's first load */
+    int64_t lost_from, lost_to;                      /* the committed offsets that were lost last */
     bool had_members[CLUSTER_PROTOCOLS];
 
     /* Its partition of __consumer_offsets. */

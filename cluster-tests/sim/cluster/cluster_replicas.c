@@ -182,6 +182,12 @@ static void lose_what_is_not_there(struct look *look)
     bool is_excused = cluster_epoch_at(look->partition, look->of->replica.leader.leader_epoch)->is_excused;
     if (is_excused && look->partition->was_overruled && stele_log_damaged_count(look->of->log) > 0)
         look->partition->given_up_to = at;
+    if (is_excused && stele_log_damaged_count(look->of->log) > 0) {
+        const struct stele_damaged_range *range =
+            stele_log_damaged(look->of->log, stele_log_damaged_count(look->of->log) - 1);
+        look->partition->unseen_from = range->first_offset;
+        look->partition->unseen_to = range->last_offset + 1;
+    }
     is_excused = is_excused || look->partition->end_offset <= look->partition->given_up_to;
     if (!look->partition->was_overruled)
         cluster_check_loss(look->run, look->topic, look->of->key.number, at);
@@ -206,10 +212,13 @@ static uint8_t *read_batch(const struct look *look, struct cluster_log_place *pl
                            struct cluster_commit *out)
 {
     uint8_t *bytes = read_from(look->node->server.disk, look, place, offset, out);
-    if (bytes != NULL || look->replica->files == CLUSTER_FILES_INTACT)
-        return bytes;
-    place->is_known = false;
-    return read_from(look->node->before_loss, look, place, offset, out);
+    struct sim_disk *const *disks = look->node->before_loss;
+    const size_t count = look->replica->files == CLUSTER_FILES_INTACT ? 0 : STELE_ARRAY_LEN(look->node->before_loss);
+    for (size_t i = 0; bytes == NULL && i < count && disks[i] != NULL; i++) {
+        place->is_known = false;
+        bytes = read_from(disks[i], look, place, offset, out);
+    }
+    return bytes;
 }
 
 /* The high watermark of this replica went beyond what was known to be committed. */

@@ -170,12 +170,13 @@ struct cluster_node {
     bool is_disk_full, is_disk_unreadable;
     int dir_count;
     int dirs_broken[CLUSTER_DIRS_MAX], dirs_full[CLUSTER_DIRS_MAX]; /* by so many lines */
-    int64_t refills;                       /* compacted replicas that it has discarded in this life */
-    bool may_backup_be_torn;               /* no recovery had run since the last crash */
-    int64_t rots;                          /* of batches, on this disk or one before */
-    struct sim_disk *backup, *before_loss; /* copies of its disk: by back-up, and before the last lose-files; or NULL */
-    int64_t pending_loss;                  /* + 1: the arg of a lose-files that waits for it to stop; 0: none */
-    int64_t sent_at_loss;                  /* the number of records sent before it last lost data */
+    int64_t refills;         /* compacted replicas that it has discarded in this life */
+    bool may_backup_be_torn; /* no recovery had run since the last crash */
+    int64_t rots;            /* of batches, on this disk or one before */
+    /* Copies of its disk, or NULL: by back-up, and before the last lose-files, the newest first. */
+    struct sim_disk *backup, *before_loss[4];
+    int64_t pending_loss; /* + 1: the arg of a lose-files that waits for it to stop; 0: none */
+    int64_t sent_at_loss; /* the number of records sent before it last lost data */
     bool has_lost_data;
     bool wants_remount;
     bool wants_mount;        /* a directory works again, when it is mounted anew */

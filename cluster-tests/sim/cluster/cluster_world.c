@@ -482,8 +482,8 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
         sim_event_cancel(&run->world, &run->nodes[i].up);
         if (run->nodes[i].backup != NULL)
             sim_disk_free(run->nodes[i].backup);
-        if (run->nodes[i].before_loss != NULL)
-            sim_disk_free(run->nodes[i].before_loss);
+        for (size_t k = 0; k < STELE_ARRAY_LEN(run->nodes[i].before_loss) && run->nodes[i].before_loss[k] != NULL; k++)
+            sim_disk_free(run->nodes[i].before_loss[k]);
         sim_server_deinit(&run->nodes[i].server);
     }
     sim_net_world_deinit(&run->world);
