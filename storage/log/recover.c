@@ -669,6 +669,17 @@ static enum stele_err go_on_after_damage(struct stele_recovery *rec)
     return roll_at(rec, range.last_offset + 1, STELE_REASON_DAMAGE);
 }
 
+/* Of a log that has no segment left. If records are lost, the repair begins with the batch that holds the log start
+ * offset, which may begin below it. */
+static int64_t first_base(const struct stele_recovery *rec)
+{
+    const struct stele_log_extent *expected = &rec->open->expected;
+    const bool has_lost_records = expected->is_known && rec->point > rec->start;
+    return has_lost_records && expected->first_base < rec->start && rec->point - expected->first_base <= INT32_MAX
+               ? expected->first_base
+               : rec->start;
+}
+
 static enum stele_err settle_end(struct stele_recovery *rec)
 {
     struct stele_log *log = rec->log;
@@ -676,6 +687,7 @@ static enum stele_err settle_end(struct stele_recovery *rec)
     bool is_empty =
         log->segment_count == 0 && !rec->had_epochs && !rec->open->expected.is_known && log->compaction.count == 0;
     if (log->segment_count > 0 && rec->end < rec->open->log_start_offset && !rec->ends_in_damage) {
+        rec->deleted_to = stele_max_i64(rec->deleted_to, stele_log__active(log)->base_offset);
         err = stele_recovery_delete_from(rec, 0, STELE_REASON_LOG_START);
         if (err != STELE_OK)
             return err;
@@ -683,7 +695,7 @@ static enum stele_err settle_end(struct stele_recovery *rec)
     if (log->segment_count == 0) {
         bool was_changed = rec->is_changed;
         stele_epoch_cache_clear(&log->epochs);
-        err = new_segment(rec, rec->start);
+        err = new_segment(rec, first_base(rec));
         if (err != STELE_OK)
             return err;
         log->is_first_unnamed = rec->open->is_new;

@@ -504,6 +504,30 @@ static void test_new_segment_begins_with_its_batch(void **unused)
     finish(w);
 }
 
+/* The log start offset may be inside a batch, which must then fit into the segment that replaces the lost ones. */
+static void test_all_segments_lost_above_the_start(void **unused)
+{
+    (void)unused;
+    for (int keeps_file = 0; keeps_file < 2; keeps_file++) {
+        struct log_world *w = begin();
+        const int64_t start = 2;
+        assert_ok(stele_log_set_start_offset(w->log, w->open.log_start_offset = start));
+        w->open.expected = stele_log_extent(w->log, INT64_MAX);
+        for (int i = keeps_file; i < stele_log_segment_count(w->log); i++)
+            world_delete(w, world_file(world_base(w, i), ".log"));
+        if (keeps_file)
+            world_resize(w, world_file(0, ".log"), 0);
+        world_reopen(w, peer.end, peer.end);
+        assert_int_equal(world_base(w, 0), 0);
+        assert_int_equal(stele_log_damage_offset(w->log), start);
+        assert_true(repair(w, BYTES_MAX));
+        open_suspect(w);
+        assert_int_equal(stele_log_damaged_count(w->log), 0);
+        world_check_readable(w, start, peer.end);
+        finish(w);
+    }
+}
+
 static void test_overlapping_segment_of_an_older_copy(void **unused)
 {
     (void)unused;
@@ -532,6 +556,7 @@ int main(void)
         cmocka_unit_test(test_failures),
         cmocka_unit_test(test_crash_at_every_step),
         cmocka_unit_test(test_new_segment_begins_with_its_batch),
+        cmocka_unit_test(test_all_segments_lost_above_the_start),
         cmocka_unit_test(test_overlapping_segment_of_an_older_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
