@@ -34,6 +34,7 @@ struct stele_recovery {
     int64_t first_roll;     /* the lowest base that history tells of; INT64_MAX: none */
     int64_t cleaned_to;     /* the end of the highest swap that history tells of; 0: none */
     int64_t imported_below; /* Kafka may have compacted the log below it, so any gap there is legal */
+    bool has_lost_state;    /* the compaction file is missing, corrupt or older than the log */
     bool ends_in_damage;    /* the last segment does */
     bool had_epochs;        /* the epoch file had entries: a directory without a segment is then not a new one */
     bool has_error;         /* `error` is filled */

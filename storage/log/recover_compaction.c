@@ -44,6 +44,7 @@ void stele_recovery_take_compaction(struct stele_recovery *rec)
     if (lost > start) {
         stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name,
                     "the file " STELE_COMPACTION_FILE " is missing, corrupt or older than the log", 0, 0, 0);
+        rec->has_lost_state = true;
         file->count = 0;
         file->lost_below = stele_max_i64(file->lost_below, lost);
         file->state.gaps_below = stele_max_i64(file->state.gaps_below, lost);
@@ -162,6 +163,17 @@ static enum stele_err lower_cleaned_offset(struct stele_recovery *rec)
                : stele_recovery_fail(rec, err, NULL, "the file " STELE_COMPACTION_FILE " cannot be written");
 }
 
+/* The evidence may be only in the memory of a running node. Without it, the next start would take the first gap for a
+ * torn tail. A log on a full disk still opens. */
+static void record_lost_state(struct stele_recovery *rec)
+{
+    struct stele_compaction_file *file = &rec->log->compaction;
+    bool is_replaced = false;
+    file->generation++;
+    if (stele_compaction_file_write(rec->env, rec->open->dir, file, &is_replaced) != STELE_OK && !is_replaced)
+        file->generation--;
+}
+
 enum stele_err stele_recovery_check_compaction(struct stele_recovery *rec)
 {
     struct stele_compaction_file *file = &rec->log->compaction;
@@ -175,5 +187,7 @@ enum stele_err stele_recovery_check_compaction(struct stele_recovery *rec)
                     &(struct stele_damaged_range){.first_offset = rec->start, .last_offset = file->lost_below - 1});
     for (int i = 0; i < file->count && err == STELE_OK; i++)
         err = check_listed(rec, &file->segments[i]);
+    if (err == STELE_OK && rec->has_lost_state && file->lost_below > rec->start)
+        record_lost_state(rec);
     return err == STELE_OK ? lower_cleaned_offset(rec) : err;
 }

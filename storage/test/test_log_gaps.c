@@ -325,6 +325,22 @@ static void test_a_lost_state_is_damage(void **state)
     }
 }
 
+/* A running node knew more than its checkpoint, and crashes before the next one. */
+static void test_a_lost_state_stays_damage_after_a_crash(void **state)
+{
+    struct log_world *w = *state;
+    fill_follower(w);
+    world_restart(w, true);
+    world_delete(w, STATE);
+    world_restart(w, true);
+    assert_int_equal(world_refused(w), SPAN(0, 40));
+    w->open.expected = (struct stele_log_extent){.is_known = true, .epoch = -1};
+    w->open.was_clean = false;
+    world_reopen(w, 0, 0);
+    assert_int_equal(world_refused(w), SPAN(0, 40));
+    assert_int_equal(stele_log_end_offset(w->log), 44);
+}
+
 /* No checkpoint has recorded the last swap yet. */
 static void test_a_state_lost_right_after_a_swap(void **state)
 {
@@ -561,6 +577,7 @@ int main(void)
         TEST(test_an_older_segment_is_damage),
         TEST(test_a_touched_segment_is_not_lost),
         TEST(test_a_lost_state_is_damage),
+        TEST(test_a_lost_state_stays_damage_after_a_crash),
         TEST(test_a_state_lost_right_after_a_swap),
         TEST(test_the_policy_excuses_no_loss),
         TEST(test_a_torn_segment_is_no_gap),
