@@ -182,7 +182,7 @@ static void lose_what_is_not_there(struct look *look)
     bool is_excused = cluster_epoch_at(look->partition, look->of->replica.leader.leader_epoch)->is_excused;
     if (is_excused && look->partition->was_overruled && stele_log_damaged_count(look->of->log) > 0)
         look->partition->given_up_to = at;
-    if (is_excused && stele_log_damaged_count(look->of->log) > 0) {
+    if (stele_log_damaged_count(look->of->log) > 0) {
         const struct stele_damaged_range *range =
             stele_log_damaged(look->of->log, stele_log_damaged_count(look->of->log) - 1);
         look->partition->unseen_from = range->first_offset;
