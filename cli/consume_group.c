@@ -330,10 +330,26 @@ static void check_deletion(struct member *member, struct topic *topic)
         stele_consume_say(consume, "topic '%s' was deleted; waiting for a new topic of that name", topic->name);
 }
 
+/* Such a partition counts as read and is never fetched, so the consumer would not notice. */
+static void warn_if_beyond_end(struct member *member, const struct partition *partition, int64_t committed)
+{
+    struct stele_consume *consume = member->consume;
+    const char *name = partition->topic->name;
+    int64_t end = 0;
+    if (committed > partition->stop && !consume->to.is_offset && consume->to.value == STELE_OFFSET_LATEST &&
+        stele_offset_at(consume->client, name, partition->number, STELE_OFFSET_LATEST, &end).code == 0 &&
+        committed > end)
+        stele_consume_say(consume,
+                          "warning: %s/%d ends at offset %lld, below the committed offset %lld, so the group skips its "
+                          "next records; see stele group reset-offsets",
+                          name, partition->number, (long long)end, (long long)committed);
+}
+
 static void take_partition(struct member *member, int32_t p, int64_t committed)
 {
     struct partition *partition = &member->partitions[p];
     int64_t position = committed;
+    warn_if_beyond_end(member, partition, committed);
     if (committed < 0 && partition->start >= 0) {
         if (member->consume->from.is_offset && !check_from(member, partition))
             return;

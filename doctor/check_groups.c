@@ -16,7 +16,7 @@ struct cache {
 /* A group's partitions of one topic. */
 struct reading {
     const char *group, *topic;
-    struct stele_subjects deleted, expiring;
+    struct stele_subjects deleted, expiring, ahead;
     double lost_records;
     double worst; /* the highest lag, as a part of a retention limit */
     const char *setting;
@@ -50,12 +50,36 @@ static void note_offset(struct stele_survey *survey, struct reading *reading, co
     if (offset->offset < log->log_start_offset) {
         reading->lost_records += (double)log->log_start_offset - (double)offset->offset;
         stele_subjects_add(survey, &reading->deleted, offset->topic, offset->partition);
+    } else if (offset->high_watermark >= 0 &&
+               offset->offset > stele_max_i64(offset->high_watermark, log->log_end_offset)) {
+        stele_subjects_add(survey, &reading->ahead, offset->topic, offset->partition);
     } else if (log->is_deleting && offset->lag_records > 0) {
         bool by_time = note_limit(reading, "retention.ms", (double)offset->lag_ms, log->retention_ms);
         bool by_size = note_limit(reading, "retention.bytes", unread_bytes(offset, log), log->retention_bytes);
         if (by_time || by_size)
             stele_subjects_add(survey, &reading->expiring, offset->topic, offset->partition);
     }
+}
+
+/* Clamping changes only the offsets that are outside the log. */
+static void fix_by_clamping(struct stele_survey *survey, struct stele_finding *finding, const struct reading *reading,
+                            const char *text)
+{
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, text, "group reset-offsets --shift-by 0 %s%s %s",
+                   reading->group[0] == '-' || reading->topic[0] == '-' ? "-- " : "",
+                   stele_rule_quote(survey, reading->group), stele_rule_quote(survey, reading->topic));
+}
+
+static void report_ahead(struct stele_survey *survey, const struct reading *reading)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_GROUPS, "offset_beyond_end", STELE_SEVERITY_WARNING, -1,
+                           "Group %s has committed offsets beyond the end of %s", reading->group, reading->topic);
+    stele_rule_cause(survey, finding,
+                     "The log was truncated or restored, or a wrong offset was committed. The group would skip the "
+                     "records that are written up to those offsets.");
+    stele_rule_subjects(survey, finding, &reading->ahead);
+    fix_by_clamping(survey, finding, reading, "Stop its consumers, and move those offsets to the end of the log.");
 }
 
 static void report_deleted(struct stele_survey *survey, const struct reading *reading)
@@ -68,12 +92,8 @@ static void report_deleted(struct stele_survey *survey, const struct reading *re
                      "They were deleted before it read them. With auto.offset.reset=latest, its consumers would also "
                      "skip the records that remain.");
     stele_rule_subjects(survey, finding, &reading->deleted);
-    /* Clamping raises only the offsets that are below the log start. */
-    stele_rule_fix(survey, finding, STELE_FIX_STELE,
-                   "Stop its consumers, and move those offsets to the oldest record that remains.",
-                   "group reset-offsets --shift-by 0 %s%s %s",
-                   reading->group[0] == '-' || reading->topic[0] == '-' ? "-- " : "",
-                   stele_rule_quote(survey, reading->group), stele_rule_quote(survey, reading->topic));
+    fix_by_clamping(survey, finding, reading,
+                    "Stop its consumers, and move those offsets to the oldest record that remains.");
     stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY, "If nobody uses the group, delete it with its offsets.",
                    "group delete %s", stele_rule_argument(survey, reading->group));
 }
@@ -168,6 +188,8 @@ static bool check_group(struct stele_survey *survey, const struct stele_doctor_g
         }
         if (reading.deleted.count > 0)
             report_deleted(survey, &reading);
+        if (reading.ahead.count > 0)
+            report_ahead(survey, &reading);
         if (reading.setting != NULL)
             report_expiring(survey, &reading, description->member_count);
     }

@@ -66,7 +66,11 @@ static void report_node(struct stele_survey *survey, const struct stele_doctor_n
         stele_rule_fix(survey, finding, STELE_FIX_STELE,
                        "Find the range and its segment. Stop the node and restore that file from a backup.",
                        "log explain %s", first_name(survey, &lost));
-        stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY, "Delete all records up to the end of the range.",
+        stele_rule_fix(survey, finding, STELE_FIX_STELE_LOSSY,
+                       lost.first->is_deleting
+                           ? "Delete all records up to the end of the range."
+                           : "Set the topic's cleanup.policy to compact,delete and its retention.ms to -1. Then delete "
+                             "all records up to the end of the range.",
                        "topic trim --before OFFSET %s", first_name(survey, &lost));
     }
     if (corrupt.first != NULL) {

@@ -9,6 +9,8 @@ import signal
 import subprocess
 from pathlib import Path
 
+import confluent_kafka as kafka
+
 from harness import Cluster, run_test, wait_for
 
 FAILED, USAGE, MISSING = 1, 2, 3
@@ -185,6 +187,16 @@ def start_positions(cluster):
     assert read(cluster, "three", "-Gearliest", "-Xauto.offset.reset=earliest", "--session-timeout=6s") == b"1\n2\n3\n"
 
 
+def committed_beyond_the_end(cluster):
+    consumer = kafka.Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "ahead"})
+    consumer.commit(offsets=[kafka.TopicPartition("three", 0, 10)], asynchronous=False)
+    consumer.close()
+    assert b"ends at offset 3, below the committed offset 10" in run(cluster, "consume", "three", "-Gahead", "-e").stderr
+    assert "groups.offset_beyond_end" in cluster.stele("doctor", check=False).stdout
+    run(cluster, "group", "reset-offsets", "--shift-by", 0, "ahead", "three")
+    assert "groups.offset_beyond_end" not in cluster.stele("doctor", check=False).stdout
+
+
 def refusals_lose_and_reveal_nothing(cluster):
     lines = cluster.work / "input"
     lines.write_text("kept\n")
@@ -219,6 +231,7 @@ def one_node(cluster: Cluster) -> None:
     signal_reports_the_lines(cluster)
     choosing_records(cluster)
     start_positions(cluster)
+    committed_beyond_the_end(cluster)
     refusals_lose_and_reveal_nothing(cluster)
     units_and_synonyms(cluster)
     group_names_in_metrics(cluster)

@@ -468,6 +468,10 @@ static void test_segment_integrity(void **state)
     sample.of[2].replicas[0].is_damaged = true;
     sample.of[1].replicas[1].is_offline = sample.of[2].replicas[3].is_uncleanable = false;
     expect("c:segments.corrupt_everywhere@1 c:segments.corrupt_everywhere@2 c:segments.corrupt_everywhere@3");
+    assert_contains(report.findings[0]->fixes[1].text, "Delete all records");
+    sample.of[0].replicas[0].is_deleting = false;
+    expect("c:segments.corrupt_everywhere@1 c:segments.corrupt_everywhere@2 c:segments.corrupt_everywhere@3");
+    assert_contains(report.findings[0]->fixes[1].text, "cleanup.policy to compact,delete");
 }
 
 static void test_many_partitions_give_one_finding(void **state)
