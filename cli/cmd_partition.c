@@ -245,8 +245,10 @@ static int reassign(const struct stele_cli *cli, struct stele_client *client, co
     struct stele_move_throttle throttle;
     if (options->rate == NULL)
         return reassign_now(cli, client, options, wishes);
-    int status =
-        stele_move_throttle_begin(cli, client, options->bytes_per_second, wishes->items, wishes->count, &throttle);
+    int status = stele_move_throttle_check(cli, client, wishes->items, wishes->count);
+    if (status == STELE_CLI_DONE)
+        status =
+            stele_move_throttle_begin(cli, client, options->bytes_per_second, wishes->items, wishes->count, &throttle);
     if (status != STELE_CLI_DONE)
         return status;
     status = reassign_now(cli, client, options, wishes);

@@ -60,23 +60,22 @@ static int set_topic(const struct stele_cli *cli, struct stele_client *client,
     return status;
 }
 
-static int refuse(const struct stele_cli *cli, const char *of, const char *name, const char *how)
+/* `topic` NULL: the cluster's rates. */
+static void print_removal(const char *topic)
 {
-    return stele_cli_fail(cli, STELE_CLI_FAILED,
-                          "--throttle: %s already has %s; remove it with 'stele config unset %s %s'", of, name, name,
-                          how);
+    if (topic != NULL)
+        (void)fprintf(stderr, "  stele config unset --topic %s " LEADER_LIST " " FOLLOWER_LIST "\n", topic);
+    else
+        (void)fputs("  stele config unset --cluster " LEADER_RATE " " FOLLOWER_RATE "\n", stderr);
 }
 
-static int check_topic(const struct stele_cli *cli, const struct stele_topic_description *topic)
+static bool has_lists(const struct stele_topic_description *topic)
 {
-    char how[300];
-    (void)snprintf(how, sizeof(how), "--topic %s", topic->name);
     for (size_t i = 0; i < topic->setting_count; i++) {
-        const char *name = topic->settings[i].name;
-        if (strcmp(name, LEADER_LIST) == 0 || strcmp(name, FOLLOWER_LIST) == 0)
-            return refuse(cli, topic->name, name, how);
+        if (strcmp(topic->settings[i].name, LEADER_LIST) == 0 || strcmp(topic->settings[i].name, FOLLOWER_LIST) == 0)
+            return true;
     }
-    return STELE_CLI_DONE;
+    return false;
 }
 
 static int set_rates(const struct stele_cli *cli, struct stele_client *client, int64_t rate)
@@ -93,17 +92,50 @@ static int set_rates(const struct stele_cli *cli, struct stele_client *client, i
     return stele_cli_report_controlled(cli, &result);
 }
 
-static int check_rates(const struct stele_cli *cli, struct stele_client *client)
+static bool is_moved(const struct stele_partition_wish *wishes, size_t count, const char *topic)
+{
+    while (count > 0 && strcmp(wishes[count - 1].topic, topic) != 0)
+        count--;
+    return count > 0;
+}
+
+/* Rates on the cluster would also apply to the lists of topics that do not move, so those are named too. */
+static int refuse_throttles(const struct stele_cli *cli, const struct stele_config *rates,
+                            const struct stele_topic_descriptions *topics, const struct stele_partition_wish *wishes,
+                            size_t count)
+{
+    bool has_rates = false, has_any = false;
+    for (size_t i = 0; i < rates->setting_count; i++)
+        has_rates = has_rates || rates->settings[i]->origin == STELE_CONFIG_OF_CLUSTER;
+    for (size_t i = 0; i < topics->topic_count && !has_any; i++)
+        has_any = has_lists(topics->topics[i]) && is_moved(wishes, count, topics->topics[i]->name);
+    if (!has_rates && !has_any)
+        return STELE_CLI_DONE;
+    (void)stele_cli_fail(cli, STELE_CLI_FAILED,
+                         "the cluster or a topic already has a replication throttle. If no other command is using it, "
+                         "remove it with:");
+    if (has_rates)
+        print_removal(NULL);
+    for (size_t i = 0; i < topics->topic_count; i++) {
+        if (has_lists(topics->topics[i]))
+            print_removal(topics->topics[i]->name);
+    }
+    return STELE_CLI_FAILED;
+}
+
+int stele_move_throttle_check(const struct stele_cli *cli, struct stele_client *client,
+                              const struct stele_partition_wish *wishes, size_t count)
 {
     static const char *const names[] = {LEADER_RATE, FOLLOWER_RATE, NULL};
-    struct stele_config *config = NULL;
-    struct stele_result result = stele_config_describe(client, STELE_CONFIG_CLUSTER, "", names, 0, &config);
-    int status = stele_cli_report(cli, &result);
-    for (size_t i = 0; status == STELE_CLI_DONE && i < config->setting_count; i++) {
-        if (config->settings[i]->origin == STELE_CONFIG_OF_CLUSTER)
-            status = refuse(cli, "the cluster", config->settings[i]->name, "--cluster");
-    }
-    stele_config_free(config);
+    struct stele_config *rates = NULL;
+    struct stele_topic_descriptions *topics = NULL;
+    struct stele_result result = stele_config_describe(client, STELE_CONFIG_CLUSTER, "", names, 0, &rates);
+    if (result.code == 0)
+        result = stele_topic_describe(client, NULL, &topics);
+    const int status =
+        result.code == 0 ? refuse_throttles(cli, rates, topics, wishes, count) : stele_cli_report(cli, &result);
+    stele_topic_descriptions_free(topics);
+    stele_config_free(rates);
     return status;
 }
 
@@ -133,10 +165,6 @@ int stele_move_throttle_begin(const struct stele_cli *cli, struct stele_client *
     (void)name_topics(wishes, count, names);
     struct stele_result result = stele_topic_describe(client, names, &topics);
     int status = stele_cli_report(cli, &result);
-    if (status == STELE_CLI_DONE)
-        status = check_rates(cli, client);
-    for (size_t i = 0; status == STELE_CLI_DONE && i < topics->topic_count; i++)
-        status = check_topic(cli, topics->topics[i]);
     for (size_t i = 0; status == STELE_CLI_DONE && i < topics->topic_count; i++) {
         if (topics->topics[i]->code != 0)
             continue; /* the reassignment says what is wrong with it */
@@ -161,15 +189,22 @@ int stele_move_throttle_end(const struct stele_cli *cli, struct stele_client *cl
     static const struct stele_setting lists[] = {{LEADER_LIST, NULL}, {FOLLOWER_LIST, NULL}, {NULL, NULL}};
     static const struct stele_setting rates[] = {{LEADER_RATE, NULL}, {FOLLOWER_RATE, NULL}, {NULL, NULL}};
     int status = STELE_CLI_DONE;
-    for (size_t i = 0; i < throttle->topic_count; i++) {
+    /* Without a controller, every further request would wait for its timeout too. */
+    for (size_t i = 0; i < throttle->topic_count && status != STELE_CLI_UNREACHABLE; i++) {
         struct stele_result result = stele_config_alter(client, STELE_CONFIG_TOPIC, throttle->topics[i], lists, false);
         int one = stele_cli_report_controlled(cli, &result);
         status = one != STELE_CLI_DONE ? one : status;
     }
-    if (throttle->has_rates) {
+    if (throttle->has_rates && status != STELE_CLI_UNREACHABLE) {
         struct stele_result result = stele_config_alter(client, STELE_CONFIG_CLUSTER, "", rates, false);
         int one = stele_cli_report_controlled(cli, &result);
         status = one != STELE_CLI_DONE ? one : status;
+    }
+    if (status == STELE_CLI_UNREACHABLE) {
+        (void)stele_cli_fail(cli, status, "the throttle is still set. When the cluster is back, remove it with:");
+        print_removal(NULL);
+        for (size_t i = 0; i < throttle->topic_count; i++)
+            print_removal(throttle->topics[i]);
     }
     return status;
 }

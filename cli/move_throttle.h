@@ -10,9 +10,12 @@ struct stele_move_throttle {
     bool has_rates;
 };
 
+/** Call it before the first begin. Fails if the cluster or a topic of these moves has a throttle already, and prints
+ * the commands that remove every throttle. Returns an exit code. */
+int stele_move_throttle_check(const struct stele_cli *cli, struct stele_client *client,
+                              const struct stele_partition_wish *wishes, size_t count);
 /** Bounds what catches up for these wishes to `rate` bytes a second of each node: new replicas on the follower's side,
- * those that there are on the leader's. Who bounds it already is not overruled. Anything but STELE_CLI_DONE: said on
- * stderr, and nothing is left of it. */
+ * those that there are on the leader's. Anything but STELE_CLI_DONE: said on stderr, and nothing is left of it. */
 int stele_move_throttle_begin(const struct stele_cli *cli, struct stele_client *client, int64_t rate,
                               const struct stele_partition_wish *wishes, size_t count,
                               struct stele_move_throttle *out_throttle);

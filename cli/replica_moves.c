@@ -182,13 +182,17 @@ int stele_replica_moves_run(const struct stele_cli *cli, struct stele_client *cl
 {
     /* A second signal ends the process. */
     const struct sigaction action = {.sa_handler = interrupt, .sa_flags = (int)SA_RESETHAND};
-    struct sigaction old_int, old_term;
+    struct sigaction old_int, old_term, old_hangup;
     struct run run = {.cli = cli, .client = client, .moves = moves};
-    int status = STELE_CLI_DONE;
+    int status = moves->bytes_per_second > 0 && moves->count > 0
+                     ? stele_move_throttle_check(cli, client, moves->targets, moves->count)
+                     : STELE_CLI_DONE;
     for (size_t i = 0; i < moves->count; i++)
         run.total_bytes += moves->bytes[i];
     (void)sigaction(SIGINT, &action, &old_int);
     (void)sigaction(SIGTERM, &action, &old_term);
+    if (sigaction(SIGHUP, NULL, &old_hangup) == 0 && old_hangup.sa_handler != SIG_IGN)     /* nohup */
+        (void)sigaction(SIGHUP, &(const struct sigaction){.sa_handler = interrupt}, NULL); /* it often comes twice */
     stele_progress_init(&run.progress);
     for (; run.first < moves->count && status == STELE_CLI_DONE && !is_interrupted; run.first += run.count) {
         run.count = stele_min_size(moves->batch, moves->count - run.first);
@@ -197,6 +201,7 @@ int stele_replica_moves_run(const struct stele_cli *cli, struct stele_client *cl
     stele_progress_end(&run.progress);
     (void)sigaction(SIGINT, &old_int, NULL);
     (void)sigaction(SIGTERM, &old_term, NULL);
+    (void)sigaction(SIGHUP, &old_hangup, NULL);
     if (status == STELE_CLI_DONE && is_interrupted)
         return stele_cli_fail(cli, STELE_CLI_FAILED,
                               "interrupted after %zu of %zu partitions; run the command again to continue",

@@ -13,7 +13,8 @@ struct stele_replica_moves {
 };
 
 /** Returns an exit code when every partition has its target replicas and a preferred leader was requested, or after the
- * first error, which it has reported. SIGINT and SIGTERM cancel the current batch. No throttle is left set. */
+ * first error, which it has reported. SIGINT, SIGTERM and SIGHUP cancel the current batch. It removes its
+ * throttle, or prints the commands that do. */
 int stele_replica_moves_run(const struct stele_cli *cli, struct stele_client *client,
                             const struct stele_replica_moves *moves);
 

@@ -32,24 +32,39 @@ def check_records(cluster):
     assert sorted(cluster.stele("consume", "t", "--to", "end").stdout.splitlines()) == sorted(RECORDS)
 
 
-def interrupt_a_throttled_rebalance(cluster):
-    command = cluster.command("cluster", "rebalance", "--throttle", 1000)
+def interrupt_a_throttled_rebalance(cluster, number):
+    command = ["env", "--default-signal=HUP", *cluster.command("cluster", "rebalance", "--throttle", 1000)]
     process = cluster.spawn(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-    wait_for("a reassignment of t", lambda: any(cluster.partitions()["t", number]["adding"] for number in range(4)))
+    wait_for("a reassignment of t", lambda: any(cluster.partitions()["t", at]["adding"] for at in range(4)))
     assert throttles(cluster)["follower.replication.throttled.rate"] == "1000"
     result = cluster.stele("node", "decommission", 1, check=False)
     assert result.returncode == 1 and "is being reassigned" in result.stderr, result
-    process.send_signal(signal.SIGINT)
+    process.send_signal(number)
     assert "run the command again" in process.communicate(timeout=60)[1] and process.returncode == 1
     wait_for("no throttle", lambda: not throttles(cluster))
     cluster.wait_healthy()
+
+
+def remove_a_leftover_throttle(cluster):
+    cluster.stele("config", "set", "--cluster", "follower.replication.throttled.rate=1")
+    for topic in "t", "__consumer_offsets":
+        cluster.stele("config", "set", "--topic", topic, "leader.replication.throttled.replicas=*")
+    wait_for("the throttle", lambda: len(throttles(cluster)) == 2)
+    result = cluster.stele("cluster", "rebalance", check=False)
+    commands = [line.split()[1:] for line in result.stderr.splitlines() if line.startswith("  stele ")]
+    assert result.returncode == 1 and len(commands) == 3, result
+    for command in commands:
+        cluster.stele(*command)
+    wait_for("no throttle", lambda: not throttles(cluster))
 
 
 def rebalance(cluster):
     before = assignment(cluster)
     plan = cluster.json("cluster", "rebalance", "--dry-run")
     assert [row["replicas_after"] for row in plan["nodes"]] == [6, 6, 6, 6] and assignment(cluster) == before
-    interrupt_a_throttled_rebalance(cluster)
+    remove_a_leftover_throttle(cluster)
+    interrupt_a_throttled_rebalance(cluster, signal.SIGINT)
+    interrupt_a_throttled_rebalance(cluster, signal.SIGHUP)
     assert "reassigned" in cluster.stele("cluster", "rebalance", "--batch", 2).stderr
     check_records(cluster)
     assert replica_counts(cluster) == {1: 6, 2: 6, 3: 6, 4: 6} and not throttles(cluster)
