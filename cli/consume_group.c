@@ -47,6 +47,7 @@ struct partition {
     int64_t stop;         /* where --to is; INT64_MAX: nowhere */
     int64_t position;     /* the offset to commit; -1: none */
     int64_t committed;    /* the last position sent in a commit; -1: none, or that commit failed */
+    int64_t invalid;      /* a committed offset beyond the log end, until it is reset; 0: none */
     int64_t undelivered;
     bool has_from; /* at the start, the partition had reached the offset of --from */
     bool is_owned, is_at_stop, is_leaving;
@@ -168,6 +169,9 @@ static void hold(struct member *member, bool is_held)
 static void stop_at(struct member *member, int32_t p, int64_t position)
 {
     struct partition *partition = &member->partitions[p];
+    if (partition->invalid > 0 && position == partition->invalid)
+        return;
+    partition->invalid = 0;
     if (partition->is_at_stop || (position < partition->stop && partition->stop > 0))
         return;
     partition->is_at_stop = true;
@@ -330,26 +334,22 @@ static void check_deletion(struct member *member, struct topic *topic)
         stele_consume_say(consume, "topic '%s' was deleted; waiting for a new topic of that name", topic->name);
 }
 
-/* Such a partition counts as read and is never fetched, so the consumer would not notice. */
-static void warn_if_beyond_end(struct member *member, const struct partition *partition, int64_t committed)
+/* With --to latest, such a partition would count as read, and no fetch would apply auto.offset.reset. */
+static bool is_beyond_end(const struct member *member, const struct partition *partition, int64_t committed)
 {
-    struct stele_consume *consume = member->consume;
-    const char *name = partition->topic->name;
+    const struct stele_consume *consume = member->consume;
     int64_t end = 0;
-    if (committed > partition->stop && !consume->to.is_offset && consume->to.value == STELE_OFFSET_LATEST &&
-        stele_offset_at(consume->client, name, partition->number, STELE_OFFSET_LATEST, &end).code == 0 &&
-        committed > end)
-        stele_consume_say(consume,
-                          "warning: %s/%d ends at offset %lld, below the committed offset %lld, so the group skips its "
-                          "next records; see stele group reset-offsets",
-                          name, partition->number, (long long)end, (long long)committed);
+    return committed > partition->stop && !consume->to.is_offset && consume->to.value == STELE_OFFSET_LATEST &&
+           stele_offset_at(consume->client, partition->topic->name, partition->number, STELE_OFFSET_LATEST, &end)
+                   .code == 0 &&
+           committed > end;
 }
 
 static void take_partition(struct member *member, int32_t p, int64_t committed)
 {
     struct partition *partition = &member->partitions[p];
     int64_t position = committed;
-    warn_if_beyond_end(member, partition, committed);
+    const int64_t invalid = is_beyond_end(member, partition, committed) ? committed : 0;
     if (committed < 0 && partition->start >= 0) {
         if (member->consume->from.is_offset && !check_from(member, partition))
             return;
@@ -364,6 +364,7 @@ static void take_partition(struct member *member, int32_t p, int64_t committed)
                                     .stop = partition->stop,
                                     .position = position,
                                     .committed = committed,
+                                    .invalid = invalid,
                                     .has_from = partition->has_from,
                                     .is_owned = true};
     stop_at(member, p, position);

@@ -188,12 +188,14 @@ def start_positions(cluster):
 
 
 def committed_beyond_the_end(cluster):
-    consumer = kafka.Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "ahead"})
-    consumer.commit(offsets=[kafka.TopicPartition("three", 0, 10)], asynchronous=False)
-    consumer.close()
-    assert b"ends at offset 3, below the committed offset 10" in run(cluster, "consume", "three", "-Gahead", "-e").stderr
+    for group in "ahead", "doctored":
+        consumer = kafka.Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group})
+        consumer.commit(offsets=[kafka.TopicPartition("three", 0, 10)], asynchronous=False)
+        consumer.close()
+    done = run(cluster, "consume", "three", "-Gahead", "-e")
+    assert done.stdout == b"1\n2\n3\n" and b"offset 10 is above the log end offset" in done.stderr, done
     assert "groups.offset_beyond_end" in cluster.stele("doctor", check=False).stdout
-    run(cluster, "group", "reset-offsets", "--shift-by", 0, "ahead", "three")
+    run(cluster, "group", "reset-offsets", "--shift-by", 0, "doctored", "three")
     assert "groups.offset_beyond_end" not in cluster.stele("doctor", check=False).stdout
 
 
