@@ -251,6 +251,8 @@ static void commit(struct look *look, int64_t to)
         if (bytes == NULL)
             sim_world_fail(&look->run->world, "%s has a high watermark of %lld, and its files have nothing at %lld",
                            look->name, (long long)to, (long long)look->partition->end_offset);
+        if (look->partition->end_offset == begin) /* a lost batch may hold the log start offset */
+            look->partition->end_offset = stele_min_i64(begin, next.header.base_offset);
         next.bytes = bytes;
         cluster_book_commit(look->run, &next);
         free(bytes);
