@@ -160,7 +160,10 @@ static void lose_what_is_not_there(struct look *look)
         }
         bool is_same = is_there && header.base_offset == known->base_offset &&
                        (header.crc == known->crc || is_cleaned) && header.partition_leader_epoch == known->epoch;
-        if (!is_same && !is_rotten(look, is_there ? &place : NULL, &header, known))
+        /* A damaged log can also hold the history that an earlier unclean election gave up. */
+        const bool is_older_history = is_there && look->partition->was_forced && header.base_offset <= at &&
+                                      header.crc != known->crc && header.partition_leader_epoch < known->epoch;
+        if (is_older_history || (!is_same && !is_rotten(look, is_there ? &place : NULL, &header, known)))
             break;
         at = stele_min_i64(known->end_offset, end_offset); /* a damaged log may end inside the batch */
     }
@@ -242,8 +245,10 @@ static void commit(struct look *look, int64_t to)
             break;
         }
         int64_t damage_end = stele_log_damage_end(look->of->log, look->partition->end_offset);
-        if (bytes == NULL && damage_end > 0 && look->run->is_calm && look->topic->min_isr == 1) {
-            /* The operator lowered min.insync.replicas to trim a lost range that was never committed. */
+        const bool is_trimming = look->run->is_calm && look->topic->min_isr == 1;
+        if (bytes == NULL && damage_end > 0 && (is_trimming || look->partition->was_forced)) {
+            /* The operator lowered min.insync.replicas to trim a lost range that was never committed, or a second
+             * unclean election brought back a history whose records are lost. */
             replica->checked_to = look->partition->end_offset = stele_min_i64(damage_end, to);
             replica->place.is_known = false;
             continue;
