@@ -249,7 +249,7 @@ static void check_offsets(struct cluster *run, const struct stele_groups *machin
 /* The log. */
 
 /** Committed records from `offset` on are lost. That needs the same faults as the loss of any acks=all record (D32). */
-static void note_loss(struct cluster *run, int64_t offset, int64_t end_offset)
+static void note_loss(struct cluster *run, int64_t offset, int64_t end_offset, bool is_deposed)
 {
     struct cluster_groups *groups = run->groups;
     int losses = 0;
@@ -258,12 +258,12 @@ static void note_loss(struct cluster *run, int64_t offset, int64_t end_offset)
         losses += (node->has_lost_data && node->sent_at_loss >= groups->appended_at[offset]) || node->has_disk_trouble;
     }
     /* A deposed coordinator shows the same loss again, when other records have been appended at those offsets. */
-    const bool is_known = offset == groups->lost_from && end_offset <= groups->lost_to;
+    const bool is_known = is_deposed && offset >= groups->lost_from && end_offset <= groups->lost_to;
     if (!is_known && losses < (cluster_plan_founders(&run->plan) < 3 ? 1 : 2) && !groups->was_overruled)
         sim_world_fail(&run->world, "G1: %s loses committed offset %lld, though only %d nodes lost data since",
                        STELE_OFFSETS_TOPIC_NAME, (long long)offset, losses);
     groups->lost_to = is_known ? groups->lost_to : end_offset;
-    groups->lost_from = offset;
+    groups->lost_from = is_known ? groups->lost_from : offset;
     if (!cluster_groups_are_confused(run))
         cluster_reach(run, CLUSTER_POINT_GROUP_REWOUND);
     groups->confused_until_us = run->world.now_us + CONFUSION_US;
@@ -302,7 +302,7 @@ static void note_load(struct cluster_node *node, const struct stele_coordinator 
     cluster_reach(run, CLUSTER_POINT_GROUP_LOADED);
     int64_t kept = end_of_kept(groups, coordinator);
     if (kept < groups->committed_offset) {
-        note_loss(run, kept, groups->committed_offset);
+        note_loss(run, kept, groups->committed_offset, false);
         groups->committed_offset = kept;
         groups->known_end = 0;
     }
@@ -346,7 +346,7 @@ void cluster_groups_check(struct cluster_node *node)
         return;
     if (coordinator->leader_epoch < groups->leader_epoch) {
         if (coordinator->committed_offset > groups->first_offset)
-            note_loss(run, groups->first_offset, coordinator->committed_offset);
+            note_loss(run, groups->first_offset, coordinator->committed_offset, true);
         else
             groups->committed_offset = stele_max_i64(groups->committed_offset, coordinator->committed_offset);
         cluster_classic_observe(node, coordinator, false);
