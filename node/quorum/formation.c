@@ -20,8 +20,7 @@ static const char *const troubles[] = {
     [ID_IN_USE] =
         "the cluster knows this node id, its position in --peers, at another address: choose the id with --node",
     [OTHER_NODE] = "another node serves at its address: check --peers",
-    [OTHER_DISK] = "its disk has changed since the cluster began to form: empty the directories of all nodes; no data "
-                   "is stored yet",
+    [OTHER_DISK] = "its disk changed while the cluster was forming: empty all nodes' directories, which hold no data",
     [REFUSES] = "it refuses this node",
 };
 
