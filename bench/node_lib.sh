@@ -55,7 +55,7 @@ node_rss_mib() { awk '/^VmRSS/ {printf "%.1f", $2 / 1024}' /proc/"$node_pid"/sta
 node_files() { ls /proc/"$node_pid"/fd | wc -l; }
 
 # field NAME: a number out of a bench's answer as JSON; the first of that name.
-field() { sed -n "s/.*\"$1\":[[:space:]]*\(-\{0,1\}[0-9.]*\).*/\1/p" | head -n 1; }
+field() { sed -n "s/.*\"$1\":[[:space:]]*\(-\{0,1\}[0-9.]*\).*/\1/p" | sed -n 1p; }
 # Arithmetic with fractions: calc EXPRESSION [FORMAT].
 calc() { awk "BEGIN {printf \"${2:-%.3f}\", $1}"; }
 # note KEY VALUE keeps a round's figure; median KEY is of all.
@@ -64,4 +64,4 @@ median() { sort -n "$work/figure.$1" | awk '{v[NR] = $1} END {print NR % 2 ? v[(
 # cell KEY FORMAT [FACTOR]: of a median.
 cell() { awk -v value="$(median "$1")" -v factor="${3:-1}" "BEGIN {printf \"$2\", value * factor}"; }
 
-machine() { echo "$(date -u +%F), $(nproc) CPUs: $(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -n 1), Linux $(uname -r | cut -d. -f1,2), load $(cut -d' ' -f1 /proc/loadavg)"; }
+machine() { echo "$(date -u +%F), $(nproc) CPUs: $(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sed -n 1p), Linux $(uname -r | cut -d. -f1,2), load $(cut -d' ' -f1 /proc/loadavg)"; }

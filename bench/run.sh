@@ -12,7 +12,7 @@ awk 'BEGIN {RS = ""; FS = "\n"} {name = $1; sub(/^Package: /, "", name); gsub(/\
 input=()
 [ "$(stat -c %s "$work/in")" -lt 1000000 ] || input=(--input "$work/in")
 
-echo "$(date -u +%F), $(nproc) CPUs: $(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -n 1), $(awk '/MemTotal/ {printf "%.0f GiB", $2 / 1048576}' /proc/meminfo), Linux $(uname -r | cut -d. -f1,2), load $(cut -d' ' -f1 /proc/loadavg)"
+echo "$(date -u +%F), $(nproc) CPUs: $(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sed -n 1p), $(awk '/MemTotal/ {printf "%.0f GiB", $2 / 1048576}' /proc/meminfo), Linux $(uname -r | cut -d. -f1,2), load $(cut -d' ' -f1 /proc/loadavg)"
 for topic in append flush read fetch recovery; do
     "$bin/bench_$topic" "$@"
 done

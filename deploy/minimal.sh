@@ -8,7 +8,7 @@ release=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
 [ "$(id -u)" = 0 ] || die "needs root's rights"
 command -v debootstrap >/dev/null || die "needs debootstrap: tools/deps.sh long"
 
-mirror=$(apt-get indextargets --format '$(CODENAME) $(REPO_URI)' 'Created-By: Packages' | awk -v release="$release" '$1 == release {print $2; exit}')
+mirror=$(apt-get indextargets --format '$(CODENAME) $(REPO_URI)' 'Created-By: Packages' | awk -v release="$release" '$1 == release && !found++ {print $2}')
 [ -n "$mirror" ] || die "apt-get knows no packages of '$release': is this Debian, after apt-get update?"
 debootstrap --variant=minbase "$release" "$dir" "$mirror" >"$dir.log" 2>&1 || { tail -n 20 "$dir.log" >&2; die "debootstrap"; }
 rm -f "$dir.log"

@@ -11,7 +11,7 @@ done
 ldd "$@" | grep -oE '(=> |^\s+)/[^ ]+' | grep -oE '/.*' | sort -u | while read -r library; do
     install -D -m 755 "$library" "$dir$library"
     # The directories at the top are links into /usr: a package may know either name.
-    package=$({ dpkg -S "$library" || dpkg -S "$(realpath "$library")" || dpkg -S "${library#/usr}"; } 2>/dev/null | head -n 1 | cut -d: -f1)
+    package=$({ dpkg -S "$library" || dpkg -S "$(realpath "$library")" || dpkg -S "${library#/usr}"; } 2>/dev/null | sed -n 1p | cut -d: -f1)
     install -D -m 644 "/usr/share/doc/$package/copyright" "$dir/usr/share/doc/$package/copyright"
 done
 install -D -m 644 "$(dirname "${BASH_SOURCE[0]}")/../LICENSE" "$dir/usr/share/doc/stele/copyright"

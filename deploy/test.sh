@@ -61,7 +61,7 @@ is_healthy() { for name in "$@"; do [ "$(health "$name")" = healthy ] || return 
 stops() {
     docker stop --time 30 "$1" >/dev/null
     [ "$(docker inspect --format '{{.State.ExitCode}}' "$1")" = 0 ] || die "SIGTERM does not stop $1 cleanly"
-    docker logs "$1" 2>&1 | tail -n 3 | grep -q 'stopped cleanly' || die "$1 does not say that it stopped"
+    docker logs "$1" 2>&1 | tail -n 3 | grep 'stopped cleanly' >/dev/null || die "$1 does not say that it stopped"
 }
 
 # A node that is alone keeps its data over a new container, and is reached by its port.
@@ -81,7 +81,7 @@ echo ciao | alone produce greetings
 stops "$project"
 docker rm "$project" >/dev/null
 lone
-docker exec "$project" stele topic list | grep -q greetings || die "the topic of a node alone is gone"
+docker exec "$project" stele topic list | grep greetings >/dev/null || die "the topic of a node alone is gone"
 [ "$(alone consume greetings --from beginning --to end)" = ciao ] || die "the record of a node alone is gone"
 stops "$project"
 docker rm "$project" >/dev/null

@@ -71,7 +71,7 @@ excerpt() {
         return
     fi
     grep -aE -m 4 -A 4 'error:|ERROR|FAILED|WARNING: Thread|\*\*\*|[Aa]ssert|^seed [0-9]+ failed' "$work/excerpt" |
-        head -c $(($2 / 3))
+        head -c $(($2 / 3)) # early reader
     printf '\n[...]\n'
     tail -c $(($2 * 2 / 3)) "$work/excerpt" | tail -n +2
 }

@@ -19,6 +19,7 @@ done
 run_tests() { ctest --preset "$1" -j "$jobs" "${@:2}"; }
 
 check_release-build() { cmake --preset release-checked && make test-programs bench-programs; }
+check_pipelines() { tools/pipelines.sh; }
 check_floors() { tools/floors.sh build/release; }
 
 check_dev-build() { build dev unit_programs sim_cluster sim_log_crash; } # docs/test_readme.sh runs the last
@@ -83,7 +84,7 @@ run() {
 }
 
 case "$*" in
-'') names=(unit few-seeds lint floors "${test_scripts[@]}") ;;
+'') names=(unit few-seeds lint pipelines floors "${test_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
 --full) names=(release-build seeds "${full_scripts[@]}" sim clang asan tsan fuzz) ;;
 --compat) names=(cluster-tests/compat/test_*.sh) ;;

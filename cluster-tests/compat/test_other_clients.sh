@@ -44,7 +44,7 @@ P
 
 # The client gets a node to kill, which leads one of the three partitions of its new topic.
 turn=0
-has_three_brokers() { kcat -b "$peers" -L 2>/dev/null | grep -q '^ 3 brokers'; }
+has_three_brokers() { kcat -b "$peers" -L 2>/dev/null | grep '^ 3 brokers' >/dev/null; }
 with_kill() { # NAME COMMAND...
     local k=$((turn++ % 3 + 1)) status=0
     eventually has_three_brokers

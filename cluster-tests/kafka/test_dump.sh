@@ -26,7 +26,7 @@ while read -r file; do
 done < <(find clean diverged -type f \( -name '*.log' -o -name '*.index' -o -name '*.timeindex' -o -name '*.txnindex' -o -name '*.snapshot' \) | sort)
 [ "$files" -gt 100 ] || { echo "only $files files"; failed=1; }
 for dir in clean crashed diverged/n1-before diverged/n1-after diverged/n2 diverged/n3; do
-    "$stele" dump --verify "$dir" >findings || { echo "$dir is not sound:"; grep '^damage' findings | head -20; failed=1; }
+    "$stele" dump --verify "$dir" >findings || { echo "$dir is not sound:"; grep '^damage' findings | sed -n 1,20p; failed=1; }
     tail -n 1 findings
 done
 # A check that cannot fail is none: one flipped byte under a checksum must be found.

@@ -34,7 +34,7 @@ dump_agrees() {
     "$kafka" dump-log --deep-iteration --print-data-log --files "$(IFS=,; echo "${files[*]}")" >"$work/want" 2>"$work/complaints" ||
         { cat "$work/complaints"; die "kafka-dump-log failed"; }
     "$bin/stele" dump --print-records "${files[@]}" >"$work/got" || die "stele dump failed"
-    cmp "$work/want" "$work/got" || { diff "$work/want" "$work/got" | cut -c1-300 | head -n 20; die "stele dump differs from kafka-dump-log"; }
+    cmp "$work/want" "$work/got" || { diff "$work/want" "$work/got" | cut -c1-300 | sed -n 1,20p; die "stele dump differs from kafka-dump-log"; }
     # It says of every segment that does not begin at 0, Kafka's own too, that it does not follow offset -1.
     while read -r file; do
         [[ $file == *.log ]] || continue
@@ -206,7 +206,7 @@ for end in clean killed; do
     if grep '^damage' findings | grep -v 'killed.emptied-0/leader-epoch-checkpoint:-1: epoch 0, from offset 0 on'; then
         die "what Kafka made of $end is not sound"
     fi
-    tail -n 1 findings | grep -q ' batches' || die "no verdict on $end"
+    tail -n 1 findings | grep ' batches' >/dev/null || die "no verdict on $end"
 done
 # It believed the marker, recovered what had none, and complained only of the batches that we tore.
 said=$KAFKA_PEER/node1/out.log

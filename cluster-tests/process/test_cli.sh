@@ -100,7 +100,7 @@ gives 3 "" "$stele" topic offsets missing
 # the oldest records go
 end=$("$stele" topic offsets orders -o json | python3 -c 'import json, sys; print(max((p["spans"][0]["to"], p["partition"]) for p in json.load(sys.stdin)["partitions"])[1])')
 json 'd["partitions"] == [{"partition": '"$end"', "start": 100}]' "$stele" topic trim "orders/$end" --before 100
-[ "$("$stele" consume orders -p "$end" --to end -f '%o\n' | head -n 1)" = 100 ] || die "records below the trim are there"
+[ "$("$stele" consume orders -p "$end" --to end -f '%o\n' | sed -n 1p)" = 100 ] || die "records below the trim are there"
 gives 0 "records were deleted" "$stele" consume orders -p "$end" --from 5 --to end
 gives 2 "write orders/PARTITION" "$stele" topic trim orders --before 100
 gives 2 "--before PLACE is missing" "$stele" topic trim orders

@@ -28,7 +28,7 @@ change() { # VALUE
 holds() { # VALUE, on nodes...
     local value=$1 k deadline=$((SECONDS + 60)); shift
     for k in "$@"; do
-        until on "$k" config describe -o json 2>/dev/null | grep -q "\"$value\""; do
+        until on "$k" config describe -o json 2>/dev/null | grep "\"$value\"" >/dev/null; do
             [ $SECONDS -lt $deadline ] || die "node $k does not know of $value"
         done
     done

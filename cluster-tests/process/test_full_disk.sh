@@ -35,7 +35,7 @@ for reserve in 4194304 0; do
     start --set log.dir.reserve.bytes=$reserve --set log.segment.bytes=1048576
     "$bin/stele" topic create "t$reserve" || die "create"
     fills "t$reserve"
-    "$bin/stele" consume "t$reserve" --from beginning --to end | head -n "$acked" | cmp - <(head -n "$acked" "$work/big") || die "reads with a full disk"
+    "$bin/stele" consume "t$reserve" --from beginning --to end | sed -n "1,${acked}p" | cmp - <(head -n "$acked" "$work/big") || die "reads with a full disk"
     grep -q "make room" "$work/said" "$work/steled.log" || { cat "$work/said"; die "nobody says what to do"; }
     # room returns: the same node goes on, without a restart
     mount -o remount,size=128m "$work/disk"
@@ -55,6 +55,6 @@ start --set log.dir.reserve.bytes=0 --set log.segment.bytes=1048576
 fills t
 stop -KILL
 start --set log.dir.reserve.bytes=0 --set log.segment.bytes=1048576
-"$bin/stele" consume t --from beginning --to end | head -n "$acked" | cmp - <(head -n "$acked" "$work/big") || die "reads after a start on a full disk"
+"$bin/stele" consume t --from beginning --to end | sed -n "1,${acked}p" | cmp - <(head -n "$acked" "$work/big") || die "reads after a start on a full disk"
 stop -TERM
 echo "full disk: done"

@@ -280,7 +280,7 @@ equal "$(total full)" 0
 gives 1 "Bad file descriptor" bash -c 'exec stele consume big --group full >&-'
 gives 1 "File too large" bash -c 'ulimit -f 10; exec stele consume big --group full >limited'
 equal "$(total full)" "$(lines limited)"
-gives 1 "Broken pipe" bash -c 'set -o pipefail; stele consume big --group closed | head -c 750'
+gives 1 "Broken pipe" bash -c 'set -o pipefail; stele consume big --group closed | head -c 750' # early reader
 equal "$(total closed)" 7
 
 mkfifo pipe

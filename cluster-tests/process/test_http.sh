@@ -34,7 +34,7 @@ ask() { # BYTES: sends them as they are, as far as the node wants them; what it 
     exec 3>&-
 }
 get() { ask "GET $1 HTTP/1.1\r\nHost: x\r\n\r\n"; }
-says() { head -n 1 "$work/answer" | grep -qx "HTTP/1.1 $1" || { cat "$work/answer"; die "$2: not '$1'"; }; }
+says() { head -n 1 "$work/answer" | grep -x "HTTP/1.1 $1" >/dev/null || { cat "$work/answer"; die "$2: not '$1'"; }; }
 body() { sed '1,/^$/d' "$work/answer"; }
 value() { body | awk -v name="$1" '$1 == name {print $2; found = 1} END {exit !found}' || die "no sample $1"; }
 
@@ -47,9 +47,9 @@ grep -q "http.listener" "$work/said" || die "it does not name http.listener"
 
 begin --set http.listener=0 --set metrics.topics.max=1; http_port
 answers=0
-until get /readyz; head -n 1 "$work/answer" | grep -q ' 200 '; do # from the first moment on there is an answer, and it says why
+until get /readyz; head -n 1 "$work/answer" | grep ' 200 ' >/dev/null; do # from the first moment on there is an answer, and it says why
     says "503 Service Unavailable" "before it serves"
-    body | grep -q '^it ' || die "no reason"
+    body | grep '^it ' >/dev/null || die "no reason"
     answers=$((answers + 1))
 done
 finish

@@ -31,7 +31,7 @@ sed 's/@@.*//' "$work/shown" | diff - "$work/listed" || die "the library and lib
 diff "$work/declared" "$work/listed" || die "stele.h and libstele.map differ"
 nm "$lib/libstele.a" | awk 'NF == 3 && $2 ~ /[A-Z]/ {print $3}' | grep -v '^stele_' && die "the archive shows other names"
 [ "$(nm "$lib/libstele.a" | awk 'NF == 3 && $2 == "T"' | wc -l)" = "$(wc -l <"$work/listed")" ] || die "the archive shows other names"
-objdump -p "$lib/libstele.so" | grep -q 'SONAME *libstele.so.0' || die "no soname"
+objdump -p "$lib/libstele.so" | grep 'SONAME *libstele.so.0' >/dev/null || die "no soname"
 
 examples=$work/examples
 cp -r "$prefix/share/doc/stele/examples" "$examples"

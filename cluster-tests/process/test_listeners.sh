@@ -51,7 +51,7 @@ if [ -e /proc/net/if_inet6 ] && grep -q '^0\{31\}1 ' /proc/net/if_inet6; then
 fi
 [ "$(grep -c 'is open beyond this machine' "$work/steled.log")" = 1 ] && grep -q 'listener ALL .* is open' "$work/steled.log" || die "warned of the wrong ones"
 "$bin/stele" topic create t >/dev/null
-for at in "${out#OUT://}" "127.0.0.1:$all"; do "$bin/stele" topic list -b "$at" | grep -q '^t ' || die "$at does not serve"; done
+for at in "${out#OUT://}" "127.0.0.1:$all"; do "$bin/stele" topic list -b "$at" | grep '^t ' >/dev/null || die "$at does not serve"; done
 stop -TERM
 [ "$status" = 0 ] || die "SIGTERM gave exit code $status"
 
@@ -100,7 +100,7 @@ stranger "a Kafka request of an API or version that is not served" '\x00\x00\x00
 stranger "an SSH hello" 'SSH-2.0-OpenSSH_9.2\r\n'
 stranger "bytes that are no frame of this protocol" '\x00\x00\x00\x08\x7f\xff\xff\xff\x00\x00\x00\x00'
 stranger "a frame larger than socket.request.max.bytes" '\xff\xff\xff\xff\xff\xff\xff\xff'
-"$bin/stele" topic list | grep -q '^t ' || die "the node was harmed"
+"$bin/stele" topic list | grep '^t ' >/dev/null || die "the node was harmed"
 stop -TERM
 [ "$status" = 0 ] || die "SIGTERM gave exit code $status"
 if ls "$work"/race* >/dev/null 2>&1; then cat "$work"/race*; die "data races"; fi

@@ -24,7 +24,7 @@ done
 [ ! -e stele/var ] || die "dpkg would own the data directory"
 grep -qx /etc/stele/steled.conf stele/DEBIAN/conffiles || die "an upgrade would overwrite the configuration"
 
-depends() { dpkg-deb --field "$1"_*.deb Depends | grep -qE "(^|, )$2" || die "$1 does not depend on $2"; }
+depends() { dpkg-deb --field "$1"_*.deb Depends | grep -E "(^|, )$2" >/dev/null || die "$1 does not depend on $2"; }
 depends stele adduser
 depends stele libprotobuf-c
 depends libstele0 libevent-core

@@ -18,7 +18,7 @@ export STELE_BOOTSTRAP=$address
 seq 1 300000 >"$work/numbers"
 "$bin/stele" produce numbers -l "$work/numbers"
 cp -r "$work/data-ä" "$work/damaged"
-log=$(ls -S "$work"/damaged/numbers-*/*.log | head -n 1)
+log=$(ls -S "$work"/damaged/numbers-*/*.log | sed -n 1p)
 printf 'xxxx' | dd of="$log" bs=1 seek=1000 conv=notrunc status=none
 
 python3 - "$bin/stele" "$work" <<'PYTHON'

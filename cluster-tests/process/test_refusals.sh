@@ -12,7 +12,7 @@ begin_all() { local k; for k in 1 2 3; do begin $k; done; for k in 1 2 3; do rea
 end_all() { local k; for k in 1 2 3; do [ "${nodes[k]}" = 0 ] || end $k TERM; done; }
 says() { # TEXT FILE...: one of them, before long
     local text=$1 deadline=$((SECONDS + 60)); shift
-    until cat "$@" | grep -q -- "$text"; do [ $SECONDS -lt $deadline ] || die "nobody said '$text': $*"; sleep 0.05; done
+    until cat "$@" | grep -- "$text" >/dev/null; do [ $SECONDS -lt $deadline ] || die "nobody said '$text': $*"; sleep 0.05; done
 }
 export STELE_BOOTSTRAP=$peers
 
