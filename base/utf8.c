@@ -39,6 +39,13 @@ size_t stele_utf8_next(const uint8_t *bytes, size_t count, bool *out_is_valid)
     return at;
 }
 
+size_t stele_utf8_control(const uint8_t *bytes, size_t count)
+{
+    if (count >= 2 && bytes[0] == 0xc2)
+        return bytes[1] >= 0x80 && bytes[1] < 0xa0 ? 2 : 0;
+    return count > 0 && (bytes[0] < 0x20 || bytes[0] == 0x7f);
+}
+
 void stele_utf8_printable(const char *text, char *out, size_t bytes)
 {
     const uint8_t *at = (const uint8_t *)text;
@@ -46,7 +53,7 @@ void stele_utf8_printable(const char *text, char *out, size_t bytes)
     for (size_t left = strlen(text); left > 0;) {
         bool is_valid = false;
         size_t count = stele_utf8_next(at, left, &is_valid);
-        bool is_plain = is_valid && at[0] >= 0x20 && at[0] != 0x7f && at[0] != '\\' && (at[0] != 0xc2 || at[1] >= 0xa0);
+        bool is_plain = is_valid && stele_utf8_control(at, count) == 0 && at[0] != '\\';
         if (used + (is_plain ? count : 4 * count) >= bytes)
             break;
         for (size_t i = 0; i < count; i++)

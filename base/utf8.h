@@ -14,6 +14,9 @@
  * surrogate. 0 only when count is. */
 size_t stele_utf8_next(const uint8_t *bytes, size_t count, bool *out_is_valid);
 
+/** The length in bytes of the control character (C0, DEL or C1) that `bytes` starts with; 0 if there is none. */
+size_t stele_utf8_control(const uint8_t *bytes, size_t count);
+
 /** Copies a user's text for a log line. Control characters (C0, DEL and C1), backslashes and bytes that are not UTF-8
  * become \xHH. Text that does not fit in `bytes`, which must be positive, is left out. The result is terminated. */
 void stele_utf8_printable(const char *text, char *out, size_t bytes);

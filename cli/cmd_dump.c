@@ -14,6 +14,7 @@
 #include "storage/log/producer_state.h"
 #include "storage/segment/scan.h"
 #include "storage/segment/segment.h"
+#include "json/tree.h"
 
 #include <cjson/cJSON.h>
 #include <stdio.h>
@@ -57,8 +58,8 @@ static void line_begin(struct dump *dump, const char *prefix, const char *kind)
 static void line_end(struct dump *dump)
 {
     if (dump->is_json) {
-        char *text = cJSON_PrintUnformatted(dump->object);
-        stele_format_json(text == NULL ? "{}" : text);
+        char *text = stele_json_print(dump->object, false);
+        puts(text == NULL ? "{}" : text);
         cJSON_free(text);
         cJSON_Delete(dump->object);
         dump->object = NULL;

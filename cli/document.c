@@ -11,13 +11,13 @@ enum { CELL_BYTES = 1024, COLUMNS_MAX = 24, GAP = 2 };
 bool stele_document_print(struct stele_document *document, const struct stele_cli *cli, int *inout_status)
 {
     bool is_json = strcmp(cli->output, "json") == 0;
-    char *text = document->is_short || !is_json ? NULL : cJSON_Print(document->root);
+    char *text = document->is_short || !is_json ? NULL : stele_json_print(document->root, true);
     bool is_bad = document->is_short || (is_json && text == NULL);
     if (is_bad) {
         fprintf(stderr, "stele %s: out of memory\n", cli->command->name);
         *inout_status = STELE_CLI_FAILED;
     } else if (is_json)
-        stele_format_json(text);
+        puts(text);
     cJSON_free(text);
     return is_json || is_bad;
 }

@@ -23,21 +23,13 @@ void stele_format_time(int64_t ms, char out_text[STELE_FORMAT_BYTES])
                    parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec, (int)rest);
 }
 
-size_t stele_format_control(const char *text)
-{
-    const uint8_t *bytes = (const uint8_t *)text;
-    if (bytes[0] == 0xc2)
-        return bytes[1] >= 0x80 && bytes[1] <= 0x9f ? 2 : 0;
-    return (bytes[0] != 0 && bytes[0] < 0x20) || bytes[0] == 0x7f;
-}
-
 void stele_format_printable(char *text)
 {
     size_t count = strlen(text), end = 0;
     for (size_t at = 0, taken; at < count; at += taken) {
         bool is_valid = false;
         taken = stele_utf8_next((const uint8_t *)text + at, count - at, &is_valid);
-        if (is_valid && stele_format_control(text + at) == 0) {
+        if (is_valid && stele_utf8_control((const uint8_t *)text + at, taken) == 0) {
             memmove(text + end, text + at, taken);
             end += taken;
         } else
@@ -55,20 +47,4 @@ void stele_format_line(FILE *out, const char *format, ...)
     va_end(arguments);
     stele_format_printable(text);
     fprintf(out, "%s\n", text);
-}
-
-/* cJSON escapes only C0 characters. DEL and C1 can occur only inside strings, where an escape means the same. */
-void stele_format_json(const char *text)
-{
-    const char *from = text;
-    for (const char *at = text; *at != 0; at++) {
-        size_t bytes = (unsigned char)*at < 0x20 ? 0 : stele_format_control(at);
-        if (bytes == 0)
-            continue;
-        (void)fwrite(from, 1, (size_t)(at - from), stdout);
-        at += bytes - 1;
-        printf("\\u%04x", (unsigned char)*at);
-        from = at + 1;
-    }
-    puts(from);
 }

@@ -11,13 +11,9 @@
 /** "2024-05-01T12:00:03.120Z", which is also how a time may be given. */
 void stele_format_time(int64_t ms, char out_text[STELE_FORMAT_BYTES]);
 
-/** The length in bytes of the control character (C0, DEL or C1) that `text` starts with; 0 if it starts with none. */
-size_t stele_format_control(const char *text);
 /** Replaces every control character and every byte sequence that is not UTF-8 by '?', in place. */
 void stele_format_printable(char *text);
 /** Prints a line that may contain users' text, made printable as above, and a newline. It is truncated at 16 KiB. */
 __attribute__((format(printf, 2, 3))) void stele_format_line(FILE *out, const char *format, ...);
-/** Prints JSON text and a newline on standard output, with every control character in its strings escaped. */
-void stele_format_json(const char *text);
 
 #endif

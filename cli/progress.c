@@ -29,12 +29,6 @@ bool stele_progress_is_due(struct stele_progress *progress)
     return true;
 }
 
-/* A character that may move the cursor, the second set of them included. */
-static bool is_control(const uint8_t *character)
-{
-    return character[0] < 0x20 || character[0] == 0x7f || (character[0] == 0xc2 && character[1] < 0xa0);
-}
-
 /* A line that wraps cannot be wiped. Letters beyond ASCII may take two columns, so each counts as two. */
 static void put_line(const char *line, size_t columns)
 {
@@ -46,7 +40,7 @@ static void put_line(const char *line, size_t columns)
         if (used + width > columns)
             return;
         used += width;
-        if (!is_valid || is_control(bytes + at))
+        if (!is_valid || stele_utf8_control(bytes + at, taken) > 0)
             (void)fputc('?', stderr);
         else
             (void)fwrite(bytes + at, 1, taken, stderr);

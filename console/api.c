@@ -81,7 +81,7 @@ static int status_of(int code)
 /* Consumes the document. */
 static struct stele_console_response print(int status, struct stele_document *document)
 {
-    char *json = document->is_short ? NULL : cJSON_PrintUnformatted(document->root);
+    char *json = document->is_short ? NULL : stele_json_print(document->root, false);
     stele_document_deinit(document);
     return (struct stele_console_response){.status = status, .json = json};
 }

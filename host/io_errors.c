@@ -40,9 +40,5 @@ void stele_io_errors_log(struct stele_io_errors *errors, int64_t now_ms, const c
         (void)snprintf(more, sizeof(more), "; %lld more of these were not logged", (long long)skipped);
     (void)snprintf(text, sizeof(text), "cannot %s %s%s: %s (%s)%s", verb, cut > 0 ? "..." : "", path + cut,
                    strerror_r(number, reason, sizeof(reason)), name != NULL ? name : "unknown errno", more);
-    for (char *at = text; *at != 0; at++) {
-        if ((unsigned char)*at < ' ' || *at == 0x7f)
-            *at = '?';
-    }
     stele_log_sink_line(errors->sink, STELE_LEVEL_WARN, text);
 }

@@ -32,7 +32,7 @@ static size_t append_printable(char line[STELE_LOG_LINE_BYTES], size_t used, con
     for (size_t left = strlen(text), count = 0; left > 0; left -= count, at += count) {
         bool is_valid = false;
         count = stele_utf8_next(at, left, &is_valid);
-        bool is_plain = is_valid && at[0] >= 0x20 && at[0] != 0x7f && (at[0] != 0xc2 || at[1] >= 0xa0);
+        bool is_plain = is_valid && stele_utf8_control(at, count) == 0;
         if (used + (is_plain ? count : 4 * count) > STELE_LOG_LINE_BYTES - 2)
             break;
         for (size_t i = 0; i < count; i++) {

@@ -37,11 +37,11 @@ static void put_quoted(const struct stele_json_writer *writer, const uint8_t *by
     size_t from = 0;
     put(writer, "\"", 1);
     for (size_t at = 0; at < count; at++) {
-        bool is_c1 = bytes[at] == 0xc2 && at + 1 < count && bytes[at + 1] < 0xa0;
-        if (bytes[at] >= 0x20 && bytes[at] != '"' && bytes[at] != '\\' && bytes[at] != 0x7f && !is_c1)
+        size_t control_bytes = stele_utf8_control(bytes + at, count - at);
+        if (control_bytes == 0 && bytes[at] != '"' && bytes[at] != '\\')
             continue;
         put(writer, bytes + from, at - from);
-        at += is_c1;
+        at += control_bytes == 2;
         (void)snprintf(escape, sizeof(escape), "\\u%04x", bytes[at]);
         put(writer, escape, 6);
         from = at + 1;

@@ -127,3 +127,35 @@ int64_t stele_document_get(const cJSON *object, const char *key, int64_t otherwi
     const cJSON *item = cJSON_GetObjectItemCaseSensitive(object, key);
     return cJSON_IsRaw(item) ? strtoll(item->valuestring, NULL, 10) : otherwise;
 }
+
+/* cJSON escapes only C0 characters. DEL and C1 can occur only inside strings, where an escape means the same. */
+static size_t unescaped_control(const char *at, const char *end)
+{
+    return (uint8_t)*at < 0x20 ? 0 : stele_utf8_control((const uint8_t *)at, (size_t)(end - at));
+}
+
+char *stele_json_print(const cJSON *item, bool is_indented)
+{
+    enum { ESCAPE_BYTES = 6 };
+    char *text = is_indented ? cJSON_Print(item) : cJSON_PrintUnformatted(item);
+    if (text == NULL)
+        return NULL;
+    const char *end = text + strlen(text);
+    size_t controls = 0, used = 0;
+    for (const char *at = text; at < end; at++)
+        controls += unescaped_control(at, end) > 0;
+    if (controls == 0)
+        return text;
+    char *escaped = cJSON_malloc((size_t)(end - text) + controls * ESCAPE_BYTES + 1);
+    for (const char *at = text; escaped != NULL && at <= end; at++) {
+        size_t bytes = unescaped_control(at, end);
+        if (bytes == 0) {
+            escaped[used++] = *at;
+            continue;
+        }
+        at += bytes - 1;
+        used += (size_t)snprintf(escaped + used, ESCAPE_BYTES + 1, "\\u%04x", (uint8_t)*at);
+    }
+    cJSON_free(text);
+    return escaped;
+}

@@ -30,4 +30,7 @@ cJSON *stele_document_row(struct stele_document *document, cJSON *list);
 /** A whole number that was put there; `otherwise` when there is none. */
 int64_t stele_document_get(const cJSON *object, const char *key, int64_t otherwise);
 
+/** JSON text with every control character in its strings escaped, for cJSON_free. NULL: out of memory. */
+char *stele_json_print(const cJSON *item, bool is_indented);
+
 #endif

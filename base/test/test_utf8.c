@@ -59,6 +59,18 @@ static void test_next(void **state)
     }
 }
 
+static void test_control(void **state)
+{
+    (void)state;
+    for (unsigned point = 0; point < 0x800; point++) {
+        const uint8_t one = (uint8_t)point, two[] = {(uint8_t)(0xc0 | point >> 6), (uint8_t)(0x80 | (point & 63))};
+        size_t count = point < 0x80 ? 1 : 2;
+        bool is_control = point < 0x20 || (point >= 0x7f && point <= 0x9f);
+        assert_int_equal(stele_utf8_control(count == 1 ? &one : two, count), is_control ? count : 0);
+        assert_int_equal(stele_utf8_control(count == 1 ? &one : two, count - 1), 0);
+    }
+}
+
 static void test_printable(void **state)
 {
     (void)state;
@@ -71,6 +83,7 @@ static void test_printable(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_next), cmocka_unit_test(test_printable)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_next), cmocka_unit_test(test_control),
+                                       cmocka_unit_test(test_printable)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,6 +50,9 @@ def shares_its_json_with_the_command_line(cluster: Cluster) -> None:
     assert api(node, "quorum").keys() == cluster.json("quorum", "status").keys()
     assert api(node, "doctor").keys() == json.loads(cluster.stele("doctor", "-o", "json", check=False).stdout).keys()
 
+    cluster.stele("consume", "orders", "--group", "a\x7f\x9bä", "--to", "end", "-f", "%o")
+    assert r'"a\u007f\u009bä"' in request(node, "/api/groups")[1]
+
     for path, status, text in [
         ("partitions?topic=none", 404, "none"),
         ("log?topic=orders&partition=3", 404, "partition"),

@@ -78,7 +78,7 @@ static void test_io_errors_are_limited(void **state)
     stele_io_errors_log(&errors, 2000, "sync", "/d/c", EIO);
     stele_io_errors_log(&errors, 20000, "write", "/d/e", ENOSPC);
     for (int i = 0; i < STELE_IO_ERRORS_BURST; i++)
-        assert_string_equal(read_line(), "WARN  cannot write /d/a?b: No space left on device (ENOSPC)\n");
+        assert_string_equal(read_line(), "WARN  cannot write /d/a\\x0ab: No space left on device (ENOSPC)\n");
     assert_string_equal(read_line(), "WARN  cannot sync /d/c: Input/output error (EIO)\n");
     assert_string_equal(
         read_line(), "WARN  cannot write /d/e: No space left on device (ENOSPC); 995 more of these were not logged\n");

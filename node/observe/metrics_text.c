@@ -53,7 +53,7 @@ static void append_label_value(struct text *text, const char *value)
             append_string(text, "\\n");
         } else if (*value == '\\' || *value == '"') {
             append(text, (const char[]){'\\', *value}, 2);
-        } else if (is_valid && at[0] >= 0x20 && at[0] != 0x7f && (at[0] != 0xc2 || at[1] >= 0xa0)) {
+        } else if (is_valid && stele_utf8_control(at, bytes) == 0) {
             append(text, value, bytes);
         } else {
             bytes = 1;
