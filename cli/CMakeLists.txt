@@ -42,6 +42,7 @@ stele_module(cli
         latency.c
         line.c
         move_throttle.c
+        move_watch.c
         option_hints.c
         options.c
         outcomes.c
@@ -57,6 +58,7 @@ stele_module(cli
         replica_moves.c
         replica_plan.c
         sender.c
+        setting_risks.c
         shadows.c
         topic_limits.c
     DEPS stele::host stele::doctor stele::json)

@@ -56,9 +56,8 @@ static int run_status(const struct stele_cli *cli, void *line)
     stele_document_init(&document);
     if (status == STELE_CLI_DONE)
         stele_json_cluster(&document, cluster, topics);
-    if (status == STELE_CLI_DONE && topics->hidden_count > 0)
-        (void)stele_cli_fail(cli, status, "warning: the counts leave out topics that this user may not describe (%d)",
-                             (int)topics->hidden_count);
+    if (status == STELE_CLI_DONE)
+        stele_cli_warn_of_hidden_topics(cli, topics);
     stele_topic_descriptions_free(topics);
     stele_cluster_description_free(cluster);
     stele_client_free(client);

@@ -3,6 +3,7 @@
 #include "cli/format.h"
 #include "cli/options.h"
 #include "cli/rates.h"
+#include "cli/setting_risks.h"
 #include "cli/shadows.h"
 #include "host/clock.h"
 
@@ -303,7 +304,9 @@ static int alter(const struct stele_cli *cli, const struct config *config, const
                            shadows->unchecked_count);
     stele_shadows_warn(shadows, is_set);
     stele_config_shadows_free(shadows);
-    if (is_set && !config->is_check && config->topic == NULL)
+    if (config->is_check || config->topic != NULL)
+        stele_setting_risks_warn(settings, config->topic != NULL);
+    else if (is_set)
         warn_of_values(client, kind, settings);
     stele_client_free(client);
     (void)stele_document_print(&document, cli, &status);

@@ -28,6 +28,7 @@ static int take_topics(struct stele_consume *consume)
             return stele_cli_fail(consume->cli, STELE_CLI_USAGE, "-p %s: want partitions such as 0 or 0,2,5-7",
                                   consume->partitions.items[i]);
     }
+    bool has_bare_topic = false;
     for (int i = 0; i < consume->words.count; i++) {
         char *word = consume->words.items[i], *slash = strchr(word, '/');
         if (slash != NULL && (slash == word || !is_partition_list(slash + 1)))
@@ -37,12 +38,16 @@ static int take_topics(struct stele_consume *consume)
             *slash = 0;
             consume->word_partitions[i] = slash + 1;
         }
+        has_bare_topic = has_bare_topic || slash == NULL;
         size_t at = 0;
         while (at < consume->topic_count && strcmp(consume->topics[at], word) != 0)
             at++;
         if (at == consume->topic_count)
             consume->topics[consume->topic_count++] = word;
     }
+    if (consume->partitions.count > 0 && !has_bare_topic)
+        return stele_cli_fail(consume->cli, STELE_CLI_USAGE,
+                              "-p has no effect, because every topic names its partitions");
     return STELE_CLI_DONE;
 }
 

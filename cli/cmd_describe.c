@@ -157,8 +157,10 @@ static int run_describe(const struct stele_cli *cli, void *line)
     struct stele_result result = stele_topic_describe(client, options->words.count == 0 ? NULL : wanted, &topics);
     int called = status = stele_cli_report(cli, &result);
     stele_document_init(&document);
-    if (called == STELE_CLI_DONE)
+    if (called == STELE_CLI_DONE) {
+        stele_cli_warn_of_hidden_topics(cli, topics);
         status = add_topics(cli, client, options, topics, &document);
+    }
     stele_topic_descriptions_free(topics);
     stele_client_free(client);
     if (called == STELE_CLI_DONE && !stele_document_print(&document, cli, &status))

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "cli/document.h"
 #include "cli/move_throttle.h"
+#include "cli/move_watch.h"
 #include "cli/options.h"
 #include "cli/progress.h"
 
@@ -131,6 +132,7 @@ static int run_moves(const struct stele_cli *cli, struct stele_client *client)
     int status = stele_cli_report(cli, &result);
     if (status != STELE_CLI_DONE)
         return status;
+    stele_cli_warn_of_hidden_topics(cli, topics);
     stele_document_init(&document);
     cJSON *list = stele_document_list(&document, document.root, "partitions");
     for (size_t i = 0; i < topics->topic_count; i++) {
@@ -198,6 +200,7 @@ static int wait_for(const struct stele_cli *cli, struct stele_client *client, co
 {
     const char *names[STELE_CLI_LIST_MAX + 1] = {NULL};
     struct stele_progress progress;
+    struct stele_move_watch watch = {.next_us = 0};
     int status = STELE_CLI_DONE, left = 1;
     for (size_t i = 0; i < wishes->count; i++)
         names[i] = wishes->items[i].topic;
@@ -210,6 +213,8 @@ static int wait_for(const struct stele_cli *cli, struct stele_client *client, co
         if (status == STELE_CLI_DONE)
             status = check_visible(cli, topics);
         left = status == STELE_CLI_DONE ? count_moving(topics, wishes) : 0;
+        if (left > 0)
+            stele_move_watch_check(&watch, client, topics, &progress);
         stele_topic_descriptions_free(topics);
         if (left > 0 && stele_progress_is_due(&progress))
             stele_progress_show(&progress, "reassigning %d of %zu partitions", left, wishes->count);

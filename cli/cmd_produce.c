@@ -265,6 +265,8 @@ static int run(const struct stele_cli *cli, void *line)
     if (!stele_cli_partition(produce->words.items[0], &produce->target))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want TOPIC or TOPIC/PARTITION", produce->words.items[0]);
     produce->sender.topic = produce->target.topic;
+    if (produce->target.partition >= 0 && produce->partition >= 0)
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "give only one of TOPIC/PARTITION and -p");
     if (produce->target.partition >= 0)
         produce->partition = produce->target.partition;
     produce->sender.partition_hint =

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "cli/document.h"
 #include "cli/options.h"
+#include "cli/setting_risks.h"
 #include "json/topics.h"
 
 #include <string.h>
@@ -54,6 +55,8 @@ static int run_create(const struct stele_cli *cli, void *line)
     status = was_there ? STELE_CLI_DONE : stele_cli_report(cli, &result);
     if (status != STELE_CLI_DONE)
         return status;
+    if (!was_there)
+        stele_setting_risks_warn(pairs.settings, true);
     stele_document_init(&document);
     stele_document_text(&document, document.root, "topic", change->words.items[0]);
     stele_document_flag(&document, document.root, "created", !was_there);
@@ -133,6 +136,7 @@ static int run_alter(const struct stele_cli *cli, void *line)
     status = stele_cli_report(cli, &result);
     if (status != STELE_CLI_DONE)
         return status;
+    stele_setting_risks_warn(pairs.settings, true);
     stele_document_init(&document);
     stele_document_text(&document, document.root, "topic", topic);
     stele_document_flag(&document, document.root, "altered", !change->is_check);

@@ -1,5 +1,6 @@
 #include "cli/move_throttle.h"
 
+#include "base/err.h"
 #include "cli/shadows.h"
 
 #include <stdio.h>
@@ -188,23 +189,27 @@ int stele_move_throttle_end(const struct stele_cli *cli, struct stele_client *cl
 {
     static const struct stele_setting lists[] = {{LEADER_LIST, NULL}, {FOLLOWER_LIST, NULL}, {NULL, NULL}};
     static const struct stele_setting rates[] = {{LEADER_RATE, NULL}, {FOLLOWER_RATE, NULL}, {NULL, NULL}};
+    const char *left[STELE_CLI_LIST_MAX + 1]; /* as print_removal takes them */
+    size_t left_count = 0;
     int status = STELE_CLI_DONE;
-    /* Without a controller, every further request would wait for its timeout too. */
-    for (size_t i = 0; i < throttle->topic_count && status != STELE_CLI_UNREACHABLE; i++) {
-        struct stele_result result = stele_config_alter(client, STELE_CONFIG_TOPIC, throttle->topics[i], lists, false);
-        int one = stele_cli_report_controlled(cli, &result);
-        status = one != STELE_CLI_DONE ? one : status;
+    bool has_controller = true; /* without one, every further request would wait for its timeout too */
+    for (size_t i = 0; i < throttle->topic_count + throttle->has_rates; i++) {
+        const char *topic = i < throttle->topic_count ? throttle->topics[i] : NULL;
+        if (has_controller) {
+            const struct stele_result result = topic != NULL
+                                                   ? stele_config_alter(client, STELE_CONFIG_TOPIC, topic, lists, false)
+                                                   : stele_config_alter(client, STELE_CONFIG_CLUSTER, "", rates, false);
+            if (result.code == 0 || result.code == STELE_UNKNOWN_TOPIC_OR_PARTITION)
+                continue;
+            status = stele_cli_report_controlled(cli, &result);
+            has_controller =
+                result.code != STELE_NOT_CONTROLLER && stele_cli_exit_of(result.code) != STELE_CLI_UNREACHABLE;
+        }
+        left[left_count++] = topic;
     }
-    if (throttle->has_rates && status != STELE_CLI_UNREACHABLE) {
-        struct stele_result result = stele_config_alter(client, STELE_CONFIG_CLUSTER, "", rates, false);
-        int one = stele_cli_report_controlled(cli, &result);
-        status = one != STELE_CLI_DONE ? one : status;
-    }
-    if (status == STELE_CLI_UNREACHABLE) {
-        (void)stele_cli_fail(cli, status, "the throttle is still set. When the cluster is back, remove it with:");
-        print_removal(NULL);
-        for (size_t i = 0; i < throttle->topic_count; i++)
-            print_removal(throttle->topics[i]);
-    }
+    if (left_count > 0)
+        (void)stele_cli_fail(cli, status, "the throttle may still be set. To remove it, run:");
+    for (size_t i = 0; i < left_count; i++)
+        print_removal(left[i]);
     return status;
 }

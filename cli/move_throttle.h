@@ -19,7 +19,7 @@ int stele_move_throttle_check(const struct stele_cli *cli, struct stele_client *
 int stele_move_throttle_begin(const struct stele_cli *cli, struct stele_client *client, int64_t rate,
                               const struct stele_partition_wish *wishes, size_t count,
                               struct stele_move_throttle *out_throttle);
-/** Takes it away. */
+/** Removes the throttle. If that fails, prints the commands that do. Returns an exit code. */
 int stele_move_throttle_end(const struct stele_cli *cli, struct stele_client *client,
                             const struct stele_move_throttle *throttle);
 

@@ -137,6 +137,13 @@ int stele_cli_fail(const struct stele_cli *cli, int status, const char *format, 
     return status;
 }
 
+void stele_cli_warn_of_hidden_topics(const struct stele_cli *cli, const struct stele_topic_descriptions *topics)
+{
+    if (topics->hidden_count > 0)
+        (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: this leaves out topics that the user may not describe (%d)",
+                             (int)topics->hidden_count);
+}
+
 bool stele_cli_is_json(const struct stele_cli *cli)
 {
     return strcmp(cli->output, "json") == 0;

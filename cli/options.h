@@ -27,6 +27,8 @@ int stele_cli_report_controlled(const struct stele_cli *cli, const struct stele_
  * Returns `status`. */
 __attribute__((format(printf, 3, 4))) int stele_cli_fail(const struct stele_cli *cli, int status, const char *format,
                                                          ...);
+/** Warns on standard error if ACLs have left topics out of the list. */
+void stele_cli_warn_of_hidden_topics(const struct stele_cli *cli, const struct stele_topic_descriptions *topics);
 bool stele_cli_is_json(const struct stele_cli *cli);
 
 /** A whole decimal number within bounds. */

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "cli/format.h"
 #include "cli/move_throttle.h"
+#include "cli/move_watch.h"
 #include "cli/progress.h"
 
 #include <signal.h>
@@ -24,6 +25,7 @@ struct run {
     size_t done_count;
     int64_t done_bytes, total_bytes;
     struct stele_progress progress;
+    struct stele_move_watch watch;
 };
 
 static void interrupt(int number)
@@ -69,6 +71,8 @@ static int look(struct run *run, const struct stele_partition_wish **out_stale)
         run->done_count++;
         run->done_bytes += run->moves->bytes[run->first + i];
     }
+    if (result.code == 0)
+        stele_move_watch_check(&run->watch, run->client, topics, &run->progress);
     stele_topic_descriptions_free(topics);
     if (result.code != 0)
         stele_progress_wipe(&run->progress);

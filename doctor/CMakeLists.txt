@@ -11,6 +11,7 @@ stele_module(doctor
         check_quorum.c
         check_rights.c
         check_segments.c
+        check_throttles.c
         check_tls.c
         facts.c
         finding.c

@@ -145,6 +145,8 @@ def missing_rights_are_not_taken_for_health(cluster):
     bob.denied("needs Describe on topic payroll", "partition", "elect", "payroll")
     status = bob.stele("cluster", "status", "-o", "json")
     assert json.loads(status.stdout)["hidden_topics"] == 1 and "may not describe (1)" in status.stderr, status
+    for listing in ("topic", "describe", "--under-replicated"), ("partition", "reassign"):
+        assert "may not describe (1)" in bob.stele(*listing).stderr, listing
     assert "isr.hidden_topics" in findings(bob)[1]
     change(cluster, "add", "--allow", "bob", "--operation", "Describe", "--topic", "*")
     assert "isr.hidden_topics" not in findings(bob)[1]
@@ -190,8 +192,13 @@ def a_starting_node_serves_only_super_users(cluster):
         node.kill()
     late.start(wait=False)
     wait_for("the administrator", lambda: cluster.stele("quorum", "status", "--local", via=late.address))
-    assert alice.stele("quorum", "status", "--local", via=late.address, check=False, timeout_ms=1000).returncode != 0
-    wait_for("the log line", lambda: "User:CN=alice" in late.log_text() and "not loaded yet" in late.log_text())
+
+    def is_denied_and_logged():
+        done = alice.stele("quorum", "status", "--local", via=late.address, check=False, timeout_ms=1000)
+        assert done.returncode != 0
+        return "User:CN=alice" in late.log_text() and "not loaded yet" in late.log_text()
+
+    wait_for("the log line", is_denied_and_logged)
     for node in cluster.others(late):
         node.start(wait=False)
     for node in cluster.nodes:

@@ -32,17 +32,41 @@ def check_records(cluster):
     assert sorted(cluster.stele("consume", "t", "--to", "end").stdout.splitlines()) == sorted(RECORDS)
 
 
-def interrupt_a_throttled_rebalance(cluster, number):
+def start_a_slow_rebalance(cluster):
+    """Returns the process, and the file that receives its standard error."""
+    errors = cluster.work / "rebalance.errors"
     command = ["env", "--default-signal=HUP", *cluster.command("cluster", "rebalance", "--throttle", 1000)]
-    process = cluster.spawn(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+    with errors.open("w") as file:
+        process = cluster.spawn(command, stdout=subprocess.DEVNULL, stderr=file)
     wait_for("a reassignment of t", lambda: any(cluster.partitions()["t", at]["adding"] for at in range(4)))
-    assert throttles(cluster)["follower.replication.throttled.rate"] == "1000"
+    return process, errors
+
+
+def interrupt_a_throttled_rebalance(cluster, number, dying=None):
+    process, errors = start_a_slow_rebalance(cluster)
+    wait_for("the throttle", lambda: throttles(cluster).get("follower.replication.throttled.rate") == "1000")
     result = cluster.stele("node", "decommission", 1, check=False)
     assert result.returncode == 1 and "is being reassigned" in result.stderr, result
+    if dying:
+        dying.kill()
+        wait_for("the warning", lambda: f"waits for node {dying.id}, which is not online" in errors.read_text())
+        dying.start()
     process.send_signal(number)
-    assert "run the command again" in process.communicate(timeout=60)[1] and process.returncode == 1
+    assert process.wait(timeout=60) == 1 and "run the command again" in errors.read_text(), errors.read_text()
     wait_for("no throttle", lambda: not throttles(cluster))
     cluster.wait_healthy()
+
+
+def interrupt_without_a_controller(cluster):
+    voters = list(cluster.nodes)
+    cluster.add_node()
+    cluster.start()
+    process, errors = start_a_slow_rebalance(cluster)
+    for node in voters[1:]:
+        node.kill()
+    process.send_signal(signal.SIGINT)
+    assert process.wait(timeout=120) != 0
+    assert "stele config unset --topic t leader.replication" in errors.read_text(), errors.read_text()
 
 
 def remove_a_leftover_throttle(cluster):
@@ -50,6 +74,7 @@ def remove_a_leftover_throttle(cluster):
     for topic in "t", "__consumer_offsets":
         cluster.stele("config", "set", "--topic", topic, "leader.replication.throttled.replicas=*")
     wait_for("the throttle", lambda: len(throttles(cluster)) == 2)
+    wait_for("the finding", lambda: "unused_throttle" in cluster.stele("doctor", "-o", "json", check=False).stdout)
     result = cluster.stele("cluster", "rebalance", check=False)
     commands = [line.split()[1:] for line in result.stderr.splitlines() if line.startswith("  stele ")]
     assert result.returncode == 1 and len(commands) == 3, result
@@ -64,7 +89,7 @@ def rebalance(cluster):
     assert [row["replicas_after"] for row in plan["nodes"]] == [6, 6, 6, 6] and assignment(cluster) == before
     remove_a_leftover_throttle(cluster)
     interrupt_a_throttled_rebalance(cluster, signal.SIGINT)
-    interrupt_a_throttled_rebalance(cluster, signal.SIGHUP)
+    interrupt_a_throttled_rebalance(cluster, signal.SIGHUP, dying=cluster[4])
     assert "reassigned" in cluster.stele("cluster", "rebalance", "--batch", 2).stderr
     check_records(cluster)
     assert replica_counts(cluster) == {1: 6, 2: 6, 3: 6, 4: 6} and not throttles(cluster)
@@ -113,6 +138,7 @@ def grow_and_shrink(cluster):
     assert replica_counts(cluster) == dict.fromkeys(cluster.node_ids(), 8)
     assert [row["node"] for row in cluster.json("cluster", "status")["nodes"]] == cluster.node_ids()
     assert cluster.stele("consume", "t", "--group", "g", "--from", "beginning", "--to", "end").stdout == ""
+    interrupt_without_a_controller(cluster)
 
 
 run_test(grow_and_shrink, settings={"offsets.topic.num.partitions": 4, "replica.fetch.max.bytes": 65536})

@@ -220,6 +220,23 @@ def units_and_synonyms(cluster):
     assert listed["log.retention.ms"] == "18000000"
 
 
+def retention_of_zero(cluster):
+    for words in [
+        ("topic", "create", "zero", "-c", "retention.ms=0"),
+        ("topic", "alter", "zero", "-c", "retention.bytes=0KiB"),
+        ("config", "set", "--topic", "zero", "retention.ms=0d"),
+        ("config", "set", "--cluster", "--check", "log.retention.hours=0"),
+        ("config", "describe", "--topic", "zero", "retention.ms"),
+    ]:
+        assert run(cluster, *words).stderr.count(b"of 0 deletes all records") == 1, words
+    assert run(cluster, "topic", "alter", "zero", "-c", "retention.ms=10", "--unset", "retention.bytes").stderr == b""
+
+
+def partition_named_twice(cluster):
+    assert b"-p" in run(cluster, "produce", "three/1", "-p", 2, stdin=b"x\n", code=USAGE).stderr
+    assert b"-p" in run(cluster, "consume", "three/1", "-p", 2, "-e", code=USAGE).stderr
+
+
 def group_names_in_metrics(cluster):
     read(cluster, "three", "-G", 'a"\x1b\x9bä')
     wait_for("the group's lag", lambda: r'{group="a\"\\x1b\\xc2\\x9bä"}' in cluster[1].get("/metrics")[1])
@@ -236,6 +253,8 @@ def one_node(cluster: Cluster) -> None:
     committed_beyond_the_end(cluster)
     refusals_lose_and_reveal_nothing(cluster)
     units_and_synonyms(cluster)
+    retention_of_zero(cluster)
+    partition_named_twice(cluster)
     group_names_in_metrics(cluster)
 
 
@@ -245,7 +264,8 @@ def three_nodes(cluster: Cluster) -> None:
         return {topic["name"]: len(topic["partitions"]) for topic in topics}
 
     for node in 1, 2, 3:
-        assert cluster.json("node", "status", "--node", node)["node_id"] == node
+        status = wait_for(f"node {node}", lambda node=node: cluster.json("node", "status", "--node", node))
+        assert status["node_id"] == node
         assert cluster.json("quorum", "status", f"--node={node}")["answered_by"] == node
     run(cluster, "config", "set", "--node", 2, "log.retention.ms=12345678")
     for node in 1, 2, 3:

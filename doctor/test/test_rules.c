@@ -222,8 +222,13 @@ static void test_isr(void **state)
     assert_contains(report.findings[0]->cause, "catching up");
     sample.topics[SAMPLE_ORDERS].settings = &throttle;
     sample.topics[SAMPLE_ORDERS].setting_count = 1;
-    expect("w:isr.under_replicated@3");
+    expect("w:isr.under_replicated@3 i:isr.unused_throttle");
     assert_contains(report.findings[0]->fixes[0].command, "stele config unset --topic orders leader.replication");
+    assert_string_equal(report.findings[1]->fixes[0].command, report.findings[0]->fixes[0].command);
+    partition->adding_count = 1;
+    expect("");
+    partition->adding_count = 0;
+    sample.topics[SAMPLE_ORDERS].setting_count = 0;
     sample.of[2].directories[0].is_full = true;
     expect("c:disks.full@3 w:isr.under_replicated@3");
     assert_contains(report.findings[1]->cause, "/data is full");

@@ -197,6 +197,9 @@ static void view_row(struct view *view, const struct stele_setting_row *row, con
         out->origin = STELE_SETTING_OF_TOPIC;
         out->origin_detail = "";
     }
+    const char *risk = of_topic && out->value != NULL ? stele_setting_risk(row->topic_name, out->value, true) : NULL;
+    if (risk != NULL)
+        out->warning = risk;
     if (strcmp(row->name, MIN_ISR) == 0 && settings->services->mlog->image.level >= STELE_FEATURE_DEFAULT_MIN_ISR)
         view_default_min_isr(view, out);
 }

@@ -1,5 +1,7 @@
 #include "node/core/setting_warnings.h"
 
+#include "node/core/settings.h"
+
 #include <string.h>
 
 /* `low` must be below `high`, unless that is -1. */
@@ -31,14 +33,33 @@ static const struct {
     {"default.replication.factor", "no topic can be created with a replication factor of 0; write -1 for the default"},
 };
 
+static const char *risk_of_zero(const struct stele_setting_row *row)
+{
+    for (size_t i = 0; i < STELE_ARRAY_LEN(zeros); i++) {
+        if (strcmp(zeros[i].name, row->name) == 0)
+            return zeros[i].risk;
+    }
+    return NULL;
+}
+
+const char *stele_setting_risk(const char *name, const char *value, bool of_topic)
+{
+    struct stele_error unknown;
+    char buffer[STELE_SETTING_CANONICAL_BYTES];
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    const struct stele_setting_row *row = stele_settings_find(rows, count, name, of_topic, &unknown);
+    if (row == NULL || risk_of_zero(row) == NULL)
+        return NULL;
+    return strcmp(stele_setting_canonical(row, name, value, buffer), "0") == 0 ? risk_of_zero(row) : NULL;
+}
+
 bool stele_setting_warning(const struct stele_settings *settings, const struct stele_setting_row *row,
                            struct stele_error *out_warning)
 {
-    for (size_t i = 0; i < STELE_ARRAY_LEN(zeros); i++) {
-        if (strcmp(zeros[i].name, row->name) == 0 && stele_settings_int(settings, row->name) == 0) {
-            (void)stele_error_set(out_warning, STELE_INVALID_CONFIG, "%s", zeros[i].risk);
-            return true;
-        }
+    if (risk_of_zero(row) != NULL && stele_settings_int(settings, row->name) == 0) {
+        (void)stele_error_set(out_warning, STELE_INVALID_CONFIG, "%s", risk_of_zero(row));
+        return true;
     }
     /* Every contradiction of this setting goes into one text. */
     struct stele_error found = {.text = ""};

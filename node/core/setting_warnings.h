@@ -8,5 +8,8 @@
 /** Returns true if the node's value of `row` deserves a warning. `out_warning` then names the risk and the way out. */
 bool stele_setting_warning(const struct stele_settings *settings, const struct stele_setting_row *row,
                            struct stele_error *out_warning);
+/** Returns a static text if `value`, which is valid for the setting, is a risk whatever the other settings are.
+ * Otherwise, and for an unknown name, NULL. */
+const char *stele_setting_risk(const char *name, const char *value, bool of_topic);
 
 #endif
