@@ -14,7 +14,9 @@
 #define METADATA_DIR "__cluster_metadata-0"
 #define METADATA_LOG METADATA_DIR "/00000000000000000000.log"
 
-enum { FIRST_BATCH_BYTES_MAX = 1 << 20 };
+/* A snapshot's first batch ends with the record that takes it above 1 MiB, and a record can be as large as a request.
+ */
+enum { FIRST_BATCH_BYTES_MAX = 64 << 20 };
 
 static struct stele_vfs *vfs_of(const struct stele_log_dirs *dirs)
 {

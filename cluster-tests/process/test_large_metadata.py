@@ -1,0 +1,45 @@
+from harness import run_test, wait_for
+
+SETTINGS = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:ANONYMOUS",
+    "metadata.log.max.record.bytes.between.snapshots": 2 << 20,
+}
+USERS, TOPICS, ROUNDS = 32, 32, 18  # each ACL has about 1 KB
+
+
+def topic(round_number, number):
+    return f"{round_number}-{number}-".ljust(249, "t")
+
+
+def add_acls(cluster, round_number):
+    users = [word for number in range(USERS) for word in ("--allow", str(number).ljust(750, "u"))]
+    topics = [word for number in range(TOPICS) for word in ("--topic", topic(round_number, number))]
+    cluster.stele("acl", "add", *users, *topics, "--operation", "Read")
+
+
+def check_acls(cluster):
+    for node in cluster.nodes:
+        for name in topic(0, 0), topic(ROUNDS - 1, TOPICS - 1):
+            assert len(cluster.json("acl", "list", "--topic", name, via=node.address)["acls"]) == USERS
+
+
+def has_only_snapshots(node):
+    """The start-up check then has to find the format record in a snapshot."""
+    return not (node.data / "__cluster_metadata-0/00000000000000000000.log").exists()
+
+
+def restart_from_snapshots(cluster):
+    for round_number in range(ROUNDS):
+        add_acls(cluster, round_number)
+    cluster.replace_disk(cluster.others(cluster.controller())[0])
+    wait_for("the deletion of the first segment", lambda: all(map(has_only_snapshots, cluster.nodes)))
+    for node in cluster.nodes:
+        node.stop()
+    cluster.start()
+    check_acls(cluster)
+    listed = cluster.stele("acl", "list", check=False)
+    assert listed.returncode == 1 and "narrow the filter" in listed.stderr, listed.stderr
+
+
+run_test(restart_from_snapshots, settings=SETTINGS)
