@@ -1,7 +1,9 @@
 """Every place that reports a lost quorum."""
 
+import socket
 from concurrent.futures import ThreadPoolExecutor
 
+import wire
 from harness import Cluster, Node, run_test, wait_for
 
 LOST = "has found no leader of the metadata quorum"
@@ -68,4 +70,20 @@ def restart_without_a_quorum(cluster: Cluster) -> None:
     assert report.returncode == 7 and "[quorum.lost]" in report.stdout and cluster[3].address in report.stdout, report
 
 
+def a_waiting_node_answers_a_fetch_of_the_metadata_log(cluster: Cluster) -> None:
+    node = cluster[1]
+    node.start(wait=False)
+    wait_for("the start", lambda: "waits for its peers" in node.log_text())
+    as_admin = wire.frame(wire.HELLO, 1, 105, wire.number(3, 2))
+    partition = wire.text(1, bytes(15) + b"\1") + wire.number(4, 1000)
+    fetch = wire.frame(1, 2, 101, wire.number(4, 1000) + wire.text(6, partition))
+    host, port = node.address.rsplit(":", 1)
+    with socket.create_connection((host, int(port)), timeout=60) as connection, connection.makefile("rb") as reader:
+        for request in as_admin, fetch:
+            connection.sendall(request)
+            assert reader.read(int.from_bytes(reader.read(4), "big")), "the node closed the connection"
+    node.stop()
+
+
 run_test(dead_and_frozen_voters, restart_without_a_quorum)
+run_test(a_waiting_node_answers_a_fetch_of_the_metadata_log, start=False)

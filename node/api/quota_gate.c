@@ -61,6 +61,20 @@ static void charge(struct stele_server_call *call, size_t bytes)
                        stele_env_mono_us(call->shard->env));
 }
 
+/* A connection's turn comes when the debt that it found is paid. Later debts do not delay it, or the quickest consumer
+ * would take every burst. */
+static void take_fetch_turn(struct stele_server_call *call)
+{
+    call->session->fetch_turn.key = call->quota.key;
+    call->session->fetch_turn.at_ms = stele_env_mono_ms(call->shard->env) + debt_ms(call);
+}
+
+static int64_t fetch_wait_ms(const struct stele_server_call *call)
+{
+    const int64_t until_turn_ms = call->session->fetch_turn.at_ms - stele_env_mono_ms(call->shard->env);
+    return stele_max_i64(stele_min_i64(debt_ms(call), until_turn_ms), 0);
+}
+
 static void release(struct stele_server_call *call)
 {
     struct hold *hold = call->state;
@@ -133,8 +147,11 @@ static int64_t admit_produce(struct stele_server_call *call, bool *out_is_admitt
 static int64_t admit_fetch(struct stele_server_call *call)
 {
     struct stele_fetch_request *request = &call->request.body.fetch;
+    if (call->session->fetch_turn.key != call->quota.key)
+        take_fetch_turn(call);
     const int64_t wait_ms =
-        call->is_hurried ? 0 : stele_min_i64(debt_ms(call), stele_max_i64(request->max_wait_ms, FETCH_HOLD_MS_MIN));
+        call->is_hurried ? 0
+                         : stele_min_i64(fetch_wait_ms(call), stele_max_i64(request->max_wait_ms, FETCH_HOLD_MS_MIN));
     request->max_wait_ms = (int32_t)stele_max_i64(request->max_wait_ms - wait_ms, 0);
     request->max_bytes = (int32_t)stele_min_i64(request->max_bytes, call->quota.bytes_per_s);
     return wait_ms;
@@ -145,12 +162,11 @@ void stele_quota_gate(struct stele_server_call *call, void (*handle)(struct stel
     struct hold hold = {.call = call, .handle = handle};
     int64_t wait_ms = 0;
     call->quota = (struct stele_quota_ticket){0};
-    if (!call->session->is_of_node) {
-        const struct stele_security_tables *tables = &stele_shard_view(call->shard)->security->tables;
-        if (tables->quotas.count > 0 && !find_quota(call, tables)) {
-            stele_server_call_fail(call, "memory ran out");
-            return;
-        }
+    /* A starting node has no view, but serves fetches of the metadata log. */
+    const struct stele_metadata_view *view = call->session->is_of_node ? NULL : stele_shard_view(call->shard);
+    if (view != NULL && view->security->tables.quotas.count > 0 && !find_quota(call, &view->security->tables)) {
+        stele_server_call_fail(call, "memory ran out");
+        return;
     }
     if (call->quota.key != 0)
         wait_ms =
@@ -163,14 +179,17 @@ void stele_quota_gate(struct stele_server_call *call, void (*handle)(struct stel
 
 bool stele_quota_is_exceeded(const struct stele_server_call *call)
 {
-    return call->quota.key != 0 && debt_ms(call) > 0;
+    return call->quota.key != 0 && fetch_wait_ms(call) > 0;
 }
 
 void stele_quota_settle(struct stele_server_call *call, size_t fetched_bytes)
 {
     if (call->quota.key == 0)
         return;
-    if (fetched_bytes > 0)
+    if (fetched_bytes > 0) {
         charge(call, fetched_bytes);
-    call->response.header.throttle_time_ms = (int32_t)debt_ms(call);
+        take_fetch_turn(call);
+    }
+    const bool is_produce = call->request.header.api == STELE_API_PRODUCE;
+    call->response.header.throttle_time_ms = (int32_t)(is_produce ? debt_ms(call) : fetch_wait_ms(call));
 }

@@ -5,10 +5,11 @@
  *   meanwhile, which keeps the order. If that would take longer than STELE_QUOTA_HOLD_MS_MAX, nothing is charged and
  *   the connection is closed after that time: an error for one batch would let a later one overtake it. With acks=0,
  *   which is never sent again, it keeps waiting instead.
- * - A fetch waits for at most its max_wait_ms, gets no records while its bucket is in debt, and is charged for what it
- *   gets: the bytes of one burst at most, or one batch.
+ * - A fetch waits for at most its max_wait_ms, gets no records before its connection's turn, and is charged for what it
+ *   gets: the bytes of one burst at most, or one batch. The turn comes when the debt is paid that the bucket had after
+ *   the connection's last records, or at its first fetch.
  *
- * The response's throttle_time_ms is the debt that is left. */
+ * The response's throttle_time_ms is the debt that is left, or for a fetch the time until its turn. */
 #ifndef STELE_NODE_API_QUOTA_GATE_H
 #define STELE_NODE_API_QUOTA_GATE_H
 

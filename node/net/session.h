@@ -78,6 +78,10 @@ struct stele_session {
     bool is_life_told;           /* it is on its way, and holds a reference */
     void *protocol_state;        /* of the protocol's handlers; NULL: none */
     void (*free_protocol_state)(struct stele_session *session);
+    struct {
+        uint64_t key; /* of the quota; 0: it has no turn yet */
+        int64_t at_ms;
+    } fetch_turn;           /* node/api/quota_gate.h */
     uint32_t *sent_fetches; /* node/kafka/kafka_refetch.h; NULL: none */
     struct stele_produce_refusals {
         uint64_t partitions; /* a bit for each, by hash */

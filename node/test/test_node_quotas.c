@@ -161,6 +161,44 @@ static void test_a_consumer_gets_its_rate_and_prompt_responses(void **state)
     assert_in_range(bytes, 20 * RATE, 22 * RATE);
 }
 
+/* Java's consumer sends nothing during the throttle time. librdkafka and libstele fetch again at once. */
+static void test_consumers_that_share_a_quota_take_turns(void **state)
+{
+    enum { CONSUMERS = 3, SECONDS = 60 };
+    (void)state;
+    struct {
+        struct node_conn *conn;
+        int64_t bytes, next_us;
+        bool is_fetching;
+    } all[CONSUMERS] = {{.conn = NULL}};
+    for (int i = 0; i < CONSUMERS; i++)
+        all[i].conn = node_world_greet(world, 2);
+    for (int i = 0; i < 50; i++)
+        send_batch(admin, "c", BATCH, 0);
+    assert_ok(alter("", NULL, KEEP, RATE));
+    for (int step = 0; step < SECONDS * 100; step++) {
+        for (int i = 0; i < CONSUMERS; i++) {
+            struct stele_fetch_partition partition = node_fetch_at(&topic_id, 0, 0);
+            struct node_answer answer;
+            if (all[i].is_fetching && node_conn_poll(all[i].conn, &answer)) {
+                all[i].is_fetching = false;
+                all[i].bytes += (int64_t)answer.records_bytes;
+                all[i].next_us = i > 0 ? 0 : world->mono_us + 1000 * (int64_t)answer.response.header.throttle_time_ms;
+            }
+            if (all[i].is_fetching || world->mono_us < all[i].next_us)
+                continue;
+            all[i].is_fetching = true;
+            node_conn_send_fetch(all[i].conn,
+                                 &(struct stele_fetch_request){STELE_FETCH_OF_CONSUMER, .max_wait_ms = 500,
+                                                               .min_bytes = 1, .max_bytes = 1 << 20,
+                                                               .partitions = &partition, .partition_count = 1});
+        }
+        node_world_pass(world, 10);
+    }
+    for (int i = 0; i < CONSUMERS; i++)
+        assert_in_range(all[i].bytes, (SECONDS / CONSUMERS - 2) * RATE, (SECONDS / CONSUMERS + 2) * RATE);
+}
+
 static int16_t kafka_alter(struct node_conn *conn, const char *type, const char *name, const char *key, double value)
 {
     struct kafka_alter_client_quotas_request_entity entity = {type, name};
@@ -231,6 +269,7 @@ int main(void)
         TEST(test_a_default_gives_each_name_its_own_bucket),
         TEST(test_a_producer_far_above_its_rate_gains_nothing_by_reconnecting),
         TEST(test_a_consumer_gets_its_rate_and_prompt_responses),
+        TEST(test_consumers_that_share_a_quota_take_turns),
         TEST(test_kafka_clients_manage_quotas),
         TEST(test_busy_buckets_stay_apart_and_idle_ones_are_reused),
     };
