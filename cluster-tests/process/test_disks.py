@@ -31,7 +31,6 @@ def assert_plans_avoid(cluster, full):
     cluster.stele("topic", "create", "single", "-p", 6, "-r", 1, via=holder.address)
     moves = [f"single/{partition}={holder.id}" for partition in range(6)]
     cluster.stele("partition", "reassign", "--wait", *moves, via=holder.address)
-    wait_for("a controller that knows of the full disk", lambda: member(cluster, full)["state"] == "full")
     plan = cluster.json("cluster", "rebalance", "--dry-run", via=holder.address)
     counts = {row["node"]: row["replicas_after"] for row in plan["nodes"]}
     assert counts == {full.id: 3, holder.id: 6, other.id: 6}, plan
@@ -48,6 +47,7 @@ def full_disks(cluster):
     first = cluster.controller()
     first.volume.fill()
     wait_for("the full node to leave the ISRs", lambda: is_out_of_every_isr(cluster, first))
+    wait_for("another controller", lambda: cluster.controller() is not first)
     wait_for("the state of the full node", lambda: member(cluster, first)["state"] == "full")
     assert f"log directory {first.data} is full" in first.log_text()
     assert f'stele_directory_full{{directory="{first.data}"}} 1' in first.get("/metrics")[1]
@@ -83,6 +83,10 @@ def serves_kafka(node):
         return connection.recv(4) != b""
 
 
+def has_no_metadata_lag(cluster):
+    return all(row["lag"] == 0 for row in cluster.json("quorum", "status")["members"])
+
+
 def hung_disk(cluster):
     cluster.create_topic("t", partitions=2)
     cluster.stele("config", "set", "--cluster", "log.dir.io.timeout.ms=2000")
@@ -90,6 +94,7 @@ def hung_disk(cluster):
     leader = cluster.leader("t", partition)
     cluster.stele("produce", "t", "-p", partition, stdin="before")
     healthy = cluster.controller().address
+    wait_for("the metadata on every node", lambda: has_no_metadata_lag(cluster))
     leader.preload.hang_disk()
     cluster.stele("produce", "t", "-p", partition, "-X", "request.timeout.ms=3000", stdin="during", via=healthy)
     wait_for("a refusal", lambda: "disk of this node's metadata log" in describe_via(cluster, leader).stderr)

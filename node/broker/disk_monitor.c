@@ -193,6 +193,8 @@ void stele_disk_monitor_begin(struct stele_disk_monitor *monitor)
     struct stele_shard *shard = monitor->broker->shard;
     stele_shard_arm(shard, &monitor->timer, stele_env_mono_ms(shard->env) + CHECK_MS);
     take_space(monitor);
+    if (monitor->broker->node->options.space_measured != NULL)
+        measure(monitor); /* the host then takes its spare space, which it may need within the first second */
 }
 
 void stele_disk_monitor_stop(struct stele_disk_monitor *monitor)
