@@ -309,7 +309,8 @@ static void fetch_done(struct stele_call *call, enum stele_err err, const struct
     if (err != STELE_OK) {
         stele_refresh__note(&consumer->refresh, err);
         stele_client__wait_before_retry(consumer->client, &fetcher->backoff);
-        const char *trouble = stele_sasl_is_refusal(err) ? consumer->client->group.trouble : "";
+        const char *trouble =
+            stele_sasl_is_refusal(err) || err == STELE_TLS_FAILED ? consumer->client->group.trouble : "";
         if (!stele_client__may_retry(err))
             consumer->failure = stele_client__failure(err, "topic '%.200s': %.290s", consumer->topic,
                                                       trouble[0] != 0 ? trouble : stele_err_text(err));

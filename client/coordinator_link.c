@@ -206,7 +206,7 @@ static void find_done(struct stele_call *call, enum stele_err err, const struct 
         take_coordinator(coordinator, found);
         return;
     }
-    if (found == NULL && stele_sasl_is_refusal(err))
+    if (found == NULL && (stele_sasl_is_refusal(err) || err == STELE_TLS_FAILED))
         note_trouble(coordinator, err, coordinator->group.trouble);
     else if (found != NULL || err == STELE_UNSUPPORTED_VERSION)
         note_trouble(coordinator, err, found != NULL ? found->message : STELE_NO_GROUPS_TEXT);

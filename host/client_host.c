@@ -150,15 +150,8 @@ struct stele_tls *stele_client_tls(const struct stele_client *client)
     return STELE_CONTAINER_OF(client->driver, struct host_driver, driver)->tls;
 }
 
-void stele_client_use_tls(struct stele_client *client, struct stele_tls *tls)
-{
-    struct host_driver *driver = STELE_CONTAINER_OF(client->driver, struct host_driver, driver);
-    driver->tls = tls;
-    stele_tcp_connect_with(driver->tcp, tls);
-}
-
-struct stele_client *stele_client_new(const char *bootstrap, const struct stele_setting *settings,
-                                      struct stele_result *result)
+struct stele_client *stele_client_new_with_tls(const char *bootstrap, const struct stele_setting *settings,
+                                               struct stele_tls *tls, struct stele_result *result)
 {
     struct stele_error error = {.text = "out of memory"};
     struct stele_client *client = NULL;
@@ -167,10 +160,11 @@ struct stele_client *stele_client_new(const char *bootstrap, const struct stele_
         driver == NULL ? STELE_NO_MEMORY : stele_client__new(&driver->driver, bootstrap, settings, &client, &error);
     if (err != STELE_OK && driver != NULL)
         host_free(&driver->driver);
-    if (err == STELE_OK)
+    if (err == STELE_OK && tls == NULL)
         err = stele_tls_for_client(&driver->mem, client->settings, &driver->own_tls, &error);
     if (err == STELE_OK) {
-        stele_client_use_tls(client, driver->own_tls);
+        driver->tls = tls != NULL ? tls : driver->own_tls;
+        stele_tcp_connect_with(driver->tcp, driver->tls);
     } else {
         stele_client_free(client);
         client = NULL;
@@ -180,6 +174,12 @@ struct stele_client *stele_client_new(const char *bootstrap, const struct stele_
         (void)snprintf(result->text, sizeof(result->text), "%s", err == STELE_OK ? "" : error.text);
     }
     return client;
+}
+
+struct stele_client *stele_client_new(const char *bootstrap, const struct stele_setting *settings,
+                                      struct stele_result *result)
+{
+    return stele_client_new_with_tls(bootstrap, settings, NULL, result);
 }
 
 /* The caller's own loop */

@@ -7,7 +7,9 @@
 
 /** The TLS configuration of its connections, borrowed. NULL: they are plaintext. */
 struct stele_tls *stele_client_tls(const struct stele_client *client);
-/** Makes a client that has not connected yet use `tls`, which must outlive it, whatever its properties say. */
-void stele_client_use_tls(struct stele_client *client, struct stele_tls *tls);
+/** As stele_client_new. Unless `tls` is NULL, the client uses it instead of its ssl.* properties. It must outlive the
+ * client. */
+struct stele_client *stele_client_new_with_tls(const char *bootstrap, const struct stele_setting *settings,
+                                               struct stele_tls *tls, struct stele_result *result);
 
 #endif

@@ -103,9 +103,8 @@ static void work(struct stele_job *job)
     if (!login->is_needed)
         settings[WITHOUT_LOGIN] = (struct stele_setting){NULL, NULL};
     struct stele_result result;
-    pending->request.client = stele_client_new(pending->console->local_address, settings, &result);
-    if (pending->request.client != NULL)
-        stele_client_use_tls(pending->request.client, pending->console->tls);
+    pending->request.client =
+        stele_client_new_with_tls(pending->console->local_address, settings, pending->console->tls, &result);
     pending->response = pending->request.client != NULL ? stele_console_serve(&pending->request)
                                                         : stele_console_refusal(503, result.text);
     stele_client_free(pending->request.client);

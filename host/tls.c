@@ -139,9 +139,11 @@ static enum stele_err check_replacement(const struct stele_tls *tls, const struc
                                options->certificate, options->host);
     if (options->is_node && options->connects && tls->loaded.own_verdict == X509_V_OK && next->own_verdict != X509_V_OK)
         return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "other nodes would reject the certificate in %.200s (%s): first add its CA to "
-                               "ssl.truststore.location on every node",
-                               options->certificate, X509_verify_cert_error_string(next->own_verdict));
+                               "other nodes would reject the certificate in %.200s (%s): %s", options->certificate,
+                               X509_verify_cert_error_string(next->own_verdict),
+                               next->own_verdict == X509_V_ERR_INVALID_PURPOSE
+                                   ? "issue it with the extended key usages serverAuth and clientAuth"
+                                   : "first add its CA to ssl.truststore.location on every node");
     return STELE_OK;
 }
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -283,30 +284,45 @@ static void set_behaviour(SSL_CTX *context)
     (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
 }
 
-/* The certificate's own chain, as far as its file and the trusted CAs give it. */
-static enum stele_err inspect(struct load *load, struct stele_tls_loaded *loaded)
+/* Verifies the certificate against its own CAs. *out_expiry_s is the earliest expiry in its chain, as far as its file
+ * and the CAs give one. A `purpose` of 0 is not checked. */
+static enum stele_err verify_own(struct load *load, int purpose, unsigned long flags, int *out_verdict,
+                                 int64_t *out_expiry_s)
 {
     X509 *own = SSL_CTX_get0_certificate(load->context);
     STACK_OF(X509) *issuers = NULL;
-    if (own == NULL)
-        return STELE_OK;
     (void)SSL_CTX_get0_chain_certs(load->context, &issuers);
     X509_STORE_CTX *check = X509_STORE_CTX_new();
-    if (check == NULL || X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(load->context), own, issuers) != 1) {
+    if (check == NULL || X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(load->context), own, issuers) != 1 ||
+        (purpose != 0 && X509_STORE_CTX_set_purpose(check, purpose) != 1)) {
         X509_STORE_CTX_free(check);
         return no_memory(load);
     }
-    X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_NO_CHECK_TIME);
-    loaded->own_verdict = X509_verify_cert(check) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(check);
-    loaded->status.expiry_s = stele_tls__unix_time(X509_get0_notAfter(own));
-    loaded->valid_from_s = stele_tls__unix_time(X509_get0_notBefore(own));
+    X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN | flags);
+    *out_verdict = X509_verify_cert(check) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(check);
+    *out_expiry_s = stele_tls__unix_time(X509_get0_notAfter(own));
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
     for (int i = 1; i < sk_X509_num(chain); i++)
-        loaded->status.expiry_s =
-            stele_min_i64(loaded->status.expiry_s, stele_tls__unix_time(X509_get0_notAfter(sk_X509_value(chain, i))));
-    (void)stele_tls__name_text(X509_get_subject_name(own), loaded->status.subject, sizeof(loaded->status.subject));
+        *out_expiry_s = stele_min_i64(*out_expiry_s, stele_tls__unix_time(X509_get0_notAfter(sk_X509_value(chain, i))));
     X509_STORE_CTX_free(check);
     return STELE_OK;
+}
+
+static enum stele_err inspect(struct load *load, struct stele_tls_loaded *loaded)
+{
+    X509 *own = SSL_CTX_get0_certificate(load->context);
+    int64_t unused_s = 0;
+    if (own == NULL)
+        return STELE_OK;
+    loaded->valid_from_s = stele_tls__unix_time(X509_get0_notBefore(own));
+    (void)stele_tls__name_text(X509_get_subject_name(own), loaded->status.subject, sizeof(loaded->status.subject));
+    /* With dates, as in a handshake: OpenSSL then prefers the valid copy of a renewed CA to the expired one. */
+    enum stele_err err = verify_own(load, 0, 0, &loaded->own_verdict, &loaded->status.expiry_s);
+    if (err == STELE_OK)
+        err = verify_own(load, X509_PURPOSE_SSL_SERVER, X509_V_FLAG_NO_CHECK_TIME, &loaded->own_verdict, &unused_s);
+    if (err == STELE_OK && loaded->own_verdict == X509_V_OK && load->options->client_auth != STELE_TLS_AUTH_NONE)
+        err = verify_own(load, X509_PURPOSE_SSL_CLIENT, X509_V_FLAG_NO_CHECK_TIME, &loaded->own_verdict, &unused_s);
+    return err;
 }
 
 enum stele_err stele_tls__load(const struct stele_tls_options *options, struct stele_tls_loaded *out_loaded,

@@ -1,5 +1,7 @@
 """SASL on real nodes."""
 
+import base64
+import http.client
 import os
 import pty
 import select
@@ -124,6 +126,17 @@ def users_and_clients(cluster: Cluster) -> None:
     check_no_secret_is_shown(cluster)
 
 
+def the_console_loads_no_system_certificates(cluster: Cluster) -> None:
+    """That would cost about 40 ms for each request. Opening the FIFO would block for ever."""
+    os.mkfifo(cluster.work / "system.pem")
+    cluster[1].environment["SSL_CERT_FILE"] = str(cluster.work / "system.pem")
+    cluster.start()
+    connection = http.client.HTTPConnection(cluster[1].http_address, timeout=60)
+    login = base64.b64encode(b"admin:admin-secret").decode()
+    connection.request("GET", "/api/topics", headers={"Authorization": f"Basic {login}"})
+    assert connection.getresponse().status == 200
+
+
 def a_node_with_a_wrong_password(cluster: Cluster) -> None:
     """Without TLS. The cluster forms only when the password is fixed."""
     good, bad = cluster.credentials_file, cluster.work / "bad"
@@ -141,6 +154,10 @@ def a_node_with_a_wrong_password(cluster: Cluster) -> None:
     refused(cluster, {**cluster.client_properties, "sasl.mechanism": "PLAIN"}, "unencrypted")
 
     cluster[3].stop()
+    cluster[3].settings |= {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+    cluster[3].start(wait=False)
+    wait_for("the warning", lambda: "super.users lacks User:node" in cluster[3].log_text())
+    cluster[3].kill()
     bad.write_text("node-secret\n")
     cluster[3].settings["sasl.credentials.file"] = bad
     cluster[3].start(wait=False)
@@ -159,5 +176,6 @@ def the_principal_of_a_certificate(cluster: Cluster) -> None:
 
 SETTINGS: dict[str, object] = {"num.network.threads": 2, "offsets.topic.num.partitions": 3}
 run_test(users_and_clients, features=[Feature.TLS, Feature.SASL], settings=SETTINGS)
+run_test(the_console_loads_no_system_certificates, size=1, features=[Feature.TLS, Feature.SASL], start=False)
 run_test(a_node_with_a_wrong_password, features=[Feature.SASL], start=False)
 run_test(the_principal_of_a_certificate, size=1, features=[Feature.TLS], start=False)

@@ -217,6 +217,7 @@ def reloading(cluster: Cluster) -> None:
         (keystore.read_text()[:-100], "cannot be used"),
         (cluster.authority.issue("expired", ["127.0.0.1"], days=-1).keystore.read_text(), "or an issuer, expired at"),
         (cluster.authority.issue("moved", ["other.test"]).keystore.read_text(), "is not valid for 127.0.0.1"),
+        (cluster.authority.issue("server", ["127.0.0.1"], usage="serverAuth").keystore.read_text(), "and clientAuth"),
         (other.issue("second", ["127.0.0.1"]).keystore.read_text(), "first add its CA"),
     ]:
         replace(keystore, text)
@@ -225,7 +226,7 @@ def reloading(cluster: Cluster) -> None:
     assert node.metric("stele_tls_reload_failed") == 1
     assert "[nodes.tls_reload_failed]" in cluster.stele("doctor", check=False).stdout
 
-    replace(truststore, cluster.authority.path.read_text() + other.path.read_text())
+    replace(truststore, cluster.authority.path.read_text() + other.expired_copy() + other.path.read_text())
     context.load_verify_locations(other.path)
     wait_for("the new certificate", lambda: subject() == "second")
     wait_for("the metric", lambda: node.metric("stele_tls_reload_failed") == 0)
@@ -234,7 +235,23 @@ def reloading(cluster: Cluster) -> None:
     cluster.client_properties |= other.issue("admin").client_properties
     cluster.stele("produce", "t", stdin="after\n")
     assert reader.wait(60) == 0  # it does not trust the new CA, but stayed connected
-    assert node.log_text().count("keeps its previous TLS certificates") == 4
+    assert node.log_text().count("keeps its previous TLS certificates") == 5
+
+
+def a_running_consumer_names_the_rejected_certificate(cluster: Cluster) -> None:
+    cluster.create_topic("t")
+    cluster.stele("produce", "t", stdin="before\n")
+    commands = [cluster.command("consume", "t", "--from", "beginning", *more) for more in ((), ("--group", "g"))]
+    readers = [cluster.spawn(each, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) for each in commands]
+    for reader in readers:
+        assert reader.stdout is not None and reader.stdout.readline() == "before\n"
+    cluster[1].kill()
+    other = Authority(cluster.work / "other", "Other CA")
+    cluster[1].settings |= {"ssl.keystore.location": other.issue("node", ["127.0.0.1"]).keystore}
+    cluster[1].start()
+    for reader in readers:
+        said = reader.communicate(timeout=60)[1]
+        assert reader.returncode != 0 and "Other CA" in said, said
 
 
 def unfinished_handshakes(cluster: Cluster) -> None:
@@ -301,4 +318,5 @@ def rolling_move_to_tls(cluster: Cluster) -> None:
 run_test(cluster_over_mutual_tls, features=[Feature.TLS], settings={"num.network.threads": 3, "offsets.topic.num.partitions": 1})
 run_test(rejections, files, unfinished_handshakes, size=1, start=False)
 run_test(reloading, size=1, features=[Feature.TLS], start=False)
+run_test(a_running_consumer_names_the_rejected_certificate, size=1, features=[Feature.TLS])
 run_test(rolling_move_to_tls)

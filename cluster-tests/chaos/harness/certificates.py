@@ -44,8 +44,11 @@ class Authority:
             "-subj", f"/CN={name}", "-addext", "keyUsage=keyCertSign",
         )  # fmt: skip
 
-    def issue(self, name: str, hosts: Iterable[str] = (), days: float = 365) -> Certificate:
-        """A certificate with the subject CN=name, for servers and clients. With negative `days` it has expired."""
+    def issue(self, name: str, hosts: Iterable[str] = (), days: float = 365, usage: str = "") -> Certificate:
+        """A certificate with the subject CN=name, for servers and clients unless `usage` names an extended key usage.
+
+        With negative `days` it has expired.
+        """
         self._issued += 1
         stem = self._directory / f"issued{self._issued}"
         issued = Certificate(stem.with_suffix(".crt"), stem.with_suffix(".key"), stem.with_suffix(".pem"))
@@ -53,6 +56,7 @@ class Authority:
         run(
             "openssl", "req", *NEW_KEY, "-keyout", issued.key, "-out", stem, "-subj", f"/CN={name}",
             "-addext", "basicConstraints=CA:FALSE", *(("-addext", f"subjectAltName={names}") if names else ()),
+            *(("-addext", f"extendedKeyUsage={usage}") if usage else ()),
         )  # fmt: skip
         run(
             "openssl", "ca", "-batch", "-notext", "-config", self._directory / "ca.cnf", "-in", stem,
@@ -60,6 +64,15 @@ class Authority:
         )  # fmt: skip
         issued.keystore.write_text(issued.key.read_text() + issued.certificate.read_text())
         return issued
+
+    def expired_copy(self) -> str:
+        """This CA's certificate as it was before a renewal with the same name and key."""
+        request, key = self._directory / "ca.csr", self._directory / "ca.key"
+        run("openssl", "x509", "-x509toreq", "-copy_extensions", "copy", "-in", self.path, "-key", key, "-out", request)
+        return run(
+            "openssl", "ca", "-batch", "-notext", "-selfsign", "-config", self._directory / "ca.cnf", "-in", request,
+            "-startdate", _date(-30), "-enddate", _date(-1),
+        ).stdout  # fmt: skip
 
 
 def _alternative_name(host: str) -> str:
