@@ -111,6 +111,16 @@ static unsigned stored_mechanisms(const struct stele_image *image, const char *u
     return stored;
 }
 
+static unsigned mechanisms_after(const struct stele_alter_user_request *request, unsigned stored)
+{
+    unsigned after = request->replaces_all ? 0 : stored;
+    for (size_t i = 0; i < request->deletion_count; i++)
+        after &= ~(1u << request->deletions[i]);
+    for (size_t i = 0; i < request->credential_count; i++)
+        after |= 1u << request->credentials[i].mechanism;
+    return after;
+}
+
 static enum stele_err check_state(const struct stele_services *services, const struct stele_alter_user_request *request,
                                   unsigned stored, struct stele_error *error)
 {
@@ -133,7 +143,8 @@ static enum stele_err check_state(const struct stele_services *services, const s
             return stele_error_set(error, STELE_RESOURCE_NOT_FOUND, "user %s has no %s credential", request->user,
                                    stele_sasl_name((enum stele_sasl_mechanism)request->deletions[i]));
     }
-    if (stored == 0 && image->security.tables.verifiers.count + request->credential_count > CREDENTIALS_MAX)
+    const int growth = __builtin_popcount(mechanisms_after(request, stored)) - __builtin_popcount(stored);
+    if (growth > 0 && image->security.tables.verifiers.count + (size_t)growth > CREDENTIALS_MAX)
         return stele_error_set(error, STELE_POLICY_VIOLATION,
                                "the cluster has its limit of %d SCRAM credentials; delete unused users",
                                CREDENTIALS_MAX);
@@ -143,13 +154,10 @@ static enum stele_err check_state(const struct stele_services *services, const s
 static enum stele_err add_records(struct stele_active_turn *turn, const struct stele_alter_user_request *request,
                                   unsigned stored)
 {
-    unsigned removed = request->replaces_all ? stored : 0;
+    const unsigned removed = stored & ~mechanisms_after(request, stored);
     enum stele_err err = STELE_OK;
-    for (size_t i = 0; i < request->deletion_count; i++)
-        removed |= 1u << request->deletions[i];
     for (size_t i = 0; i < request->credential_count && err == STELE_OK; i++) {
         const struct stele_scram_credential *from = &request->credentials[i];
-        removed &= ~(1u << from->mechanism);
         err = stele_active_add(
             turn, &(struct stele_metadata_record){.kind = STELE_METADATA_SCRAM,
                                                   .u.scram = {.user = request->user,

@@ -467,6 +467,28 @@ static void test_managing_users(void **state)
     node_world_free(world);
 }
 
+static void test_a_second_mechanism_counts_towards_the_limit(void **state)
+{
+    enum { LIMIT = 20000, AT_ONCE = 500 };
+    static char names[AT_ONCE][8];
+    static struct kafka_alter_user_scram_credentials_request_upsertions many[AT_ONCE];
+    (void)state;
+    begin(NULL, NULL);
+    const struct kafka_alter_user_scram_credentials_request_upsertions model = upsertion("", SHA_256, "p");
+    for (int first = 0; first < LIMIT; first += AT_ONCE) {
+        for (int i = 0; i < AT_ONCE; i++) {
+            (void)snprintf(names[i], sizeof(names[i]), "%05u", (unsigned)(first + i) % LIMIT);
+            many[i] = model;
+            many[i].name = names[i];
+        }
+        assert_ok(alter((struct kafka_alter_user_scram_credentials_request){NULL, 0, many, AT_ONCE}));
+    }
+    assert_int_equal(upsert(upsertion("new", SHA_256, "p")), STELE_POLICY_VIOLATION);
+    assert_int_equal(upsert(upsertion("00000", SHA_512, "p")), STELE_POLICY_VIOLATION);
+    assert_ok(upsert(upsertion("00000", SHA_256, "changed")));
+    node_world_free(world);
+}
+
 /* A shortage never looks like a wrong password, and never lets one pass. */
 static void test_every_allocation_may_fail(void **state)
 {
@@ -511,6 +533,7 @@ int main(void)
         cmocka_unit_test(test_a_connection_ends_with_its_credential),
         cmocka_unit_test(test_the_principal_of_a_certificate),
         cmocka_unit_test(test_managing_users),
+        cmocka_unit_test(test_a_second_mechanism_counts_towards_the_limit),
         cmocka_unit_test(test_every_allocation_may_fail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
