@@ -80,7 +80,7 @@ def browser(cluster: Cluster) -> Iterator[Browser]:
         raise Unavailable("needs chromium, chromedriver and selenium; run tools/deps.sh full")
     options = webdriver.ChromeOptions()
     options.binary_location = chromium
-    for flag in [*FLAGS, f"--user-data-dir={cluster.work}/chromium", *(["--no-sandbox"] if os.geteuid() == 0 else [])]:
+    for flag in [*FLAGS, *(["--no-sandbox"] if os.geteuid() == 0 else [])]:
         options.add_argument(flag)
     options.set_capability("goog:loggingPrefs", {"browser": "WARNING"})
     driver = webdriver.Chrome(service=Service(driver_path), options=options)

@@ -27,7 +27,7 @@ round_trip() { # TOPIC
 # The stock file needs no edit. To run it here, only its addresses and directory change.
 "$bin/steled" --check --config "$here/server.properties" 2>"$work/said" || die "$(cat "$work/said")"
 [ "$(grep -c 'INFO .* is ignored: ' "$work/said")/$(wc -l <"$work/said")" = 5/5 ] || die "$(cat "$work/said")"
-sed "s|//:|//127.0.0.1:|g; s/localhost/127.0.0.1/g; s/9092/${ports[0]}/g; s/9093/${ports[1]}/g; s|=/tmp|=$work|" \
+sed "s|//:|//127.0.0.1:|g; s/localhost/127.0.0.1/g; s/:9092/:${ports[0]}/g; s/:9093/:${ports[1]}/g; s|=/tmp|=$work|" \
     "$here/server.properties" >"$work/stock"
 start 1 "$work/stock"
 ready 1
@@ -62,7 +62,7 @@ default.replication.factor=4
 END
 start_kraft() { # K PORT OPTION...
     start "$1" "$work/kraft" --node "$1" --data "$work/data$1" \
-        --listen "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:$2" "${@:3}"
+        --listen "PLAINTEXT://127.0.0.2:0,CONTROLLER://127.0.0.1:$2" "${@:3}"
 }
 for k in 1 2 3; do start_kraft "$k" "${ports[k - 1]}"; done
 for k in 1 2 3; do ready "$k"; done
