@@ -290,9 +290,6 @@ static enum stele_err sync_repairs(struct stele_recovery *rec)
 static enum stele_err open_segments(struct stele_recovery *rec)
 {
     struct stele_log *log = rec->log;
-    enum stele_err finished = finish_deletion(rec);
-    if (finished != STELE_OK)
-        return finished;
     for (int i = 0; i < rec->files.count; i++) {
         struct stele_segment *seg = NULL;
         int64_t base_offset = rec->files.segments[i].base_offset;
@@ -852,6 +849,21 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
     return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "the log cannot be opened");
 }
 
+/* The deletion is finished first: segments that a crash brought back would hide the loss of the one behind them. */
+static enum stele_err settle_front(struct stele_recovery *rec)
+{
+    enum stele_err err = read_hints(rec);
+    if (err == STELE_OK)
+        err = finish_deletion(rec);
+    const int count = rec->files.count;
+    if (err == STELE_OK)
+        err = stele_recovery_find_missing(rec);
+    if (err != STELE_OK || rec->files.count == count)
+        return err;
+    rec->hint_count = 0; /* the files were listed again, and the history has a new entry */
+    return read_hints(rec);
+}
+
 static enum stele_err open_log(struct stele_recovery *rec)
 {
     bool is_clean = false;
@@ -862,9 +874,7 @@ static enum stele_err open_log(struct stele_recovery *rec)
     if (err == STELE_OK)
         err = resync(rec);
     if (err == STELE_OK)
-        err = stele_recovery_find_missing(rec);
-    if (err == STELE_OK)
-        err = read_hints(rec);
+        err = settle_front(rec);
     if (err == STELE_OK)
         err = sync_repairs(rec);
     if (err == STELE_OK) {

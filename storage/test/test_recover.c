@@ -424,6 +424,47 @@ static void test_deletion_then_a_loss_of_power(void **state)
     }
 }
 
+/* A crash brings back `returned` of three deleted segments, and the first live segment may be lost. */
+static void lose_the_first_live_segment(int returned, bool is_lost)
+{
+    enum { DELETED = 3 };
+    struct log_world w;
+    world_init(&w, sim_disk_new(1));
+    assert_ok(world_vfs(&w)->ops->mkdir(world_vfs(&w), WORLD_DIR));
+    world_fill(&w, 50);
+    stele_log_set_high_watermark(w.log, 50);
+    const int64_t live = world_base(&w, DELETED), next = world_base(&w, DELETED + 1);
+    w.open.is_replicated = true;
+    w.open.expected = stele_log_extent(w.log, INT64_MAX);
+    for (int i = 0; i < DELETED; i++) {
+        const struct path file = world_file(world_base(&w, i), ".log");
+        const struct stele_history_event deletion = {.kind = STELE_HISTORY_DELETE,
+                                                     .offset = world_base(&w, i),
+                                                     .bytes = world_size(&w, file),
+                                                     .reason = STELE_REASON_LOG_START};
+        assert_ok(stele_history_append(&w.test.env, WORLD_DIR, &deletion));
+        if (i < DELETED - returned)
+            world_delete(&w, file);
+    }
+    if (is_lost)
+        world_delete(&w, world_file(live, ".log"));
+    world_reopen(&w, 50, 50);
+    assert_int_equal(stele_log_start_offset(w.log), live);
+    if (is_lost)
+        world_check_damaged(&w, live, next - 1);
+    world_check_readable(&w, is_lost ? next : live, 50);
+    world_deinit(&w);
+}
+
+static void test_a_loss_behind_an_unfinished_deletion(void **state)
+{
+    (void)state;
+    for (int returned = 0; returned <= 3; returned++) {
+        lose_the_first_live_segment(returned, false);
+        lose_the_first_live_segment(returned, true);
+    }
+}
+
 /* Batches are all of one size, so that a new one lies where an old one was: what a loss of power takes of the new ones
  * must not leave old ones under others that it kept. */
 static void truncate_and_lose_power(uint64_t seed, int64_t cut, bool is_flushed)
@@ -794,6 +835,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_offsets_after_an_unclean_start, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_deletion_is_no_sync, world_set_up, world_tear_down),
         cmocka_unit_test(test_deletion_then_a_loss_of_power),
+        cmocka_unit_test(test_a_loss_behind_an_unfinished_deletion),
         cmocka_unit_test(test_truncation_then_a_loss_of_power),
         cmocka_unit_test_setup_teardown(test_rot_below_the_start_takes_nothing, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_clean_start_scans_nothing, world_set_up, world_tear_down),
