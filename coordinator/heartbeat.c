@@ -360,7 +360,7 @@ static void serve(struct heartbeat *heartbeat)
     }
     if (coord_has_failed(groups))
         return;
-    bool has_changed =
+    const bool is_recorded =
         stele_coord_reconcile(groups, member, request->member_epoch, is_in_sync && reports_revoked(member));
     stele_coord_member_touch(groups, member);
 
@@ -375,8 +375,12 @@ static void serve(struct heartbeat *heartbeat)
     if (groups->step->is_kafka && (!member->is_settled || group->assignment_epoch < group->epoch))
         response->next_heartbeat_ms = (int32_t)stele_min_i64(response->next_heartbeat_ms, KAFKA_UNSETTLED_HEARTBEAT_MS);
     response->disconnect_grace_ms = groups->config.disconnect_grace_ms;
-    has_changed |= note_hidden(groups, member, groups->step->may_see != NULL && member->subscription->pattern[0] != 0);
-    response->has_assignment = has_changed || is_full || !is_in_sync;
+    const bool may_hide = groups->step->may_see != NULL && member->subscription->pattern[0] != 0;
+    response->has_assignment = note_hidden(groups, member, may_hide) || is_recorded || is_full || !is_in_sync;
+    /* This coordinator may be deposed without knowing it. It then cannot commit the record, and so grants nothing. */
+    if (response->has_assignment && !is_recorded && member->has_reported &&
+        stele_partition_set_common(&member->reported, &member->assigned) < member->assigned.count)
+        stele_coord_member_emit(groups, member, STELE_GROUP_RECORD_CURRENT);
     if (response->has_assignment)
         tell_assignment(groups, member, response);
     else if (groups->step->waiter != NULL && !coord_has_failed(groups))

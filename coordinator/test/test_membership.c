@@ -147,6 +147,32 @@ static void test_lost_responses_and_fenced_epochs(void **state)
     expect_refusal(machine, a, STELE_UNKNOWN_MEMBER_ID, "rejoin");
 }
 
+/* A deposed coordinator cannot commit a record, so it cannot give out what its successor has given to another. */
+static void test_partitions_are_granted_only_after_a_new_record(void **state)
+{
+    struct machine *machine = *state;
+    struct consumer a = consumer_of("a", "t");
+    machine_set_topic(machine, "t", 4);
+    consumers_settle(machine, &a, 1);
+    const int64_t end_offset = machine->end_offset;
+
+    struct consumer reconnected = a, released = a, rejoined = a;
+    reconnected.is_full = released.is_full = true;
+    reconnected.connection_id++;
+    assert_true(consumer_heartbeat(machine, &reconnected).has_assignment);
+    assert_int_equal(machine->end_offset, end_offset);
+
+    released.owned_count = 2;
+    assert_true(consumer_heartbeat(machine, &released).has_assignment);
+    assert_int_equal(machine->step.wait_offset, end_offset + 1);
+
+    rejoined.epoch = 0;
+    rejoined.owned_count = 0;
+    assert_true(consumer_heartbeat(machine, &rejoined).has_assignment);
+    assert_int_equal(machine->step.wait_offset, end_offset + 2);
+    machine_reload(machine, NULL);
+}
+
 static void test_timeouts_remove_a_member(void **state)
 {
     struct machine *machine = *state;
@@ -493,6 +519,7 @@ int main(void)
         TEST(test_a_delayed_heartbeat_releases_nothing),
         TEST(test_a_member_that_never_took_a_partition_releases_it),
         TEST(test_lost_responses_and_fenced_epochs),
+        TEST(test_partitions_are_granted_only_after_a_new_record),
         TEST(test_timeouts_remove_a_member),
         TEST(test_a_closed_connection_starts_the_grace_period),
         TEST(test_waiters),
