@@ -1,6 +1,7 @@
 /* Requests for the controller that come to any of three nodes. */
 #include "base/test/support.h"
 #include "cluster-tests/test/cluster_nodes.h"
+#include "node/core/route.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -264,6 +265,31 @@ static void test_no_memory(void **state)
     assert_true(failed > 0);
 }
 
+/* The requests are already sent, on connections that stay open. They end soon after another controller is elected. */
+static void test_leader_freezes(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        const bool is_change = seed % 2 == 0;
+        const struct stele_request request =
+            is_change ? alter("500000")
+                      : (struct stele_request){.header = {.api = STELE_API_INIT_PRODUCER_ID},
+                                               .body.init_producer_id = {.producer_id = -1, .producer_epoch = -1}};
+        begin(seed);
+        const int32_t leader = cluster_nodes_leader(&nodes), asked = other_than(leader);
+        (void)cluster_nodes_ask(&nodes, asked, &request);
+        sim_process_pause(&nodes.nodes[leader - 1].process, (int64_t)12 * SECOND_US);
+        struct cluster_ask *ask = cluster_nodes_send(&nodes, asked, &request);
+        cluster_nodes_run(&nodes, (int64_t)6 * SECOND_US);
+        assert_true(ask->is_done);
+        assert_int_equal(stele_response_error(&ask->response, request.header.api),
+                         is_change ? STELE_REQUEST_TIMED_OUT : STELE_OK);
+        cluster_ask_end(ask);
+        cluster_nodes_run(&nodes, (int64_t)10 * SECOND_US);
+        cluster_nodes_deinit(&nodes);
+    }
+}
+
 /* No producer id is given twice, whichever node is asked and whoever leads. */
 static void test_producer_ids(void **state)
 {
@@ -302,7 +328,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_own_writes),  cmocka_unit_test(test_node_setting),  cmocka_unit_test(test_no_leader),
         cmocka_unit_test(test_leader_dies), cmocka_unit_test(test_leader_starts), cmocka_unit_test(test_asked_dies),
-        cmocka_unit_test(test_no_memory),   cmocka_unit_test(test_producer_ids),
+        cmocka_unit_test(test_no_memory),   cmocka_unit_test(test_producer_ids),  cmocka_unit_test(test_leader_freezes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

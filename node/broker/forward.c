@@ -175,14 +175,21 @@ static void send_on(struct stele_forward_link *on, struct stele_forward_ask *ask
     stele_link_set_deadline(&on->link, &ask->call, ask->deadline_ms + GRACE_MS);
 }
 
-/* Those that wait for a connection to a node that does not lead any more. */
+/* Takes back the requests that wait for a connection to a node that no longer leads. One that was sent gets a short
+ * time for its response once another node leads, because the former leader may be frozen. */
 static void take_back(struct stele_forward *forward, int32_t leader_id)
 {
     for (int i = 0; i < STELE_FORWARD_LINKS; i++) {
         struct stele_forward_link *on = &forward->links[i];
         struct stele_forward_ask *ask = on->ask;
-        if (ask == NULL || ask->call.is_sent || on->node_id == leader_id)
+        if (ask == NULL || on->node_id == leader_id)
             continue;
+        if (ask->call.is_sent) {
+            if (leader_id != STELE_NO_NODE)
+                stele_link_set_deadline(&on->link, &ask->call,
+                                        stele_min_i64(ask->call.deadline_ms, now_ms_of(forward) + GRACE_MS));
+            continue;
+        }
         on->ask = NULL;
         stele_link_cancel(&on->link, &ask->call);
         stele_link_drop(&on->link);
