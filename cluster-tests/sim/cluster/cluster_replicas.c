@@ -220,6 +220,11 @@ static uint8_t *read_batch(const struct look *look, struct cluster_log_place *pl
     for (size_t i = 0; bytes == NULL && i < count && disks[i] != NULL; i++) {
         place->is_known = false;
         bytes = read_from(disks[i], look, place, offset, out);
+        if (bytes != NULL && look->partition->was_forced && out->header.base_offset < offset &&
+            offset > begin_of(look)) { /* a batch of the history that a restored backup has replaced */
+            free(bytes);
+            bytes = NULL;
+        }
     }
     return bytes;
 }
@@ -517,6 +522,15 @@ static bool is_discarded(const struct look *look)
            !stele_node_set_has(&state->elr, id);
 }
 
+/* A follower that is truncated only to the end of its leader's damaged range is not validated until it joins the ISR.
+ */
+static bool is_reconciled(const struct look *look, int64_t end_offset)
+{
+    if (look->partition->unseen_to > 0 && stele_node_set_has(&look->of->replica.state.isr, look->node->number + 1))
+        return true;
+    return end_offset < look->replica->end_offset && end_offset != look->partition->unseen_to;
+}
+
 static void check_replica(struct look *look)
 {
     struct stele_log *log = look->of->log;
@@ -531,7 +545,7 @@ static void check_replica(struct look *look)
     check_refilled(look);
     check_start(look, stele_log_start_offset(log));
     if (replica->stale_from >= 0 && has_heard_of_force(look) &&
-        (end_offset <= replica->stale_from || end_offset < replica->end_offset || leads_since(look)))
+        (end_offset <= replica->stale_from || is_reconciled(look, end_offset) || leads_since(look)))
         replica->stale_from = -1;
     if (begins_forced(look))
         lose_what_is_not_there(look);
