@@ -406,8 +406,10 @@ enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at, const s
     if (err != STELE_OK)
         return err;
     rec->report.found_damage = rec->report.found_damage || !is_passed;
+    /* A range that reaches the next segment may have been in files of its own, which were younger than this one. */
+    const int64_t next_ms = at + 1 < log->segment_count ? log->segments[at + 1]->mtime_ms : stele_env_wall_ms(rec->env);
     if (!is_passed)
-        stele_segment_hides(seg);
+        stele_segment_hides(seg, range->end_pos >= seg->bytes ? next_ms : -1);
     if (stele_recovery_is_hinted(rec, range->first_offset))
         return STELE_OK;
     if (!is_passed) {

@@ -151,8 +151,8 @@ STELE_MUST_CHECK enum stele_err stele_segment_largest_timestamp(struct stele_seg
 /** The same, and not before what damage hides: what time retention compares. INT64_MAX: nobody knows how young it is.
  */
 STELE_MUST_CHECK enum stele_err stele_segment_keep_timestamp(struct stele_segment *seg, int64_t *out_timestamp);
-/** There is damage in it: the records there may be as young as the file. */
-void stele_segment_hides(struct stele_segment *seg);
+/** There is damage in it: the records there may be as young as the file, or as `young_ms` if that is later. */
+void stele_segment_hides(struct stele_segment *seg, int64_t young_ms);
 STELE_MUST_CHECK enum stele_err stele_segment_first_timestamp(struct stele_segment *seg, int64_t *out_timestamp);
 
 /** A range of the .log. */

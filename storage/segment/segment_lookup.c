@@ -91,9 +91,9 @@ enum stele_err stele_segment_header_at(struct stele_segment *seg, int64_t pos, s
     return err;
 }
 
-void stele_segment_hides(struct stele_segment *seg)
+void stele_segment_hides(struct stele_segment *seg, int64_t young_ms)
 {
-    seg->hidden_timestamp = stele_max_i64(seg->hidden_timestamp, seg->mtime_ms);
+    seg->hidden_timestamp = stele_max_i64(seg->hidden_timestamp, stele_max_i64(seg->mtime_ms, young_ms));
 }
 
 /* What damage at `pos` that no start has seen hides: its own batches, and the sound ones behind it, which are not
@@ -105,7 +105,7 @@ static enum stele_err look_behind(struct header_scan *scan, int64_t pos)
     struct stele_scan behind;
     struct stele_scanned batch;
     int64_t end = stele_min_i64(seg->bytes, pos + HIDDEN_BYTES_MAX);
-    stele_segment_hides(seg);
+    stele_segment_hides(seg, -1);
     if (end < seg->bytes)
         seg->hidden_timestamp = INT64_MAX;
     stele_scan_init(&behind, seg->env->mem);
@@ -141,7 +141,7 @@ enum stele_err stele_segment_rebuild_indexes(struct stele_segment *seg, const st
             joint++;
         err = scan_header(&scan, pos, &header, &bytes);
         if (err == STELE_CORRUPT && joint < seg->joint_count) {
-            stele_segment_hides(seg);
+            stele_segment_hides(seg, -1);
             pos = seg->joints[joint].pos;
             continue;
         }

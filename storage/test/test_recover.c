@@ -424,6 +424,39 @@ static void test_deletion_then_a_loss_of_power(void **state)
     }
 }
 
+static int64_t wall_ms_of(void *arg)
+{
+    return ((const struct log_world *)arg)->test.wall_ms;
+}
+
+/* Other replicas may still have the lost segment, and delete it when this log's start offset passes it. */
+static void test_a_lost_segment_does_not_expire_with_the_one_before(void **state)
+{
+    enum { DAY_MS = 86400000 };
+    struct log_world *w = *state;
+    int deleted = -1;
+    sim_disk_set_hooks(w->disk, &(struct sim_disk_hooks){.arg = w, .wall_ms = wall_ms_of});
+    w->test.wall_ms = WORLD_TIME;
+    w->open.config.retention_ms = (int64_t)7 * DAY_MS;
+    world_fill(w, 3);
+    assert_ok(stele_log_roll(w->log, STELE_REASON_SNAPSHOT));
+    w->test.wall_ms += (int64_t)6 * DAY_MS;
+    world_append(w, 3, 0);
+    assert_ok(stele_log_roll(w->log, STELE_REASON_SNAPSHOT));
+    world_append(w, 3, 0);
+    assert_ok(stele_log_flush(w->log));
+    world_delete(w, world_file(3, ".log"));
+    world_reopen(w, 0, 9);
+    world_check_damaged(w, 3, 5);
+    stele_log_set_high_watermark(w->log, 9);
+    w->test.wall_ms += (int64_t)2 * DAY_MS;
+    assert_ok(stele_log_retain(w->log, &deleted));
+    assert_int_equal(deleted, 0);
+    w->test.wall_ms += (int64_t)6 * DAY_MS;
+    assert_ok(stele_log_retain(w->log, &deleted));
+    assert_true(deleted > 0);
+}
+
 /* A crash brings back `returned` of three deleted segments, and the first live segment may be lost. */
 static void lose_the_first_live_segment(int returned, bool is_lost)
 {
@@ -836,6 +869,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_deletion_is_no_sync, world_set_up, world_tear_down),
         cmocka_unit_test(test_deletion_then_a_loss_of_power),
         cmocka_unit_test(test_a_loss_behind_an_unfinished_deletion),
+        cmocka_unit_test_setup_teardown(test_a_lost_segment_does_not_expire_with_the_one_before, world_set_up,
+                                        world_tear_down),
         cmocka_unit_test(test_truncation_then_a_loss_of_power),
         cmocka_unit_test_setup_teardown(test_rot_below_the_start_takes_nothing, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_clean_start_scans_nothing, world_set_up, world_tear_down),
