@@ -522,13 +522,10 @@ static bool is_discarded(const struct look *look)
            !stele_node_set_has(&state->elr, id);
 }
 
-/* A follower that is truncated only to the end of its leader's damaged range is not validated until it joins the ISR.
- */
-static bool is_reconciled(const struct look *look, int64_t end_offset)
+/* One truncation is not enough: a follower may need several, or may wait behind its leader's damaged range. */
+static bool is_reconciled(const struct look *look)
 {
-    if (look->partition->unseen_to > 0 && stele_node_set_has(&look->of->replica.state.isr, look->node->number + 1))
-        return true;
-    return end_offset < look->replica->end_offset && end_offset != look->partition->unseen_to;
+    return stele_node_set_has(&look->of->replica.state.isr, look->node->number + 1);
 }
 
 static void check_replica(struct look *look)
@@ -545,7 +542,7 @@ static void check_replica(struct look *look)
     check_refilled(look);
     check_start(look, stele_log_start_offset(log));
     if (replica->stale_from >= 0 && has_heard_of_force(look) &&
-        (end_offset <= replica->stale_from || is_reconciled(look, end_offset) || leads_since(look)))
+        (end_offset <= replica->stale_from || is_reconciled(look) || leads_since(look)))
         replica->stale_from = -1;
     if (begins_forced(look))
         lose_what_is_not_there(look);
