@@ -165,6 +165,32 @@ static void view_default_min_isr(struct view *view, struct stele_described_setti
     }
 }
 
+/* Shows the cluster's own value of a setting for which this node uses another. */
+static void view_cluster_value(struct view *view, const struct stele_setting_row *row,
+                               struct stele_described_setting *out)
+{
+    const struct stele_services *services = view->settings->services;
+    const struct stele_image_change *own = NULL;
+    for (int rank = 0; own == NULL && stele_setting_name(row, rank) != NULL; rank++)
+        own = stele_image_setting(&services->mlog->image.cluster, stele_setting_name(row, rank));
+    if (own == NULL)
+        return;
+    struct stele_settings *alone = stele_settings_new(services->node->mem, row, 1); /* converts a synonym's unit */
+    struct stele_error error;
+    char number[STELE_SETTING_NUMBER_BYTES];
+    const char *origin = NULL;
+    const enum stele_err err = alone == NULL
+                                   ? STELE_NO_MEMORY
+                                   : stele_settings_set(alone, own->name, own->value, STELE_ORIGIN_OF_CLUSTER, &error);
+    view->has_no_memory = view->has_no_memory || err == STELE_NO_MEMORY;
+    if (err == STELE_OK) {
+        out->value = copy(view, stele_settings_in_force(alone, row, number, &origin));
+        out->origin = STELE_SETTING_OF_CLUSTER;
+        out->origin_detail = out->warning = "";
+    }
+    stele_settings_free(alone);
+}
+
 static void view_row(struct view *view, const struct stele_setting_row *row, const struct stele_log_config *config)
 {
     struct settings_call *settings = view->settings;
@@ -190,6 +216,8 @@ static void view_row(struct view *view, const struct stele_setting_row *row, con
         const char *detail = copy(view, origin);
         out->origin_detail = detail == NULL ? "" : detail;
     }
+    if (settings->kind == STELE_SUBJECT_CLUSTER && out->origin != STELE_SETTING_OF_CLUSTER)
+        view_cluster_value(view, row, out);
     const struct stele_image_change *own =
         of_topic ? stele_image_setting(&settings->topic->settings, row->topic_name) : NULL;
     if (own != NULL) {
@@ -363,7 +391,11 @@ static enum stele_err check_one(const struct settings_call *settings, size_t at,
                                "%s cannot change at run time: set it in the node's configuration and restart the node",
                                wanted->name);
     for (size_t i = 0; i < at; i++) {
-        if (stele_settings_find(rows, count, request->settings[i].name, of_topic, NULL) == row)
+        const struct stele_altered_setting *earlier = &request->settings[i];
+        /* Each name of a setting is stored separately, so one may be removed beside a change of another. */
+        const bool is_removal =
+            (earlier->value == NULL || wanted->value == NULL) && strcmp(earlier->name, wanted->name) != 0;
+        if (!is_removal && stele_settings_find(rows, count, earlier->name, of_topic, NULL) == row)
             return stele_error_set(error, STELE_INVALID_REQUEST, "%s is given twice", wanted->name);
     }
     return STELE_OK;

@@ -56,13 +56,12 @@ static void add_items(char *out, const char *from, const char *without)
     }
 }
 
-static bool is_list(const struct alteration *one, const char *name)
+/* NULL: there is no such config. */
+static const struct stele_setting_row *row_of(const struct alteration *one, const char *name)
 {
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
-    const struct stele_setting_row *row =
-        stele_settings_find(rows, count, name, one->resource->resource_type == KAFKA_RESOURCE_TOPIC, NULL);
-    return row != NULL && (row->type == STELE_SETTING_LIST || strstr(name, ".throttled.replicas") != NULL);
+    return stele_settings_find(rows, count, name, one->kind == STELE_SUBJECT_TOPIC, NULL);
 }
 
 /* NULL: `error` is set. */
@@ -70,11 +69,12 @@ static const char *edit_list(struct kafka_call *kafka, struct alteration *one,
                              const struct kafka_incremental_alter_configs_request_configs *config)
 {
     const struct stele_describe_settings_response *described = one->described;
-    const char *current = "";
-    if (!is_list(one, config->name)) {
+    const struct stele_setting_row *row = row_of(one, config->name);
+    if (row == NULL || (row->type != STELE_SETTING_LIST && strstr(config->name, ".throttled.replicas") == NULL)) {
         (void)stele_error_set(&one->error, STELE_INVALID_CONFIG, "%.100s is not a list: set it instead", config->name);
         return NULL;
     }
+    const char *current = row->default_text != NULL ? row->default_text : ""; /* the cluster lists only what it sets */
     for (size_t i = 0; i < described->setting_count; i++) {
         if (strcmp(described->settings[i].name, config->name) == 0 && described->settings[i].value != NULL)
             current = described->settings[i].value;
@@ -111,19 +111,30 @@ static size_t add_changes(struct kafka_call *kafka, struct alteration *one, bool
     return count;
 }
 
-/* Removes the resource's own values that the first `count` changes do not name. */
-static size_t add_removals(const struct stele_describe_settings_response *described, enum stele_subject_kind kind,
-                           struct stele_altered_setting *out, size_t count)
+static size_t add_removal(const char *name, struct stele_altered_setting *out, size_t count)
 {
-    enum stele_setting_origin own = kind == STELE_SUBJECT_TOPIC  ? STELE_SETTING_OF_TOPIC
-                                    : kind == STELE_SUBJECT_NODE ? STELE_SETTING_OF_NODE
-                                                                 : STELE_SETTING_OF_CLUSTER;
-    for (size_t i = 0; i < described->setting_count; i++) {
-        bool stays = described->settings[i].origin != own;
-        for (size_t k = 0; k < count && !stays; k++)
-            stays = strcmp(out[k].name, described->settings[i].name) == 0;
-        if (!stays)
-            out[count++] = (struct stele_altered_setting){described->settings[i].name, NULL};
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(out[i].name, name) == 0)
+            return count;
+    }
+    out[count] = (struct stele_altered_setting){name, NULL};
+    return count + 1;
+}
+
+/* Removes the resource's own values that the first `count` changes do not name, under each of their names. */
+static size_t add_removals(const struct alteration *one, struct stele_altered_setting *out, size_t count)
+{
+    const enum stele_setting_origin own = one->kind == STELE_SUBJECT_TOPIC  ? STELE_SETTING_OF_TOPIC
+                                          : one->kind == STELE_SUBJECT_NODE ? STELE_SETTING_OF_NODE
+                                                                            : STELE_SETTING_OF_CLUSTER;
+    for (size_t i = 0; i < one->described->setting_count; i++) {
+        const struct stele_described_setting *setting = &one->described->settings[i];
+        if (setting->origin != own)
+            continue;
+        count = add_removal(setting->name, out, count);
+        const struct stele_setting_row *row = one->kind == STELE_SUBJECT_TOPIC ? NULL : row_of(one, setting->name);
+        for (int rank = 1; row != NULL && stele_setting_name(row, rank) != NULL; rank++)
+            count = add_removal(stele_setting_name(row, rank), out, count);
     }
     return count;
 }
@@ -148,15 +159,16 @@ static bool set_result(struct kafka_call *kafka, const struct kafka_item *item, 
 static bool add_alter(struct kafka_call *kafka, struct kafka_item *item, struct alteration *one)
 {
     const struct alterations *all = kafka->state;
-    struct stele_altered_setting *changes =
-        stele_arena_array(kafka->arena, one->resource->configs_count + one->described->setting_count, sizeof(*changes));
+    const size_t names_max = 1 + STELE_ARRAY_LEN(((const struct stele_setting_row *)NULL)->synonyms);
+    struct stele_altered_setting *changes = stele_arena_array(
+        kafka->arena, one->resource->configs_count + one->described->setting_count * names_max, sizeof(*changes));
     if (changes == NULL)
         return false;
     size_t count = add_changes(kafka, one, all->replaces, changes);
     if (one->error.err != STELE_OK)
         return set_result(kafka, item, one->error.err, one->error.text);
     if (all->replaces)
-        count = add_removals(one->described, one->kind, changes, count);
+        count = add_removals(one, changes, count);
     struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_ALTER_SETTINGS);
     if (native != NULL)
         native->body.alter_settings = (struct stele_alter_settings_request){.kind = one->kind,

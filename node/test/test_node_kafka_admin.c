@@ -202,6 +202,34 @@ static void test_configs_are_edited_and_replaced(void **state)
     assert_string_equal(value_of("cleanup.policy"), "delete");
 }
 
+static void test_the_cluster_defaults_are_edited_and_replaced(void **state)
+{
+    (void)state;
+    assert_ok(alter(KAFKA_RESOURCE_TOPIC, "t", "retention.ms", DELETE, NULL));
+    assert_ok(alter(KAFKA_RESOURCE_BROKER, "", "log.cleanup.policy", APPEND, "compact"));
+    assert_string_equal(value_of("cleanup.policy"), "delete,compact");
+
+    assert_ok(alter(KAFKA_RESOURCE_BROKER, "", "log.retention.hours", SET, "2"));
+    assert_ok(alter(KAFKA_RESOURCE_BROKER, "1", "log.retention.ms", SET, "5000"));
+    const struct kafka_describe_configs_response_configs shown =
+        describe(KAFKA_RESOURCE_BROKER, "", "log.retention.ms").configs[0];
+    assert_string_equal(shown.value, "7200000");
+    assert_int_equal(shown.config_source, 3);
+
+    struct kafka_alter_configs_request_resources cluster = {KAFKA_RESOURCE_BROKER, "", NULL, 0};
+    union kafka_request request = {.alter_configs = {.resources = &cluster, .resources_count = 1}};
+    assert_ok(node_kafka_call(conn, KAFKA_ALTER_CONFIGS, 2, &request).alter_configs.responses[0].error_code);
+    assert_ok(alter(KAFKA_RESOURCE_BROKER, "1", "log.retention.ms", DELETE, NULL));
+    assert_string_equal(value_of("retention.ms"), "604800000");
+    assert_string_equal(value_of("cleanup.policy"), "delete");
+
+    assert_ok(alter(KAFKA_RESOURCE_BROKER, "", "log.retention.ms", SET, "5000"));
+    cluster.configs = &(struct kafka_alter_configs_request_configs){"log.retention.hours", "3"};
+    cluster.configs_count = 1;
+    assert_ok(node_kafka_call(conn, KAFKA_ALTER_CONFIGS, 2, &request).alter_configs.responses[0].error_code);
+    assert_string_equal(value_of("retention.ms"), "10800000");
+}
+
 static void test_pages_cover_every_partition_once(void **state)
 {
     (void)state;
@@ -282,6 +310,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_topic_that_is_named_twice_is_left_alone, begin, end),
         cmocka_unit_test_setup_teardown(test_api_versions_has_the_feature_level, begin, end),
         cmocka_unit_test_setup_teardown(test_configs_are_edited_and_replaced, begin, end),
+        cmocka_unit_test_setup_teardown(test_the_cluster_defaults_are_edited_and_replaced, begin, end),
         cmocka_unit_test_setup_teardown(test_pages_cover_every_partition_once, begin, end),
         cmocka_unit_test_setup_teardown(test_log_dirs_list_only_what_is_named, begin, end),
         cmocka_unit_test_setup_teardown(test_every_advertised_version_answers_an_empty_request, begin, end),
