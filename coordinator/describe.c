@@ -190,18 +190,37 @@ static size_t all_offsets_bytes(const struct coord_group *group)
     return bytes;
 }
 
-static enum stele_err check_describe_size(const struct coord_group *group, struct stele_error *error)
+static size_t member_bytes(const struct stele_groups *groups, const struct coord_member *member)
+{
+    enum { TEXT_OVERHEAD = 32 };
+    const struct coord_subscription *subscription = member->subscription;
+    const char *const texts[] = {member->id,        member->instance_id, member->rack,
+                                 member->client_id, member->client_host, subscription->pattern};
+    const struct stele_partition_set *const sets[] = {&member->assigned, &member->revoking, &member->target};
+    size_t bytes = sizeof(struct stele_group_member);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(texts); i++)
+        bytes += TEXT_OVERHEAD + strlen(coord_text(texts[i]));
+    for (size_t i = 0; i < subscription->named_count; i++)
+        bytes += TEXT_OVERHEAD + strlen(subscription->topics[i]->name);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(sets); i++) {
+        for (size_t at = 0; at < sets[i]->count; at = stele_partition_set_topic_end(sets[i], at))
+            bytes += sizeof(struct stele_topic_partitions) + TEXT_OVERHEAD +
+                     strlen(topic_name(groups, &sets[i]->items[at].topic_id));
+    }
+    return bytes;
+}
+
+static enum stele_err check_describe_size(const struct stele_groups *groups, const struct coord_group *group,
+                                          struct stele_error *error)
 {
     size_t bytes = all_offsets_bytes(group) + (size_t)HASH_COUNT(group->slots) * ENTRY_BYTES;
     for (const struct coord_member *member = group->members; member != NULL && bytes <= RESPONSE_BYTES_MAX;
-         member = member->hh.next) {
-        for (size_t i = 0; i < member->subscription->named_count; i++)
-            bytes += 32 + strlen(member->subscription->topics[i]->name);
-    }
+         member = member->hh.next)
+        bytes += member_bytes(groups, member);
     if (bytes <= RESPONSE_BYTES_MAX)
         return STELE_OK;
     return stele_error_set(error, STELE_INVALID_REQUEST,
-                           "the group's subscriptions, offsets and commit metadata take more than %d bytes; fetch the "
+                           "the group's members, offsets and commit metadata take more than %d bytes; fetch the "
                            "offsets of some partitions instead",
                            RESPONSE_BYTES_MAX);
 }
@@ -312,7 +331,7 @@ enum stele_err stele_groups_describe(struct stele_groups *groups, struct stele_g
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
     const struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
-    if (group != NULL && check_describe_size(group, &error) == STELE_OK)
+    if (group != NULL && check_describe_size(groups, group, &error) == STELE_OK)
         describe_group(groups, group, out_response);
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
     return stele_coord_end(groups, stele_coord_group_end(groups, group));

@@ -62,6 +62,28 @@ static void test_an_oversized_description_is_refused(void **state)
     assert_int_equal(machine_offset(machine, "g", "t", PARTITIONS - 1), 7);
 }
 
+static void test_the_texts_of_members_count_towards_the_description(void **state)
+{
+    enum { PARTITIONS = 11000, MEMBERS = 3000 };
+    struct machine *machine = *state;
+    char metadata[4097] = {0}, pattern[1025] = {0};
+    memset(metadata, 'm', sizeof metadata - 1);
+    memset(pattern, 'p', sizeof pattern - 1);
+    machine_set_topic(machine, "t", PARTITIONS);
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        struct stele_commit_partition partition = {"t", .partition = i, .offset = 7, .metadata = metadata};
+        assert_ok(machine_commit(machine, "g", "", -1, partition).results[0].err);
+    }
+    assert_ok(machine_describe(machine, "g").err);
+    for (int i = 0; i < MEMBERS; i++) {
+        struct consumer member = consumer_of("", NULL);
+        (void)snprintf(member.id, sizeof(member.id), "m%d", i);
+        member.pattern = pattern;
+        assert_ok(consumer_heartbeat(machine, &member).err);
+    }
+    assert_int_equal(machine_describe(machine, "g").err, STELE_INVALID_REQUEST);
+}
+
 static void test_each_partition_of_a_commit_has_its_own_result(void **state)
 {
     struct machine *machine = *state;
@@ -389,6 +411,7 @@ int main(int argc, char **argv)
         TEST(test_groups_are_routed_as_in_kafka),
         TEST(test_each_partition_of_a_commit_has_its_own_result),
         TEST(test_an_oversized_description_is_refused),
+        TEST(test_the_texts_of_members_count_towards_the_description),
         TEST(test_only_a_current_member_commits_to_an_active_group),
         TEST(test_an_older_epoch_commits_the_partitions_owned_since),
         TEST(test_metadata_with_nul_bytes),

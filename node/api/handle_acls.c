@@ -57,15 +57,6 @@ static size_t select_acls(const struct stele_security_table *table, const struct
     return count;
 }
 
-static bool fit_native_response(const struct stele_acl_binding *acls, size_t count)
-{
-    enum { FIELD_BYTES_MAX = 32, ENVELOPE_BYTES_MAX = 1024 };
-    size_t bytes = ENVELOPE_BYTES_MAX;
-    for (size_t i = 0; i < count; i++)
-        bytes += FIELD_BYTES_MAX + strlen(acls[i].name) + strlen(acls[i].principal) + strlen(acls[i].host);
-    return bytes <= STELE_FRAME_MESSAGE_BYTES_MAX;
-}
-
 void stele_handle_describe_acls(struct stele_server_call *call)
 {
     const struct stele_describe_acls_request *request = &call->request.body.describe_acls;
@@ -89,15 +80,8 @@ void stele_handle_describe_acls(struct stele_server_call *call)
         stele_server_call_fail(call, "out of memory");
         return;
     }
-    const size_t count = select_acls(table, request->filters, request->filter_count, acls);
-    if (call->session->is_kafka || fit_native_response(acls, count)) {
-        response->acls = acls;
-        response->acl_count = count;
-    } else {
-        response->err = STELE_INVALID_REQUEST;
-        response->message = "the matching ACLs exceed the 16 MiB of one response; narrow the filter, for example to a "
-                            "principal or a resource";
-    }
+    response->acls = acls;
+    response->acl_count = select_acls(table, request->filters, request->filter_count, acls);
     stele_server_call_done(call);
 }
 

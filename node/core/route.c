@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "node/core/context.h"
 
+#include <string.h>
+
 bool stele_is_metadata_fetch(const struct stele_fetch_request *request)
 {
     struct stele_uuid metadata = stele_metadata_topic_id();
@@ -83,6 +85,33 @@ void stele_response_set_error(struct stele_response *response, enum stele_api ap
 #include "proto/api.def"
 #undef STELE_API
     }
+}
+
+/* The responses between nodes have no message. */
+#define KEEP(code) code
+#define DROP(code)
+#define IF_CLIENT_PEER DROP
+#define IF_CLIENT_OPEN KEEP
+#define IF_CLIENT_CLUSTER(operation) KEEP
+#define IF_CLIENT_GUARD(stem) KEEP
+#define IF_WHOLE KEEP
+#define IF_EACH(item) DROP
+#define REPLACE(name, stem)                                                                                            \
+    case STELE_API_##name:                                                                                             \
+        memset(&response->body, 0, sizeof(response->body));                                                            \
+        response->body.stem.err = err;                                                                                 \
+        response->body.stem.message = message;                                                                         \
+        return true;
+
+bool stele_response_replace_by_error(struct stele_response *response, enum stele_err err, const char *message)
+{
+    switch ((int)response->header.api) {
+#define STELE_API(key, name, stem, version_min, version_max, rule, route, errors, flag_bits)                           \
+    IF_CLIENT_##rule(IF_##errors(REPLACE(name, stem)))
+#include "proto/api.def"
+#undef STELE_API
+    }
+    return false;
 }
 
 enum stele_err stele_response_error(const struct stele_response *response, enum stele_api api)

@@ -29,6 +29,9 @@ bool stele_response_has_error(const struct stele_response *response);
 /** Resets the response of an API that is routed to the controller to an error. `message` is borrowed. */
 void stele_response_set_error(struct stele_response *response, enum stele_api api, enum stele_err err,
                               const char *message);
+/** Resets the body of a response to an error, if it is for a client and has one error for the whole request.
+ * `message` is borrowed. */
+bool stele_response_replace_by_error(struct stele_response *response, enum stele_err err, const char *message);
 /** The error in the response of an API that is routed to the controller; OK for any other API. */
 enum stele_err stele_response_error(const struct stele_response *response, enum stele_api api);
 

@@ -366,10 +366,14 @@ static void describe_rest(struct member_call *member)
     struct kafka_call *kafka = member->kafka;
     const struct kafka_describe_groups_request *request = &kafka->request.describe_groups;
     while (member->described < request->groups_count) {
-        /* A step that fills the arena would fail the coordinator. */
+        /* A step that fills the arena would fail the coordinator. Clients ask again for the groups with this error. */
         if (kafka->arena->total_bytes + (size_t)4 * STELE_CLASSIC_BYTES_MAX > kafka->arena->bytes_max) {
-            stele_server_call_fail(kafka->call, "a response is too large to encode");
-            return;
+            kafka->response.describe_groups.groups[member->described] = (struct kafka_describe_groups_response_groups){
+                .error_code = stele_kafka_error(STELE_COORDINATOR_LOAD_IN_PROGRESS),
+                .group_id = request->groups[member->described],
+                .authorized_operations = INT32_MIN};
+            member->described++;
+            continue;
         }
         member->is_submitting = true;
         member->is_step_done = false;

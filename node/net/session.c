@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/cursor.h"
 #include "node/core/context.h"
+#include "node/core/route.h"
 #include "node/net/gate.h"
 #include "node/net/login.h"
 #include "node/net/subcall.h"
@@ -199,6 +200,11 @@ static enum stele_err send_native_message(struct stele_session *session, struct 
     call->response.header.correlation_id = header->correlation_id;
     call->response.header.metadata_offset = call->tells_offset ? *session->service->metadata_offset : 0;
     enum stele_err err = stele_response_encode(&call->arena, &call->response, call->piece_bytes, &frame);
+    if (err == STELE_TOO_LARGE && call->piece_count == 0 &&
+        stele_response_replace_by_error(&call->response, STELE_INVALID_REQUEST,
+                                        "the response would exceed the native protocol's 16 MiB; narrow the request "
+                                        "with a filter, or use a Kafka client"))
+        err = stele_response_encode(&call->arena, &call->response, 0, &frame);
     if (err != STELE_OK)
         return err;
     struct stele_piece piece = {.buf = frame, .at = frame->bytes, .bytes = frame->count};

@@ -310,6 +310,30 @@ static void test_a_consumer_group_member_outlives_its_connection(void **state)
     end();
 }
 
+static void test_groups_beyond_one_response_are_described_by_the_next(void **state)
+{
+    static const uint8_t metadata[7 << 20];
+    const char *groups[] = {"a", "b", "c", "d", "e", "f"};
+    struct kafka_join_group_request_protocols protocol = {"range", {metadata, sizeof(metadata)}};
+    (void)state;
+    begin(1);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(groups); i++) {
+        const struct kafka_join_group_response joined =
+            CALL(join_group, JOIN_GROUP, 2, .group_id = groups[i], .session_timeout_ms = SESSION_MS,
+                 .rebalance_timeout_ms = SESSION_MS, .member_id = "", .protocol_type = "connect",
+                 .protocols = &protocol, .protocols_count = 1);
+        assert_ok(CALL(sync_group, SYNC_GROUP, 1, .group_id = groups[i], .generation_id = joined.generation_id,
+                       .member_id = joined.member_id)
+                      .error_code);
+    }
+    const struct kafka_describe_groups_response_groups *described =
+        CALL(describe_groups, DESCRIBE_GROUPS, 4, groups, STELE_ARRAY_LEN(groups), false).groups;
+    assert_int_equal(described[0].members[0].member_metadata.count, sizeof(metadata));
+    assert_int_equal(described[5].error_code, STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_int_equal(CALL(describe_groups, DESCRIBE_GROUPS, 4, groups + 5, 1, false).groups[0].members_count, 1);
+    end();
+}
+
 static void test_only_groups_have_coordinators(void **state)
 {
     (void)state;
@@ -335,6 +359,7 @@ int main(void)
         cmocka_unit_test(test_the_empty_group_id_has_offsets_and_no_members),
         cmocka_unit_test(test_an_oversized_fetch_leaves_the_coordinator_loaded),
         cmocka_unit_test(test_a_consumer_group_member_outlives_its_connection),
+        cmocka_unit_test(test_groups_beyond_one_response_are_described_by_the_next),
         cmocka_unit_test(test_only_groups_have_coordinators),
     };
     return cmocka_run_group_tests_name("node_kafka_groups", tests, NULL, NULL);
