@@ -147,7 +147,7 @@ static void conn_ended(struct stele_link *link, enum stele_err why)
 
 static void drop_link_with(struct stele_link *link, enum stele_err why, const char *text)
 {
-    if (link->conn != NULL)
+    if (link->conn != NULL && !link->group->is_net_gone)
         link->group->net->ops->close(link->conn, false);
     link_down_with(link, why, text);
 }

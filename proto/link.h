@@ -87,8 +87,9 @@ struct stele_link_group {
     bool has_queued;                      /* sent or connected since the owner last looked */
     char trouble[STELE_ERROR_TEXT_BYTES]; /* why the last connection ended or was not made; "" when all is well */
     bool is_trouble_refusal;              /* that text is from a node, which therefore runs */
-    struct stele_scram_cache *keys;       /* proto/link_login.c; NULL until the first exchange */
-    int64_t quiet_until_ms;               /* no failed exchange is logged before */
+    bool is_net_gone; /* set by the owner before it frees its links; their connections went with the net */
+    struct stele_scram_cache *keys; /* proto/link_login.c; NULL until the first exchange */
+    int64_t quiet_until_ms;         /* no failed exchange is logged before */
 };
 
 struct stele_link {

@@ -1,9 +1,12 @@
+import itertools
+
 from harness import run_test, wait_for
 
+SNAPSHOT_BYTES = "metadata.log.max.record.bytes.between.snapshots"
 SETTINGS = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS",
-    "metadata.log.max.record.bytes.between.snapshots": 2 << 20,
+    SNAPSHOT_BYTES: 2 << 20,
 }
 USERS, TOPICS, ROUNDS = 32, 32, 18  # each ACL has about 1 KB
 
@@ -39,7 +42,25 @@ def restart_from_snapshots(cluster):
     cluster.start()
     check_acls(cluster)
     listed = cluster.stele("acl", "list", check=False)
-    assert listed.returncode == 1 and "narrow the filter" in listed.stderr, listed.stderr
+    assert listed.returncode == 1 and "narrow the request" in listed.stderr, listed.stderr
 
 
-run_test(restart_from_snapshots, settings=SETTINGS)
+def a_corrupt_snapshot_is_reported(cluster):
+    rounds = itertools.count()
+    wait_for("snapshots", lambda: add_acls(cluster, next(rounds)) or all(map(has_only_snapshots, cluster.nodes)))
+    for node in cluster.nodes:
+        node.stop()
+        node.settings[SNAPSHOT_BYTES] = 1 << 30
+    cluster.start()
+    leader = cluster.controller()
+    with max((leader.data / "__cluster_metadata-0").glob("*.checkpoint")).open("r+b") as file:
+        file.seek(5000)
+        file.write(b"corrupt")
+    new = cluster.add_node()
+    new.start(wait=False)
+    wait_for("the warning", lambda: f"stop node {leader.id} so that another one leads" in new.log_text())
+    leader.stop()
+    new.wait_ready()
+
+
+run_test(restart_from_snapshots, a_corrupt_snapshot_is_reported, settings=SETTINGS)

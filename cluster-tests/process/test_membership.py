@@ -125,6 +125,62 @@ def recovery(cluster: Cluster) -> None:
     check_records(cluster, "solo", "-p", gone)
 
 
+def recovery_keeps_new_records_below_a_former_start(cluster: Cluster) -> None:
+    cluster.stele("topic", "create", "t", "-p", 1, "-r", 2, "-c", "min.insync.replicas=1")
+    survivor, first, last = cluster[1], cluster.add_node(), cluster.add_node()
+    cluster.start()
+    cluster.stele("partition", "reassign", "--wait", f"t/0={first.id},{last.id}")
+    cluster.stele("produce", "t", stdin="\n".join(RECORDS[:100]))
+    cluster.stele("topic", "trim", "t/0", "--before", 50)
+    first.stop()
+    last.stop()
+    first.start()
+    wait_for("an election that records the start", lambda: cluster.stele("partition", "elect", "--unclean", "t/0"))
+    wait_for("the election on the survivor", lambda: leader_known_to(cluster, survivor) == first.id)
+    for node in cluster.nodes:
+        node.kill()
+    recover(cluster, survivor.data, "--yes")
+    cluster.nodes[:] = [survivor]
+    cluster.start()
+    cluster.stele("produce", "t", stdin="\n".join(RECORDS))
+    new = cluster.add_node()
+    cluster.start()
+    cluster.stele("partition", "reassign", "--wait", f"t/0=1,{new.id}")
+    check_records(cluster)
+
+
+def leader_known_to(cluster: Cluster, node: Node) -> int:
+    return cluster.json("topic", "describe", "t", via=node.address)["topics"][0]["partitions"][0]["leader"]
+
+
+def a_refused_growth_exits_with_its_code(cluster: Cluster) -> None:
+    command = [cluster.steled, "--node", 4, "--data", cluster.work / "single", "--listen", cluster.free_address()]
+    single = cluster.spawn(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    assert single.stdout.readline().startswith(b"ready")
+    single.terminate()
+    single.wait()
+    done = run(*command, "--peers", f"{command[-1]},{cluster[2].address}", check=False)
+    assert done.returncode == 3, done
+
+
+def an_election_among_many_nodes(cluster: Cluster) -> None:
+    """The controller keeps connections to only 16 nodes."""
+    voters = cluster.bootstrap
+    for _ in range(16):
+        node = cluster.add_node()
+        node.peers = lambda: voters
+        node.start()
+    cluster.stele("topic", "create", "t", "-p", 1, "-r", 2, "-c", "min.insync.replicas=1")
+    cluster.wait_healthy()
+    cluster.stele("partition", "reassign", "--wait", "t/0=18,19")
+    cluster.stele("produce", "t", stdin="\n".join(RECORDS))
+    cluster[18].stop()
+    cluster[19].stop()
+    cluster[18].start()
+    wait_for("the election", lambda: cluster.stele("partition", "elect", "--unclean", "t/0"))
+    check_records(cluster)
+
+
 def old_single_node_grows(cluster: Cluster) -> None:
     run("tar", "-C", cluster.work, "--zstd", "-xf", ROOT / "cluster-tests/golden/v0.1.tar.zst")
     single = cluster[1]
@@ -142,4 +198,6 @@ def old_single_node_grows(cluster: Cluster) -> None:
 
 
 run_test(all_move, copy_exits, join, recovery)
+run_test(recovery_keeps_new_records_below_a_former_start, a_refused_growth_exits_with_its_code)
+run_test(an_election_among_many_nodes)
 run_test(old_single_node_grows, start=False)

@@ -189,7 +189,7 @@ static void ask_node(struct stele_log_inquiry *inquiry, const struct stele_node_
     *ask = (struct node_ask){.inquiry = inquiry,
                              .node_id = node->node_id,
                              .node_epoch = node->node_epoch,
-                             .peer = is_self ? NULL : stele_peers_find(active->peers, node->node_id)};
+                             .peer = is_self ? NULL : stele_peers_acquire(active->peers, node->node_id)};
     stele_list_init(&ask->link);
     if (!is_self && (ask->peer == NULL || call_peer(ask) != STELE_OK))
         return; /* as one that does not answer */

@@ -143,6 +143,11 @@ static void end_install(struct stele_metadata_log *mlog)
         mlog->failed(mlog, err);
         return;
     } else { /* damaged on its way, or there was no room for it: fetched again */
+        if (err == STELE_CORRUPT && mlog->refused_offset != mlog->install_at.end_offset) {
+            mlog->refused_offset = mlog->install_at.end_offset;
+            stele_trace(mlog->shard->env, STELE_TRACE_METADATA_SNAPSHOT_REFUSED, stele_log_name(mlog->log),
+                        stele_err_text(err), mlog->install_at.end_offset, mlog->quorum.election.leader_id, 0);
+        }
         STELE_ASSERT(mlog->own_count < (int)STELE_ARRAY_LEN(mlog->own));
         mlog->own[mlog->own_count++] = (struct stele_quorum_event){.kind = STELE_QUORUM_FETCH_UNUSABLE};
     }

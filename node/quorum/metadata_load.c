@@ -133,6 +133,33 @@ static bool is_alone(const struct stele_metadata_begin *begin, int32_t self_id)
     return voters == NULL || (voters->count == 1 && voters->keys[0].node_id == self_id);
 }
 
+/* Whether the log's record before the snapshot's end is from another epoch than the snapshot's last record. */
+static bool diverges_from(struct stele_log *log, const struct stele_metadata_point *at)
+{
+    /* No CRC covers a batch's epoch, so the epoch cache has to agree. */
+    if (stele_epoch_cache_epoch_at(stele_log_epochs(log), at->end_offset - 1) == at->epoch)
+        return false;
+    struct stele_read read = {.offset = at->end_offset - 1,
+                              .bound = stele_log_end_offset(log),
+                              .max_bytes = STELE_BATCH_HEADER_BYTES,
+                              .min_one = true};
+    struct stele_slice slice;
+    struct stele_file *file = NULL;
+    struct stele_batch_header header;
+    uint8_t bytes[STELE_BATCH_HEADER_BYTES];
+    if (read.offset < stele_log_start_offset(log) || stele_log_read(log, &read, &slice) != STELE_OK)
+        return false;
+    bool diverges = false;
+    if (slice.bytes >= sizeof(bytes) && stele_cached_file_pin(slice.file, &file) == STELE_OK) {
+        diverges = stele_file_read(file, bytes, sizeof(bytes), slice.pos) == STELE_OK &&
+                   stele_batch_header_read(bytes, sizeof(bytes), &header) == STELE_OK &&
+                   header.partition_leader_epoch != at->epoch;
+        stele_cached_file_unpin(slice.file);
+    }
+    stele_slice_release(&slice);
+    return diverges;
+}
+
 enum stele_err stele_metadata_log_replay(struct stele_log *log, struct stele_env *env, struct stele_image *image,
                                          int32_t self_id, struct stele_metadata_begin *out_begin,
                                          struct stele_error *error)
@@ -147,7 +174,7 @@ enum stele_err stele_metadata_log_replay(struct stele_log *log, struct stele_env
         history_of_image(begin, image);
         /* It was being installed; the log may begin there already, beside what is left of the old one. */
         int64_t log_end = stele_log_end_offset(log);
-        if (is_of_cluster && (begin->snapshot_at.end_offset > log_end ||
+        if (is_of_cluster && (begin->snapshot_at.end_offset > log_end || diverges_from(log, &begin->snapshot_at) ||
                               (begin->snapshot_at.end_offset == log_end && stele_log_damaged_count(log) > 0)))
             err = stele_log_restart_at(log, begin->snapshot_at.end_offset);
         if (err == STELE_OK)

@@ -110,7 +110,8 @@ struct stele_metadata_log {
     struct stele_metadata_point install_at;
     struct stele_job install_job;
     enum stele_err install_err;
-    bool is_held; /* nothing is applied */
+    int64_t refused_offset; /* the end of the last corrupt snapshot that was logged */
+    bool is_held;           /* nothing is applied */
     int64_t trim_to;
     struct stele_job unlink_job;
     int64_t *unlink_bases; /* while its job runs */

@@ -226,6 +226,7 @@ static enum stele_err begin_new_cluster(struct stele_quorum_recovery *recovery)
     return stele_formation_file_write(env->vfs, recovery->metadata_dir, formation);
 }
 
+/* The recorded log start offset is dropped: a log that ends below it would later delete its new records up to there. */
 static enum stele_err take_partitions(struct stele_image *image, int32_t node_id)
 {
     const struct stele_node_set self = {.ids = {node_id}, .count = 1};
@@ -238,8 +239,7 @@ static enum stele_err take_partitions(struct stele_image *image, int32_t node_id
                                                         .partition_epoch = old->partition_epoch + 1,
                                                         .replicas = self,
                                                         .isr = self,
-                                                        .unclean_epoch = old->unclean_epoch,
-                                                        .start_offset = old->start_offset};
+                                                        .unclean_epoch = old->unclean_epoch};
             const struct stele_metadata_record record =
                 stele_partition_record(image->level, &topic->topic_id, number, &state);
             if (topic->partitions[number].is_known)

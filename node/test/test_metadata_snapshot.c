@@ -446,6 +446,59 @@ static void test_cut_install(void **state)
     stele_log_free(log);
 }
 
+static void append_batch(struct fixture *f, struct stele_log *log, int32_t epoch)
+{
+    const struct stele_batch_options options = {
+        .codec_level = STELE_CODEC_LEVEL_DEFAULT, .producer_id = -1, .producer_epoch = -1, .base_sequence = -1};
+    const struct stele_metadata_record record = {.kind = STELE_METADATA_PRODUCER_IDS};
+    struct stele_batch_builder *builder = stele_batch_builder_new(&f->env.mem.mem, &options);
+    struct stele_arena arena;
+    struct stele_buf *batch = NULL;
+    uint8_t *value = NULL;
+    size_t count = 0;
+    stele_arena_init(&arena, &f->env.mem.mem, STELE_MEM_METADATA, 0);
+    assert_ok(stele_metadata_record_encode(&arena, &record, &value, &count));
+    assert_ok(stele_batch_builder_add(
+        builder,
+        &(struct stele_record_in){.timestamp = f->env.wall_ms, .value = value, .value_bytes = (int32_t)count}));
+    assert_ok(stele_batch_builder_finish(builder, &batch));
+    const struct stele_append append = {
+        .bytes = batch->bytes, .count = batch->count, .origin = STELE_ORIGIN_CLIENT, .leader_epoch = epoch};
+    assert_ok(stele_log_append(log, &append, &(struct stele_appended){0}));
+    stele_buf_unref(batch);
+    stele_batch_builder_free(builder);
+    stele_arena_deinit(&arena);
+}
+
+/* A crash came after the leader's snapshot was renamed. It ends inside the log, whose records may be of a lost epoch.
+ */
+static void test_a_diverged_log_gives_way_to_the_snapshot(void **state)
+{
+    struct fixture *f = *state;
+    struct stele_log_open open = {.env = &f->env.env, .dir = DIR, .name = DIR};
+    struct stele_recovery_report report;
+    struct stele_error error;
+    struct stele_log *log = NULL;
+    fill(&f->image, 2);
+    write_at(f, 20, 0);
+    stele_metadata_log_config(&open.config);
+    assert_ok(stele_log_open(&open, &log, &report, &error));
+    for (int32_t epoch = at_20.epoch; epoch <= at_20.epoch + 1; epoch++) {
+        struct stele_metadata_begin begin = {.history_count = 1, .history[0] = {.offset = -1, .voters.count = 3}};
+        struct stele_image image;
+        assert_ok(stele_log_truncate(log, 0));
+        for (int i = 0; i < 30; i++)
+            append_batch(f, log, epoch);
+        stele_image_init(&image, &f->env.mem.mem);
+        stele_metadata_tail_init(&begin.tail, &f->env.mem.mem);
+        assert_ok(stele_metadata_log_replay(log, &f->env.env, &image, 2, &begin, &error));
+        assert_int_equal(stele_log_end_offset(log), epoch == at_20.epoch ? 30 : 20);
+        stele_metadata_tail_deinit(&begin.tail);
+        stele_image_deinit(&image);
+    }
+    stele_log_free(log);
+}
+
 struct counting {
     int snapshots, segments, others;
 };
@@ -521,6 +574,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_damage, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_every_call, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_cut_install, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_diverged_log_gives_way_to_the_snapshot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_memory, set_up, tear_down),
         cmocka_unit_test(test_node),
     };
