@@ -522,10 +522,14 @@ static bool is_discarded(const struct look *look)
            !stele_node_set_has(&state->elr, id);
 }
 
-/* One truncation is not enough: a follower may need several, or may wait behind its leader's damaged range. */
+/* A truncation ends the divergence, unless it removed a whole leader epoch, after which the follower asks again, or
+ * stopped at the end of the leader's damaged range. At the latest, joining the ISR ends it. */
 static bool is_reconciled(const struct look *look)
 {
-    return stele_node_set_has(&look->of->replica.state.isr, look->node->number + 1);
+    const int64_t end_offset = stele_log_end_offset(look->of->log);
+    return stele_node_set_has(&look->of->replica.state.isr, look->node->number + 1) ||
+           (end_offset < look->replica->end_offset && end_offset != look->partition->unseen_to &&
+            stele_epoch_cache_latest(stele_log_epochs(look->of->log)) == look->replica->last_epoch);
 }
 
 static void check_replica(struct look *look)
@@ -575,6 +579,7 @@ static void check_replica(struct look *look)
     replica->high_watermark = high_watermark;
     replica->start_offset = stele_log_start_offset(log);
     replica->end_offset = end_offset;
+    replica->last_epoch = stele_epoch_cache_latest(stele_log_epochs(log));
 }
 
 /* The only replica there is leads whatever it lost with its power, or its disk. */

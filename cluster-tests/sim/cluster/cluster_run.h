@@ -138,6 +138,7 @@ struct cluster_replica {
     int64_t audited;     /* as after every change of this version of the log */
     int64_t gaps_below;  /* when it was last open */
     int64_t copied_from; /* it has fetched a compacted range from there on since the last comparison; -1: none */
+    int32_t last_epoch;  /* of its log, when it was last checked */
 };
 
 struct cluster_known {
