@@ -85,6 +85,8 @@ enum stele_err stele_history_append(struct stele_env *env, const char *dir, cons
     if (event->kind == STELE_HISTORY_CLEAN)
         bytes += snprintf(line + bytes, sizeof(line) - (size_t)bytes, " %lld %lld", (long long)event->end_offset,
                           (long long)event->bytes_before);
+    else if (event->kind == STELE_HISTORY_DELETE && event->end_offset > 0)
+        bytes += snprintf(line + bytes, sizeof(line) - (size_t)bytes, " %lld", (long long)event->end_offset);
     line[bytes++] = '\n';
     return append_line(env, dir, line, (size_t)bytes);
 }
@@ -161,6 +163,8 @@ static bool parse_line(const char *line, size_t bytes, struct stele_history_even
     if (kind == STELE_HISTORY_CLEAN &&
         (!parse_number(&words, &out_event->end_offset) || !parse_number(&words, &out_event->bytes_before)))
         return false;
+    if (kind == STELE_HISTORY_DELETE && !parse_number(&words, &out_event->end_offset))
+        out_event->end_offset = 0;
     return kind >= 0 && reason >= 0 && stele_text_number(word[0], count[0], &out_event->wall_ms) &&
            stele_text_number(word[2], count[2], &out_event->offset) &&
            stele_text_number(word[3], count[3], &out_event->bytes);

@@ -1,6 +1,7 @@
 /* Why segments came and went: one small append-only text file beside the segments, "stele-history", a line an event:
- * wall_ms SP kind SP offset SP bytes SP reason; a clean adds SP end_offset SP bytes_before. Kafka ignores the name (no
- * dot). Kept short: above 1 MiB the older half is dropped. */
+ * wall_ms SP kind SP offset SP bytes SP reason; a clean adds SP end_offset SP bytes_before, and a deletion may add SP
+ * end_offset. Every release ignores further words. Kafka ignores the name (no dot). Kept short: above 1 MiB the older
+ * half is dropped. */
 #ifndef STELE_STORAGE_HISTORY_H
 #define STELE_STORAGE_HISTORY_H
 
@@ -61,7 +62,9 @@ struct stele_history_event {
     int64_t offset; /* new base, deleted base, first offset cut, damaged or repaired */
     int64_t bytes;  /* of the deleted segment, the cut or the range */
     enum stele_reason reason;
-    int64_t end_offset, bytes_before; /* CLEAN: [offset, end_offset) took `bytes_before`, and now takes `bytes` */
+    /* CLEAN: [offset, end_offset) took `bytes_before`, and now takes `bytes`. DELETE from the front: `end_offset` is
+     * the base of the next segment; 0: not known. */
+    int64_t end_offset, bytes_before;
 };
 
 /** Appends a line; not synced. A failure is returned but never fails the operation that it records. */

@@ -147,18 +147,12 @@ enum stele_err stele_log__note_event(struct stele_log *log, const struct stele_h
     return err;
 }
 
-static enum stele_err note(struct stele_log *log, enum stele_history_kind kind, int64_t offset, int64_t bytes,
-                           enum stele_reason reason)
-{
-    struct stele_history_event event = {
-        .wall_ms = stele_env_wall_ms(log->env), .kind = kind, .offset = offset, .bytes = bytes, .reason = reason};
-    return stele_log__note_event(log, &event);
-}
-
 void stele_log__note(struct stele_log *log, enum stele_history_kind kind, int64_t offset, int64_t bytes,
                      enum stele_reason reason)
 {
-    enum stele_err ignored = note(log, kind, offset, bytes, reason);
+    struct stele_history_event event = {
+        .wall_ms = stele_env_wall_ms(log->env), .kind = kind, .offset = offset, .bytes = bytes, .reason = reason};
+    enum stele_err ignored = stele_log__note_event(log, &event);
     (void)ignored; /* history explains; no operation fails with it */
 }
 
@@ -224,9 +218,16 @@ static enum stele_err note_drops(struct stele_log *log, int from, int to, const 
     if (is_at_front && log->has_new_names)
         err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
     log->has_new_names = log->has_new_names && (!is_at_front || err != STELE_OK);
-    for (int i = from; i < to && err == STELE_OK; i++)
-        err =
-            note(log, STELE_HISTORY_DELETE, log->segments[i]->base_offset, log->segments[i]->bytes, reasons[i - from]);
+    for (int i = from; i < to && err == STELE_OK; i++) {
+        struct stele_history_event event = {
+            .wall_ms = stele_env_wall_ms(log->env),
+            .kind = STELE_HISTORY_DELETE,
+            .offset = log->segments[i]->base_offset,
+            .bytes = log->segments[i]->bytes,
+            .reason = reasons[i - from],
+            .end_offset = is_at_front && i + 1 < log->segment_count ? log->segments[i + 1]->base_offset : 0};
+        err = stele_log__note_event(log, &event);
+    }
     if (err == STELE_OK && is_at_front)
         err = stele_history_sync(log->env, log->dir);
     *out_one_by_one = err != STELE_OK && is_at_front;

@@ -11,12 +11,18 @@ struct front {
     int64_t previous_bytes;  /* its size, which identifies it if the entry of its roll was lost; 0: not known */
     int64_t deleted_base;    /* of the last segment deleted from the front; -1: none */
     int64_t live_base;       /* of the segment after that one */
+    int64_t named_base;      /* the same by that deletion's own entry, while it holds; 0: not known */
     enum { FRONT_UNKNOWN, FRONT_EXISTED, FRONT_DELETED } state;
 };
 
 static void replay_front(void *arg, const struct stele_history_event *event)
 {
     struct front *front = arg;
+    if (stele_recovery_is_front_deletion(event))
+        front->named_base = event->end_offset > event->offset ? event->end_offset : 0;
+    else if (event->kind != STELE_HISTORY_ROLL && event->kind != STELE_HISTORY_REBUILD &&
+             event->offset <= front->first_base)
+        front->named_base = 0; /* the front may have been replaced */
     if (event->kind == STELE_HISTORY_ROLL && event->offset == front->first_base)
         front->previous_bytes = event->bytes;
     else if (event->kind != STELE_HISTORY_DELETE && event->offset <= front->first_base)
@@ -127,6 +133,9 @@ static enum stele_err check_front(struct stele_recovery *rec)
     if (err != STELE_OK || is_settled || !open->is_replicated)
         return err;
     err = stele_history_read(rec->env, open->dir, replay_front, &front);
+    /* Rolls are not synced, so without theirs the deleted segment would pass for the predecessor of the first. */
+    if (err == STELE_OK && front.named_base > 0 && front.named_base < first_base)
+        return add_empty_segment(rec, stele_max_i64(front.named_base, expected->first_base));
     if (err != STELE_OK || front.state == FRONT_DELETED || (front.state == FRONT_UNKNOWN && !expected->is_known))
         return err == STELE_TOO_LARGE ? STELE_OK : err;
     if (front.deleted_base < expected->first_base)

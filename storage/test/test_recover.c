@@ -489,6 +489,27 @@ static void lose_the_first_live_segment(int returned, bool is_lost)
     world_deinit(&w);
 }
 
+/* Crashes have lost the history's rolls, which are not synced. The deletion itself says which segment came next. */
+static void test_a_lost_first_segment_without_its_rolls(void **state)
+{
+    struct log_world *w = *state;
+    int deleted = 0;
+    world_fill(w, 50);
+    stele_log_set_high_watermark(w->log, 50);
+    const int64_t live = world_base(w, 1), next = world_base(w, 2);
+    w->open.is_replicated = true;
+    w->open.expected = stele_log_extent(w->log, INT64_MAX);
+    world_resize(w, world_path(STELE_HISTORY_FILE), 0);
+    assert_ok(stele_log_set_start_offset(w->log, live));
+    assert_ok(stele_log_retain(w->log, &deleted));
+    assert_int_equal(deleted, 1);
+    world_reopen(w, 50, 50);
+    assert_int_equal(stele_log_damaged_count(w->log), 0);
+    world_delete(w, world_file(live, ".log"));
+    world_reopen(w, 50, 50);
+    world_check_damaged(w, live, next - 1);
+}
+
 static void test_a_loss_behind_an_unfinished_deletion(void **state)
 {
     (void)state;
@@ -871,6 +892,7 @@ int main(void)
         cmocka_unit_test(test_a_loss_behind_an_unfinished_deletion),
         cmocka_unit_test_setup_teardown(test_a_lost_segment_does_not_expire_with_the_one_before, world_set_up,
                                         world_tear_down),
+        cmocka_unit_test_setup_teardown(test_a_lost_first_segment_without_its_rolls, world_set_up, world_tear_down),
         cmocka_unit_test(test_truncation_then_a_loss_of_power),
         cmocka_unit_test_setup_teardown(test_rot_below_the_start_takes_nothing, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_clean_start_scans_nothing, world_set_up, world_tear_down),
