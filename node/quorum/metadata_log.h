@@ -156,9 +156,9 @@ struct stele_metadata_begin {
 
 /** Takes the newest snapshot that is sound, reads every record after it, and the file of the quorum's state (job). What
  * one voter alone has synced is committed: if `self_id` is the only voter, or nobody is known to vote, the image gets
- * all of it. A log of a cluster that ends before its newest snapshot begins anew there. Errors: CORRUPT,
- * UNSUPPORTED_VERSION, FOREIGN (it has records, and the first is not FORMAT), IO, NO_MEMORY; `error` names the log. The
- * tail is the caller's also then. */
+ * all of it. A cluster's log that ends before its newest snapshot, or diverges from it, restarts there. Errors:
+ * CORRUPT, UNSUPPORTED_VERSION, FOREIGN (it has records, and the first is not FORMAT), IO, NO_MEMORY; `error` names the
+ * log. The tail is the caller's also then. */
 STELE_MUST_CHECK enum stele_err stele_metadata_log_replay(struct stele_log *log, struct stele_env *env,
                                                           struct stele_image *image, int32_t self_id,
                                                           struct stele_metadata_begin *out_begin,
