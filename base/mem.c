@@ -14,6 +14,12 @@ struct block {
 enum { GUARD = 0x57e1e57e };
 _Static_assert(sizeof(struct block) == 16, "blocks keep 16-byte alignment");
 
+static const bool is_stored_tag[] = {
+#define STELE_MEM_TAG(name, text, is_stored) is_stored,
+#include "base/mem.def"
+#undef STELE_MEM_TAG
+};
+
 void stele_mem_init(struct stele_mem *mem, struct stele_mem_source source, int64_t limit_bytes)
 {
     memset(mem, 0, sizeof(*mem));
@@ -26,12 +32,18 @@ static void count(struct stele_mem *mem, uint32_t tag, int64_t bytes, int64_t bl
     atomic_fetch_add_explicit(&mem->total_bytes, bytes, memory_order_relaxed);
     atomic_fetch_add_explicit(&mem->tag_bytes[tag], bytes, memory_order_relaxed);
     atomic_fetch_add_explicit(&mem->tag_blocks[tag], blocks, memory_order_relaxed);
+    if (is_stored_tag[tag])
+        atomic_fetch_add_explicit(&mem->stored_bytes, bytes, memory_order_relaxed);
 }
 
-static bool is_over_limit(const struct stele_mem *mem, size_t more)
+int64_t stele_mem_room(const struct stele_mem *mem)
 {
-    return mem->limit_bytes > 0 &&
-           atomic_load_explicit(&mem->total_bytes, memory_order_relaxed) + (int64_t)more > mem->limit_bytes;
+    const int64_t limit = atomic_load_explicit(&mem->limit_bytes, memory_order_relaxed);
+    if (limit == 0)
+        return INT64_MAX;
+    const int64_t stored = atomic_load_explicit(&mem->stored_bytes, memory_order_relaxed);
+    const int64_t total = atomic_load_explicit(&mem->total_bytes, memory_order_relaxed);
+    return stele_max_i64(limit - stored, limit / 2) - (total - stored);
 }
 
 void *stele_mem_resize(struct stele_mem *mem, enum stele_mem_tag tag, void *ptr, size_t bytes)
@@ -43,7 +55,7 @@ void *stele_mem_resize(struct stele_mem *mem, enum stele_mem_tag tag, void *ptr,
     STELE_ASSERT(old == NULL || old->tag == (uint32_t)tag);
     atomic_fetch_add_explicit(&mem->calls, 1, memory_order_relaxed);
     if (bytes > (size_t)INT64_MAX - sizeof(struct block) ||
-        (bytes > old_bytes && is_over_limit(mem, bytes - old_bytes)))
+        (bytes > old_bytes && !is_stored_tag[tag] && (int64_t)(bytes - old_bytes) > stele_mem_room(mem)))
         return NULL;
     struct block *block = mem->source.resize(mem->source.ctx, old, bytes + sizeof(struct block));
     if (block == NULL)
@@ -106,7 +118,7 @@ bool stele_mem_is_empty(const struct stele_mem *mem)
 const char *stele_mem_tag_name(enum stele_mem_tag tag)
 {
     static const char *const names[] = {
-#define STELE_MEM_TAG(name, text) text,
+#define STELE_MEM_TAG(name, text, is_stored) text,
 #include "base/mem.def"
 #undef STELE_MEM_TAG
     };

@@ -1,17 +1,22 @@
 /* Tagged, counted and failable memory. All memory of the core, and of the libraries that it calls, comes from
  * here, so that one limit covers it, every tag is a metric, and a test can fail the n-th allocation.
  *
+ * Stored memory (base/mem.def) holds what the node has accepted and cannot drop. The limit never fails it, so that a
+ * node with too much state starts and lets the operator remove some; budgets (base/budget.h) bound it instead. All
+ * other memory may take what stored memory leaves of the limit, and at least half of the limit.
+ *
  * Thread safety: every function may be called from any thread (jobs allocate too). */
 #ifndef STELE_BASE_MEM_H
 #define STELE_BASE_MEM_H
 
+#include "base/budget.h"
 #include "base/types.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
 
 enum stele_mem_tag {
-#define STELE_MEM_TAG(name, text) STELE_MEM_##name,
+#define STELE_MEM_TAG(name, text, is_stored) STELE_MEM_##name,
 #include "base/mem.def"
 #undef STELE_MEM_TAG
     STELE_MEM_TAG_COUNT
@@ -29,9 +34,12 @@ struct stele_mem {
     struct stele_mem_source source;
     _Atomic int64_t limit_bytes; /* over all tags; 0 = none */
     _Atomic int64_t total_bytes;
+    _Atomic int64_t stored_bytes; /* a part of total_bytes */
     _Atomic int64_t tag_bytes[STELE_MEM_TAG_COUNT];
     _Atomic int64_t tag_blocks[STELE_MEM_TAG_COUNT];
     _Atomic int64_t calls; /* allocations and growths ever asked for, also failed ones */
+    int64_t machine_bytes; /* what the budgets share while there is no limit; 0: nothing */
+    struct stele_budget budgets[STELE_BUDGET_COUNT];
 };
 
 void stele_mem_init(struct stele_mem *mem, struct stele_mem_source source, int64_t limit_bytes);
@@ -53,6 +61,9 @@ STELE_MUST_CHECK char *stele_mem_string(struct stele_mem *mem, enum stele_mem_ta
 
 /** Gives a block back; NULL is fine. */
 void stele_mem_free(struct stele_mem *mem, void *ptr);
+
+/** How many more bytes the limit leaves for memory that is not stored; may be negative. INT64_MAX without a limit. */
+int64_t stele_mem_room(const struct stele_mem *mem);
 
 /** True when no block of any tag is held: checked in every test's teardown. */
 bool stele_mem_is_empty(const struct stele_mem *mem);

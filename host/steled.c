@@ -292,7 +292,8 @@ static int serve(struct steled *steled)
     stele_vfs_posix_on_error(steled->vfs, log_io_error, &io_errors);
     limit_memory(steled, &sink);
     warn_of_rights(steled);
-    steled->mem.limit_bytes = stele_node_memory_budget(steled->settings);
+    steled->mem.machine_bytes = stele_max_i64(sysconf(_SC_PHYS_PAGES), 0) / 4 * 3 * sysconf(_SC_PAGESIZE);
+    stele_node_limit_memory(steled->settings, &steled->mem);
     if (steled->mem.limit_bytes > 0)
         steled->mem.source = stele_heap_hold(&steled->heap, &steled->mem);
     int code = stele_server_run(&options);

@@ -142,7 +142,7 @@ void stele_broker_take_settings(struct stele_broker *broker)
         broker->log_config_of = NULL;
         if (broker->node->phase == STELE_PHASE_STARTING && broker->node->is_clustered)
             tell_shared(broker, settings);
-        node->mem->limit_bytes = stele_node_memory_budget(settings);
+        stele_node_limit_memory(settings, node->mem);
         stele_node_take_limits(node);
         if (node->options.settings_changed != NULL)
             node->options.settings_changed(node->options.arg, settings);

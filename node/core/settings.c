@@ -3,6 +3,7 @@
 #include "replication/min_isr.h"
 
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 static const struct stele_setting_row rows[] = {
@@ -211,10 +212,21 @@ enum stele_err stele_node_setting_to_store(struct stele_arena *arena, int32_t le
     return STELE_OK;
 }
 
-int64_t stele_node_memory_budget(const struct stele_settings *settings)
+static int64_t heap_limit(const struct stele_settings *settings)
 {
     const int64_t uncounted_min = 6 << 20;
     int64_t limit = stele_settings_int(settings, "memory.limit");
     int64_t uncounted = stele_max_i64(limit / 8, uncounted_min);
     return stele_max_i64(limit - uncounted, limit / 2);
+}
+
+void stele_node_limit_memory(const struct stele_settings *settings, struct stele_mem *mem)
+{
+    const int64_t limit = heap_limit(settings);
+    mem->limit_bytes = limit;
+    for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++) {
+        char name[48];
+        (void)snprintf(name, sizeof(name), "memory.budget.%s", stele_budget_name(kind));
+        stele_budget_set(mem, kind, stele_settings_int(settings, name), limit > 0 ? limit : mem->machine_bytes);
+    }
 }

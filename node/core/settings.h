@@ -49,8 +49,8 @@ STELE_MUST_CHECK enum stele_err stele_node_setting_to_store(struct stele_arena *
                                                             const char *name, const char **inout_value,
                                                             struct stele_error *error);
 
-/** What of memory.limit, a bound on the process, may be memory that is counted (base/mem.h): the rest is for what is
- * not, code, stacks and the allocator's own. 0: no bound. */
-int64_t stele_node_memory_budget(const struct stele_settings *settings);
+/** Sets the limit and the budgets of `mem`. The limit is memory.limit less the part for code, stacks and the allocator.
+ */
+void stele_node_limit_memory(const struct stele_settings *settings, struct stele_mem *mem);
 
 #endif

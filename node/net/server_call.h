@@ -88,5 +88,8 @@ const char *stele_server_call_host(struct stele_server_call *call);
 /** The principal of the call's connection, such as "User:alice" or "User:ANONYMOUS". Also for a subcall, and from any
  * shard. Never NULL; valid as long as the call. */
 const char *stele_server_call_principal(struct stele_server_call *call);
+/** Describes the call's client by client id, principal and address, for stele_budget_note. Call it on the call's shard.
+ * Returns `out`. */
+const char *stele_server_call_client(struct stele_server_call *call, char out[STELE_BUDGET_CLIENT_BYTES]);
 
 #endif

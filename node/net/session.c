@@ -14,6 +14,7 @@
 #include "node/net/subcall.h"
 #include "node/partition/replica_session.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -305,6 +306,14 @@ const char *stele_server_call_principal(struct stele_server_call *call)
 {
     const struct stele_identity *identity = call->session->identity;
     return identity != NULL ? identity->principal : STELE_PRINCIPAL_ANONYMOUS;
+}
+
+const char *stele_server_call_client(struct stele_server_call *call, char out[STELE_BUDGET_CLIENT_BYTES])
+{
+    const char *client_id = call->request.header.client_id, *host = stele_server_call_host(call);
+    (void)snprintf(out, STELE_BUDGET_CLIENT_BYTES, "client '%.32s' of %.36s at %.41s",
+                   client_id != NULL ? client_id : "", stele_server_call_principal(call), host != NULL ? host : "");
+    return out;
 }
 
 /* Requests. */
