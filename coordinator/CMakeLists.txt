@@ -2,11 +2,14 @@ stele_module(coordinator
     SOURCES
         assignor.c
         classic_describe.c
+        classic_group.c
         classic_join.c
         classic_members.c
         classic_rebalance.c
         classic_requests.c
         classic_store.c
+        consumer_group.c
+        consumer_store.c
         describe.c
         groups.c
         heartbeat.c

@@ -14,28 +14,6 @@ const char *stele_group_state_name(enum stele_group_state state)
     return names[state];
 }
 
-size_t stele_coord_member_count(const struct coord_group *group)
-{
-    return group->classic != NULL ? HASH_COUNT(group->classic->members) : HASH_COUNT(group->members);
-}
-
-bool stele_classic_has_pending(const struct coord_group *group)
-{
-    return group->classic != NULL && group->classic->pending != NULL;
-}
-
-enum stele_group_state stele_classic_state(const struct coord_group *group)
-{
-    return group->classic->state;
-}
-
-const char *stele_coord_protocol_type(const struct coord_group *group)
-{
-    if (group->classic != NULL)
-        return coord_text(group->classic->protocol_type);
-    return group->records == 0 && group->members == NULL ? "" : NULL;
-}
-
 static bool is_consumer(const struct coord_group *group)
 {
     return coord_text_equal(group->classic->protocol_type, "consumer");
@@ -71,8 +49,9 @@ static bool read_topic(struct stele_reader *reader, char out_name[TOPIC_NAME_BYT
     return true;
 }
 
-bool stele_classic_stamp_subscribed(struct stele_groups *groups, const struct coord_group *group)
+bool stele_classic_stamp_subscribed(struct stele_groups *groups, struct coord_group *group)
 {
+    groups->stamp++;
     if (group->classic->members != NULL && !is_consumer(group))
         return false;
     for (const struct classic_member *member = group->classic->members; member != NULL; member = member->hh.next) {
@@ -198,11 +177,11 @@ enum stele_err stele_groups_describe_classic(struct stele_groups *groups, struct
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
     const struct coord_group *group = stele_coord_group_require(groups, group_id, &error);
-    if (group != NULL && stele_coord_protocol_type(group) == NULL) {
+    if (group != NULL && group->type->protocol_type(group) == NULL) {
         stele_error_set(&error, STELE_GROUP_ID_NOT_FOUND, "group %s is not a classic group", group_id);
     } else if (group != NULL) {
-        out_group->group_state = stele_group_state_name(stele_coord_state(group));
-        out_group->protocol_type = stele_coord_response_text(groups, stele_coord_protocol_type(group));
+        out_group->group_state = stele_group_state_name(group->type->state(group));
+        out_group->protocol_type = stele_coord_response_text(groups, group->type->protocol_type(group));
         if (group->classic != NULL)
             describe_members(groups, group->classic, out_group);
     }

@@ -117,4 +117,17 @@ void stele_classic_timer_expired(struct stele_groups *groups, struct coord_timer
 struct coord_classic *stele_classic_adopt(struct stele_groups *groups, struct coord_group *group);
 void stele_classic_emit(struct stele_groups *groups, struct coord_classic *classic);
 
+/* Operations of stele_classic_group_type (classic_group.c). */
+
+void stele_classic_replay(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
+                          int64_t timestamp_ms);
+void stele_classic_restore(struct stele_groups *groups, struct coord_group *group);
+void stele_classic_clear(struct stele_groups *groups, struct coord_group *group);
+void stele_classic_erase(struct stele_groups *groups, struct coord_group *group);
+void stele_classic_describe(struct stele_groups *groups, const struct coord_group *group,
+                            struct stele_group_member *members, struct stele_describe_group_response *response);
+bool stele_classic_stamp_subscribed(struct stele_groups *groups, struct coord_group *group);
+enum stele_err stele_classic_admit_commit(struct stele_groups *groups, const struct coord_group *group,
+                                          const struct stele_offset_commit_request *request, struct stele_error *error);
+
 #endif

@@ -9,10 +9,11 @@ static struct coord_classic *classic_new(struct stele_groups *groups, struct coo
     classic->group = group;
     stele_coord_timer_init(groups, &classic->timer, stele_classic_timer_expired);
     group->records |= COORD_HAS(CLASSIC);
+    group->type = &stele_classic_group_type;
     return group->classic = classic;
 }
 
-void stele_classic_free(struct stele_groups *groups, struct coord_group *group)
+void stele_classic_clear(struct stele_groups *groups, struct coord_group *group)
 {
     struct coord_classic *classic = group->classic;
     if (classic == NULL)
@@ -26,16 +27,17 @@ void stele_classic_free(struct stele_groups *groups, struct coord_group *group)
     stele_mem_free(groups->mem, classic->protocol);
     stele_mem_free(groups->mem, classic);
     group->classic = NULL;
+    group->type = &stele_consumer_group_type;
     group->records &= ~COORD_HAS(CLASSIC);
 }
 
-void stele_classic_delete(struct stele_groups *groups, struct coord_group *group)
+void stele_classic_erase(struct stele_groups *groups, struct coord_group *group)
 {
     if (group->classic == NULL)
         return;
     stele_coord_emit(groups, group,
                      &(struct stele_group_record){.type = STELE_GROUP_RECORD_CLASSIC, .is_tombstone = true});
-    stele_classic_free(groups, group);
+    stele_classic_clear(groups, group);
     stele_coord_history_trim(groups, group, 0);
 }
 
@@ -43,7 +45,7 @@ struct coord_classic *stele_classic_adopt(struct stele_groups *groups, struct co
 {
     if (group->classic != NULL)
         return group->classic;
-    stele_coord_delete_epochs(groups, group);
+    group->type->erase(groups, group);
     /* The record says that the group is in use, so that a load does not expire its offsets. */
     if (classic_new(groups, group) != NULL)
         stele_classic_emit(groups, group->classic);
@@ -106,12 +108,12 @@ static void replay_member(struct stele_groups *groups, struct coord_group *group
     stele_classic_set_assignment(groups, member, value->assignment);
 }
 
-void stele_classic_replay(struct stele_groups *groups, struct coord_group *group,
-                          const struct stele_group_record *record, int64_t timestamp_ms)
+void stele_classic_replay(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
+                          int64_t timestamp_ms)
 {
     const struct stele_classic_value *value = &record->classic;
     int32_t previous = group->classic != NULL ? group->classic->generation : INT32_MAX;
-    stele_classic_free(groups, group);
+    stele_classic_clear(groups, group);
     if (record->is_tombstone || value->generation < previous) /* the group was deleted, or had the other protocol */
         stele_coord_history_trim(groups, group, 0);
     struct coord_classic *classic = record->is_tombstone ? NULL : classic_new(groups, group);
@@ -144,7 +146,7 @@ void stele_classic_restore(struct stele_groups *groups, struct coord_group *grou
 {
     /* Only a log that lost records has both protocols. */
     if (group->members != NULL || group->records != COORD_HAS(CLASSIC))
-        stele_classic_delete(groups, group);
+        stele_classic_erase(groups, group);
     if (group->classic == NULL)
         return;
     for (struct classic_member *member = group->classic->members; member != NULL; member = member->hh.next)

@@ -101,14 +101,14 @@ static int compare_offsets(const void *left, const void *right)
     return order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
 }
 
-/** Counts a classic group's assigned partitions, and stores those without an offset if `entries` is not NULL. */
-static size_t list_classic(const struct stele_groups *groups, const struct coord_group *group,
-                           const struct stele_describe_group_response *described, struct stele_group_offset *entries)
+/** For a group without slots: counts the assigned partitions, and stores those without an offset if `entries` is not
+ * NULL. */
+static size_t list_described(const struct stele_groups *groups, const struct coord_group *group,
+                             const struct stele_describe_group_response *described, struct stele_group_offset *entries)
 {
     size_t count = 0;
     for (size_t m = 0;
-         described != NULL && described->members != NULL && group->classic != NULL && m < described->member_count;
-         m++) {
+         described != NULL && described->members != NULL && group->slots == NULL && m < described->member_count; m++) {
         for (size_t t = 0; t < described->members[m].assignment_count; t++) {
             const struct stele_topic_partitions *topic = &described->members[m].assignment[t];
             for (size_t i = 0; i < topic->partition_count; i++) {
@@ -131,7 +131,7 @@ static const struct stele_group_offset *list_offsets(struct stele_groups *groups
 {
     bool with_assigned = described != NULL;
     size_t count = 0, capacity = HASH_COUNT(group->offsets) + (with_assigned ? HASH_COUNT(group->slots) : 0) +
-                                 list_classic(groups, group, described, NULL);
+                                 list_described(groups, group, described, NULL);
     struct stele_group_offset *entries = response_array(groups, capacity, sizeof *entries);
     if (entries == NULL)
         return NULL;
@@ -145,7 +145,7 @@ static const struct stele_group_offset *list_offsets(struct stele_groups *groups
         entries[count] = no_offset(topic->name, slot->key.partition);
         entries[count++].topic_id = topic->id;
     }
-    count += list_classic(groups, group, described, entries + count);
+    count += list_described(groups, group, described, entries + count);
     stele_sort(entries, count, sizeof *entries, compare_offsets);
     *out_count = 0;
     for (size_t i = 0; i < count; i++) /* a classic leader may assign a partition twice */
@@ -252,7 +252,7 @@ enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct st
     struct stele_error error = {0};
     const struct coord_group *group = stele_coord_group_find(groups, request->group_id);
     bool has_member = request->member_epoch >= 0 || coord_text(request->member_id)[0] != 0;
-    if (step->is_kafka && (group == NULL || stele_coord_protocol_type(group) != NULL))
+    if (step->is_kafka && (group == NULL || group->type->protocol_type(group) != NULL))
         has_member = false; /* Kafka checks only the members of KIP-848 groups */
     if (stele_group_id_check(request->group_id, &error) == STELE_OK &&
         check_fetch_size(groups, group, request, &error) == STELE_OK &&
@@ -267,26 +267,6 @@ enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct st
     return stele_coord_end(groups, stele_coord_group_end(groups, group));
 }
 
-static void describe_member(struct stele_groups *groups, const struct coord_member *member,
-                            struct stele_group_member *entry)
-{
-    const struct coord_subscription *subscription = member->subscription;
-    const char **topics = response_array(groups, subscription->named_count, sizeof *topics);
-    for (size_t i = 0; topics != NULL && i < subscription->named_count; i++)
-        topics[entry->topic_count++] = stele_coord_response_text(groups, subscription->topics[i]->name);
-    entry->topics = topics;
-    entry->member_id = stele_coord_response_text(groups, member->id);
-    entry->instance_id = stele_coord_response_text(groups, member->instance_id);
-    entry->rack = stele_coord_response_text(groups, member->rack);
-    entry->client_id = stele_coord_response_text(groups, coord_text(member->client_id));
-    entry->client_host = stele_coord_response_text(groups, coord_text(member->client_host));
-    entry->member_epoch = member->epoch;
-    entry->pattern = stele_coord_response_text(groups, subscription->pattern);
-    entry->assignment = stele_coord_response_set(groups, &member->assigned, &entry->assignment_count);
-    entry->revoking = stele_coord_response_set(groups, &member->revoking, &entry->revoking_count);
-    entry->target = stele_coord_response_set(groups, &member->target, &entry->target_count);
-}
-
 static int compare_members(const void *a, const void *b)
 {
     return strcmp(((const struct stele_group_member *)a)->member_id, ((const struct stele_group_member *)b)->member_id);
@@ -295,19 +275,11 @@ static int compare_members(const void *a, const void *b)
 static void describe_group(struct stele_groups *groups, const struct coord_group *group,
                            struct stele_describe_group_response *response)
 {
-    response->state = stele_coord_state(group);
-    response->group_epoch = group->epoch;
-    response->assignment_epoch = group->assignment_epoch;
-    if (group->epoch > 0)
-        response->assignor = stele_assignor_name(stele_coord_assignor(group));
-    response->protocol_type = stele_coord_response_text(groups, stele_coord_protocol_type(group));
+    response->state = group->type->state(group);
+    response->protocol_type = stele_coord_response_text(groups, group->type->protocol_type(group));
 
     struct stele_group_member *members = response_array(groups, stele_coord_member_count(group), sizeof *members);
-    if (group->classic != NULL)
-        stele_classic_describe(groups, group, members, response);
-    for (const struct coord_member *member = group->members; members != NULL && member != NULL;
-         member = member->hh.next)
-        describe_member(groups, member, &members[response->member_count++]);
+    group->type->describe(groups, group, members, response);
     stele_sort(members, response->member_count, sizeof *members, compare_members);
     response->members = members;
     response->offsets = list_offsets(groups, group, response, &response->offset_count);
@@ -348,10 +320,10 @@ enum stele_err stele_groups_list(struct stele_groups *groups, struct stele_group
     for (const struct coord_group *group = groups->groups; entries != NULL && group != NULL; group = group->hh.next)
         entries[out_response->group_count++] = (struct stele_listed_group){
             .group_id = stele_coord_response_text(groups, group->id),
-            .state = stele_coord_state(group),
+            .state = group->type->state(group),
             .member_count = (int32_t)stele_coord_member_count(group),
             .offset_count = (int32_t)HASH_COUNT(group->offsets),
-            .protocol_type = stele_coord_response_text(groups, stele_coord_protocol_type(group))};
+            .protocol_type = stele_coord_response_text(groups, group->type->protocol_type(group))};
     return stele_coord_end(groups, groups->end_offset);
 }
 

@@ -4,6 +4,9 @@
 
 enum { TICK_WORK_MAX = 256 << 10, GROUP_VISIT_WORK = 16 };
 
+const struct coord_group_type *const stele_coord_group_types[COORD_GROUP_TYPES] = {&stele_classic_group_type,
+                                                                                   &stele_consumer_group_type};
+
 int32_t stele_group_partition(const char *group_id, int32_t partition_count)
 {
     const uint8_t *bytes = (const uint8_t *)group_id;
@@ -117,6 +120,7 @@ struct coord_group *stele_coord_group_add(struct stele_groups *groups, const cha
         stele_mem_free(groups->mem, group);
         return NULL;
     }
+    group->type = &stele_consumer_group_type;
     group->seen_seq = groups->seq;
     group->end_offset = group->membership_end_offset = groups->removal_end_offset;
     stele_coord_timer_init(groups, &group->assignment_timer, on_assignment_due);
@@ -127,15 +131,8 @@ struct coord_group *stele_coord_group_add(struct stele_groups *groups, const cha
 
 void stele_coord_group_free(struct stele_groups *groups, struct coord_group *group)
 {
-    struct coord_slot *slot = group->slots;
-    HASH_CLEAR(hh, group->slots);
-    for (struct coord_slot *next; slot != NULL; slot = next) {
-        next = slot->hh.next;
-        stele_mem_free(groups->mem, slot);
-    }
-    while (group->members != NULL)
-        stele_coord_member_free(groups, group->members);
-    stele_classic_free(groups, group);
+    for (size_t i = 0; i < COORD_GROUP_TYPES; i++)
+        stele_coord_group_types[i]->clear(groups, group);
     while (group->offsets != NULL)
         stele_coord_offset_free(groups, group, group->offsets);
     stele_coord_history_trim(groups, group, 0);
@@ -145,27 +142,11 @@ void stele_coord_group_free(struct stele_groups *groups, struct coord_group *gro
     stele_mem_free(groups->mem, group);
 }
 
-void stele_coord_delete_epochs(struct stele_groups *groups, struct coord_group *group)
-{
-    struct stele_group_record tombstone = {.type = STELE_GROUP_RECORD_TARGET_EPOCH, .is_tombstone = true};
-    if (group->records != 0) {
-        stele_coord_emit(groups, group, &tombstone);
-        tombstone.type = STELE_GROUP_RECORD_EPOCH;
-        stele_coord_emit(groups, group, &tombstone);
-    }
-    group->records = 0;
-    group->epoch = group->assignment_epoch = 0;
-    group->next_assignment_ms = 0;
-    stele_coord_timer_set(&group->assignment_timer, INT64_MAX);
-    stele_coord_history_trim(groups, group, 0);
-}
-
 void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group)
 {
     while (group->offsets != NULL)
         stele_coord_offset_delete(groups, group, group->offsets);
-    stele_classic_delete(groups, group);
-    stele_coord_delete_epochs(groups, group);
+    group->type->erase(groups, group);
     groups->removal_end_offset = groups->end_offset;
     stele_coord_group_free(groups, group);
 }

@@ -95,16 +95,13 @@ static enum stele_err read_owned(struct heartbeat *heartbeat)
 static enum stele_err admit_join(struct heartbeat *heartbeat)
 {
     const struct stele_group_heartbeat_request *request = heartbeat->request;
-    const struct stele_groups *groups = heartbeat->groups;
+    struct stele_groups *groups = heartbeat->groups;
     struct coord_group *group = heartbeat->group;
     struct stele_error *error = &heartbeat->error;
     if (group == NULL)
         return stele_coord_check_room(groups, request->group_id, error);
-    if (group->classic != NULL && stele_coord_member_count(group) > 0)
-        return stele_error_set(error, STELE_GROUP_ID_NOT_FOUND,
-                               "group %s has members of Kafka's classic protocol, and a group cannot mix protocols; "
-                               "stop those consumers first, or use another group",
-                               group->id);
+    if (group->type->admit_consumer != NULL && group->type->admit_consumer(groups, group, error) != STELE_OK)
+        return error->err;
     heartbeat->member = stele_coord_member_find(group, request->member_id);
     if (heartbeat->member != NULL) {
         if (coord_text_equal(heartbeat->member->instance_id, request->instance_id))
@@ -271,7 +268,8 @@ static bool add_member(struct heartbeat *heartbeat)
         heartbeat->group = stele_coord_group_add(groups, heartbeat->request->group_id);
     if (heartbeat->group == NULL)
         return false;
-    stele_classic_delete(groups, heartbeat->group);
+    if (heartbeat->group->type->become_consumer != NULL)
+        heartbeat->group->type->become_consumer(groups, heartbeat->group);
     heartbeat->member = stele_coord_member_add(groups, heartbeat->group, heartbeat->request->member_id);
     if (heartbeat->member == NULL)
         return false;

@@ -169,8 +169,8 @@ static bool has_owned_since(const struct stele_groups *groups, const struct coor
     return true;
 }
 
-static enum stele_err admit_member(const struct stele_groups *groups, const struct coord_group *group,
-                                   const struct stele_offset_commit_request *request, struct stele_error *error)
+enum stele_err stele_coord_admit_member(const struct stele_groups *groups, const struct coord_group *group,
+                                        const struct stele_offset_commit_request *request, struct stele_error *error)
 {
     enum stele_err err = stele_coord_check_member(group, request->group_id, request->member_id, request->instance_id,
                                                   request->member_epoch, error);
@@ -191,10 +191,10 @@ static enum stele_err admit_commit(struct stele_groups *groups, const struct coo
     bool has_member = request->member_epoch >= 0 || (coord_text(request->member_id)[0] != 0 && !(is_kafka && is_empty));
     if (has_member && group == NULL && is_kafka)
         return stele_error_set(error, STELE_GROUP_ID_NOT_FOUND, "group %s does not exist", request->group_id);
-    if (has_member && group != NULL && group->classic != NULL)
-        return stele_classic_admit_commit(groups, group, request, error);
+    if (has_member && group != NULL)
+        return group->type->admit_commit(groups, group, request, error);
     if (has_member)
-        return admit_member(groups, group, request, error);
+        return stele_coord_admit_member(groups, group, request, error);
     if (group == NULL)
         return stele_coord_check_room(groups, request->group_id, error);
     if (is_empty || !STELE_GUARD(56))
@@ -302,20 +302,6 @@ enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_gro
     return stele_coord_end(groups, STELE_GUARD(55) ? stele_coord_group_end(groups, group) : 0);
 }
 
-/** Stamps the topics that a member subscribes to. False: they are not known. */
-static bool stamp_subscribed(struct stele_groups *groups, struct coord_group *group)
-{
-    stele_coord_follow_topics(groups, group);
-    uint64_t stamp = ++groups->stamp;
-    for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
-        struct coord_subscription *subscription = member->subscription;
-        for (size_t i = 0; subscription->stamp != stamp && i < subscription->topic_count; i++)
-            subscription->topics[i]->stamp = stamp;
-        subscription->stamp = stamp;
-    }
-    return group->classic == NULL || stele_classic_stamp_subscribed(groups, group);
-}
-
 static void delete_partition(struct stele_groups *groups, struct coord_group *group,
                              const struct stele_group_partition *partition, struct stele_error *error)
 {
@@ -341,11 +327,11 @@ static void delete_partitions(struct stele_groups *groups, struct coord_group *g
     /* A classic member's subscription does not keep its topics in the table, where they are stamped. */
     struct coord_topic **topics =
         stele_coord_arena_alloc(groups, &groups->scratch, count, sizeof(struct coord_topic *));
-    for (size_t i = 0; group->classic != NULL && i < count && !coord_has_failed(groups); i++) {
+    for (size_t i = 0; i < count && !coord_has_failed(groups); i++) {
         topics[held] = stele_coord_topic_acquire(groups, coord_text(request->partitions[i].topic));
         held += topics[held] != NULL;
     }
-    if (stamp_subscribed(groups, group)) {
+    if (group->type->stamp_subscribed(groups, group)) {
         for (size_t i = 0; i < count && !coord_has_failed(groups); i++) {
             const struct stele_group_partition *partition = &request->partitions[i];
             delete_partition(groups, group, partition, error);
@@ -392,7 +378,7 @@ static void correct_time(int64_t *inout_time_ms, bool *inout_is_untrusted, int64
 void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *group)
 {
     const struct stele_group_step *step = groups->step;
-    bool is_in_use = stele_coord_member_count(group) > 0 || stele_classic_has_pending(group);
+    bool is_in_use = group->type->is_in_use(group);
     bool can_expire = step->is_wall_trusted && (!is_in_use || !STELE_GUARD(58));
     int64_t cutoff_ms = step->wall_ms - groups->config.retention_ms;
     if (can_expire)

@@ -2,17 +2,6 @@
 #include "base/sort.h"
 #include "coordinator/state.h"
 
-enum stele_group_state stele_coord_state(const struct coord_group *group)
-{
-    if (group->classic != NULL)
-        return stele_classic_state(group);
-    if (group->members == NULL)
-        return STELE_GROUP_EMPTY;
-    if (group->assignment_epoch < group->epoch)
-        return STELE_GROUP_ASSIGNING;
-    return group->unsettled_count > 0 ? STELE_GROUP_RECONCILING : STELE_GROUP_STABLE;
-}
-
 enum stele_assignor stele_coord_assignor(const struct coord_group *group)
 {
     int64_t lead = 0;
@@ -55,7 +44,7 @@ struct coord_rebalance *stele_coord_history_add(struct stele_groups *groups, str
 
 void stele_coord_note_progress(struct stele_groups *groups, struct coord_group *group)
 {
-    enum stele_group_state state = stele_coord_state(group);
+    enum stele_group_state state = group->type->state(group);
     if (state != STELE_GROUP_STABLE && state != STELE_GROUP_EMPTY)
         return;
     for (struct stele_list *link = group->history.prev; link != &group->history; link = link->prev) {

@@ -3,12 +3,6 @@
 #include "base/check.h"
 #include "coordinator/state.h"
 
-static void mark_record(unsigned *inout_records, const struct stele_group_record *record)
-{
-    unsigned bit = 1U << (unsigned)record->type;
-    *inout_records = record->is_tombstone ? *inout_records & ~bit : *inout_records | bit;
-}
-
 static void replay_offset(struct stele_groups *groups, struct coord_group *group,
                           const struct stele_group_record *record)
 {
@@ -22,62 +16,13 @@ static void replay_offset(struct stele_groups *groups, struct coord_group *group
         stele_coord_offset_free(groups, group, offset);
 }
 
-static void replay_epoch(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
-                         int64_t timestamp_ms)
+static const struct coord_group_type *type_of(const struct stele_group_record *record)
 {
-    struct stele_epoch_value *value = &record->epoch;
-    if (value->epoch <= group->epoch) /* the group was deleted */
-        stele_coord_history_trim(groups, group, 0);
-    if (!record->is_tombstone) {
-        if (value->time_ms == 0)
-            value->time_ms = timestamp_ms;
-        if (value->cause == NULL)
-            value->member_count = (int32_t)HASH_COUNT(group->members);
-        stele_coord_history_add(groups, group, value);
-    }
-    group->epoch = value->epoch;
-    group->recorded_hash = (uint64_t)value->topics_hash;
-    group->idle_since_ms = value->time_ms;
-    group->is_time_untrusted = value->is_time_untrusted;
-    mark_record(&group->records, record);
-}
-
-static void replay_member_value(struct stele_groups *groups, struct coord_member *member,
-                                const struct stele_member_value *value)
-{
-    stele_coord_set_text(groups, &member->instance_id, value->instance_id);
-    stele_coord_set_text(groups, &member->rack, value->rack);
-    stele_coord_set_text(groups, &member->client_id, value->client_id);
-    stele_coord_set_text(groups, &member->client_host, value->client_host);
-    stele_coord_member_subscribe(
-        groups, member, stele_coord_subscription_acquire(groups, value->topics, value->topic_count, value->pattern));
-    member->assignor = stele_assignor_find(value->assignor);
-    member->rebalance_timeout_ms = value->rebalance_timeout_ms;
-    member->session_timeout_ms = value->session_timeout_ms;
-}
-
-/** A tombstone's value reads as all zero. */
-static void replay_member(struct stele_groups *groups, struct coord_group *group,
-                          const struct stele_group_record *record)
-{
-    struct coord_member *member = stele_coord_member_find(group, record->member_id);
-    if (member == NULL && !record->is_tombstone)
-        member = stele_coord_member_add(groups, group, record->member_id);
-    if (member == NULL)
-        return;
-    mark_record(&member->records, record);
-    if (member->records == 0) {
-        stele_coord_member_free(groups, member);
-    } else if (record->type == STELE_GROUP_RECORD_MEMBER) {
-        replay_member_value(groups, member, &record->member);
-    } else if (record->type == STELE_GROUP_RECORD_TARGET) {
-        stele_coord_set_partitions(groups, &member->target, &record->target);
-    } else {
-        member->epoch = record->current.epoch;
-        member->previous_epoch = record->current.previous_epoch;
-        stele_coord_set_partitions(groups, &member->assigned, &record->current.assigned);
-        stele_coord_set_partitions(groups, &member->revoking, &record->current.revoking);
-    }
+    size_t i = 0;
+    while (i + 1 < COORD_GROUP_TYPES && (stele_coord_group_types[i]->records >> (unsigned)record->type & 1) == 0)
+        i++;
+    STELE_ASSERT(stele_coord_group_types[i]->records >> (unsigned)record->type & 1);
+    return stele_coord_group_types[i];
 }
 
 enum stele_err stele_groups_replay(struct stele_groups *groups, int64_t timestamp_ms, const uint8_t *key,
@@ -94,55 +39,13 @@ enum stele_err stele_groups_replay(struct stele_groups *groups, int64_t timestam
         group = stele_coord_group_add(groups, record.group_id);
     if (group == NULL)
         return groups->failure;
-    if (record.type == STELE_GROUP_RECORD_OFFSET) {
+    if (record.type == STELE_GROUP_RECORD_OFFSET)
         replay_offset(groups, group, &record);
-    } else if (record.type == STELE_GROUP_RECORD_CLASSIC) {
-        stele_classic_replay(groups, group, &record, timestamp_ms);
-    } else if (record.type == STELE_GROUP_RECORD_EPOCH) {
-        replay_epoch(groups, group, &record, timestamp_ms);
-    } else if (record.type == STELE_GROUP_RECORD_TARGET_EPOCH) {
-        group->assignment_epoch = record.target_epoch;
-        mark_record(&group->records, &record);
-    } else {
-        replay_member(groups, group, &record);
-    }
+    else
+        type_of(&record)->replay(groups, group, &record, timestamp_ms);
     if (group->records == 0 && group->members == NULL && group->offsets == NULL)
         stele_coord_group_free(groups, group);
     return groups->failure;
-}
-
-/** False: its records are incomplete or contradict another member's. Only a log that lost records has such members. */
-static bool restore_member(struct stele_groups *groups, struct coord_member *member)
-{
-    bool has_epoch = member->epoch > 0 || (member->epoch == STELE_EPOCH_STATIC_LEAVE && member->instance_id != NULL &&
-                                           member->revoking.count == 0);
-    if ((member->records & COORD_HAS(MEMBER)) == 0 || !has_epoch ||
-        stele_coord_member_by_instance(member->group, member->instance_id) != NULL ||
-        !stele_coord_claim_stored(groups, member))
-        return false;
-    stele_coord_member_index(groups, member);
-    stele_coord_member_touch(groups, member);
-    return true;
-}
-
-static void restore_group(struct stele_groups *groups, struct coord_group *group)
-{
-    int64_t epoch = stele_max_i64(group->epoch, group->assignment_epoch);
-    bool is_damaged = false;
-    for (struct coord_member *member = group->members, *next; member != NULL; member = next) {
-        next = member->hh.next;
-        epoch = stele_max_i64(epoch, stele_max_i64(member->epoch, member->previous_epoch));
-        if (!restore_member(groups, member)) {
-            stele_coord_member_delete(groups, member);
-            is_damaged = true;
-        }
-    }
-    if (is_damaged || epoch > group->epoch) {
-        group->epoch = (int32_t)epoch;
-        stele_coord_rebalance(groups, group, "stored state was inconsistent", "");
-    } else if (group->assignment_epoch < group->epoch) {
-        stele_coord_timer_set(&group->assignment_timer, groups->now_ms);
-    }
 }
 
 enum stele_err stele_groups_loaded(struct stele_groups *groups, struct stele_group_step *step, int64_t end_offset)
@@ -158,8 +61,8 @@ enum stele_err stele_groups_loaded(struct stele_groups *groups, struct stele_gro
     for (struct coord_group *group = groups->groups; group != NULL && !coord_has_failed(groups);
          group = group->hh.next) {
         group->end_offset = group->membership_end_offset = end_offset;
-        stele_classic_restore(groups, group);
-        restore_group(groups, group);
+        for (size_t i = 0; i < COORD_GROUP_TYPES; i++)
+            stele_coord_group_types[i]->restore(groups, group);
     }
     stele_coord_schedule_sweep(groups, true);
     return stele_coord_end(groups, groups->end_offset);

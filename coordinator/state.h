@@ -13,6 +13,7 @@
 
 #include "base/timing_wheel.h"
 #include "coordinator/assignor.h"
+#include "coordinator/group_type.h"
 #include "coordinator/groups.h"
 #include "coordinator/pattern.h"
 #include "coordinator/records.h"
@@ -134,6 +135,7 @@ struct coord_rebalance {
 
 struct coord_group {
     UT_hash_handle hh;
+    const struct coord_group_type *type;
     unsigned records;
     int32_t epoch, assignment_epoch;
     struct coord_member *members, *instances;
@@ -200,6 +202,11 @@ static inline bool coord_text_equal(const char *a, const char *b)
 static inline bool coord_has_failed(const struct stele_groups *groups)
 {
     return groups->failure != STELE_OK;
+}
+
+static inline size_t stele_coord_member_count(const struct coord_group *group)
+{
+    return group->type->member_count(group);
 }
 
 /* step.c. A function that returns NULL or false for lack of memory has set `failure`. */
@@ -269,8 +276,6 @@ struct coord_group *stele_coord_group_require(const struct stele_groups *groups,
                                               struct stele_error *error);
 /** Emits nothing. */
 void stele_coord_group_free(struct stele_groups *groups, struct coord_group *group);
-/** Emits the tombstones of the epochs of a group without members, and forgets them. */
-void stele_coord_delete_epochs(struct stele_groups *groups, struct coord_group *group);
 /** Emits the tombstones of a group without members, and frees it. */
 void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group);
 /** What a response about the group has to wait for. `group` is NULL if there is no such group. */
@@ -332,7 +337,6 @@ bool stele_coord_reconcile(struct stele_groups *groups, struct coord_member *mem
 
 /* rebalance.c */
 
-enum stele_group_state stele_coord_state(const struct coord_group *group);
 /** The assignor that most members ask for. */
 enum stele_assignor stele_coord_assignor(const struct coord_group *group);
 /** Raises the group epoch and schedules the assignor. */
@@ -363,6 +367,9 @@ bool stele_coord_offset_is_orphan(const struct stele_groups *groups, const struc
 /** Checks that a request comes from a member, with its current epoch. `group` and `instance_id` may be NULL. */
 enum stele_err stele_coord_check_member(const struct coord_group *group, const char *group_id, const char *member_id,
                                         const char *instance_id, int32_t epoch, struct stele_error *error);
+/** Checks that a commit comes from a member of a consumer group that owns its partitions. `group` may be NULL. */
+enum stele_err stele_coord_admit_member(const struct stele_groups *groups, const struct coord_group *group,
+                                        const struct stele_offset_commit_request *request, struct stele_error *error);
 /** Borrows the strings. */
 struct stele_group_offset stele_coord_offset_entry(const struct coord_offset *offset);
 /** Deletes orphaned and expired offsets, and then the group if nothing is left of it. */
@@ -374,33 +381,12 @@ void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *
 const struct stele_topic_partitions *stele_coord_response_set(struct stele_groups *groups,
                                                               const struct stele_partition_set *set, size_t *out_count);
 
-/* classic_*.c */
+/* consumer_store.c: operations of stele_consumer_group_type */
 
-/** Of either protocol. */
-size_t stele_coord_member_count(const struct coord_group *group);
-/** NULL: the group uses KIP-848. "": it never had members. */
-const char *stele_coord_protocol_type(const struct coord_group *group);
-/** Whether a client has been given a member id and has not joined with it yet. */
-bool stele_classic_has_pending(const struct coord_group *group);
-void stele_classic_replay(struct stele_groups *groups, struct coord_group *group,
-                          const struct stele_group_record *record, int64_t timestamp_ms);
-/** Starts the sessions after a load. */
-void stele_classic_restore(struct stele_groups *groups, struct coord_group *group);
-/** Frees the classic part of a group, if it has one. Emits nothing. */
-void stele_classic_free(struct stele_groups *groups, struct coord_group *group);
-/** The same, with a tombstone. */
-void stele_classic_delete(struct stele_groups *groups, struct coord_group *group);
-
-/* The group must be classic. */
-
-enum stele_group_state stele_classic_state(const struct coord_group *group);
-/** Checks that a commit comes from a member of the current generation, and restarts its session. */
-enum stele_err stele_classic_admit_commit(struct stele_groups *groups, const struct coord_group *group,
-                                          const struct stele_offset_commit_request *request, struct stele_error *error);
-/** Gives the current stamp to the topics that a member subscribes to. False: the subscriptions cannot be decoded. */
-bool stele_classic_stamp_subscribed(struct stele_groups *groups, const struct coord_group *group);
-/** Sets the epochs and the assignor, and fills and counts `members`, which may be NULL. */
-void stele_classic_describe(struct stele_groups *groups, const struct coord_group *group,
-                            struct stele_group_member *members, struct stele_describe_group_response *response);
+void stele_consumer_replay(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
+                           int64_t timestamp_ms);
+void stele_consumer_restore(struct stele_groups *groups, struct coord_group *group);
+void stele_consumer_clear(struct stele_groups *groups, struct coord_group *group);
+void stele_consumer_erase(struct stele_groups *groups, struct coord_group *group);
 
 #endif

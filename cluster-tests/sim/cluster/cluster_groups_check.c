@@ -406,10 +406,10 @@ static int64_t first_unprocessed(const struct cluster *run, int life, int32_t nu
 bool cluster_groups_are_settled(struct cluster *run, char *out_why, size_t bytes)
 {
     const struct coord_group *group = newest_group(run);
-    if (group == NULL || stele_coord_state(group) != STELE_GROUP_STABLE ||
+    if (group == NULL || group->type->state(group) != STELE_GROUP_STABLE ||
         HASH_COUNT(group->members) != CLUSTER_MEMBERS) {
         (void)snprintf(out_why, bytes, "it has %u members and state %d", group != NULL ? HASH_COUNT(group->members) : 0,
-                       group != NULL ? (int)stele_coord_state(group) : -1);
+                       group != NULL ? (int)group->type->state(group) : -1);
         return false;
     }
     for (int life = 0; life < run->book.life_count; life++) {

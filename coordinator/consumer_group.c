@@ -1,0 +1,93 @@
+/* The operations of a consumer group, whose coordinator computes the assignment (KIP-848). */
+#include "coordinator/state.h"
+
+static size_t member_count(const struct coord_group *group)
+{
+    return HASH_COUNT(group->members);
+}
+
+static bool is_in_use(const struct coord_group *group)
+{
+    return group->members != NULL;
+}
+
+static enum stele_group_state state(const struct coord_group *group)
+{
+    if (group->members == NULL)
+        return STELE_GROUP_EMPTY;
+    if (group->assignment_epoch < group->epoch)
+        return STELE_GROUP_ASSIGNING;
+    return group->unsettled_count > 0 ? STELE_GROUP_RECONCILING : STELE_GROUP_STABLE;
+}
+
+static const char *protocol_type(const struct coord_group *group)
+{
+    return group->records == 0 && group->members == NULL ? "" : NULL;
+}
+
+static void describe_member(struct stele_groups *groups, const struct coord_member *member,
+                            struct stele_group_member *entry)
+{
+    const struct coord_subscription *subscription = member->subscription;
+    const char **topics =
+        stele_coord_arena_alloc(groups, groups->step->arena, subscription->named_count, sizeof *topics);
+    for (size_t i = 0; topics != NULL && i < subscription->named_count; i++)
+        topics[entry->topic_count++] = stele_coord_response_text(groups, subscription->topics[i]->name);
+    entry->topics = topics;
+    entry->member_id = stele_coord_response_text(groups, member->id);
+    entry->instance_id = stele_coord_response_text(groups, member->instance_id);
+    entry->rack = stele_coord_response_text(groups, member->rack);
+    entry->client_id = stele_coord_response_text(groups, coord_text(member->client_id));
+    entry->client_host = stele_coord_response_text(groups, coord_text(member->client_host));
+    entry->member_epoch = member->epoch;
+    entry->pattern = stele_coord_response_text(groups, subscription->pattern);
+    entry->assignment = stele_coord_response_set(groups, &member->assigned, &entry->assignment_count);
+    entry->revoking = stele_coord_response_set(groups, &member->revoking, &entry->revoking_count);
+    entry->target = stele_coord_response_set(groups, &member->target, &entry->target_count);
+}
+
+static void describe(struct stele_groups *groups, const struct coord_group *group, struct stele_group_member *members,
+                     struct stele_describe_group_response *response)
+{
+    response->group_epoch = group->epoch;
+    response->assignment_epoch = group->assignment_epoch;
+    if (group->epoch > 0)
+        response->assignor = stele_assignor_name(stele_coord_assignor(group));
+    for (const struct coord_member *member = group->members; members != NULL && member != NULL;
+         member = member->hh.next)
+        describe_member(groups, member, &members[response->member_count++]);
+}
+
+static bool stamp_subscribed(struct stele_groups *groups, struct coord_group *group)
+{
+    stele_coord_follow_topics(groups, group);
+    uint64_t stamp = ++groups->stamp;
+    for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
+        struct coord_subscription *subscription = member->subscription;
+        for (size_t i = 0; subscription->stamp != stamp && i < subscription->topic_count; i++)
+            subscription->topics[i]->stamp = stamp;
+        subscription->stamp = stamp;
+    }
+    return true;
+}
+
+static enum stele_err admit_commit(struct stele_groups *groups, const struct coord_group *group,
+                                   const struct stele_offset_commit_request *request, struct stele_error *error)
+{
+    return stele_coord_admit_member(groups, group, request, error);
+}
+
+const struct coord_group_type stele_consumer_group_type = {
+    .records = COORD_HAS(EPOCH) | COORD_HAS(MEMBER) | COORD_HAS(TARGET_EPOCH) | COORD_HAS(TARGET) | COORD_HAS(CURRENT),
+    .replay = stele_consumer_replay,
+    .restore = stele_consumer_restore,
+    .clear = stele_consumer_clear,
+    .erase = stele_consumer_erase,
+    .member_count = member_count,
+    .is_in_use = is_in_use,
+    .state = state,
+    .protocol_type = protocol_type,
+    .describe = describe,
+    .stamp_subscribed = stamp_subscribed,
+    .admit_commit = admit_commit,
+};
