@@ -33,7 +33,7 @@ static enum stele_err admit_consumer(struct stele_groups *groups, const struct c
                            group->id);
 }
 
-const struct coord_group_type stele_classic_group_type = {
+static const struct coord_group_type operations = {
     .records = COORD_HAS(CLASSIC),
     .replay = stele_classic_replay,
     .restore = stele_classic_restore,
@@ -49,3 +49,8 @@ const struct coord_group_type stele_classic_group_type = {
     .admit_consumer = admit_consumer,
     .become_consumer = stele_classic_erase,
 };
+
+const struct coord_group_type *stele_classic_group_type(void)
+{
+    return &operations;
+}

@@ -9,7 +9,7 @@ static struct coord_classic *classic_new(struct stele_groups *groups, struct coo
     classic->group = group;
     stele_coord_timer_init(groups, &classic->timer, stele_classic_timer_expired);
     group->records |= COORD_HAS(CLASSIC);
-    group->type = &stele_classic_group_type;
+    group->type = stele_classic_group_type();
     return group->classic = classic;
 }
 
@@ -27,7 +27,7 @@ void stele_classic_clear(struct stele_groups *groups, struct coord_group *group)
     stele_mem_free(groups->mem, classic->protocol);
     stele_mem_free(groups->mem, classic);
     group->classic = NULL;
-    group->type = &stele_consumer_group_type;
+    group->type = stele_consumer_group_type();
     group->records &= ~COORD_HAS(CLASSIC);
 }
 

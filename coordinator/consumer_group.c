@@ -77,7 +77,7 @@ static enum stele_err admit_commit(struct stele_groups *groups, const struct coo
     return stele_coord_admit_member(groups, group, request, error);
 }
 
-const struct coord_group_type stele_consumer_group_type = {
+static const struct coord_group_type operations = {
     .records = COORD_HAS(EPOCH) | COORD_HAS(MEMBER) | COORD_HAS(TARGET_EPOCH) | COORD_HAS(TARGET) | COORD_HAS(CURRENT),
     .replay = stele_consumer_replay,
     .restore = stele_consumer_restore,
@@ -91,3 +91,8 @@ const struct coord_group_type stele_consumer_group_type = {
     .stamp_subscribed = stamp_subscribed,
     .admit_commit = admit_commit,
 };
+
+const struct coord_group_type *stele_consumer_group_type(void)
+{
+    return &operations;
+}

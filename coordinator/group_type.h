@@ -48,11 +48,11 @@ struct coord_group_type {
 };
 
 /** KIP-848 and the native protocol. A group that has only offsets is of this type too. */
-extern const struct coord_group_type stele_consumer_group_type;
-extern const struct coord_group_type stele_classic_group_type;
+const struct coord_group_type *stele_consumer_group_type(void);
+const struct coord_group_type *stele_classic_group_type(void);
 
 enum { COORD_GROUP_TYPES = 2 };
-/** In the order in which a load restores them. */
-extern const struct coord_group_type *const stele_coord_group_types[COORD_GROUP_TYPES];
+/** `index` is below COORD_GROUP_TYPES. A load restores the types in this order. */
+const struct coord_group_type *stele_coord_group_type(size_t index);
 
 #endif

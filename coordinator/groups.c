@@ -4,8 +4,10 @@
 
 enum { TICK_WORK_MAX = 256 << 10, GROUP_VISIT_WORK = 16 };
 
-const struct coord_group_type *const stele_coord_group_types[COORD_GROUP_TYPES] = {&stele_classic_group_type,
-                                                                                   &stele_consumer_group_type};
+const struct coord_group_type *stele_coord_group_type(size_t index)
+{
+    return index == 0 ? stele_classic_group_type() : stele_consumer_group_type();
+}
 
 int32_t stele_group_partition(const char *group_id, int32_t partition_count)
 {
@@ -120,7 +122,7 @@ struct coord_group *stele_coord_group_add(struct stele_groups *groups, const cha
         stele_mem_free(groups->mem, group);
         return NULL;
     }
-    group->type = &stele_consumer_group_type;
+    group->type = stele_consumer_group_type();
     group->seen_seq = groups->seq;
     group->end_offset = group->membership_end_offset = groups->removal_end_offset;
     stele_coord_timer_init(groups, &group->assignment_timer, on_assignment_due);
@@ -132,7 +134,7 @@ struct coord_group *stele_coord_group_add(struct stele_groups *groups, const cha
 void stele_coord_group_free(struct stele_groups *groups, struct coord_group *group)
 {
     for (size_t i = 0; i < COORD_GROUP_TYPES; i++)
-        stele_coord_group_types[i]->clear(groups, group);
+        stele_coord_group_type(i)->clear(groups, group);
     while (group->offsets != NULL)
         stele_coord_offset_free(groups, group, group->offsets);
     stele_coord_history_trim(groups, group, 0);

@@ -19,10 +19,10 @@ static void replay_offset(struct stele_groups *groups, struct coord_group *group
 static const struct coord_group_type *type_of(const struct stele_group_record *record)
 {
     size_t i = 0;
-    while (i + 1 < COORD_GROUP_TYPES && (stele_coord_group_types[i]->records >> (unsigned)record->type & 1) == 0)
+    while (i + 1 < COORD_GROUP_TYPES && (stele_coord_group_type(i)->records >> (unsigned)record->type & 1) == 0)
         i++;
-    STELE_ASSERT(stele_coord_group_types[i]->records >> (unsigned)record->type & 1);
-    return stele_coord_group_types[i];
+    STELE_ASSERT(stele_coord_group_type(i)->records >> (unsigned)record->type & 1);
+    return stele_coord_group_type(i);
 }
 
 enum stele_err stele_groups_replay(struct stele_groups *groups, int64_t timestamp_ms, const uint8_t *key,
@@ -62,7 +62,7 @@ enum stele_err stele_groups_loaded(struct stele_groups *groups, struct stele_gro
          group = group->hh.next) {
         group->end_offset = group->membership_end_offset = end_offset;
         for (size_t i = 0; i < COORD_GROUP_TYPES; i++)
-            stele_coord_group_types[i]->restore(groups, group);
+            stele_coord_group_type(i)->restore(groups, group);
     }
     stele_coord_schedule_sweep(groups, true);
     return stele_coord_end(groups, groups->end_offset);
