@@ -25,6 +25,7 @@ stele_module(host
         io_errors.c
         io_watch.c
         jobs.c
+        log_limits.c
         log_output.c
         log_sink.c
         lookup.c
@@ -73,6 +74,7 @@ target_link_options(host_dirty_files PRIVATE -Wl,--wrap=close,--wrap=fsync,--wra
 stele_test(test/test_fd_budget.c DEPS stele::host)
 stele_test(test/test_http_head.c DEPS stele::host)
 stele_test(test/test_jobs.c DEPS stele::host)
+stele_test(test/test_log_limits.c DEPS stele::host)
 stele_test(test/test_log_output.c DEPS stele::host)
 stele_test(test/test_loop.c DEPS stele::host)
 stele_test(test/test_tcp.c DEPS stele::host)

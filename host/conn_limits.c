@@ -17,7 +17,7 @@
 #define uthash_free(ptr, bytes) stele_mem_free(limits->mem, (ptr))
 #include <uthash.h>
 
-enum { TELL_EVERY_MS = 1000, ITEM_BYTES = INET6_ADDRSTRLEN + 16, REASONS = STELE_CONN_NO_MEMORY + 1 };
+enum { ITEM_BYTES = INET6_ADDRSTRLEN + 16 };
 
 struct address {
     UT_hash_handle hh;
@@ -30,10 +30,6 @@ struct override {
     int64_t max;
 };
 
-struct telling {
-    int64_t next_ms, untold;
-};
-
 struct stele_conn_limits {
     struct stele_mem *mem;
     pthread_mutex_t lock;
@@ -41,7 +37,6 @@ struct stele_conn_limits {
     struct override *overrides;
     size_t override_count;
     struct address *table;
-    struct telling tellings[REASONS];
 };
 
 struct stele_conn_limits *stele_conn_limits_new(struct stele_mem *mem)
@@ -242,20 +237,4 @@ void stele_conn_limits_leave(struct stele_conn_limits *limits, const struct stel
         stele_mem_free(limits->mem, address);
     }
     pthread_mutex_unlock(&limits->lock);
-}
-
-bool stele_conn_limits_may_tell(struct stele_conn_limits *limits, enum stele_conn_refusal why, int64_t now_ms,
-                                int64_t *out_untold)
-{
-    pthread_mutex_lock(&limits->lock);
-    struct telling *telling = &limits->tellings[why];
-    bool may_tell = now_ms >= telling->next_ms;
-    if (may_tell) {
-        *out_untold = telling->untold;
-        *telling = (struct telling){.next_ms = now_ms + TELL_EVERY_MS};
-    } else {
-        telling->untold++;
-    }
-    pthread_mutex_unlock(&limits->lock);
-    return may_tell;
 }

@@ -48,8 +48,4 @@ STELE_MUST_CHECK enum stele_conn_refusal stele_conn_limits_enter(struct stele_co
                                                                  const struct stele_conn_ip *ip, bool may_pass);
 void stele_conn_limits_leave(struct stele_conn_limits *limits, const struct stele_conn_ip *ip);
 
-/** Refusals are told of once a second for each reason; *out_untold: those since the last time, this one left out. */
-bool stele_conn_limits_may_tell(struct stele_conn_limits *limits, enum stele_conn_refusal why, int64_t now_ms,
-                                int64_t *out_untold);
-
 #endif

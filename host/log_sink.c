@@ -77,15 +77,32 @@ void stele_log_sink_line(const struct stele_log_sink *sink, enum stele_trace_lev
         stele_log_output_write(sink->output, line, bytes);
 }
 
+static void log_summaries(const struct stele_log_sink *sink, int64_t now_ms)
+{
+    struct stele_log_summary summary;
+    char text[STELE_LOG_SAMPLE_BYTES + 64];
+    while (stele_log_limits_take_summary(sink->limits, now_ms, &summary)) {
+        (void)snprintf(text, sizeof(text), "suppressed %lld more like: %s", (long long)summary.count, summary.sample);
+        stele_log_sink_line(sink, summary.level, text);
+    }
+}
+
+void stele_log_sink_tick(const struct stele_log_sink *sink)
+{
+    log_summaries(sink, stele_clock_mono_us() / 1000);
+}
+
 void stele_log_sink_flush(const struct stele_log_sink *sink)
 {
+    log_summaries(sink, INT64_MAX);
     (void)stele_log_output_flush(sink->output, FLUSH_MS);
 }
 
 void stele_log_sink_event(const struct stele_log_sink *sink, const struct stele_trace_event *event)
 {
     char text[STELE_LOG_LINE_BYTES - 64];
-    if (stele_trace_level(event->kind) < sink->level_min)
+    if (stele_trace_level(event->kind) < sink->level_min ||
+        !stele_log_limits_admit(sink->limits, event, stele_clock_mono_us() / 1000))
         return;
     (void)stele_trace_text(event, text, sizeof(text));
     stele_log_sink_line(sink, stele_trace_level(event->kind), text);

@@ -35,7 +35,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, DATA_SHARDS_MAX = 64, SHORTAGE_RETRY_MS = 50, SHORTAGE_LOG_MS = 5000 };
+enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, DATA_SHARDS_MAX = 64, SHORTAGE_RETRY_MS = 50 };
 
 enum { SPARES_MAX = 16 }; /* as many log directories as a node can register */
 
@@ -79,7 +79,6 @@ struct server {
     struct stele_conn_limits *limits;
     struct stele_fd_needs needs;
     struct stele_conn_slots slots;
-    _Atomic int64_t shortage_log_ms; /* monotonic time from which the next shortage is logged */
     struct stele_job sync_job;
     struct stele_spare_space spares[SPARES_MAX]; /* by log directory */
     bool is_syncing, has_synced;
@@ -96,14 +95,14 @@ static void say(struct server *server, enum stele_trace_level level, const char 
 
 static void log_shortage(struct server *server, const char *verb, const char *object, int number)
 {
-    char text[STELE_ERROR_TEXT_BYTES];
-    int64_t now_ms = stele_clock_mono_us() / 1000, due_ms = server->shortage_log_ms;
-    if (now_ms < due_ms || !atomic_compare_exchange_strong(&server->shortage_log_ms, &due_ms, now_ms + SHORTAGE_LOG_MS))
-        return;
-    (void)snprintf(text, sizeof(text), "cannot %s %.300s: %s (process limit %lld); retrying; raise %s", verb, object,
-                   strerror(number), (long long)stele_fd_limit(),
+    char operation[320], reason[200];
+    (void)snprintf(operation, sizeof(operation), "%s %.300s", verb, object);
+    (void)snprintf(reason, sizeof(reason), "%s (process limit %lld); retrying; raise %s", strerror(number),
+                   (long long)stele_fd_limit(),
                    number == ENFILE ? "the sysctl fs.file-max" : "LimitNOFILE or ulimit -n");
-    say(server, STELE_LEVEL_WARN, text);
+    stele_log_sink_event(
+        server->options->sink,
+        &(struct stele_trace_event){.kind = STELE_TRACE_SYSTEM_CALL_FAILED, .subject = operation, .text = reason});
 }
 
 /* Jobs and the control shard wait, as for a slow disk: a vote, or the directory sync after a rename, cannot be undone.
@@ -171,8 +170,10 @@ static void budget_fired(evutil_socket_t fd, short what, void *arg)
     (void)what;
     stele_loop_woke(shard->loop);
     apply_budget(shard);
-    if (shard->index == STELE_SHARD_CONTROL)
+    if (shard->index == STELE_SHARD_CONTROL) {
         sync_dirty_files(shard->server);
+        stele_log_sink_tick(shard->server->options->sink);
+    }
 }
 
 static bool start_budget(struct server *server)
@@ -218,7 +219,6 @@ static void shard_refused(void *arg, const char *peer, enum stele_conn_refusal w
     (void)arg;
     struct stele_env *env = stele_loop_env(shard->loop);
     const char *text = "memory ran out";
-    int64_t untold = 0;
     if (why == STELE_CONN_OVER_MAX) {
         STELE_METRIC_ADD(env->metrics, connections_over_max, 1);
         text = "max.connections is reached";
@@ -235,8 +235,7 @@ static void shard_refused(void *arg, const char *peer, enum stele_conn_refusal w
     } else {
         STELE_METRIC_ADD(env->metrics, connections_refused, 1);
     }
-    if (stele_conn_limits_may_tell(shard->server->limits, why, stele_env_mono_ms(env), &untold))
-        stele_trace(env, STELE_TRACE_CONN_LIMIT, peer, text, untold, 0, 0);
+    stele_trace(env, STELE_TRACE_CONN_LIMIT, peer, text, 0, 0, 0);
 }
 
 static void shard_starved(void *arg, int number)
@@ -386,6 +385,7 @@ static void node_host_stats(void *arg, struct stele_host_stats *out_stats)
     struct server *server = arg;
     stele_process_stats(out_stats);
     stele_node_tls_stats(server->tls, out_stats);
+    out_stats->suppressed_lines = server->options->sink->limits->suppressed;
     out_stats->descriptors_max = stele_fd_limit();
     out_stats->client_descriptors = server->slots.clients.used;
     out_stats->client_descriptors_max = server->slots.clients.max;

@@ -1,5 +1,4 @@
 /* steled: the arguments; host/server.c is the rest. */
-#include "host/clock.h"
 #include "host/config.h"
 #include "host/container.h"
 #include "host/heap.h"
@@ -276,20 +275,20 @@ static void limit_memory(struct steled *steled, const struct stele_log_sink *sin
         stele_log_sink_line(sink, STELE_LEVEL_WARN, error.text);
 }
 
-static void log_io_error(void *errors, const char *verb, const char *path, int number)
+static void log_io_error(void *sink, const char *verb, const char *path, int number)
 {
-    stele_io_errors_log(errors, stele_clock_mono_us() / 1000, verb, path, number);
+    stele_io_errors_log(sink, verb, path, number);
 }
 
 static int serve(struct steled *steled)
 {
     static struct stele_log_output output; /* its thread can outlast this call */
-    static const struct stele_log_sink sink = {.output = &output, .level_min = STELE_LEVEL_INFO};
-    static struct stele_io_errors io_errors = {.sink = &sink, .lock = PTHREAD_MUTEX_INITIALIZER};
+    static struct stele_log_limits limits = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    static struct stele_log_sink sink = {.output = &output, .limits = &limits, .level_min = STELE_LEVEL_INFO};
     struct stele_server_options options = {
         .mem = &steled->mem, .vfs = steled->vfs, .settings = steled->settings, .sink = &sink, .ready = print_ready};
     stele_log_output_init(&output, STDERR_FILENO);
-    stele_vfs_posix_on_error(steled->vfs, log_io_error, &io_errors);
+    stele_vfs_posix_on_error(steled->vfs, log_io_error, &sink);
     limit_memory(steled, &sink);
     warn_of_rights(steled);
     steled->mem.machine_bytes = stele_max_i64(sysconf(_SC_PHYS_PAGES), 0) / 4 * 3 * sysconf(_SC_PAGESIZE);

@@ -186,12 +186,11 @@ static void report(struct stele_conn *conn)
 {
     struct stele_env *env = stele_loop_env(conn->tcp->loop);
     const struct stele_tls_failure *failure = &conn->tcp->tls_scratch->failure;
-    int64_t unlogged = 0;
     conn->tls->has_failed = failure->text[0] != 0;
     if (conn->tls->has_failed && !conn->tls->has_data)
         STELE_METRIC_ADD(env->metrics, tls_failures, 1);
-    if (conn->tls->has_failed && stele_tls__may_log(conn->tls->config, failure, stele_env_mono_ms(env), &unlogged))
-        stele_trace(env, STELE_TRACE_TLS_FAILED, conn->peer, failure->text, unlogged, 0, 0);
+    if (conn->tls->has_failed)
+        stele_trace(env, STELE_TRACE_TLS_FAILED, conn->peer, failure->text, 0, 0, 0);
     /* A connection that has worked is worth another attempt. */
     stele_tcp__conn_lost(conn, failure->err == STELE_TLS_FAILED && conn->tls->has_data ? STELE_IO : failure->err);
 }
@@ -209,7 +208,6 @@ void stele_tcp__tls_refuse(struct stele_conn *conn, enum stele_err err, const ch
 {
     struct stele_tls_failure *failure = &conn->tcp->tls_scratch->failure;
     failure->err = err;
-    failure->cause = (unsigned)strlen(text);
     (void)snprintf(failure->text, sizeof(failure->text), "%s", text);
     report(conn);
 }

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LOG_INTERVAL_MS = 10000, NAME_BYTES = 100, HOSTS_BYTES = 120 };
+enum { NAME_BYTES = 100, HOSTS_BYTES = 120 };
 
 /* The text can contain what the peer chose. */
 STELE_PRINTF(2, 3) static void say(struct stele_tls_failure *failure, const char *format, ...)
@@ -51,8 +51,7 @@ void stele_tls__explain_rejection(const struct stele_tls *tls, const SSL *ssl, X
     const char *kind = X509_STORE_CTX_get_error_depth(store) > 0 ? "CA certificate" : "certificate";
     const int why = X509_STORE_CTX_get_error(store);
     char subject[NAME_BYTES], detail[HOSTS_BYTES];
-    *out_failure = (struct stele_tls_failure){.err = why == X509_V_ERR_OUT_OF_MEM ? STELE_NO_MEMORY : STELE_TLS_FAILED,
-                                              .cause = (unsigned)why};
+    *out_failure = (struct stele_tls_failure){.err = why == X509_V_ERR_OUT_OF_MEM ? STELE_NO_MEMORY : STELE_TLS_FAILED};
     if (certificate == NULL)
         certificate = X509_STORE_CTX_get0_cert(store);
     (void)stele_tls__name_text(X509_get_subject_name(certificate), subject, sizeof(subject));
@@ -136,7 +135,7 @@ void stele_tls__explain_error(const struct stele_tls *tls, const SSL *ssl, struc
     }
     const int reason = ERR_GET_REASON(first), alert = reason - SSL_AD_REASON_OFFSET;
     const char *detail = ERR_reason_error_string(first);
-    *out_failure = (struct stele_tls_failure){.err = STELE_TLS_FAILED, .cause = (unsigned)reason};
+    *out_failure = (struct stele_tls_failure){.err = STELE_TLS_FAILED};
     if (lacks_memory) {
         out_failure->err = STELE_NO_MEMORY;
         say(out_failure, "out of memory");
@@ -155,17 +154,4 @@ void stele_tls__explain_error(const struct stele_tls *tls, const SSL *ssl, struc
         out_failure->err = STELE_IO;
         say(out_failure, "TLS error: %s", detail != NULL ? detail : "unknown");
     }
-}
-
-bool stele_tls__may_log(struct stele_tls *tls, const struct stele_tls_failure *failure, int64_t now_ms,
-                        int64_t *out_unlogged)
-{
-    const unsigned slot = failure->cause % STELE_TLS_LOG_SLOTS;
-    int64_t due_ms = tls->log_due_ms[slot];
-    if (now_ms < due_ms || !atomic_compare_exchange_strong(&tls->log_due_ms[slot], &due_ms, now_ms + LOG_INTERVAL_MS)) {
-        tls->unlogged[slot]++;
-        return false;
-    }
-    *out_unlogged = atomic_exchange(&tls->unlogged[slot], 0);
-    return true;
 }

@@ -8,8 +8,6 @@
 #include <openssl/ssl.h>
 #include <pthread.h>
 
-enum { STELE_TLS_LOG_SLOTS = 31 };
-
 /** What one reading of the files gave. */
 struct stele_tls_loaded {
     SSL_CTX *context;
@@ -27,8 +25,6 @@ struct stele_tls {
     atomic_bool is_reloading;          /* whoever sets it owns the two stamps */
     uint64_t loaded_stamp, seen_stamp; /* of the files' identities, sizes and times */
 
-    /* Rate limits of the log, by cause. */
-    _Atomic int64_t log_due_ms[STELE_TLS_LOG_SLOTS], unlogged[STELE_TLS_LOG_SLOTS];
     size_t text_bytes;
     char texts[];
 };
@@ -36,7 +32,6 @@ struct stele_tls {
 /** Why a connection failed. */
 struct stele_tls_failure {
     enum stele_err err; /* OK: it has not failed. TLS_FAILED: another attempt would fail too. */
-    unsigned cause;     /* equal for failures of one kind */
     char text[400];
 };
 
@@ -61,8 +56,5 @@ void stele_tls__explain_rejection(const struct stele_tls *tls, const SSL *ssl, X
                                   struct stele_tls_failure *out_failure);
 /** Explains a failed call on `ssl` from this thread's error queue, and empties the queue. */
 void stele_tls__explain_error(const struct stele_tls *tls, const SSL *ssl, struct stele_tls_failure *out_failure);
-/** Whether a failure may be logged now. If so, *out_unlogged counts those of its kind since the last message. */
-bool stele_tls__may_log(struct stele_tls *tls, const struct stele_tls_failure *failure, int64_t now_ms,
-                        int64_t *out_unlogged);
 
 #endif

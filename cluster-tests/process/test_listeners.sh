@@ -64,7 +64,7 @@ peer=${others#PEER://}
 settle
 [ "$(client crowd "$address" 127.0.0.3 10)" = 2 ] || die "max.connections.per.ip.overrides"
 [ "$(value stele_connections_over_max_per_ip_total)" = 12 ] || die "counted $(value stele_connections_over_max_per_ip_total)"
-grep -q 'connection from 127.0.0.2:[0-9]* closed at once: its address has max.connections.per.ip; 0 others' "$work/steled.log" || die "the log does not say it"
+grep -q 'connection from 127.0.0.2:[0-9]* closed at once: its address has max.connections.per.ip' "$work/steled.log" || die "the log does not say it"
 [ "$(grep -c 'closed at once' "$work/steled.log")" -le 4 ] || die "the log is flooded"
 "$bin/stele" config set --node max.connections.per.ip=7 max.connections.per.ip.overrides= >/dev/null
 settle
@@ -100,8 +100,12 @@ stranger "a Kafka request of an API or version that is not served" '\x00\x00\x00
 stranger "an SSH hello" 'SSH-2.0-OpenSSH_9.2\r\n'
 stranger "bytes that are no frame of this protocol" '\x00\x00\x00\x08\x7f\xff\xff\xff\x00\x00\x00\x00'
 stranger "a frame larger than socket.request.max.bytes" '\xff\xff\xff\xff\xff\xff\xff\xff'
+grep -q "is not served (API key 99, version 0), from client 'cli'" "$work/steled.log" || die "the log does not name the client"
+for _ in $(seq 100); do stranger "an SSH hello" 'SSH-2.0-OpenSSH_9.2\r\n'; done
 "$bin/stele" topic list | grep '^t ' >/dev/null || die "the node was harmed"
 stop -TERM
+[ "$(grep -c "an SSH hello" "$work/steled.log")" -le 30 ] || die "a client floods the log"
+grep -q "suppressed [0-9]* more like: .* an SSH hello" "$work/steled.log" || die "the log does not count what it left out"
 [ "$status" = 0 ] || die "SIGTERM gave exit code $status"
 if ls "$work"/race* >/dev/null 2>&1; then cat "$work"/race*; die "data races"; fi
 echo "listeners: done"

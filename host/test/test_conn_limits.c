@@ -166,26 +166,6 @@ static void test_memory(void **state)
     }
 }
 
-/* Refusals are told of once a second for each reason, with how many were not told of. */
-static void test_telling(void **state)
-{
-    struct stele_test_mem mem;
-    int64_t untold = -1;
-    (void)state;
-    stele_test_mem_init(&mem);
-    struct stele_conn_limits *limits = stele_conn_limits_new(&mem.mem);
-    assert_true(stele_conn_limits_may_tell(limits, STELE_CONN_OVER_MAX, 5000, &untold));
-    assert_int_equal(untold, 0);
-    for (int i = 0; i < 9; i++)
-        assert_false(stele_conn_limits_may_tell(limits, STELE_CONN_OVER_MAX, 5999, &untold));
-    assert_true(stele_conn_limits_may_tell(limits, STELE_CONN_OVER_MAX_PER_IP, 5999, &untold));
-    assert_int_equal(untold, 0);
-    assert_true(stele_conn_limits_may_tell(limits, STELE_CONN_OVER_MAX, 6000, &untold));
-    assert_int_equal(untold, 9);
-    stele_conn_limits_free(limits);
-    stele_test_mem_check_empty(&mem);
-}
-
 struct crowd {
     struct stele_conn_limits *limits;
     _Atomic int *inside, *most;
@@ -229,8 +209,10 @@ static void test_threads(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_limits),  cmocka_unit_test(test_refused), cmocka_unit_test(test_memory),
-        cmocka_unit_test(test_telling), cmocka_unit_test(test_threads),
+        cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_memory),
+        cmocka_unit_test(test_threads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,7 +13,8 @@
 enum { LINES = 20000, PATIENCE_MS = 20000 };
 
 static struct stele_log_output output;
-static const struct stele_log_sink sink = {.output = &output, .level_min = STELE_LEVEL_INFO};
+static struct stele_log_limits limits = {.lock = PTHREAD_MUTEX_INITIALIZER};
+static const struct stele_log_sink sink = {.output = &output, .limits = &limits, .level_min = STELE_LEVEL_INFO};
 static FILE *reader;
 
 static void open_pipe(int writer_flags)
@@ -70,18 +71,23 @@ static void test_unread_pipe(void **state)
 
 static void test_io_errors_are_limited(void **state)
 {
-    struct stele_io_errors errors = {.sink = &sink, .lock = PTHREAD_MUTEX_INITIALIZER};
     (void)state;
     open_pipe(0);
     for (int i = 0; i < 1000; i++)
-        stele_io_errors_log(&errors, 1000 + i, "write", "/d/a\nb", ENOSPC);
-    stele_io_errors_log(&errors, 2000, "sync", "/d/c", EIO);
-    stele_io_errors_log(&errors, 20000, "write", "/d/e", ENOSPC);
-    for (int i = 0; i < STELE_IO_ERRORS_BURST; i++)
-        assert_string_equal(read_line(), "WARN  cannot write /d/a\\x0ab: No space left on device (ENOSPC)\n");
-    assert_string_equal(read_line(), "WARN  cannot sync /d/c: Input/output error (EIO)\n");
-    assert_string_equal(
-        read_line(), "WARN  cannot write /d/e: No space left on device (ENOSPC); 995 more of these were not logged\n");
+        stele_io_errors_log(&sink, "write", "/d/a\nb", ENOSPC);
+    stele_io_errors_log(&sink, "sync", "/d/c", EIO);
+    stele_log_sink_flush(&sink);
+    int logged = 0;
+    const char *line = read_line();
+    for (; strcmp(line, "WARN  cannot write /d/a\\x0ab: No space left on device (ENOSPC)\n") == 0; line = read_line())
+        logged++;
+    assert_in_range(logged, 5, 15);
+    assert_string_equal(line, "WARN  cannot sync /d/c: Input/output error (EIO)\n");
+    char summary[200];
+    (void)snprintf(summary, sizeof(summary),
+                   "WARN  suppressed %d more like: cannot write /d/a\\x0ab: No space left on device (ENOSPC)\n",
+                   1000 - logged);
+    assert_string_equal(read_line(), summary);
     close_pipe();
 }
 

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LOG_WINDOW_MS = 10000, LOG_WINDOW_DENIALS = 10, SHOWN_BYTES = 256 };
+enum { SHOWN_BYTES = 256 };
 
 void stele_access_control_init(struct stele_access_control *control, const struct stele_settings *settings)
 {
@@ -123,17 +123,6 @@ bool stele_access_allows_any_topic(struct stele_server_call *call, enum stele_op
 
 /* Denials. */
 
-static bool may_log(struct stele_access_control *control, int64_t now_ms)
-{
-    int64_t end_ms = control->window_end_ms;
-    if (now_ms >= end_ms && atomic_compare_exchange_strong(&control->window_end_ms, &end_ms, now_ms + LOG_WINDOW_MS))
-        control->window_denials = 0;
-    if (control->window_denials++ < LOG_WINDOW_DENIALS)
-        return true;
-    control->unlogged++;
-    return false;
-}
-
 static const char *why_denied(const struct stele_decision *decision)
 {
     if (decision->reason == STELE_REASON_NOT_LOADED)
@@ -145,16 +134,13 @@ static void note_denial(struct stele_server_call *call, enum stele_operation ope
                         const char *name, const struct stele_decision *decision)
 {
     struct stele_env *env = call->shard->env;
-    struct stele_access_control *control = control_of(call);
     char principal[SHOWN_BYTES / 2], shown[SHOWN_BYTES / 2], text[2 * SHOWN_BYTES];
     STELE_METRIC_ADD(env->metrics, access_denied, 1);
-    if (!may_log(control, stele_env_mono_ms(env)))
-        return;
     stele_utf8_printable(call->access->principal, principal, sizeof(principal));
     stele_utf8_printable(name, shown, sizeof(shown));
     (void)snprintf(text, sizeof(text), "%s from %.64s needs %s on %s %s: %s", principal, call->access->host,
                    stele_operation_name(operation), stele_resource_type_name(type), shown, why_denied(decision));
-    stele_trace(env, STELE_TRACE_ACCESS_DENIED, NULL, text, atomic_exchange(&control->unlogged, 0), 0, 0);
+    stele_trace(env, STELE_TRACE_ACCESS_DENIED, NULL, text, 0, 0, 0);
 }
 
 const char *stele_access_message(struct stele_server_call *call, enum stele_operation operation,

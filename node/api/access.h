@@ -23,9 +23,6 @@ struct stele_access_control {
     /* Constant after init. */
     bool is_on, allows_if_no_acl;
     const char *super_users;
-
-    /* The rate limit of the log. */
-    _Atomic int64_t window_end_ms, window_denials, unlogged;
 };
 
 /** An item of a request that its handler must not act on. */

@@ -4,19 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { STRANGER_TOLD_MS = 60000 };
-
-/* It tries again many times a second. */
 static void tell_stranger(const struct stele_server_call *call)
 {
     const struct stele_hello_request *request = &call->request.body.hello;
     struct stele_shard *shard = call->shard;
-    int64_t *told_ms = &shard->strangers_told_ms[(uint32_t)request->node_id % STELE_STRANGERS_MAX];
-    int64_t now_ms = stele_env_mono_ms(shard->env);
     char subject[32 + STELE_UUID_TEXT_BYTES], text[96 + STELE_UUID_TEXT_BYTES];
-    if (now_ms < *told_ms)
-        return;
-    *told_ms = now_ms + STRANGER_TOLD_MS;
     (void)snprintf(subject, sizeof(subject), "one of cluster %.22s", request->cluster_id);
     (void)snprintf(text, sizeof(text), "this is cluster %.22s: check the addresses of both (--peers) and the disk",
                    shard->node->cluster_id);

@@ -18,7 +18,8 @@ struct stele_host_stats {
     int64_t client_descriptors, client_descriptors_max; /* the share for client connections */
     int64_t cpu_us;
     int64_t process_id;
-    int64_t tls_expiry_us; /* Unix time at which the first certificate expires; 0: no TLS */
+    int64_t suppressed_lines; /* by the rate limits of the log */
+    int64_t tls_expiry_us;    /* Unix time at which the first certificate expires; 0: no TLS */
     bool has_tls_reload_failed;
 };
 

@@ -78,9 +78,9 @@ static void refuse_api_versions(struct kafka_call *kafka)
 static void refuse(struct kafka_call *kafka, const char *why)
 {
     struct stele_server_call *call = kafka->call;
-    char text[160];
-    (void)snprintf(text, sizeof(text), "%s (API key %d, version %d)", why, kafka->header.api_key,
-                   kafka->header.version);
+    char client[STELE_BUDGET_CLIENT_BYTES], text[160 + STELE_BUDGET_CLIENT_BYTES];
+    (void)snprintf(text, sizeof(text), "%s (API key %d, version %d), from %s", why, kafka->header.api_key,
+                   kafka->header.version, stele_server_call_client(call, client));
     stele_session_note_refusal(call->session, text);
     stele_server_call_fail(call, why);
 }

@@ -226,6 +226,7 @@ static void take_host(struct stele_observation *observation, const struct stele_
     views->client_slots = stats.client_descriptors;
     views->client_slots_max = stats.client_descriptors_max;
     views->process_id = stats.process_id;
+    views->suppressed_lines = stats.suppressed_lines;
     views->tls_expiry = stats.tls_expiry_us;
     views->tls_reload_failed = stats.has_tls_reload_failed;
 }

@@ -257,7 +257,7 @@ static void test_only_a_node_may_name_another_principal(void **state)
     assert_false(access_try(node, (struct stele_request){.header.api = STELE_API_METADATA}, NULL, &response));
 }
 
-static void test_denials_are_counted_and_their_log_is_limited(void **state)
+static void test_denials_are_counted_and_logged(void **state)
 {
     struct node_conn *conn = access_greet(&fixture, "u");
     (void)state;
@@ -265,10 +265,7 @@ static void test_denials_are_counted_and_their_log_is_limited(void **state)
         assert_string_equal(ASK(conn, DELETE_GROUP, delete_group, "a\nb").message,
                             "not authorized: User:u needs Delete on group a\\x0ab; see stele acl explain");
     assert_int_equal(access_denials(&fixture), 50);
-    assert_int_equal(fixture.world->traces[STELE_TRACE_ACCESS_DENIED], 10);
-    node_world_pass(fixture.world, 10000);
-    (void)ASK(conn, DELETE_GROUP, delete_group, "g");
-    assert_int_equal(fixture.world->traces[STELE_TRACE_ACCESS_DENIED], 11);
+    assert_int_equal(fixture.world->traces[STELE_TRACE_ACCESS_DENIED], 50);
 }
 
 static struct stele_delete_acls_response delete_by(struct stele_acl_binding filter)
@@ -394,7 +391,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_topic_configs_need_describe_configs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_authorized_operations, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_only_a_node_may_name_another_principal, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_denials_are_counted_and_their_log_is_limited, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_denials_are_counted_and_logged, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_acls_are_validated_limited_and_kept, set_up, tear_down),
         cmocka_unit_test_teardown(test_without_an_authorizer_acl_requests_fail, tear_down),
         cmocka_unit_test(test_a_stale_view_decides_nothing),

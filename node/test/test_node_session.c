@@ -150,24 +150,19 @@ static void test_manners(void **state)
     }
 }
 
-/* A node of another cluster is refused each time, and told of once a minute however often it tries. */
+/* A node of another cluster is refused, with a warning. */
 static void test_strangers(void **state)
 {
     (void)state;
     struct stele_uuid topic_id;
     struct node_answer answer;
     struct node_world *world = world_with_topic(1, 1, &topic_id);
-    for (int minute = 0; minute < 3; minute++) {
-        for (int i = 0; i < 5; i++) {
-            struct node_conn *conn = node_world_connect(world, 1);
-            send_hello_as(conn, STELE_ROLE_NODE, "another", 4);
-            node_conn_take(conn, &answer);
-            assert_int_equal(answer.response.body.hello.err, STELE_INVALID_REQUEST);
-            assert_true(conn->is_closed);
-            assert_int_equal(world->traces[STELE_TRACE_PEER_REFUSED], minute + 1);
-        }
-        node_world_pass(world, 60000);
-    }
+    struct node_conn *conn = node_world_connect(world, 1);
+    send_hello_as(conn, STELE_ROLE_NODE, "another", 4);
+    node_conn_take(conn, &answer);
+    assert_int_equal(answer.response.body.hello.err, STELE_INVALID_REQUEST);
+    assert_true(conn->is_closed);
+    assert_int_equal(world->traces[STELE_TRACE_PEER_REFUSED], 1);
     node_world_free(world);
 }
 

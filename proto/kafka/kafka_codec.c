@@ -326,10 +326,12 @@ enum stele_err stele_kafka_request_decode(struct stele_arena *arena, const uint8
     out_header->correlation_id = stele_read_i32(&decoder.reader);
     out_header->client_id = "";
     const struct kafka_api *api = api_of(out_header);
-    if (decoder.reader.failed || api == NULL)
-        return decoder.reader.failed ? STELE_MALFORMED : STELE_UNSUPPORTED_VERSION;
-    const char *client_id = read_string(&decoder, true); /* never compact */
+    if (decoder.reader.failed)
+        return STELE_MALFORMED;
+    const char *client_id = read_string(&decoder, true); /* never compact, so a refusal can name the client */
     out_header->client_id = client_id != NULL ? client_id : "";
+    if (api == NULL)
+        return STELE_UNSUPPORTED_VERSION;
     decoder.is_flexible = decoder.version >= api->flexible_from;
     if (decoder.is_flexible)
         decode_tags(&decoder, 0, NULL);
