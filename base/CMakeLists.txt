@@ -34,6 +34,7 @@ add_library(stele_test_support STATIC test/support.c)
 target_link_libraries(stele_test_support PRIVATE stele_flags PUBLIC stele::base stele_seeded_crypto PkgConfig::CMOCKA)
 
 stele_test(test/test_address.c)
+stele_test(test/test_budget.c)
 stele_test(test/test_cursor.c)
 stele_test(test/test_err.c)
 stele_test(test/test_timing_wheel.c)

@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/crypto.h"
 
+#include <string.h>
+
 struct stele_buf *stele_buf_new(struct stele_mem *mem, enum stele_mem_tag tag, size_t capacity)
 {
     if (capacity > SIZE_MAX - sizeof(struct stele_buf))
@@ -17,6 +19,22 @@ struct stele_buf *stele_buf_new(struct stele_mem *mem, enum stele_mem_tag tag, s
     buf->count = 0;
     buf->bytes = (uint8_t *)(buf + 1);
     return buf;
+}
+
+struct stele_buf *stele_buf_grow(struct stele_buf *buf, enum stele_mem_tag tag, size_t capacity)
+{
+    STELE_ASSERT(buf->refs == 1 && capacity >= buf->capacity && capacity <= SIZE_MAX - sizeof(*buf));
+    const bool is_secret = buf->is_secret; /* resizing could leave a copy of its bytes behind */
+    struct stele_buf *grown = stele_mem_resize(buf->mem, tag, is_secret ? NULL : buf, sizeof(*buf) + capacity);
+    if (grown == NULL)
+        return NULL;
+    if (is_secret) {
+        memcpy(grown, buf, sizeof(*buf) + buf->capacity);
+        stele_buf_unref(buf);
+    }
+    grown->capacity = capacity;
+    grown->bytes = (uint8_t *)(grown + 1);
+    return grown;
 }
 
 struct stele_buf *stele_buf_ref(struct stele_buf *buf)

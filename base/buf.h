@@ -16,6 +16,9 @@ struct stele_buf {
 
 /** A buffer with one reference, or NULL. Its bytes are not zeroed. */
 STELE_MUST_CHECK struct stele_buf *stele_buf_new(struct stele_mem *mem, enum stele_mem_tag tag, size_t capacity);
+/** Raises the capacity of a buffer that has one reference and was allocated with `tag`. Returns the buffer, which may
+ * have moved, or NULL, which leaves it as it was. */
+STELE_MUST_CHECK struct stele_buf *stele_buf_grow(struct stele_buf *buf, enum stele_mem_tag tag, size_t capacity);
 struct stele_buf *stele_buf_ref(struct stele_buf *buf);
 /** Gives one reference back; the last one frees. NULL is fine. */
 void stele_buf_unref(struct stele_buf *buf);

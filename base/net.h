@@ -83,6 +83,8 @@ struct stele_net_ops {
     /* Reports whether an accepted connection is from another node, once its hello is known. False: there is no room
      * for it, and the caller must close it. NULL: every connection is admitted. */
     bool (*admit)(struct stele_conn *conn, bool is_peer);
+    /* Whether the peer has closed its end, although bytes that it sent before may still be unread. NULL: not known. */
+    bool (*has_hung_up)(struct stele_conn *conn);
     /* Valid from the first `received` of an accepted connection, and from `opened` of an outgoing one. NULL: no
      * connection is encrypted. */
     struct stele_conn_security (*security)(struct stele_conn *conn);

@@ -1,10 +1,13 @@
 /* Descriptors, connections and memory that are nearly used up. */
+#include "base/budget.h"
 #include "doctor/rules.h"
+
+#include <string.h>
 
 enum {
     NEAR_PERCENT = 80,
     MEMORY_NEAR_PERCENT = 70,
-    MEMORY_PAUSE_PERCENT = 80 /* a node stops reading from clients */
+    MEMORY_PAUSE_PERCENT = 80 /* a node without memory budgets stops reading from clients */
 };
 
 static bool reaches(int64_t used, int64_t limit, int percent)
@@ -61,16 +64,82 @@ static void check_connections(struct stele_survey *survey, const struct stele_do
                       stele_rule_text(survey, "config set --node max.connections=%lld", doubled(limit)));
 }
 
+static int64_t budget_metric(struct stele_survey *survey, const struct stele_doctor_node *node, const char *suffix,
+                             enum stele_budget_kind kind)
+{
+    return stele_survey_metric(
+        node, stele_rule_text(survey, "stele_memory_budget_%s{kind=\"%s\"}", suffix, stele_budget_name(kind)));
+}
+
+/* The clients that have lately caused evictions, refusals or pauses; "" if there are none. */
+static const char *budget_clients(struct stele_survey *survey, const struct stele_doctor_node *node,
+                                  enum stele_budget_kind kind)
+{
+    const char *prefix =
+        stele_rule_text(survey, "stele_memory_budget_client_actions{kind=\"%s\",client=\"", stele_budget_name(kind));
+    const size_t prefix_bytes = strlen(prefix), suffix_bytes = strlen("\"}");
+    const char *list = "";
+    for (size_t i = 0; i < node->status->metric_count; i++) {
+        const struct stele_node_metric *metric = &node->status->metrics[i];
+        const size_t bytes = strlen(metric->name);
+        if (bytes < prefix_bytes + suffix_bytes || strncmp(metric->name, prefix, prefix_bytes) != 0)
+            continue;
+        const char *client =
+            stele_rule_text(survey, "%.*s (%s)", (int)(bytes - prefix_bytes - suffix_bytes),
+                            metric->name + prefix_bytes, stele_rule_count(survey, (size_t)metric->value, "time"));
+        list = stele_rule_join(survey, list, client);
+    }
+    return list;
+}
+
+static void check_budget(struct stele_survey *survey, const struct stele_doctor_node *node, enum stele_budget_kind kind)
+{
+    static const struct {
+        const char *effect;
+        bool refuses; /* so the operator should know before it is used up */
+    } kinds[STELE_BUDGET_COUNT] = {
+        [STELE_BUDGET_REQUESTS] = {"large requests wait, and slow connections are closed", false},
+        [STELE_BUDGET_CONNECTIONS] = {"new connections replace idle ones", false},
+        [STELE_BUDGET_SESSIONS] = {"consumers fetch without a session", false},
+        [STELE_BUDGET_PRODUCERS] = {"the longest idle producers are evicted", false},
+        [STELE_BUDGET_GROUPS] = {"new groups and members are refused", true},
+        [STELE_BUDGET_OFFSETS] = {"new committed offsets are refused", true},
+        [STELE_BUDGET_METADATA] = {"new topics, partitions, ACLs, users and quotas are refused", true},
+    };
+    const int64_t used = budget_metric(survey, node, "used_bytes", kind),
+                  budget = budget_metric(survey, node, "bytes", kind);
+    const char *name = stele_budget_name(kind), *clients = budget_clients(survey, node, kind);
+    if (clients[0] == 0 && !(kinds[kind].refuses && reaches(used, budget, NEAR_PERCENT)))
+        return;
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_LIMITS, "memory_budget", STELE_SEVERITY_WARNING, node->id,
+                           "Node %d is short of memory for %s: it uses %s of %s", (int)node->id, name,
+                           stele_rule_size(survey, used), stele_rule_size(survey, budget));
+    stele_rule_cause(survey, finding, "At the budget, %s.%s%s%s", kinds[kind].effect,
+                     clients[0] != 0 ? " In the last five minutes this concerned " : "", clients,
+                     clients[0] != 0 ? "." : "");
+    stele_rule_fix_at(
+        survey, finding, node, "Fix the client, or raise the budget if memory.limit has room for it.",
+        stele_rule_text(survey, "config set --node memory.budget.%s=%lld", name, doubled(stele_max_i64(budget, used))));
+}
+
 static void check_memory(struct stele_survey *survey, const struct stele_doctor_node *node)
 {
     int64_t used = node->status->memory_bytes, limit = node->status->memory_limit_bytes;
     if (!reaches(used, limit, MEMORY_NEAR_PERCENT))
         return;
-    struct stele_finding *finding =
-        stele_rule_finding(survey, STELE_CHECK_LIMITS, "memory", severity_of(used, limit, MEMORY_PAUSE_PERCENT),
-                           node->id, "Node %d uses %s of the %s that its memory limit allows", (int)node->id,
-                           stele_rule_size(survey, used), stele_rule_size(survey, limit));
-    stele_rule_cause(survey, finding, "At %d%% of that limit it stops reading from clients.", MEMORY_PAUSE_PERCENT);
+    const bool has_budgets = budget_metric(survey, node, "bytes", STELE_BUDGET_REQUESTS) >= 0;
+    struct stele_finding *finding = stele_rule_finding(
+        survey, STELE_CHECK_LIMITS, "memory", severity_of(used, limit, has_budgets ? 100 : MEMORY_PAUSE_PERCENT),
+        node->id, "Node %d uses %s of the %s that its memory limit allows", (int)node->id,
+        stele_rule_size(survey, used), stele_rule_size(survey, limit));
+    if (has_budgets)
+        stele_rule_cause(survey, finding,
+                         "It keeps stored state even above that limit, and the kernel may then end it. "
+                         "stele_memory_budget_used_bytes shows what takes the memory.");
+    else
+        stele_rule_cause(survey, finding, "At %d%% of that limit its release stops reading from clients.",
+                         MEMORY_PAUSE_PERCENT);
     stele_rule_fix_at(survey, finding, node, "Raise the limit, if the machine or container has the memory.",
                       stele_rule_text(survey, "config set --node memory.limit=%lld",
                                       doubled(stele_max_i64(stele_survey_number(node, "memory.limit", 0), limit))));
@@ -108,5 +177,7 @@ void stele_check_limits(struct stele_survey *survey)
         check_descriptors(survey, node);
         check_connections(survey, node);
         check_memory(survey, node);
+        for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++)
+            check_budget(survey, node, kind);
     }
 }

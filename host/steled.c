@@ -14,6 +14,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -261,18 +262,37 @@ static void warn_of_rights(const struct steled *steled)
 /* The rest of the container's memory is for the page cache and the kernel's socket buffers. */
 static void limit_memory(struct steled *steled, const struct stele_log_sink *sink)
 {
-    int64_t container_bytes = stele_container_limits().memory_bytes;
+    int64_t bytes = stele_container_limits().memory_bytes;
+    const char *source = "the control group";
     struct stele_error error = {.text = ""};
+    struct rlimit space;
     char number[24], text[160];
-    if (container_bytes == 0 || stele_settings_is_set(steled->settings, "memory.limit"))
+    if (getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur < (rlim_t)(bytes > 0 ? bytes : steled->mem.machine_bytes)) {
+        bytes = (int64_t)space.rlim_cur;
+        source = "the address space";
+    }
+    if (bytes == 0 || stele_settings_is_set(steled->settings, "memory.limit"))
         return;
-    (void)snprintf(number, sizeof(number), "%lld", (long long)(container_bytes / 4 * 3));
-    (void)snprintf(text, sizeof(text), "memory.limit is %s, three quarters of the control group's memory limit",
-                   number);
-    if (stele_settings_set(steled->settings, "memory.limit", number, "the control group", &error) == STELE_OK)
+    (void)snprintf(number, sizeof(number), "%lld", (long long)(bytes / 4 * 3));
+    (void)snprintf(text, sizeof(text), "memory.limit is %s, three quarters of %s's memory limit", number, source);
+    if (stele_settings_set(steled->settings, "memory.limit", number, source, &error) == STELE_OK)
         stele_log_sink_line(sink, STELE_LEVEL_INFO, text);
     else
         stele_log_sink_line(sink, STELE_LEVEL_WARN, error.text);
+}
+
+static void tell_request_limit(const struct steled *steled, const struct stele_log_sink *sink)
+{
+    const int64_t bytes = steled->mem.limit_bytes - stele_budget_limit(&steled->mem, STELE_BUDGET_REQUESTS) / 2;
+    const bool is_set = stele_settings_is_set(steled->settings, "socket.request.max.bytes");
+    char text[200];
+    if (steled->mem.limit_bytes == 0 || bytes >= stele_settings_int(steled->settings, "socket.request.max.bytes"))
+        return;
+    (void)snprintf(text, sizeof(text),
+                   "memory.limit has room for a request of at most %lld bytes, less than socket.request.max.bytes; a "
+                   "larger one closes its connection",
+                   (long long)stele_max_i64(bytes, 0));
+    stele_log_sink_line(sink, is_set ? STELE_LEVEL_WARN : STELE_LEVEL_INFO, text);
 }
 
 static void log_io_error(void *sink, const char *verb, const char *path, int number)
@@ -289,10 +309,11 @@ static int serve(struct steled *steled)
         .mem = &steled->mem, .vfs = steled->vfs, .settings = steled->settings, .sink = &sink, .ready = print_ready};
     stele_log_output_init(&output, STDERR_FILENO);
     stele_vfs_posix_on_error(steled->vfs, log_io_error, &sink);
+    steled->mem.machine_bytes = stele_max_i64(sysconf(_SC_PHYS_PAGES), 0) / 4 * 3 * sysconf(_SC_PAGESIZE);
     limit_memory(steled, &sink);
     warn_of_rights(steled);
-    steled->mem.machine_bytes = stele_max_i64(sysconf(_SC_PHYS_PAGES), 0) / 4 * 3 * sysconf(_SC_PAGESIZE);
     stele_node_limit_memory(steled->settings, &steled->mem);
+    tell_request_limit(steled, &sink);
     if (steled->mem.limit_bytes > 0)
         steled->mem.source = stele_heap_hold(&steled->heap, &steled->mem);
     int code = stele_server_run(&options);

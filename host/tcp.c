@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/sendfile.h>
@@ -190,6 +191,12 @@ static void tcp_close(struct stele_conn *conn, bool flush)
 static const char *tcp_peer(struct stele_conn *conn)
 {
     return conn->peer;
+}
+
+static bool tcp_has_hung_up(struct stele_conn *conn)
+{
+    struct pollfd watched = {.fd = conn->fd, .events = POLLRDHUP};
+    return conn->is_dead || poll(&watched, 1, 0) > 0;
 }
 
 /* Reads a little range into `room`. False: it is to be sent from the file, which also says what is wrong with it. */
@@ -414,6 +421,7 @@ static const struct stele_net_ops net_ops = {
     .peer = tcp_peer,
     .move = stele_tcp__move,
     .admit = stele_tcp__admit,
+    .has_hung_up = tcp_has_hung_up,
     .security = stele_tcp__security,
     .failure = tcp_failure,
 };

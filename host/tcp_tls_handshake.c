@@ -17,8 +17,7 @@ enum {
     TURN_US = 2000,
     ACTIVE_MAX = 128,
     ACTIVE_MAX_WHEN_SHORT = 4, /* of memory; not 0, because other nodes must get in */
-    MEMORY_SHORT_PERCENT = 80,
-    SLOW_US = 2000000, /* a handshake that has taken so long gives its place to a waiting one */
+    SLOW_US = 2000000,         /* a handshake that has taken so long gives its place to a waiting one */
     FULL_RETRY_US = 50000,
     SUBJECT_BYTES_MAX = 1024,
     HANDSHAKE_RECORD = 0x16,
@@ -187,7 +186,7 @@ static struct stele_tls_handshake *handshake_of(struct stele_list *link)
 static bool make_place(struct stele_tls_queue *queue, int64_t now_us)
 {
     const struct stele_mem *mem = queue->tcp->mem;
-    const bool is_short = mem->limit_bytes > 0 && mem->total_bytes > mem->limit_bytes / 100 * MEMORY_SHORT_PERCENT;
+    const bool is_short = !stele_budget_has_room(mem, STELE_BUDGET_CONNECTIONS, 0);
     if (queue->active_count < (is_short ? ACTIVE_MAX_WHEN_SHORT : ACTIVE_MAX))
         return true;
     for (struct stele_list *at = queue->pending.next; at != &queue->pending; at = at->next) {

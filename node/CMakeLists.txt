@@ -122,10 +122,12 @@ stele_module(node
         metadata/metadata_snapshot.c
         metadata/metadata_tail.c
         metadata/metadata_view.c
+        net/connection_budget.c
         net/departure.c
         net/gate.c
         net/identity.c
         net/login.c
+        net/request_budget.c
         net/session.c
         net/subcall.c
         net/users.c
@@ -239,6 +241,7 @@ stele_test(test/test_node_login.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)
 stele_test(test/test_node_request_memory.c DEPS stele_node_world)
+stele_test(test/test_node_budgets.c DEPS stele_node_world)
 stele_test(test/test_node_scrub.c DEPS stele_node_world)
 stele_test(test/test_node_session.c DEPS stele_node_world)
 stele_test(test/test_node_settings.c DEPS stele_node_world)

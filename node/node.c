@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "node/coordinator/group_service.h"
 #include "node/metadata/metadata_view.h"
+#include "node/net/connection_budget.h"
 #include "node/net/login.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
@@ -70,6 +71,7 @@ enum stele_err stele_node_accept(struct stele_node *node, int shard, int listene
     STELE_ASSERT(shard >= STELE_SHARD_DATA && shard < node->context.shard_count);
     STELE_ASSERT(listener >= 0 && listener < node->context.listeners.count);
     struct stele_shard *at = &node->context.shards[shard];
+    stele_connection_budget_make_room(at);
     enum stele_err err = stele_login_accept(at, &node->control.services.service,
                                             &node->context.listeners.items[listener], conn, out_handler, out_arg);
     if (err != STELE_OK)

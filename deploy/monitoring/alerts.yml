@@ -154,8 +154,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is near the memory use at which it stops reading from clients."
+          summary: "{{ $labels.instance }} uses most of its memory limit."
           description: Raise memory.limit.
+      - alert: SteleMemoryBudgetUsedUp
+        expr: sum without (action) (rate(stele_memory_budget_actions_total{action!="paused"}[5m])) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} evicts or refuses {{ $labels.kind }} for lack of memory."
+          description: stele doctor names the clients. Fix them, or raise the budget.
       - alert: SteleSegmentsRollTooOften
         expr: |
           (rate(stele_log_rolls_size_total[30m]) + rate(stele_log_rolls_time_total[30m])

@@ -222,12 +222,18 @@ tests:
         values: 500x20
       - series: stele_memory_limit_bytes{job="stele", instance="b"}
         values: 0x20
+      - series: stele_memory_budget_actions_total{job="stele", instance="a", kind="groups", action="refused"}
+        values: 0x9 1+1x10
+      - series: stele_memory_budget_actions_total{job="stele", instance="b", kind="requests", action="paused"}
+        values: 0+1x20
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 9m
       - expr: ALERTS{alertstate="firing"}
         eval_time: 17m
         exp_samples:
+          - labels: 'ALERTS{alertname="SteleMemoryBudgetUsedUp", alertstate="firing", severity="warning", job="stele", instance="a", kind="groups"}'
+            value: 1
           - labels: 'ALERTS{alertname="SteleDescriptorsLow", alertstate="firing", severity="warning", job="stele", instance="a"}'
             value: 1
           - labels: 'ALERTS{alertname="SteleMemoryLow", alertstate="firing", severity="warning", job="stele", instance="a"}'

@@ -322,6 +322,21 @@ static void test_limits(void **state)
     assert_fix(2, 0, "stele -b n3:7835 config set --node memory.limit=6000000000");
 }
 
+static void test_memory_budgets(void **state)
+{
+    (void)state;
+    sample_set_metric(&sample.of[0], "stele_memory_budget_bytes{kind=\"offsets\"}", 1000);
+    sample_set_metric(&sample.of[0], "stele_memory_budget_used_bytes{kind=\"offsets\"}", 799);
+    sample_set_metric(&sample.of[1], "stele_memory_budget_bytes{kind=\"producers\"}", 500);
+    sample_set_metric(&sample.of[1], "stele_memory_budget_used_bytes{kind=\"producers\"}", 500);
+    expect("");
+    sample_set_metric(&sample.of[0], "stele_memory_budget_used_bytes{kind=\"offsets\"}", 800);
+    sample_set_metric(&sample.of[1], "stele_memory_budget_client_actions{kind=\"producers\",client=\"job\033\"}", 7);
+    expect("w:limits.memory_budget@1 w:limits.memory_budget@2");
+    assert_fix(0, 0, "stele -b n1:7835 config set --node memory.budget.offsets=2000");
+    assert_non_null(strstr(report.findings[1]->cause, "concerned job\\x1b (7 times)."));
+}
+
 static void test_tls(void **state)
 {
     static const char expiry[] = "stele_tls_certificate_expiry_timestamp_us";
@@ -586,6 +601,7 @@ int main(void)
         TEST(test_full_and_offline_disks),
         TEST(test_time_until_full),
         TEST(test_limits),
+        TEST(test_memory_budgets),
         TEST(test_clocks),
         TEST(test_tls),
         TEST(test_groups_and_retention),

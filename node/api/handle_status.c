@@ -49,6 +49,10 @@ static void add_metric(void *arg, const struct stele_sample *sample)
     const char *after = seconds != NULL ? seconds + strlen("_seconds") : "";
     int bytes = snprintf(name, sizeof(name), sample->label[0] != 0 ? "%.*s%s%s%s{%s=\"%s\"}" : "%.*s%s%s%s", before,
                          base, micros, after, sample->suffix, sample->label, sample->label_value);
+    if (sample->second_label != NULL) /* in place of the closing brace */
+        bytes += snprintf(name + bytes - 1, sizeof(name) - (size_t)bytes + 1, ",%s=\"%s\"}", sample->second_label,
+                          sample->second_value) -
+                 1;
     if (is_bucket(sample))
         bytes += snprintf(name + bytes, sizeof(name) - (size_t)bytes, "{le=\"%lld\"}", (long long)sample->bound);
     struct stele_node_metric *out = &metrics->out[metrics->count++];

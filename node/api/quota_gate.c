@@ -6,13 +6,15 @@
 
 #include <string.h>
 
-enum { FETCH_HOLD_MS_MIN = 100 }; /* so that a consumer without max_wait_ms does not spin */
+enum {
+    FETCH_HOLD_MS_MIN = 100, /* so that a consumer without max_wait_ms does not spin */
+    PAUSE_CHECK_MS = 1000    /* between two checks whether the quotas have changed */
+};
 
 struct hold {
     struct stele_timer timer;
     struct stele_server_call *call;
     void (*handle)(struct stele_server_call *call);
-    bool is_admitted; /* false: the wait was too long to reserve a turn */
 };
 
 /* NULL: no memory. */
@@ -81,40 +83,22 @@ static void release(struct stele_server_call *call)
     stele_timer_cancel(call->shard->wheel, &hold->timer);
 }
 
-/* `is_hurried`: the connection is closing, or a request waits behind a fetch. */
-static void end_hold(struct stele_server_call *call, bool is_hurried)
+static void end_hold(struct stele_server_call *call)
 {
     const struct hold *hold = call->state;
-    struct stele_session *session = call->session;
-    const bool is_produce = call->request.header.api == STELE_API_PRODUCE;
     release(call);
     call->state = NULL;
     call->hurry = call->release = NULL;
     call->stages.wait_us = stele_env_mono_us(call->shard->env) - call->came_us;
-    if (!is_produce) {
-        hold->handle(call);
-    } else if (is_hurried || (!hold->is_admitted && call->request.body.produce.acks != 0)) {
-        stele_server_call_fail(call, "the client is far above its producer_byte_rate");
-    } else {
-        stele_session_resume(session, STELE_PAUSE_QUOTA);
-        if (hold->is_admitted)
-            hold->handle(call);
-        else
-            stele_quota_gate(call, hold->handle);
-    }
+    hold->handle(call);
 }
 
-static void hurry(struct stele_server_call *call)
+static void hold_fired(struct stele_timer *timer)
 {
-    end_hold(call, true);
+    end_hold(STELE_CONTAINER_OF(timer, struct hold, timer)->call);
 }
 
-static void timer_fired(struct stele_timer *timer)
-{
-    end_hold(STELE_CONTAINER_OF(timer, struct hold, timer)->call, false);
-}
-
-static void begin_hold(struct stele_server_call *call, struct hold plan, int64_t ms)
+static void hold_fetch(struct stele_server_call *call, void (*handle)(struct stele_server_call *call), int64_t ms)
 {
     struct stele_shard *shard = call->shard;
     struct hold *hold = stele_arena_alloc(&call->arena, sizeof(*hold));
@@ -122,28 +106,54 @@ static void begin_hold(struct stele_server_call *call, struct hold plan, int64_t
         stele_server_call_fail(call, "memory ran out");
         return;
     }
-    *hold = plan;
+    *hold = (struct hold){.call = call, .handle = handle};
     call->state = hold;
-    call->hurry = hurry;
+    call->hurry = end_hold;
     call->release = release;
-    if (call->request.header.api == STELE_API_PRODUCE)
-        call->session->paused |= STELE_PAUSE_QUOTA;
     STELE_METRIC_ADD(shard->env->metrics, quota_holds, 1);
-    stele_timer_init(&hold->timer, timer_fired);
+    stele_timer_init(&hold->timer, hold_fired);
     stele_shard_arm(shard, &hold->timer, stele_env_mono_ms(shard->env) + ms);
 }
 
-/* These two return how long the request waits. */
-
-static int64_t admit_produce(struct stele_server_call *call, bool *out_is_admitted)
+static void check_pause(struct stele_timer *timer)
 {
-    const int64_t wait_ms = debt_ms(call);
-    *out_is_admitted = wait_ms <= STELE_QUOTA_HOLD_MS_MAX;
-    if (*out_is_admitted)
-        charge(call, call->frame->count);
-    return stele_min_i64(wait_ms, STELE_QUOTA_HOLD_MS_MAX);
+    struct stele_session *session = STELE_CONTAINER_OF(timer, struct stele_session, quota_pause.timer);
+    struct stele_shard *shard = session->shard;
+    const int64_t now_ms = stele_env_mono_ms(shard->env);
+    if (now_ms < session->quota_pause.until_ms && stele_shard_view(shard)->security == session->quota_pause.quotas) {
+        stele_shard_arm(shard, timer, stele_min_i64(session->quota_pause.until_ms, now_ms + PAUSE_CHECK_MS));
+        return;
+    }
+    session->active_ms = now_ms;
+    stele_session_resume(session, STELE_PAUSE_QUOTA);
 }
 
+static void charge_produce(struct stele_server_call *call, const void *quotas)
+{
+    struct stele_session *session = call->session;
+    charge(call, call->frame->count);
+    const int64_t pause_ms = debt_ms(call), now_ms = stele_env_mono_ms(call->shard->env);
+    if (pause_ms == 0 || session->conn == NULL)
+        return;
+    STELE_METRIC_ADD(call->shard->env->metrics, quota_holds, 1);
+    session->paused |= STELE_PAUSE_QUOTA;
+    session->was_delayed = true;
+    session->quota_pause.until_ms = now_ms + pause_ms;
+    session->quota_pause.quotas = quotas;
+    session->quota_pause.timer.fire = check_pause;
+    stele_shard_arm(call->shard, &session->quota_pause.timer, now_ms + stele_min_i64(pause_ms, PAUSE_CHECK_MS));
+}
+
+/* A client that timed out while its connection was paused has sent these records again, or reported them as failed. */
+static bool is_abandoned(const struct stele_server_call *call)
+{
+    const struct stele_session *session = call->session;
+    const struct stele_net_ops *ops = call->shard->net->ops;
+    return session->was_delayed && call->request.body.produce.acks != 0 && session->conn != NULL &&
+           ops->has_hung_up != NULL && ops->has_hung_up(session->conn);
+}
+
+/* Returns how long the request waits. */
 static int64_t admit_fetch(struct stele_server_call *call)
 {
     struct stele_fetch_request *request = &call->request.body.fetch;
@@ -159,8 +169,13 @@ static int64_t admit_fetch(struct stele_server_call *call)
 
 void stele_quota_gate(struct stele_server_call *call, void (*handle)(struct stele_server_call *call))
 {
-    struct hold hold = {.call = call, .handle = handle};
+    const bool is_produce = call->request.header.api == STELE_API_PRODUCE;
     int64_t wait_ms = 0;
+    (call->parent != NULL ? call->parent : call)->is_produce = is_produce;
+    if (is_produce && is_abandoned(call)) {
+        stele_server_call_fail(call, "the client closed the connection while it was paused");
+        return;
+    }
     call->quota = (struct stele_quota_ticket){0};
     /* A starting node has no view, but serves fetches of the metadata log. */
     const struct stele_metadata_view *view = call->session->is_of_node ? NULL : stele_shard_view(call->shard);
@@ -168,11 +183,12 @@ void stele_quota_gate(struct stele_server_call *call, void (*handle)(struct stel
         stele_server_call_fail(call, "memory ran out");
         return;
     }
-    if (call->quota.key != 0)
-        wait_ms =
-            call->request.header.api == STELE_API_PRODUCE ? admit_produce(call, &hold.is_admitted) : admit_fetch(call);
+    if (view != NULL && call->quota.key != 0 && is_produce)
+        charge_produce(call, view->security);
+    else if (call->quota.key != 0)
+        wait_ms = admit_fetch(call);
     if (wait_ms > 0)
-        begin_hold(call, hold, wait_ms);
+        hold_fetch(call, handle, wait_ms);
     else
         handle(call);
 }

@@ -1,10 +1,9 @@
 /* Enforces client quotas on produce and fetch requests. A quota holds on each node separately, for all connections
- * together, so reconnecting gains nothing. Other nodes have no quota.
+ * together. Other nodes have no quota.
  *
- * - A produce is charged when it arrives, and waits until the earlier ones are paid for. Its connection is not read
- *   meanwhile, which keeps the order. If that would take longer than STELE_QUOTA_HOLD_MS_MAX, nothing is charged and
- *   the connection is closed after that time: an error for one batch would let a later one overtake it. With acks=0,
- *   which is never sent again, it keeps waiting instead.
+ * - A produce is charged and appended at once, as in Kafka. Its connection is then not read until the debt is paid, or
+ *   the quotas change. A later produce is dropped if its client has closed the connection meanwhile, unless it has
+ *   acks=0: the client has given up on it, and storing it would make a duplicate.
  * - A fetch waits for at most its max_wait_ms, gets no records before its connection's turn, and is charged for what it
  *   gets: the bytes of one burst at most, or one batch. The turn comes when the debt is paid that the bucket had after
  *   the connection's last records, or at its first fetch.
@@ -14,8 +13,6 @@
 #define STELE_NODE_API_QUOTA_GATE_H
 
 #include "node/net/server_call.h"
-
-enum { STELE_QUOTA_HOLD_MS_MAX = 20000 }; /* below clients' usual request timeout of 30 s */
 
 /** Calls `handle` for a produce or fetch, now or later, or fails the call. */
 void stele_quota_gate(struct stele_server_call *call, void (*handle)(struct stele_server_call *call));

@@ -143,6 +143,9 @@ struct stele_node_context {
 
     struct stele_quorum_loss quorum_loss; /* published by the leader search */
 
+    /* Monotonic, when a frame last had waited too long for memory (node/net/request_budget.h); 0: never. */
+    _Atomic int64_t frame_starved_ms, large_frame_starved_ms;
+
     _Atomic int64_t move_due_us;  /* monotonic, when moves may copy the next bytes */
     _Atomic int64_t clean_due_us; /* monotonic, when the cleaner may read or write the next bytes */
     _Atomic int64_t scrub_due_us; /* monotonic, when the scrubbers may read the next bytes */

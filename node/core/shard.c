@@ -17,6 +17,9 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
     shard->net = node->options.nets != NULL ? node->options.nets[index] : NULL;
     stele_list_init(&shard->sessions);
     stele_list_init(&shard->departures);
+    stele_list_init(&shard->requests.waiting);
+    stele_list_init(&shard->connections.probation);
+    stele_list_init(&shard->connections.established);
     for (int i = 0; i < STELE_LISTENERS_MAX; i++)
         stele_list_init(&shard->logins.pools[i].logins);
     stele_throttle_init(shard);

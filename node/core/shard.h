@@ -78,6 +78,20 @@ struct stele_shard_logins {
     int64_t quiet_until_ms, unlogged; /* the rate limit of the log */
 };
 
+/** node/net/request_budget.h */
+struct stele_shard_requests {
+    struct stele_list waiting; /* sessions whose frame waits for memory, oldest first */
+    bool is_retrying;
+    struct stele_timer timer; /* armed only under pressure */
+    int64_t scan_due_ms, urgent_due_ms;
+};
+
+/** node/net/connection_budget.h. Both lists hold the sessions of clients, the longest idle first. */
+struct stele_shard_connections {
+    struct stele_list probation, established;
+    int probation_count;
+};
+
 struct stele_shard {
     struct stele_node_context *node;
     int index; /* STELE_SHARD_CONTROL, or a data shard */
@@ -96,6 +110,8 @@ struct stele_shard {
     struct stele_list sessions;
     int session_count;
     struct stele_shard_logins logins;
+    struct stele_shard_requests requests;
+    struct stele_shard_connections connections;
     struct stele_list departures; /* connections that it gave to other shards and that are on their way (departure.c) */
     int64_t last_session_id;
 

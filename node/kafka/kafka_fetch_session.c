@@ -66,7 +66,7 @@ static struct entry *add(struct fetch_session *session, const struct kafka_fetch
     struct key key;
     size_t bytes = make_key(topic->topic, &topic->topic_id, partition, &key);
     struct entry *entry = bytes > 0 && session->count < KAFKA_FETCH_SESSION_PARTITIONS_MAX
-                              ? stele_mem_alloc(uthash_mem, STELE_MEM_CONNECTION, sizeof(*entry) + bytes)
+                              ? stele_mem_alloc(uthash_mem, STELE_MEM_SESSIONS, sizeof(*entry) + bytes)
                               : NULL;
     if (entry == NULL)
         return NULL;
@@ -104,15 +104,29 @@ static void close_session(struct stele_session *connection)
     connection->protocol_state = NULL;
 }
 
-/* False: the session cannot hold the partitions. */
-static bool update(struct fetch_session *session, const struct kafka_fetch_request *request)
+static bool has_budget(const struct kafka_call *kafka, size_t entries, enum stele_budget_action action)
 {
+    struct stele_env *env = kafka->call->shard->env;
+    char client[STELE_BUDGET_CLIENT_BYTES];
+    if (stele_budget_has_room(env->mem, STELE_BUDGET_SESSIONS,
+                              (int64_t)(entries * (sizeof(struct entry) + offsetof(struct key, topic)))))
+        return true;
+    stele_budget_note(env, STELE_BUDGET_SESSIONS, action, 1, stele_server_call_client(kafka->call, client));
+    return false;
+}
+
+/* False: the session cannot hold the partitions. */
+static bool update(const struct kafka_call *kafka, struct fetch_session *session)
+{
+    const struct kafka_fetch_request *request = &kafka->request.fetch;
     for (size_t i = 0; i < request->topics_count; i++) {
         const struct kafka_fetch_request_topics *topic = &request->topics[i];
         for (size_t k = 0; k < topic->partitions_count; k++) {
             int32_t number = topic->partitions[k].partition;
             struct entry *entry = find(session, topic->topic, &topic->topic_id, number);
-            if (entry == NULL && (entry = add(session, topic, number)) == NULL)
+            if (entry == NULL && has_budget(kafka, 1, STELE_BUDGET_EVICTED))
+                entry = add(session, topic, number);
+            if (entry == NULL)
                 return false;
             entry->partition = topic->partitions[k];
         }
@@ -137,7 +151,7 @@ static int32_t open_session(struct kafka_call *kafka)
 {
     struct stele_session *connection = kafka->call->session;
     struct stele_env *env = connection->shard->env;
-    struct fetch_session *session = stele_mem_alloc(env->mem, STELE_MEM_CONNECTION, sizeof(*session));
+    struct fetch_session *session = stele_mem_alloc(env->mem, STELE_MEM_SESSIONS, sizeof(*session));
     if (session == NULL)
         return 0;
     *session = (struct fetch_session){.mem = env->mem,
@@ -147,7 +161,7 @@ static int32_t open_session(struct kafka_call *kafka)
     stele_list_init(&session->order);
     connection->protocol_state = session;
     connection->free_protocol_state = close_session;
-    if (update(session, &kafka->request.fetch))
+    if (update(kafka, session))
         return session->id;
     close_session(connection);
     return 0;
@@ -168,7 +182,10 @@ static bool plan_full(struct kafka_call *kafka, struct kafka_fetch_plan *plan)
             plan->targets[plan->count++] =
                 (struct kafka_fetch_target){topic->topic, topic->topic_id, topic->partitions[k]};
     }
-    plan->session_id = request->session_epoch == EPOCH_OPEN && count > 0 ? open_session(kafka) : 0;
+    plan->session_id =
+        request->session_epoch == EPOCH_OPEN && count > 0 && has_budget(kafka, count, STELE_BUDGET_REFUSED)
+            ? open_session(kafka)
+            : 0;
     return true;
 }
 
@@ -217,7 +234,7 @@ bool stele_kafka_fetch_plan(struct kafka_call *kafka, struct kafka_fetch_plan *o
     if (out_plan->error_code != 0)
         return true;
     session->next_epoch = session->next_epoch % INT32_MAX + 1;
-    if (!update(session, request)) {
+    if (!update(kafka, session)) {
         close_session(connection);
         out_plan->error_code = STELE_FETCH_SESSION_ID_NOT_FOUND;
         return true;

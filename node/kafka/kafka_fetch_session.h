@@ -1,5 +1,6 @@
 /* Incremental fetch sessions (KIP-227) of Kafka consumers. A connection has at most one, which ends with it. A client
- * that reconnects gets FETCH_SESSION_ID_NOT_FOUND and sends a full request. */
+ * that reconnects gets FETCH_SESSION_ID_NOT_FOUND and sends a full request. At the budget for sessions, a
+ * consumer gets none, and a session that would grow is evicted. */
 #ifndef STELE_NODE_KAFKA_KAFKA_FETCH_SESSION_H
 #define STELE_NODE_KAFKA_KAFKA_FETCH_SESSION_H
 

@@ -50,6 +50,7 @@ struct stele_server_call {
     struct stele_quota_ticket quota; /* of a produce or fetch */
 
     bool is_understood; /* it was decoded */
+    bool is_produce;    /* it is a Produce request of either protocol, so it ends without its client */
     bool is_done, has_no_answer;
     bool tells_offset;     /* the answer tells another node how far this one, the controller, has applied metadata */
     bool is_hurried;       /* somebody waits behind it: answer as soon as it can be answered */

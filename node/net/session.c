@@ -9,8 +9,10 @@
 #include "base/cursor.h"
 #include "node/core/context.h"
 #include "node/core/route.h"
+#include "node/net/connection_budget.h"
 #include "node/net/gate.h"
 #include "node/net/login.h"
+#include "node/net/request_budget.h"
 #include "node/net/subcall.h"
 #include "node/partition/replica_session.h"
 
@@ -21,15 +23,31 @@ enum {
     CALLS_MAX = 64,                  /* without an answer, of one connection */
     CALL_BYTES_MAX = 32 << 20,       /* of their frames and memory; a larger one is taken alone */
     QUEUED_BYTES_MAX = 8 << 20,      /* that the peer has not taken, before no more is read */
-    MEMORY_RETRY_MS = 10,            /* until memory is looked at again */
     TLS_LOG_MS = 10000,              /* between two log lines about TLS on a plaintext listener */
-    MEMORY_PERCENT_MAX = 80,         /* of memory.limit, before reading stops */
-    LARGE_FRAME_BYTES = 1 << 20,     /* a larger frame waits for room, so that it does not stop all reading */
-    LARGE_PERCENT_MAX = 70,          /* of memory.limit, with that frame */
-    LARGE_HELD_PERCENT = 3,          /* of memory.limit; if other requests hold less, waiting frees nothing */
+    STALL_MS = 60000,                /* without a byte of a frame that has begun, before the connection is closed */
+    PIECE_BYTES = 256,               /* what a piece of a queued response takes beside its bytes */
+    TLS_STAGED_BYTES = 128 << 10,    /* of file ranges that a TLS connection holds encrypted */
     ARENA_BYTES_MAX = 64 << 20,      /* of one request: message, answer, operations */
     HELLO_FRAME_BYTES_MAX = 1 << 20, /* of the first frame, from a stranger */
 };
+
+static void drop_frame(struct stele_session *session)
+{
+    stele_list_remove(&session->wait_link);
+    stele_buf_unref(session->frame);
+    session->frame = NULL;
+    session->frame_bytes = session->got = 0;
+    session->has_large_frame = false;
+}
+
+static void stop_reading(struct stele_session *session)
+{
+    session->paused |= STELE_PAUSE_STOP;
+    stele_timer_cancel(session->shard->wheel, &session->idle_timer);
+    stele_timer_cancel(session->shard->wheel, &session->quota_pause.timer);
+    stele_connection_budget_leave(session);
+    drop_frame(session);
+}
 
 void stele_session_unref(struct stele_session *session)
 {
@@ -38,9 +56,7 @@ void stele_session_unref(struct stele_session *session)
         return;
     struct stele_shard *shard = session->shard;
     STELE_ASSERT(stele_list_is_empty(&session->calls) && session->conn == NULL);
-    stele_timer_cancel(shard->wheel, &session->idle_timer);
-    stele_timer_cancel(shard->wheel, &session->memory_timer);
-    stele_buf_unref(session->frame);
+    stop_reading(session);
     stele_replica_session_end(session->replica);
     if (session->protocol_state != NULL)
         session->free_protocol_state(session);
@@ -80,9 +96,7 @@ static void forget_conn(struct stele_session *session, const char *why)
 {
     struct stele_shard *shard = session->shard;
     session->conn = NULL;
-    session->paused |= STELE_PAUSE_STOP;
-    stele_timer_cancel(shard->wheel, &session->idle_timer);
-    stele_timer_cancel(shard->wheel, &session->memory_timer);
+    stop_reading(session);
     stele_trace(shard->env, STELE_TRACE_CONN_CLOSED, NULL, why, session->id, 0, 0);
     if (session->life_node_id != STELE_NO_NODE)
         session->service->heartbeats_closed(session);
@@ -109,7 +123,7 @@ static void close_conn(struct stele_session *session, const char *why, bool flus
 {
     if (session->conn == NULL)
         return;
-    session->shard->net->ops->close(session->conn, flush);
+    session->shard->net->ops->close(session->conn, flush && stele_request_budget_may_linger(session));
     forget_conn(session, why);
     stele_session_unref(session); /* the connection's */
 }
@@ -122,6 +136,7 @@ static void cut(struct stele_session *session, const char *why)
     session->is_cut = true;
     session->close_why = why;
     session->paused |= STELE_PAUSE_STOP;
+    drop_frame(session);
     struct stele_list *at = session->calls.next;
     while (at != &session->calls) {
         struct stele_server_call *call = STELE_CONTAINER_OF(at, struct stele_server_call, link);
@@ -136,57 +151,34 @@ static void cut(struct stele_session *session, const char *why)
         close_conn(session, why, true);
 }
 
+static bool expects_bytes(const struct stele_session *session)
+{
+    return session->frame != NULL && (session->paused & STELE_PAUSE_MEMORY) == 0;
+}
+
 void stele_session_resume(struct stele_session *session, unsigned reasons)
 {
     session->paused &= ~reasons;
-    if (session->paused == 0 && session->is_waiting && session->conn != NULL) {
+    if ((session->paused == 0 || expects_bytes(session)) && session->is_waiting && session->conn != NULL) {
         session->is_waiting = false;
         session->shard->net->ops->resume(session->conn);
     }
-}
-
-static bool memory_is_short(const struct stele_mem *mem)
-{
-    return mem->limit_bytes > 0 && mem->total_bytes > mem->limit_bytes / 100 * MEMORY_PERCENT_MAX;
-}
-
-static void pause_for_memory(struct stele_session *session)
-{
-    struct stele_shard *shard = session->shard;
-    if ((session->paused & STELE_PAUSE_MEMORY) == 0)
-        STELE_METRIC_ADD(shard->env->metrics, memory_pauses, 1);
-    session->paused |= STELE_PAUSE_MEMORY;
-    stele_shard_arm(shard, &session->memory_timer, stele_env_mono_ms(shard->env) + MEMORY_RETRY_MS);
-}
-
-static void begin_frame(struct stele_session *session);
-
-static void memory_fired(struct stele_timer *timer)
-{
-    struct stele_session *session = STELE_CONTAINER_OF(timer, struct stele_session, memory_timer);
-    if (memory_is_short(session->shard->env->mem)) {
-        pause_for_memory(session);
-        return;
-    }
-    session->refs++;
-    if (session->frame == NULL && session->got == sizeof(session->header) && !session->is_cut)
-        begin_frame(session); /* a large frame has waited, and may wait again */
-    if (!stele_timer_is_armed(timer))
-        stele_session_resume(session, STELE_PAUSE_MEMORY);
-    stele_session_unref(session);
 }
 
 static void idle_fired(struct stele_timer *timer)
 {
     struct stele_session *session = STELE_CONTAINER_OF(timer, struct stele_session, idle_timer);
     struct stele_shard *shard = session->shard;
-    int64_t now_ms = stele_env_mono_ms(shard->env), due_ms = session->active_ms + shard->node->limits.idle_ms;
-    if (!stele_list_is_empty(&session->calls))
+    const int64_t now_ms = stele_env_mono_ms(shard->env), stalled_ms = session->active_ms + STALL_MS;
+    int64_t due_ms = session->active_ms + shard->node->limits.idle_ms;
+    if (!stele_list_is_empty(&session->calls) || (session->paused & STELE_PAUSE_QUOTA) != 0)
         due_ms = now_ms + shard->node->limits.idle_ms;
     if (due_ms <= now_ms)
         close_conn(session, "it was idle for connections.max.idle.ms", false);
+    else if (expects_bytes(session) && stalled_ms <= now_ms)
+        close_conn(session, "it sent nothing for 60 s in the middle of a request", false);
     else
-        stele_shard_arm(shard, timer, due_ms);
+        stele_shard_arm(shard, timer, expects_bytes(session) ? stele_min_i64(due_ms, stalled_ms) : due_ms);
 }
 
 /* Answers. */
@@ -222,6 +214,12 @@ static bool send_answer(struct stele_session *session, struct stele_server_call 
     enum stele_err err = call->encoded == NULL ? send_native_message(session, call, &bytes) : STELE_OK;
     if (err == STELE_OK && call->piece_count > 0)
         err = session->shard->net->ops->send(session->conn, call->pieces, call->piece_count);
+    if (session->queued_bytes == 0)
+        session->unsent_since_ms = stele_env_mono_ms(session->shard->env);
+    session->unsent_memory += bytes + (call->encoded != NULL ? call->encoded->capacity : 0) +
+                              (size_t)call->piece_count * PIECE_BYTES +
+                              (session->listener->has_tls ? stele_min_size(call->piece_bytes, TLS_STAGED_BYTES) : 0);
+    session->last_call_memory = call->is_produce ? 0 : call->held_bytes - call->frame->capacity + bytes;
     /* Counted here too: of a peer that takes nothing at all `sent` never hears. */
     session->queued_bytes += bytes + call->piece_bytes;
     STELE_METRIC_ADD(session->shard->env->metrics, sent_bytes, bytes + call->piece_bytes);
@@ -268,6 +266,9 @@ void stele_server_call_charge(struct stele_server_call *call, size_t more)
     session->call_bytes += bytes;
     if (session->call_bytes >= CALL_BYTES_MAX)
         session->paused |= STELE_PAUSE_CALLS;
+    if (session->client_id[0] == 0 && call->request.header.client_id != NULL)
+        strncpy(session->client_id, call->request.header.client_id, sizeof(session->client_id) - 1);
+    stele_request_budget_watch(call->shard);
 }
 
 void stele_server_call_done(struct stele_server_call *call)
@@ -308,12 +309,27 @@ const char *stele_server_call_principal(struct stele_server_call *call)
     return identity != NULL ? identity->principal : STELE_PRINCIPAL_ANONYMOUS;
 }
 
+static const char *describe_client(const struct stele_session *session, const char *client_id,
+                                   char out[STELE_BUDGET_CLIENT_BYTES])
+{
+    const char *peer = session->conn != NULL ? session->shard->net->ops->peer(session->conn) : "";
+    const char *colon = strrchr(peer, ':');
+    const size_t host_bytes = colon != NULL ? (size_t)(colon - peer) : strlen(peer);
+    (void)snprintf(out, STELE_BUDGET_CLIENT_BYTES, "client '%.32s' of %.36s at %.*s", client_id,
+                   session->identity != NULL ? session->identity->principal : STELE_PRINCIPAL_ANONYMOUS,
+                   (int)stele_min_size(host_bytes, 41), peer);
+    return out;
+}
+
+const char *stele_session_client(const struct stele_session *session, char out[STELE_BUDGET_CLIENT_BYTES])
+{
+    return describe_client(session, session->client_id, out);
+}
+
 const char *stele_server_call_client(struct stele_server_call *call, char out[STELE_BUDGET_CLIENT_BYTES])
 {
-    const char *client_id = call->request.header.client_id, *host = stele_server_call_host(call);
-    (void)snprintf(out, STELE_BUDGET_CLIENT_BYTES, "client '%.32s' of %.36s at %.41s",
-                   client_id != NULL ? client_id : "", stele_server_call_principal(call), host != NULL ? host : "");
-    return out;
+    const char *client_id = call->request.header.client_id;
+    return describe_client(call->session, client_id != NULL ? client_id : "", out);
 }
 
 /* Requests. */
@@ -373,48 +389,80 @@ static void refuse_large(struct stele_session *session)
                                            : "a frame larger than socket.request.max.bytes");
 }
 
-/* False if the connection was refused, or was paused after the header until there is room. */
-static bool allocate_frame(struct stele_session *session, size_t bytes)
-{
-    struct stele_mem *mem = session->shard->env->mem;
-    const int64_t percent = mem->limit_bytes / 100;
-    if (bytes > LARGE_FRAME_BYTES && percent > 0 && !session->is_of_node &&
-        mem->total_bytes + (int64_t)bytes > percent * LARGE_PERCENT_MAX &&
-        mem->tag_bytes[STELE_MEM_REQUEST] > percent * LARGE_HELD_PERCENT) {
-        pause_for_memory(session);
-        return false;
-    }
-    session->frame = stele_buf_new(mem, STELE_MEM_REQUEST, bytes);
-    session->got = 0;
-    if (session->frame == NULL)
-        refuse(session, "memory ran out");
-    else
-        session->frame->is_secret = session->login != NULL;
-    return session->frame != NULL;
-}
+/* The second half of a Kafka frame's header is the start of the request. */
+enum { KAFKA_LENGTH_BYTES = 4, KAFKA_READ_BYTES = STELE_FRAME_HEADER_BYTES - KAFKA_LENGTH_BYTES };
 
 static void whole_frame(struct stele_session *session);
 
-/* The header's second half is the start of the request. */
+/* False: no memory. */
+static bool allocate_frame(struct stele_session *session, struct stele_frame_grant grant)
+{
+    const bool is_new = session->frame == NULL;
+    struct stele_buf *frame = is_new ? stele_buf_new(session->shard->env->mem, grant.tag, grant.capacity)
+                                     : stele_buf_grow(session->frame, grant.tag, grant.capacity);
+    if (frame == NULL)
+        return false;
+    session->frame = frame;
+    if (is_new) {
+        frame->is_secret = session->login != NULL;
+        session->has_large_frame = grant.tag == STELE_MEM_LARGE_REQUEST;
+        session->got = session->is_kafka ? KAFKA_READ_BYTES : 0;
+        memcpy(frame->bytes, session->header + KAFKA_LENGTH_BYTES, session->got);
+    }
+    return true;
+}
+
+/* Makes room for the next bytes of the frame, or pauses or refuses the connection. */
+static void extend_frame(struct stele_session *session)
+{
+    struct stele_shard *shard = session->shard;
+    const struct stele_frame_grant grant = stele_request_budget_grant(session);
+    if (grant.verdict == STELE_FRAME_WAITS) {
+        session->paused |= STELE_PAUSE_MEMORY;
+        session->was_delayed = true;
+    } else if (grant.verdict == STELE_FRAME_NEVER) {
+        refuse(session, "a request is too large for memory.limit; raise it, or lower the client's max.request.size");
+    } else if (!allocate_frame(session, grant)) {
+        refuse(session, "memory ran out");
+    } else {
+        session->active_ms = stele_env_mono_ms(shard->env);
+        if (session->idle_timer.deadline_ms > session->active_ms + STALL_MS)
+            stele_shard_arm(shard, &session->idle_timer, session->active_ms + STALL_MS);
+        if ((session->paused & STELE_PAUSE_MEMORY) != 0)
+            stele_session_resume(session, STELE_PAUSE_MEMORY);
+        if (session->got == session->frame_bytes)
+            whole_frame(session);
+    }
+    stele_request_budget_watch(shard);
+}
+
+void stele_session_retry_frame(struct stele_session *session)
+{
+    session->refs++;
+    extend_frame(session);
+    stele_session_unref(session);
+}
+
+static void expect_frame(struct stele_session *session, size_t bytes)
+{
+    stele_request_budget_check(session);
+    if (session->conn == NULL || session->is_cut)
+        return;
+    session->frame_bytes = bytes;
+    session->frame_began_ms = session->active_ms;
+    extend_frame(session);
+}
+
 static void begin_kafka_frame(struct stele_session *session)
 {
-    enum { LENGTH_BYTES = 4, READ_BYTES = STELE_FRAME_HEADER_BYTES - LENGTH_BYTES };
     uint32_t bytes = stele_get_u32(session->header);
     const bool is_token = session->login != NULL && session->login->is_raw;
-    if (bytes > frame_bytes_max(session)) {
+    if (bytes > frame_bytes_max(session))
         refuse_large(session);
-        return;
-    }
-    if (bytes < (is_token ? (uint32_t)READ_BYTES : (uint32_t)STELE_KAFKA_FRAME_BYTES_MIN)) {
+    else if (bytes < (is_token ? (uint32_t)KAFKA_READ_BYTES : (uint32_t)STELE_KAFKA_FRAME_BYTES_MIN))
         refuse(session, "a Kafka request that is shorter than its header");
-        return;
-    }
-    if (!allocate_frame(session, bytes))
-        return;
-    memcpy(session->frame->bytes, session->header + LENGTH_BYTES, READ_BYTES);
-    session->got = READ_BYTES;
-    if (bytes == READ_BYTES)
-        whole_frame(session);
+    else
+        expect_frame(session, bytes);
 }
 
 static void begin_frame(struct stele_session *session)
@@ -446,7 +494,7 @@ static void begin_frame(struct stele_session *session)
         refuse(session, "an empty frame");
         return;
     }
-    (void)allocate_frame(session, bytes);
+    expect_frame(session, bytes);
 }
 
 static struct stele_server_call *call_new(struct stele_session *session)
@@ -471,7 +519,7 @@ static struct stele_server_call *call_new(struct stele_session *session)
     session->call_bytes += call->held_bytes;
     session->refs++;
     session->frame = NULL;
-    session->got = 0;
+    drop_frame(session);
     return call;
 }
 
@@ -486,6 +534,7 @@ static void whole_frame(struct stele_session *session)
         return;
     }
     session->has_spoken = true;
+    stele_connection_budget_touch(session);
     if (session->call_count >= CALLS_MAX || session->call_bytes >= CALL_BYTES_MAX || session->login != NULL)
         session->paused |= STELE_PAUSE_CALLS;
     /* Only the last one before can still wait: it was hurried when another came behind it otherwise. */
@@ -503,12 +552,8 @@ static void session_space(void *arg, uint8_t **out_at, size_t *out_bytes)
 {
     struct stele_session *session = arg;
     *out_bytes = 0;
-    /* A frame that has begun is read to its end, whatever pauses new ones. What other nodes send is small, and the
-     * produces that hold the memory may wait for it. */
-    bool may_pause = session->frame == NULL && session->got == 0 && !session->is_of_node;
-    if (may_pause && memory_is_short(session->shard->env->mem))
-        pause_for_memory(session);
-    bool is_inside = session->frame != NULL && (session->paused & (STELE_PAUSE_STOP | STELE_PAUSE_MEMORY)) == 0;
+    /* A frame that has begun is read to its end, whatever pauses new ones. */
+    bool is_inside = expects_bytes(session);
     if (session->paused != 0 && !is_inside) {
         session->is_waiting = true;
         return;
@@ -535,8 +580,10 @@ static void session_received(void *arg, size_t count)
             begin_frame(session);
     } else {
         STELE_ASSERT(session->got <= session->frame->capacity);
-        if (session->got == session->frame->capacity)
+        if (session->got == session->frame_bytes)
             whole_frame(session);
+        else if (session->got == session->frame->capacity)
+            extend_frame(session);
     }
     stele_session_unref(session);
 }
@@ -545,6 +592,11 @@ static void session_sent(void *arg, size_t queued_bytes)
 {
     struct stele_session *session = arg;
     session->active_ms = stele_env_mono_ms(session->shard->env);
+    /* A buffer is freed only when all of it has left. */
+    session->unsent_memory =
+        queued_bytes == 0
+            ? 0
+            : stele_min_size(session->unsent_memory, queued_bytes + session->last_call_memory + TLS_STAGED_BYTES);
     session->queued_bytes = queued_bytes;
     if (queued_bytes < QUEUED_BYTES_MAX)
         stele_session_resume(session, STELE_PAUSE_SENDS);
@@ -586,7 +638,10 @@ enum stele_err stele_session_new(struct stele_shard *shard, struct stele_service
     session->active_ms = stele_env_mono_ms(shard->env);
     stele_list_init(&session->calls);
     stele_timer_init(&session->idle_timer, idle_fired);
-    stele_timer_init(&session->memory_timer, memory_fired);
+    stele_timer_init(&session->quota_pause.timer, NULL);
+    stele_list_init(&session->wait_link);
+    stele_list_init(&session->use_link);
+    stele_connection_budget_touch(session);
     stele_list_push(&shard->sessions, &session->link);
     shard->session_count++;
     stele_shard_arm(shard, &session->idle_timer, session->active_ms + shard->node->limits.idle_ms);
@@ -597,12 +652,9 @@ enum stele_err stele_session_new(struct stele_shard *shard, struct stele_service
 
 void stele_session_leave(struct stele_session *session)
 {
-    struct stele_shard *shard = session->shard;
     STELE_ASSERT(session->conn != NULL && session->call_count == 1);
     session->conn = NULL;
-    session->paused |= STELE_PAUSE_STOP;
-    stele_timer_cancel(shard->wheel, &session->idle_timer);
-    stele_timer_cancel(shard->wheel, &session->memory_timer);
+    stop_reading(session);
     call_free(first_call(session));
     stele_session_unref(session); /* the connection's */
 }

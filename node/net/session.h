@@ -11,11 +11,13 @@
 enum stele_session_pause {
     STELE_PAUSE_CALLS = 1,   /* enough requests without an answer */
     STELE_PAUSE_SENDS = 2,   /* enough bytes that the peer has not taken */
-    STELE_PAUSE_MEMORY = 4,  /* memory is short */
+    STELE_PAUSE_MEMORY = 4,  /* its frame waits for memory */
     STELE_PAUSE_STOP = 8,    /* the node stops, or the connection is to be closed */
-    STELE_PAUSE_QUOTA = 64,  /* a produce waits for its quota */
+    STELE_PAUSE_QUOTA = 64,  /* its client is above its produce quota */
     STELE_PAUSE_ARRIVAL = 16 /* the request that it came with to this shard is first */
 };
+
+enum { STELE_SESSION_CLIENT_ID_BYTES = 33 };
 
 struct stele_replica_session;
 
@@ -52,15 +54,29 @@ struct stele_session {
     uint8_t header[STELE_FRAME_HEADER_BYTES];
     size_t got; /* bytes of the header, then of the frame */
     struct stele_frame_header frame_header;
-    struct stele_buf *frame; /* NULL while the header is read */
+    size_t frame_bytes;      /* of the frame that is read; 0 while its header is read */
+    struct stele_buf *frame; /* grows to frame_bytes; NULL while the header is read, or waits for memory */
 
     struct stele_list calls;
     int call_count;
     size_t call_bytes;
     size_t queued_bytes; /* of answers, that the peer has not taken */
 
+    /* node/net/request_budget.h; times are monotonic */
+    struct stele_list wait_link;
+    int64_t frame_began_ms; /* later by the time that the frame has waited for memory */
+    int64_t waits_since_ms, unsent_since_ms;
+    size_t unsent_memory;    /* an estimate of what the queued responses take; file ranges take little */
+    size_t last_call_memory; /* what the last request took beside its frame; 0 after a Produce */
+    bool has_large_frame;
+    /* node/net/connection_budget.h */
+    uint8_t touches;
+    struct stele_list use_link;
+    char client_id[STELE_SESSION_CLIENT_ID_BYTES]; /* the start of the first one that it sent */
+
     unsigned paused;  /* enum stele_session_pause */
     bool is_waiting;  /* the connection was told that there is no room */
+    bool was_delayed; /* it was paused for memory or a quota, so its client may have given up on unread requests */
     bool is_greeted;  /* hello was answered */
     bool is_kafka;    /* it speaks Kafka's protocol, as its first eight bytes showed */
     bool has_spoken;  /* a frame has come, so `is_kafka` stays as it is */
@@ -81,7 +97,12 @@ struct stele_session {
     struct {
         uint64_t key; /* of the quota; 0: it has no turn yet */
         int64_t at_ms;
-    } fetch_turn;           /* node/api/quota_gate.h */
+    } fetch_turn; /* node/api/quota_gate.h */
+    struct {
+        struct stele_timer timer;
+        int64_t until_ms;
+        const void *quotas; /* identifies the quotas that led to it; never dereferenced */
+    } quota_pause;          /* node/api/quota_gate.h */
     uint32_t *sent_fetches; /* node/kafka/kafka_refetch.h; NULL: none */
     struct stele_produce_refusals {
         uint64_t partitions; /* a bit for each, by hash */
@@ -91,7 +112,7 @@ struct stele_session {
     bool has_group_members;         /* it has carried a group heartbeat (node/api/handle_groups.c) */
     struct stele_task members_task; /* tells the coordinators that the connection is gone, and holds a reference */
     int members_told;               /* the last shard that the task was sent to; 0: it is not under way */
-    struct stele_timer idle_timer, memory_timer;
+    struct stele_timer idle_timer;
     int64_t active_ms;
 };
 
@@ -121,6 +142,10 @@ void stele_session_close(struct stele_session *session, const char *why);
 void stele_session_note_refusal(struct stele_session *session, const char *why);
 /** Ends the pause for `reasons`. Reading goes on later, not inside this call, if no other reason is left. */
 void stele_session_resume(struct stele_session *session, unsigned reasons);
+/** Tries again to allocate the frame that waits for memory. The session may be gone afterwards. */
+void stele_session_retry_frame(struct stele_session *session);
+/** As stele_server_call_client, with the first client id that the connection sent. */
+const char *stele_session_client(const struct stele_session *session, char out[STELE_BUDGET_CLIENT_BYTES]);
 /** Gives a reference back. */
 void stele_session_unref(struct stele_session *session);
 /** Drops it and its calls, whatever is under way: at the end of the node. */

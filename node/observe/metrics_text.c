@@ -105,6 +105,12 @@ static void append_sample(void *arg, const struct stele_sample *sample)
         append_string(text, sample->label);
         append_string(text, "=\"");
         append_label_value(text, sample->label_value);
+        if (sample->second_label != NULL) {
+            append_string(text, "\",");
+            append_string(text, sample->second_label);
+            append_string(text, "=\"");
+            append_label_value(text, sample->second_value);
+        }
         append_string(text, "\"}");
     }
     append_string(text, " ");

@@ -267,6 +267,8 @@ static void take_control(struct stele_observation *observation, struct stele_sha
     views->shards = node->shard_count - STELE_SHARD_DATA;
     views->memory = node->mem->total_bytes;
     views->memory_limit = node->mem->limit_bytes;
+    for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++)
+        (void)stele_budget_clients(shard->env, kind, observation->budget_clients[kind]);
     stele_observe__cluster(observation);
     take_host(observation, node);
     take_directories(observation, node);

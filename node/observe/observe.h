@@ -59,7 +59,8 @@ struct stele_observation {
     int at; /* the shard that is visited */
     enum stele_phase state;
     struct stele_views views;
-    struct stele_metrics metrics; /* of all shards */
+    struct stele_metrics metrics;                                                        /* of all shards */
+    struct stele_budget_client budget_clients[STELE_BUDGET_COUNT][STELE_BUDGET_CLIENTS]; /* unused ones are zero */
     struct stele_directory_view *directories;
     int directory_count;
     struct stele_peer_view peers[STELE_PEER_VIEWS_MAX];
@@ -86,9 +87,10 @@ struct stele_sample {
     const char *suffix; /* "", or of a histogram "_bucket", "_sum", "_count" */
     const char *label;  /* "" none */
     const char *label_value;
-    int64_t value; /* of unit seconds in microseconds, but for _bucket and _count */
-    bool is_time;  /* the value is of unit seconds */
-    int64_t bound; /* of a _bucket; in microseconds where is_bound_time */
+    const char *second_label, *second_value; /* NULL: none */
+    int64_t value;                           /* of unit seconds in microseconds, but for _bucket and _count */
+    bool is_time;                            /* the value is of unit seconds */
+    int64_t bound;                           /* of a _bucket; in microseconds where is_bound_time */
     bool is_bound_time;
 };
 

@@ -74,7 +74,9 @@ static void put_histogram(struct walk *walk, enum stele_metric_scale scale,
 
 /* Views. */
 
-enum source { FROM_VERSION, FROM_MEMORY, FROM_TOPICS, FROM_DIRECTORIES, FROM_PEERS, FROM_GROUPS };
+enum source { FROM_VERSION, FROM_MEMORY, FROM_BUDGETS, FROM_TOPICS, FROM_DIRECTORIES, FROM_PEERS, FROM_GROUPS };
+
+enum budget_member { BUDGET_LIMIT, BUDGET_USED, BUDGET_ACTIONS, BUDGET_CLIENTS };
 
 /* What has a label comes from a list, in which it is one member. */
 struct labelled {
@@ -89,6 +91,10 @@ struct labelled {
 static const struct labelled all_labelled[] = {
     {"stele_build_info", FROM_VERSION, 0},
     {"stele_memory_tag_bytes", FROM_MEMORY, 0},
+    {"stele_memory_budget_bytes", FROM_BUDGETS, BUDGET_LIMIT},
+    {"stele_memory_budget_used_bytes", FROM_BUDGETS, BUDGET_USED},
+    {"stele_memory_budget_actions_total", FROM_BUDGETS, BUDGET_ACTIONS},
+    {"stele_memory_budget_client_actions", FROM_BUDGETS, BUDGET_CLIENTS},
     {"stele_replica_fetcher_lag_offsets", PEER(fetcher_lag)},
     {"stele_replica_fetcher_partitions", PEER(fetcher_partitions)},
     {"stele_quorum_replica_lag_offsets", PEER(quorum_lag)},
@@ -124,6 +130,36 @@ static void put_known(struct walk *walk, const char *label_value, int64_t value)
         put(walk, value);
 }
 
+static void put_budget(struct walk *walk, enum stele_budget_kind kind, enum budget_member member)
+{
+    static const char *const actions[STELE_BUDGET_ACTIONS] = {"evicted", "refused", "paused"};
+    const struct stele_mem *mem = walk->observation->home->node->mem;
+    const struct stele_budget_client *clients = walk->observation->budget_clients[kind];
+    const char *name = stele_budget_name(kind);
+    switch (member) {
+    case BUDGET_LIMIT:
+        put_known(walk, name, stele_budget_limit(mem, kind));
+        return;
+    case BUDGET_USED:
+        put_known(walk, name, stele_budget_used(mem, kind));
+        return;
+    case BUDGET_ACTIONS:
+        walk->sample.second_label = "action";
+        for (int i = 0; i < STELE_BUDGET_ACTIONS; i++) {
+            walk->sample.second_value = actions[i];
+            put_known(walk, name, mem->budgets[kind].actions[i]);
+        }
+        return;
+    case BUDGET_CLIENTS:
+        walk->sample.second_label = "client";
+        for (int i = 0; i < STELE_BUDGET_CLIENTS && clients[i].count > 0; i++) {
+            walk->sample.second_value = clients[i].text;
+            put_known(walk, name, clients[i].count);
+        }
+        return;
+    }
+}
+
 static void put_labelled(struct walk *walk, const struct labelled *labelled)
 {
     const struct stele_observation *observation = walk->observation;
@@ -134,6 +170,10 @@ static void put_labelled(struct walk *walk, const struct labelled *labelled)
     case FROM_MEMORY:
         for (int i = 0; i < STELE_MEM_TAG_COUNT; i++)
             put_known(walk, stele_mem_tag_name((enum stele_mem_tag)i), observation->home->node->mem->tag_bytes[i]);
+        return;
+    case FROM_BUDGETS:
+        for (enum stele_budget_kind kind = 0; kind < STELE_BUDGET_COUNT; kind++)
+            put_budget(walk, kind, (enum budget_member)labelled->member);
         return;
     case FROM_TOPICS:
         for (const struct stele_topic_view *topic = observation->topics; topic != NULL; topic = topic->hh.next)

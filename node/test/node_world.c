@@ -172,8 +172,17 @@ static struct stele_conn_security net_security(struct stele_conn *conn)
     return conn_of(conn)->security;
 }
 
-static const struct stele_net_ops net_ops = {
-    .send = net_send, .resume = net_resume, .close = net_close, .peer = net_peer, .security = net_security};
+static bool net_has_hung_up(struct stele_conn *conn)
+{
+    return conn_of(conn)->has_hung_up;
+}
+
+static const struct stele_net_ops net_ops = {.send = net_send,
+                                             .resume = net_resume,
+                                             .close = net_close,
+                                             .peer = net_peer,
+                                             .has_hung_up = net_has_hung_up,
+                                             .security = net_security};
 
 /* Movements. */
 

@@ -15,7 +15,7 @@
 #include "proto/frame.h"
 #include "proto/record_batch.h"
 
-enum { NODE_WORLD_SHARDS_MAX = 4, NODE_WORLD_ENTRIES_MAX = 4096, NODE_WORLD_CONNS_MAX = 64 };
+enum { NODE_WORLD_SHARDS_MAX = 4, NODE_WORLD_ENTRIES_MAX = 4096, NODE_WORLD_CONNS_MAX = 128 };
 
 struct node_world;
 
@@ -42,6 +42,7 @@ struct node_conn {
     bool is_up;                          /* the node holds it */
     bool is_closed;                      /* by the node: what is queued still arrives */
     bool is_deaf;                        /* the client takes no bytes */
+    bool has_hung_up;                    /* the client has closed its end behind the bytes in `in` */
     bool is_paused;                      /* the node gave no room */
     uint8_t *in;                         /* on its way to the node: in_count bytes from in_at on */
     size_t in_at, in_count, in_capacity;

@@ -65,9 +65,10 @@ static int64_t end_offset(void)
 /* The throttle time of one batch of 3 * RATE bytes from an idle client, rounded to seconds. */
 static int seconds_of_debt(const char *client_id)
 {
+    struct node_conn *conn = node_world_greet(world, STELE_SHARD_DATA);
     struct node_answer answer;
-    send_batch(admin, client_id, (size_t)3 * RATE, 1);
-    node_conn_take(admin, &answer);
+    send_batch(conn, client_id, (size_t)3 * RATE, 1);
+    node_conn_take(conn, &answer);
     return (answer.response.header.throttle_time_ms + 500) / 1000;
 }
 
@@ -79,9 +80,9 @@ static void test_connections_on_all_shards_share_the_produce_rate(void **state)
     assert_ok(alter("ANONYMOUS", NULL, RATE, KEEP));
     for (int i = 0; i < 100; i++)
         send_batch(conns[i % 2], i % 2 == 0 ? "a" : "b", BATCH, 1);
-    assert_in_range(end_offset(), 10, 11); /* the burst */
+    assert_in_range(end_offset(), 10, 12); /* the burst, and one batch of each connection */
     node_world_pass(world, 5000);
-    assert_in_range(end_offset(), 58, 61);
+    assert_in_range(end_offset(), 58, 62);
     node_world_pass(world, 5000);
     assert_int_equal(end_offset(), 100);
     for (int i = 0; i < 100; i++) {
@@ -114,25 +115,53 @@ static void test_a_default_gives_each_name_its_own_bucket(void **state)
     assert_int_equal(seconds_of_debt("b"), 2);
 }
 
-static void test_a_producer_far_above_its_rate_gains_nothing_by_reconnecting(void **state)
+static void test_a_produce_is_appended_at_once_and_pauses_its_connection(void **state)
 {
     (void)state;
-    assert_ok(alter(NULL, "slow", 200, KEEP));
-    send_batch(node_world_greet(world, STELE_SHARD_DATA), "slow", BATCH, 1); /* 50 s of debt */
-    struct node_conn *refused = node_world_greet(world, STELE_SHARD_DATA), *patient = node_world_greet(world, 2);
-    struct node_conn *aborted = node_world_greet(world, STELE_SHARD_DATA);
-    send_batch(refused, "slow", 16, 1);
-    send_batch(aborted, "slow", 16, 1);
-    send_batch(patient, "slow", 16, 0);
-    node_conn_drop(aborted);
-    node_world_pass(world, 45000);
-    assert_true(refused->is_closed);
+    struct node_conn *conns[20];
+    struct node_answer answer;
+    assert_ok(alter(NULL, "app", RATE, KEEP));
+    for (int i = 0; i < 20; i++) {
+        conns[i] = node_world_greet(world, STELE_SHARD_DATA + i % 2);
+        send_batch(conns[i], "app", RATE, 1);
+        assert_true(node_conn_poll(conns[i], &answer));
+        assert_int_equal(answer.response.header.throttle_time_ms / 1000, i);
+    }
+    send_batch(conns[19], "app", 16, 1);
+    node_world_pass(world, 18900);
+    assert_int_equal(end_offset(), 20);
+    node_world_pass(world, 200);
+    assert_int_equal(end_offset(), 21);
+}
+
+static void test_a_request_whose_client_gave_up_during_the_pause_is_not_stored(void **state)
+{
+    (void)state;
+    assert_ok(alter(NULL, "", 200, KEEP));
+    for (int acks = 1; acks >= 0; acks--) {
+        struct node_conn *conn = node_world_greet(world, STELE_SHARD_DATA);
+        const int64_t before = end_offset();
+        send_batch(conn, "slow", BATCH, acks); /* 50 s of debt */
+        send_batch(conn, "slow", 16, acks);
+        conn->has_hung_up = true;
+        node_world_pass(world, 60000);
+        assert_int_equal(end_offset() - before, acks == 0 ? 2 : 1);
+    }
+}
+
+static void test_a_change_of_the_quotas_ends_a_pause(void **state)
+{
+    (void)state;
+    struct node_conn *conn = node_world_greet(world, 2);
+    assert_ok(alter(NULL, "slow", 1, KEEP));
+    for (int i = 0; i < 3; i++)
+        send_batch(conn, "slow", BATCH, 1);
+    node_world_pass(world, 500000);
     assert_int_equal(end_offset(), 1);
-    node_world_pass(world, 10000);
-    assert_false(patient->is_closed);
-    assert_int_equal(end_offset(), 2);
-    send_batch(patient, "slow", BATCH, 0);
-    send_batch(patient, "slow", BATCH, 0); /* The node stops while this one is held. */
+    node_world_pass(world, 500000); /* longer than connections.max.idle.ms in all */
+    assert_ok(alter(NULL, "slow", 2, KEEP));
+    node_world_pass(world, 1100);
+    assert_int_equal(end_offset(), 2); /* The node stops during the next pause. */
 }
 
 static void test_a_consumer_gets_its_rate_and_prompt_responses(void **state)
@@ -267,7 +296,9 @@ int main(void)
         TEST(test_connections_on_all_shards_share_the_produce_rate),
         TEST(test_the_most_specific_quota_applies),
         TEST(test_a_default_gives_each_name_its_own_bucket),
-        TEST(test_a_producer_far_above_its_rate_gains_nothing_by_reconnecting),
+        TEST(test_a_produce_is_appended_at_once_and_pauses_its_connection),
+        TEST(test_a_request_whose_client_gave_up_during_the_pause_is_not_stored),
+        TEST(test_a_change_of_the_quotas_ends_a_pause),
         TEST(test_a_consumer_gets_its_rate_and_prompt_responses),
         TEST(test_consumers_that_share_a_quota_take_turns),
         TEST(test_kafka_clients_manage_quotas),

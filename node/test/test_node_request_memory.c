@@ -172,49 +172,12 @@ static void test_pipelined_requests_pause_the_connection_by_their_memory(void **
     end();
 }
 
-/* Sends the header of a Metadata request whose frame has `bytes`, and returns the session. */
-static struct stele_session *announce(struct node_conn *conn, bool is_kafka, uint32_t bytes)
-{
-    uint8_t header[STELE_FRAME_HEADER_BYTES];
-    stele_put_u32(header, bytes);
-    stele_put_u32(header + 4, is_kafka ? 0x00030001 : 16);
-    node_conn_bytes(conn, header, sizeof(header));
-    node_world_pass(world, 100);
-    return conn->arg;
-}
-
-/* Two frames that never arrive would together take memory above the point where all reading stops. */
-static void test_a_large_frame_waits_for_room_and_small_requests_pass_it(void **state)
-{
-    (void)state;
-    for (int is_kafka = 0; is_kafka < 2; is_kafka++) {
-        begin();
-        world->mem.mem.limit_bytes = base_bytes + (int64_t)100 * MIB;
-        struct node_conn *first = node_world_greet(world, STELE_SHARD_DATA);
-        struct node_conn *second = (is_kafka ? node_world_connect : node_world_greet)(world, STELE_SHARD_DATA);
-        struct node_conn *small = node_world_greet(world, STELE_SHARD_DATA);
-        assert_non_null(announce(first, false, 45 * MIB)->frame);
-        const struct stele_session *waiting = announce(second, is_kafka, 45 * MIB);
-        assert_null(waiting->frame);
-        assert_ok(node_conn_produce(small, &topic_id, 0)->err);
-
-        node_conn_drop(first);
-        node_world_pass(world, 100);
-        assert_non_null(waiting->frame);
-        assert_int_equal(waiting->paused, 0);
-        assert_false(second->is_closed);
-        node_conn_drop(second);
-        end();
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_request_takes_a_bounded_multiple_of_its_frame),
         cmocka_unit_test(test_pipelined_requests_pause_the_connection_by_their_memory),
         cmocka_unit_test(test_a_kafka_request_is_given_up_when_its_parts_hold_too_much),
-        cmocka_unit_test(test_a_large_frame_waits_for_room_and_small_requests_pass_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

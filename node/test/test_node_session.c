@@ -301,33 +301,19 @@ static void test_slow_reader(void **state)
     }
 }
 
-/* Above four fifths of memory.limit no new frame is read; what has begun ends; below it goes on by itself. Another node
- * is read all the same: what it sends is small, and the produces that hold the memory may wait for it. */
+/* Stored state does not shrink by waiting, so clients are served however much there is of it. */
 static void test_memory_limit(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         struct stele_uuid topic_id;
-        struct node_answer answer;
         struct node_world *world = world_with_topic(seed, 2, &topic_id);
-        struct node_conn *conn = node_world_greet(world, 1);
-        struct node_conn *other = node_world_connect(world, 1);
-        send_hello_as(other, STELE_ROLE_NODE, "", 3);
-        node_conn_take(other, &answer);
-        world->mem.mem.limit_bytes = 64 << 20;
-        void *taken = stele_mem_raw(&world->mem.mem, STELE_MEM_NODE, 60 << 20);
-        (void)node_conn_put(conn, &topic_id, 0, &(struct node_shape){.acks = 1});
-        node_world_pass(world, 1000);
-        assert_false(node_conn_poll(conn, &answer));
-        assert_true(conn->in_count > 0);
-        send_metadata(other);
-        node_conn_take(other, &answer);
-        assert_true(conn->in_count > 0);
-        stele_mem_free(&world->mem.mem, taken);
-        node_world_pass(world, 20);
-        node_conn_take(conn, &answer);
-        assert_int_equal(node_world_enter(world, conn, &answer)->err, STELE_OK);
-        assert_false(conn->is_closed);
+        world->mem.mem.limit_bytes = 8 << 20;
+        stele_budget_set(&world->mem.mem, STELE_BUDGET_REQUESTS, 0, 8 << 20);
+        void *stored = stele_mem_raw(&world->mem.mem, STELE_MEM_OFFSETS, 16 << 20);
+        assert_non_null(stored);
+        assert_ok(node_conn_produce(node_world_greet(world, 1), &topic_id, 0)->err);
+        stele_mem_free(&world->mem.mem, stored);
         node_world_free(world);
     }
 }

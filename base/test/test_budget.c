@@ -1,0 +1,79 @@
+/* Budgets, and how the limit treats stored memory. */
+#include "base/test/support.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void test_the_limit_never_fails_stored_memory_and_leaves_half_to_the_rest(void **state)
+{
+    (void)state;
+    struct stele_test_mem test;
+    struct stele_mem *mem = &test.mem;
+    stele_test_mem_init(&test);
+    mem->limit_bytes = 1000;
+    void *little = stele_mem_raw(mem, STELE_MEM_OFFSETS, 100);
+    assert_int_equal(stele_mem_room(mem), 900);
+    void *much = stele_mem_raw(mem, STELE_MEM_PRODUCERS, 5000);
+    assert_non_null(much);
+    assert_null(stele_mem_raw(mem, STELE_MEM_REQUEST, 501));
+    void *request = stele_mem_raw(mem, STELE_MEM_REQUEST, 500);
+    assert_non_null(request);
+    assert_int_equal(stele_mem_room(mem), 0);
+    stele_mem_free(mem, much);
+    assert_int_equal(stele_mem_room(mem), 400);
+    stele_mem_free(mem, little);
+    stele_mem_free(mem, request);
+    stele_test_mem_check_empty(&test);
+}
+
+static void test_a_budget_sums_its_tags_and_names_its_setting(void **state)
+{
+    (void)state;
+    struct stele_test_mem test;
+    struct stele_mem *mem = &test.mem;
+    char text[STELE_BUDGET_ERROR_BYTES];
+    stele_test_mem_init(&test);
+    assert_true(stele_budget_has_room(mem, STELE_BUDGET_CONNECTIONS, INT64_MAX));
+    stele_budget_set(mem, STELE_BUDGET_CONNECTIONS, 0, 400);
+    void *plain = stele_mem_raw(mem, STELE_MEM_CONNECTION, 30), *tls = stele_mem_raw(mem, STELE_MEM_TLS, 40);
+    assert_true(stele_budget_has_room(mem, STELE_BUDGET_CONNECTIONS, 30));
+    assert_false(stele_budget_has_room(mem, STELE_BUDGET_CONNECTIONS, 31));
+    stele_budget_set(mem, STELE_BUDGET_CONNECTIONS, 50, 400);
+    assert_non_null(strstr(stele_budget_error(mem, STELE_BUDGET_CONNECTIONS, text), "70 of 50"));
+    assert_non_null(strstr(text, "memory.budget.connections"));
+    stele_mem_free(mem, plain);
+    stele_mem_free(mem, tls);
+}
+
+static void test_the_most_frequent_client_is_named_and_the_log_has_a_rate(void **state)
+{
+    (void)state;
+    struct stele_test_env test;
+    struct stele_budget_client clients[STELE_BUDGET_CLIENTS];
+    stele_test_env_init(&test, NULL);
+    for (int i = 0; i < 250; i++) {
+        char other[32];
+        (void)snprintf(other, sizeof(other), "other-%d", i);
+        stele_budget_note(&test.env, STELE_BUDGET_GROUPS, STELE_BUDGET_REFUSED, 1, other);
+        if (i >= 50)
+            stele_budget_note(&test.env, STELE_BUDGET_GROUPS, STELE_BUDGET_REFUSED, 2, "gree\ndy");
+        test.mono_us += 100000;
+    }
+    assert_int_equal(test.mem.mem.budgets[STELE_BUDGET_GROUPS].actions[STELE_BUDGET_REFUSED], 650);
+    assert_int_equal(test.traces[STELE_TRACE_MEMORY_PRESSURE], 3);
+    assert_int_equal(stele_budget_clients(&test.env, STELE_BUDGET_GROUPS, clients), STELE_BUDGET_CLIENTS);
+    assert_string_equal(clients[0].text, "gree\\x0ady");
+    assert_int_equal(stele_budget_clients(&test.env, STELE_BUDGET_OFFSETS, clients), 0);
+    test.mono_us += (int64_t)STELE_BUDGET_RECENT_MS * 1000;
+    assert_int_equal(stele_budget_clients(&test.env, STELE_BUDGET_GROUPS, clients), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_limit_never_fails_stored_memory_and_leaves_half_to_the_rest),
+        cmocka_unit_test(test_a_budget_sums_its_tags_and_names_its_setting),
+        cmocka_unit_test(test_the_most_frequent_client_is_named_and_the_log_has_a_rate),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

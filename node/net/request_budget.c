@@ -1,0 +1,318 @@
+#include "node/net/request_budget.h"
+
+#include "node/core/context.h"
+
+enum {
+    SMALL_BYTES = 64 << 10,      /* of a frame that never waits, and of a connection that holds little */
+    FIRST_BYTES = 16 << 10,      /* of a growing frame; how soon they arrive shows whether its client is slow */
+    SMALL_FIRST_BYTES = 1 << 10, /* the same for a small frame */
+    CALL_BYTES = 8 << 10,        /* what any call takes beside its held_bytes */
+    SLOW_MS = 1000,              /* memory that a client has kept for so long does not count as draining */
+    LARGE_SLOW_MS = 5000,        /* the same for a large frame while another one waits */
+    STARVED_MS = 100,            /* a fast client that has waited for so long makes the node close slow ones */
+    RETRY_MS = 10,
+    SCAN_MS = 100,
+    SIZE_CLASSES = 64
+};
+
+/* Marks, in eighths of the budget. Each action is allowed while the use stays at or below its mark. */
+enum mark {
+    MARK_FRAME = 1,     /* the size above which a frame is large; large frames have a tag and a sum of their own */
+    MARK_WHOLE = 2,     /* allocate a whole frame at its header, which saves copying it as it grows */
+    MARK_GROW = 3,      /* double a frame's buffer */
+    MARK_LARGE = 4,     /* what a large frame leaves free */
+    MARK_BEGIN = 5,     /* allocate a frame's first bytes */
+    MARK_SLOW = 6,      /* allocate the rest of a frame for a slow client, or for one that holds much */
+    MARK_RECLAIMED = 6, /* closing connections aims at this use */
+    MARK_FAST = 7,      /* allocate the rest of any other frame */
+    MARK_BUDGET = 8
+};
+
+struct pressure {
+    int64_t eighth; /* of the budget, in bytes; 0: there is no budget */
+    int64_t used;   /* counts memory of other kinds too, as far as that leaves less room than the budget */
+    int64_t room;   /* below the limit */
+};
+
+static struct pressure pressure_of(const struct stele_mem *mem)
+{
+    const int64_t limit = mem->limit_bytes, room = stele_mem_room(mem);
+    int64_t budget = stele_budget_limit(mem, STELE_BUDGET_REQUESTS);
+    if (limit > 0)
+        budget = stele_min_i64(budget, limit / 2);
+    return (struct pressure){.eighth = budget / 8 + (budget % 8 != 0),
+                             .used = stele_max_i64(stele_budget_used(mem, STELE_BUDGET_REQUESTS), budget - room),
+                             .room = room};
+}
+
+static bool fits(struct pressure pressure, int64_t more, enum mark mark)
+{
+    return pressure.eighth == 0 || pressure.used + more <= pressure.eighth * mark;
+}
+
+static int64_t large_bytes(const struct stele_mem *mem)
+{
+    return mem->tag_bytes[STELE_MEM_LARGE_REQUEST];
+}
+
+static bool is_recent(int64_t then_ms, int64_t now_ms)
+{
+    return then_ms != 0 && now_ms - then_ms <= 2 * (int64_t)RETRY_MS + STARVED_MS;
+}
+
+/* What a connection holds. */
+
+static bool is_waiting(const struct stele_session *session)
+{
+    return !stele_list_is_empty(&session->wait_link);
+}
+
+static int64_t capacity_of(const struct stele_session *session)
+{
+    return session->frame != NULL ? (int64_t)session->frame->capacity : 0;
+}
+
+/* The time for which the node has waited for the bytes of the frame. */
+static int64_t receiving_ms(const struct stele_session *session, int64_t now_ms)
+{
+    return (is_waiting(session) ? session->waits_since_ms : now_ms) - session->frame_began_ms;
+}
+
+static int64_t held_beside_frame(const struct stele_session *session)
+{
+    return (int64_t)(session->call_bytes + session->unsent_memory) + (int64_t)session->call_count * CALL_BYTES;
+}
+
+static bool is_large(const struct stele_session *session, struct pressure pressure)
+{
+    return (int64_t)session->frame_bytes > stele_max_i64(pressure.eighth * MARK_FRAME, SMALL_BYTES);
+}
+
+/* What closing the connection frees of the memory that it has kept for `age_ms` or longer. */
+static int64_t stuck_bytes(const struct stele_session *session, int64_t now_ms, int64_t age_ms)
+{
+    int64_t bytes = 0;
+    if (session->conn == NULL || session->is_of_node)
+        return 0;
+    if (!session->has_large_frame && receiving_ms(session, now_ms) >= age_ms)
+        bytes += capacity_of(session);
+    if (now_ms - session->unsent_since_ms >= age_ms)
+        bytes += (int64_t)session->unsent_memory;
+    for (struct stele_list *at = session->calls.next; at != &session->calls; at = at->next) {
+        const struct stele_server_call *call = STELE_CONTAINER_OF(at, const struct stele_server_call, link);
+        if (call->is_produce && !call->is_done)
+            break; /* the responses behind it wait for replication, not for the client */
+        if (now_ms - call->came_us / 1000 >= age_ms)
+            bytes += (int64_t)call->held_bytes + CALL_BYTES;
+    }
+    return bytes;
+}
+
+/* Closing connections. */
+
+static void evict(struct stele_session *session)
+{
+    char client[STELE_BUDGET_CLIENT_BYTES];
+    stele_budget_note(session->shard->env, STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED, 1,
+                      stele_session_client(session, client));
+    stele_session_close(session, "it kept too much of memory.budget.requests: it sent or read too slowly");
+}
+
+static int size_class_of(int64_t bytes)
+{
+    return SIZE_CLASSES - 1 - __builtin_clzll((unsigned long long)bytes);
+}
+
+/* Closes the shard's largest holders until the use is down to MARK_RECLAIMED. A quarter of the budget is left to them,
+ * so that ordinary long polls are not closed for memory that is held elsewhere. */
+static void reclaim(struct stele_shard *shard, struct pressure pressure, int64_t now_ms, int64_t age_ms)
+{
+    int64_t classes[SIZE_CLASSES] = {0}, total = 0;
+    for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next) {
+        const int64_t bytes = stuck_bytes(STELE_CONTAINER_OF(at, struct stele_session, link), now_ms, age_ms);
+        if (bytes > 0)
+            classes[size_class_of(bytes)] += bytes;
+        total += bytes;
+    }
+    const int64_t left = 2 * pressure.eighth / (shard->node->shard_count - STELE_SHARD_DATA);
+    int64_t goal = stele_min_i64(pressure.used - pressure.eighth * MARK_RECLAIMED, total - left);
+    if (goal <= 0)
+        return;
+    int last = SIZE_CLASSES - 1; /* all of the classes above it are closed, and `goal` bytes of it */
+    for (; classes[last] < goal; last--)
+        goal -= classes[last];
+    for (struct stele_list *at = shard->sessions.next; at != &shard->sessions;) {
+        struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);
+        const int64_t bytes = stuck_bytes(session, now_ms, age_ms);
+        const int size_class = bytes > 0 ? size_class_of(bytes) : -1;
+        session->refs++; /* closing it may end other sessions */
+        if (size_class > last || (size_class == last && goal > 0)) {
+            goal -= size_class == last ? bytes : 0;
+            evict(session);
+        }
+        at = at->next;
+        stele_session_unref(session);
+    }
+}
+
+static void close_slow_large_frame(struct stele_shard *shard, int64_t now_ms)
+{
+    for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next) {
+        struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);
+        if (session->has_large_frame && receiving_ms(session, now_ms) >= LARGE_SLOW_MS) {
+            evict(session);
+            return;
+        }
+    }
+}
+
+static void scan(struct stele_shard *shard, int64_t now_ms)
+{
+    const struct pressure pressure = pressure_of(shard->env->mem);
+    shard->requests.scan_due_ms = now_ms + SCAN_MS;
+    if (!fits(pressure, 0, MARK_BUDGET) || is_recent(shard->node->frame_starved_ms, now_ms))
+        reclaim(shard, pressure, now_ms, SLOW_MS);
+    if (is_recent(shard->node->large_frame_starved_ms, now_ms))
+        close_slow_large_frame(shard, now_ms);
+}
+
+/* The periodic check. */
+
+/* In order of arrival. A retry can end any session, so each one is taken from the head of a list. */
+static void retry_waiting(struct stele_shard *shard)
+{
+    struct stele_list *waiting = &shard->requests.waiting, end;
+    stele_list_push(waiting, &end);
+    shard->requests.is_retrying = true;
+    while (waiting->next != &end) {
+        struct stele_session *session = STELE_CONTAINER_OF(waiting->next, struct stele_session, wait_link);
+        stele_list_remove(&session->wait_link);
+        stele_list_push(waiting, &session->wait_link);
+        stele_session_retry_frame(session);
+    }
+    shard->requests.is_retrying = false;
+    stele_list_remove(&end);
+}
+
+static void timer_fired(struct stele_timer *timer)
+{
+    struct stele_shard *shard = STELE_CONTAINER_OF(timer, struct stele_shard, requests.timer);
+    const int64_t now_ms = stele_env_mono_ms(shard->env);
+    if (now_ms >= shard->requests.scan_due_ms)
+        scan(shard, now_ms);
+    retry_waiting(shard);
+    stele_request_budget_watch(shard);
+}
+
+void stele_request_budget_watch(struct stele_shard *shard)
+{
+    const struct stele_mem *mem = shard->env->mem;
+    struct stele_timer *timer = &shard->requests.timer;
+    const bool has_waiting = !stele_list_is_empty(&shard->requests.waiting);
+    if (!has_waiting && large_bytes(mem) == 0 && fits(pressure_of(mem), 0, MARK_WHOLE))
+        return;
+    const int64_t due_ms = stele_env_mono_ms(shard->env) + (has_waiting ? RETRY_MS : SCAN_MS);
+    if (timer->fire == NULL)
+        stele_timer_init(timer, timer_fired);
+    if (!stele_timer_is_armed(timer) || timer->deadline_ms > due_ms)
+        stele_shard_arm(shard, timer, due_ms);
+}
+
+void stele_request_budget_check(struct stele_session *session)
+{
+    struct stele_shard *shard = session->shard;
+    const struct pressure pressure = pressure_of(shard->env->mem);
+    if (pressure.room >= 2 * pressure.eighth || pressure.eighth == 0)
+        return;
+    const int64_t now_ms = stele_env_mono_ms(shard->env);
+    if (now_ms < shard->requests.urgent_due_ms)
+        return;
+    reclaim(shard, pressure, now_ms, 0);
+    if (pressure_of(shard->env->mem).used >= pressure.used) /* do not scan in vain for every request */
+        shard->requests.urgent_due_ms = now_ms + RETRY_MS;
+}
+
+bool stele_request_budget_may_linger(const struct stele_session *session)
+{
+    return session->unsent_memory <= CALL_BYTES || fits(pressure_of(session->shard->env->mem), 0, MARK_WHOLE);
+}
+
+/* Admitting frames. */
+
+static struct stele_frame_grant granted(int64_t capacity, enum stele_mem_tag tag)
+{
+    return (struct stele_frame_grant){.verdict = STELE_FRAME_GRANTED, .capacity = (size_t)capacity, .tag = tag};
+}
+
+/* A large frame is allocated whole, and leaves half of the budget to other requests. Large frames together take no more
+ * than the budget, but a single one may. */
+static struct stele_frame_grant decide_large(struct stele_session *session, struct pressure pressure, int64_t now_ms)
+{
+    struct stele_shard *shard = session->shard;
+    const struct stele_mem *mem = shard->env->mem;
+    const int64_t bytes = (int64_t)session->frame_bytes, others = large_bytes(mem);
+    const int64_t needed = bytes + pressure.eighth * MARK_LARGE;
+    if (needed <= pressure.room && (others == 0 || others + bytes <= pressure.eighth * MARK_BUDGET))
+        return granted(bytes, STELE_MEM_LARGE_REQUEST);
+    if (needed - others - stele_budget_used(mem, STELE_BUDGET_REQUESTS) > pressure.room)
+        return (struct stele_frame_grant){.verdict = STELE_FRAME_NEVER};
+    if (is_waiting(session) && now_ms - session->waits_since_ms >= STARVED_MS)
+        shard->node->large_frame_starved_ms = now_ms;
+    return (struct stele_frame_grant){.verdict = STELE_FRAME_WAITS};
+}
+
+static struct stele_frame_grant decide(struct stele_session *session, int64_t now_ms)
+{
+    struct stele_shard *shard = session->shard;
+    const struct pressure pressure = pressure_of(shard->env->mem);
+    const int64_t bytes = (int64_t)session->frame_bytes, capacity = capacity_of(session), rest = bytes - capacity;
+    if (pressure.eighth == 0 || session->is_of_node)
+        return granted(bytes, STELE_MEM_REQUEST);
+    if (capacity == 0 && is_large(session, pressure))
+        return decide_large(session, pressure, now_ms);
+    if (fits(pressure, rest, MARK_WHOLE))
+        return granted(bytes, STELE_MEM_REQUEST);
+
+    /* A connection's last request predicts its next one: the frame of a fetch is a fraction of what it takes. */
+    const int64_t held = held_beside_frame(session);
+    const bool is_light = held <= (fits(pressure, 0, MARK_BUDGET) ? SMALL_BYTES : CALL_BYTES * 2) &&
+                          session->last_call_memory <= SMALL_BYTES;
+    if (bytes <= SMALL_BYTES && (is_light || capacity > 0))
+        return granted(stele_min_i64(bytes, stele_max_i64(2 * capacity, SMALL_FIRST_BYTES)), STELE_MEM_REQUEST);
+
+    const int64_t next = stele_min_i64(bytes, stele_max_i64(2 * capacity, FIRST_BYTES));
+    if (fits(pressure, next - capacity, capacity == 0 ? MARK_BEGIN : MARK_GROW))
+        return granted(next, STELE_MEM_REQUEST);
+
+    const bool is_fast = receiving_ms(session, now_ms) < SLOW_MS && held <= pressure.eighth;
+    const bool would_overtake = !shard->requests.is_retrying && is_recent(shard->node->frame_starved_ms, now_ms);
+    /* A frame that began under a larger budget must not need more than the gap between two marks. */
+    const int64_t charged = stele_min_i64(rest, pressure.eighth);
+    if (!would_overtake && fits(pressure, charged, is_fast ? MARK_FAST : MARK_SLOW))
+        return granted(bytes, STELE_MEM_REQUEST);
+    if (is_fast && is_waiting(session) && now_ms - session->waits_since_ms >= STARVED_MS)
+        shard->node->frame_starved_ms = now_ms;
+    return (struct stele_frame_grant){.verdict = STELE_FRAME_WAITS};
+}
+
+struct stele_frame_grant stele_request_budget_grant(struct stele_session *session)
+{
+    struct stele_shard *shard = session->shard;
+    const int64_t now_ms = stele_env_mono_ms(shard->env);
+    const struct stele_frame_grant grant = decide(session, now_ms);
+    char client[STELE_BUDGET_CLIENT_BYTES];
+    if (grant.verdict == STELE_FRAME_WAITS && !is_waiting(session)) {
+        session->waits_since_ms = now_ms;
+        stele_list_push(&shard->requests.waiting, &session->wait_link);
+        STELE_METRIC_ADD(shard->env->metrics, memory_pauses, 1);
+        stele_budget_note(shard->env, STELE_BUDGET_REQUESTS, STELE_BUDGET_PAUSED, 1,
+                          stele_session_client(session, client));
+    } else if (grant.verdict != STELE_FRAME_WAITS && is_waiting(session)) {
+        session->frame_began_ms += now_ms - session->waits_since_ms;
+        stele_list_remove(&session->wait_link);
+    }
+    if (grant.verdict == STELE_FRAME_NEVER)
+        stele_budget_note(shard->env, STELE_BUDGET_REQUESTS, STELE_BUDGET_REFUSED, 1,
+                          stele_session_client(session, client));
+    return grant;
+}
