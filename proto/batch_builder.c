@@ -8,6 +8,7 @@
 
 struct stele_batch_builder {
     struct stele_mem *mem;
+    enum stele_mem_tag tag;
     struct stele_batch_options options;
     struct stele_buf *buf; /* NULL until the first record */
     int32_t count;
@@ -33,10 +34,17 @@ struct headers_in {
 
 struct stele_batch_builder *stele_batch_builder_new(struct stele_mem *mem, const struct stele_batch_options *options)
 {
-    struct stele_batch_builder *builder = stele_mem_alloc(mem, STELE_MEM_CODEC, sizeof(*builder));
+    return stele_batch_builder_new_tagged(mem, STELE_MEM_CODEC, options);
+}
+
+struct stele_batch_builder *stele_batch_builder_new_tagged(struct stele_mem *mem, enum stele_mem_tag tag,
+                                                           const struct stele_batch_options *options)
+{
+    struct stele_batch_builder *builder = stele_mem_alloc(mem, tag, sizeof(*builder));
     if (builder == NULL)
         return NULL;
     builder->mem = mem;
+    builder->tag = tag;
     builder->options = *options;
     return builder;
 }
@@ -84,7 +92,7 @@ enum stele_err stele_batch_builder_reserve(struct stele_batch_builder *builder, 
     size_t want = capacity < FIRST_CAPACITY ? FIRST_CAPACITY : capacity;
     while (want < used + bytes)
         want *= 2;
-    struct stele_buf *buf = stele_buf_new(builder->mem, STELE_MEM_CODEC, want);
+    struct stele_buf *buf = stele_buf_new(builder->mem, builder->tag, want);
     if (buf == NULL)
         return STELE_NO_MEMORY;
     if (builder->buf != NULL)

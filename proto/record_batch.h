@@ -189,6 +189,10 @@ struct stele_record_in {
 
 STELE_MUST_CHECK struct stele_batch_builder *stele_batch_builder_new(struct stele_mem *mem,
                                                                      const struct stele_batch_options *options);
+/** The same, with another memory tag for the builder and its uncompressed batches. */
+STELE_MUST_CHECK struct stele_batch_builder *stele_batch_builder_new_tagged(struct stele_mem *mem,
+                                                                            enum stele_mem_tag tag,
+                                                                            const struct stele_batch_options *options);
 /** Appends a record with the next offset delta. Errors: NO_MEMORY, TOO_LARGE (beyond INT32_MAX); the builder is then as
  * before. */
 STELE_MUST_CHECK enum stele_err stele_batch_builder_add(struct stele_batch_builder *builder,
