@@ -1,5 +1,6 @@
 stele_module(coordinator
     SOURCES
+        admission.c
         assignor.c
         classic_describe.c
         classic_group.c

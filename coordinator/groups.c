@@ -48,7 +48,8 @@ struct stele_groups *stele_groups_new(struct stele_mem *mem, const struct stele_
     groups->config = *config;
     groups->sink = *sink;
     groups->topics_version = INT64_MIN;
-    stele_arena_init(&groups->scratch, mem, STELE_MEM_GROUPS, 0);
+    stele_arena_init(&groups->scratch, mem, STELE_MEM_COORDINATOR, 0);
+    stele_arena_init(&groups->lost, mem, STELE_MEM_COORDINATOR, 0);
     stele_list_init(&groups->topics_by_age);
     stele_list_init(&groups->due);
     stele_list_init(&groups->sweeps);

@@ -56,6 +56,9 @@ struct stele_groups_sink {
     /** The response is ready. After a heartbeat, the member has something new or is gone, and should send the next one
      * now. `link` is unlinked. The waiter may be that of the current step. */
     void (*wake)(void *arg, struct stele_group_waiter *waiter);
+    /** The arena of the step, or of a waiter that is about to be woken, is full. The step goes on, but that response
+     * is invalid and must not be read or sent. NULL: the step fails instead. */
+    void (*response_lost)(void *arg, const struct stele_arena *arena);
     /** A group's epoch has grown. For logs and metrics; the arguments are borrowed. */
     void (*rebalanced)(void *arg, const char *group_id, const struct stele_group_rebalance *rebalance);
     void *arg;
@@ -80,6 +83,7 @@ struct stele_group_step {
     int64_t now_ms;       /* monotonic */
     int64_t wall_ms;      /* Unix time */
     bool is_wall_trusted; /* false: no offset expires */
+    bool is_read_only;    /* records cannot be committed now, so work that can wait is put off */
     struct stele_group_topics topics;
     struct stele_arena *arena; /* everything that the response points to is copied here */
     bool is_kafka;             /* the request came in Kafka's protocol, so Kafka's rules apply where they differ */
@@ -142,6 +146,8 @@ STELE_MUST_CHECK enum stele_err stele_groups_describe(struct stele_groups *group
 STELE_MUST_CHECK enum stele_err stele_groups_list(struct stele_groups *groups, struct stele_group_step *step,
                                                   struct stele_list_groups_response *out_response);
 
+/** The least `wait_offset` of a response about that group. */
+int64_t stele_groups_membership_end(const struct stele_groups *groups, const char *group_id);
 /** Starts the grace period of the members, other than static ones, whose last heartbeat came over that connection. */
 void stele_groups_disconnected(struct stele_groups *groups, int64_t connection_id, int64_t now_ms);
 /** Monotonic: when stele_groups_tick has something to do; INT64_MAX: never. Every other call may change it. */

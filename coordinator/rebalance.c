@@ -102,7 +102,7 @@ void stele_coord_rebalance(struct stele_groups *groups, struct coord_group *grou
 
 void stele_coord_follow_topics(struct stele_groups *groups, struct coord_group *group)
 {
-    if (group->seen_seq >= groups->changed_seq)
+    if (group->seen_seq >= groups->changed_seq || !stele_coord_may_follow(groups, group))
         return;
     group->seen_seq = groups->seq;
     const struct coord_topic *changed = NULL;
@@ -285,6 +285,7 @@ void stele_coord_assign(struct stele_groups *groups, struct coord_group *group)
     struct assignment assignment = {0};
     struct coord_subscription **subscriptions = list_members(groups, group, &assignment);
     if (subscriptions == NULL || !list_topics(groups, subscriptions, &assignment) ||
+        !stele_coord_may_assign(groups, group, assignment.problem.starts[assignment.problem.topic_count]) ||
         !list_previous_owners(groups, &assignment))
         return;
     groups->failure = stele_assignor_run(stele_coord_assignor(group), &assignment.problem, &groups->scratch);

@@ -168,6 +168,9 @@ struct stele_groups {
     int64_t removal_end_offset; /* after the last record of a group that is gone */
     size_t step_work;           /* bytes emitted, and their equivalent in items visited */
     struct stele_arena scratch; /* emptied after each step */
+    struct stele_arena lost;    /* likewise; takes the rest of a response whose own arena is full */
+    const struct stele_arena *lost_arena;
+    size_t response_bytes; /* of this step */
 
     struct coord_group *groups;
     int64_t member_count, offset_count;
@@ -264,6 +267,15 @@ void stele_coord_subscription_release(struct stele_groups *groups, struct coord_
  * within the limits; the caller must then release the subscription. Otherwise such a topic does not match. */
 void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_subscription *subscription,
                                       struct stele_error *error);
+
+/* admission.c */
+
+/* A group that has to wait gets false from these, and its assignment timer brings it back. */
+
+/** Whether its subscriptions may be brought up to date with the topics now. */
+bool stele_coord_may_follow(struct stele_groups *groups, struct coord_group *group);
+/** Whether its assignor may run now. */
+bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group, size_t partition_count);
 
 /* groups.c */
 

@@ -19,15 +19,28 @@ void *stele_coord_alloc(struct stele_groups *groups, size_t count, size_t bytes)
 
 void *stele_coord_arena_alloc(struct stele_groups *groups, struct stele_arena *arena, size_t count, size_t bytes)
 {
-    return checked(groups, stele_arena_array(arena, count, bytes));
+    bool can_lose = arena != &groups->scratch && groups->sink.response_lost != NULL;
+    /* A response leaves as much memory as it takes, for encoding it or an error. */
+    groups->response_bytes += can_lose ? count * bytes : 0;
+    bool fits = !can_lose || (int64_t)(groups->response_bytes + count * bytes) <= stele_mem_room(groups->mem);
+    void *block = fits ? stele_arena_array(arena, count, bytes) : NULL;
+    if (block == NULL && can_lose) {
+        if (arena != groups->lost_arena)
+            groups->sink.response_lost(groups->sink.arg, arena);
+        groups->lost_arena = arena;
+        block = stele_arena_array(&groups->lost, count, bytes);
+    }
+    return checked(groups, block);
 }
 
 const char *stele_coord_response_text(struct stele_groups *groups, const char *text)
 {
     if (text == NULL)
         return NULL;
-    const char *copy = text[0] == 0 ? "" : checked(groups, stele_arena_string(groups->step->arena, text, strlen(text)));
-    return coord_text(copy);
+    /* A response that is lost needs no texts. */
+    bool is_needed = text[0] != 0 && groups->step->arena != groups->lost_arena;
+    char *copy = is_needed ? stele_coord_arena_alloc(groups, groups->step->arena, strlen(text) + 1, 1) : NULL;
+    return copy != NULL ? memcpy(copy, text, strlen(text) + 1) : "";
 }
 
 bool stele_coord_set_text(struct stele_groups *groups, char **inout_text, const char *text)
@@ -116,7 +129,7 @@ void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, st
         }
         stele_mem_free(groups->mem, large);
         capacity *= 4;
-        large = checked(groups, stele_mem_raw(groups->mem, STELE_MEM_GROUPS, capacity));
+        large = checked(groups, stele_mem_raw(groups->mem, STELE_MEM_COORDINATOR, capacity));
     }
     stele_mem_free(groups->mem, large);
     group->end_offset = ++groups->end_offset;
@@ -128,7 +141,7 @@ bool stele_coord_begin(struct stele_groups *groups, struct stele_group_step *ste
 {
     STELE_ASSERT(groups->is_loaded);
     groups->step = step;
-    groups->step_work = 0;
+    groups->step_work = groups->response_bytes = 0;
     groups->now_ms = step->now_ms;
     step->wait_offset = 0;
     if (!coord_has_failed(groups) && step->topics.version != groups->topics_version)
@@ -141,6 +154,8 @@ enum stele_err stele_coord_end(struct stele_groups *groups, int64_t wait_offset)
     groups->step->wait_offset = wait_offset;
     groups->step = NULL;
     stele_arena_deinit(&groups->scratch);
+    stele_arena_deinit(&groups->lost);
+    groups->lost_arena = NULL;
     return groups->failure;
 }
 

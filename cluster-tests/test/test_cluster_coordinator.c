@@ -19,7 +19,7 @@ struct outcome {
     enum stele_err err;
     char message[STELE_ERROR_TEXT_BYTES];
     struct stele_group_offset offset; /* without its strings */
-    int32_t node_id;
+    int32_t node_id, member_epoch;
 };
 
 static struct outcome call(int32_t node_id, const struct stele_request *request)
@@ -37,6 +37,10 @@ static struct outcome call(int32_t node_id, const struct stele_request *request)
         outcome.err = response->body.find_coordinator.err;
         outcome.node_id = response->body.find_coordinator.node_id;
         message = response->body.find_coordinator.message;
+    } else if (request->header.api == STELE_API_GROUP_HEARTBEAT) {
+        outcome.err = response->body.group_heartbeat.err;
+        outcome.member_epoch = response->body.group_heartbeat.member_epoch;
+        message = response->body.group_heartbeat.message;
     } else {
         outcome.err = response->body.describe_group.err;
         message = response->body.describe_group.message;
@@ -200,6 +204,48 @@ static void test_below_min_isr_commits_are_refused_and_reads_work(void **state)
     end();
 }
 
+/* A static member, because each request comes over a connection of its own. */
+static struct outcome heartbeat(const char *member_id, int32_t epoch)
+{
+    static const char *const topics[] = {"t"};
+    return call(coordinator, &(struct stele_request){.header.api = STELE_API_GROUP_HEARTBEAT,
+                                                     .body.group_heartbeat = {.group_id = "members",
+                                                                              .member_id = member_id,
+                                                                              .instance_id = member_id,
+                                                                              .member_epoch = epoch,
+                                                                              .rebalance_timeout_ms = 60000,
+                                                                              .session_timeout_ms = 10000,
+                                                                              .has_subscription = true,
+                                                                              .topics = topics,
+                                                                              .topic_count = 1}});
+}
+
+static void test_below_min_isr_a_member_outlasts_a_newcomer_and_a_silent_member(void **state)
+{
+    (void)state;
+    begin_group(2);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, STELE_OFFSETS_TOPIC_NAME, "min.insync.replicas", "3"));
+    struct outcome member = heartbeat("a", 0);
+    assert_ok(heartbeat("silent", 0).err);
+    cluster_nodes_run(&cluster, SECOND_US);
+    member = heartbeat("a", member.member_epoch);
+    kill_node(coordinator == others[0] ? others[1] : others[0], SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 2 * (int64_t)SECOND_US);
+    struct outcome newcomer = heartbeat("b", 0);
+    assert_int_equal(newcomer.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_non_null(strstr(newcomer.message, "min.insync.replicas"));
+    for (int i = 0; i < 10; i++) {
+        assert_ok(heartbeat("a", member.member_epoch).err);
+        cluster_nodes_run(&cluster, 2 * (int64_t)SECOND_US);
+    }
+
+    cluster_nodes_start(&cluster);
+    cluster_nodes_run(&cluster, 5 * (int64_t)SECOND_US);
+    assert_true(heartbeat("a", member.member_epoch).member_epoch > member.member_epoch);
+    assert_int_equal(heartbeat("silent", member.member_epoch).err, STELE_UNKNOWN_MEMBER_ID);
+    end();
+}
+
 static void test_the_topic_gets_no_fewer_replicas_than_configured(void **state)
 {
     (void)state;
@@ -245,6 +291,7 @@ int main(void)
         cmocka_unit_test(test_a_load_gets_a_corrupt_batch_from_another_replica),
         cmocka_unit_test(test_an_isolated_coordinator_acknowledges_nothing),
         cmocka_unit_test(test_below_min_isr_commits_are_refused_and_reads_work),
+        cmocka_unit_test(test_below_min_isr_a_member_outlasts_a_newcomer_and_a_silent_member),
         cmocka_unit_test(test_the_topic_gets_no_fewer_replicas_than_configured),
         cmocka_unit_test(test_lag_comes_from_the_partitions_leader),
     };

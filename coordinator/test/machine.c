@@ -125,8 +125,9 @@ void machine_advance(struct machine *machine, int64_t ms)
 enum stele_err machine_load(struct machine *machine)
 {
     stele_groups_free(machine->groups);
-    machine->groups = stele_groups_new(&machine->memory.mem, &machine->config,
-                                       &(struct stele_groups_sink){on_emit, on_wake, on_rebalanced, machine});
+    machine->groups = stele_groups_new(
+        &machine->memory.mem, &machine->config,
+        &(struct stele_groups_sink){.emit = on_emit, .wake = on_wake, .rebalanced = on_rebalanced, .arg = machine});
     enum stele_err err = machine->groups == NULL ? STELE_NO_MEMORY : STELE_OK;
     for (size_t i = 0; i < machine->log_count && err == STELE_OK; i++) {
         const struct stored_record *record = &machine->log[i];

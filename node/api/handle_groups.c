@@ -55,6 +55,7 @@ static struct group_call *begin(struct stele_server_call *call, const char *grou
     }
     stele_group_request_address(request, call->shard, topic,
                                 stele_group_partition(group_id, (int32_t)topic->partition_count));
+    request->subject = group_id;
     request->done = finish;
     return group;
 }
@@ -202,6 +203,7 @@ void stele_handle_group_heartbeat(struct stele_server_call *call)
     call->session->has_group_members = true;
     call->hurry = hurry_heartbeat;
     group->connection_id = connection_id_of(call->session);
+    group->group.request.writes = call->request.body.group_heartbeat.member_epoch <= STELE_EPOCH_JOIN;
     group->group.request.run = run_heartbeat;
     group->group.request.released = heartbeat_released;
     stele_coordinator_submit(&group->group.request);

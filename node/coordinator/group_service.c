@@ -53,6 +53,7 @@ struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinat
     return (struct stele_group_step){.now_ms = stele_env_mono_ms(shard->env),
                                      .wall_ms = clock.timestamp_ms,
                                      .is_wall_trusted = clock.is_trusted,
+                                     .is_read_only = stele_coordinator_is_read_only(coordinator),
                                      .topics = {.find = find_topic,
                                                 .at = topic_at,
                                                 .count = view->topic_count,
@@ -77,6 +78,18 @@ static void wake(void *arg, struct stele_group_waiter *waiter)
     stele_coordinator_release(&request->request);
 }
 
+static void response_lost(void *arg, const struct stele_arena *arena)
+{
+    struct stele_coordinator *coordinator = arg;
+    struct stele_coordinator_request *request = coordinator->running;
+    for (struct stele_list *at = coordinator->held.next; at != &coordinator->held; at = at->next) {
+        struct stele_group_request *held = STELE_CONTAINER_OF(at, struct stele_group_request, request.link);
+        if (held->waiter.arena == arena)
+            request = &held->request;
+    }
+    stele_coordinator_void(request, "there is no memory for the response; retry, request less, or raise memory.limit");
+}
+
 static void rebalanced(void *arg, const char *group_id, const struct stele_group_rebalance *rebalance)
 {
     const struct stele_coordinator *coordinator = arg;
@@ -93,7 +106,8 @@ static void rebalanced(void *arg, const char *group_id, const struct stele_group
 
 static void *create(struct stele_coordinator *coordinator)
 {
-    struct stele_groups_sink sink = {.emit = emit, .wake = wake, .rebalanced = rebalanced, .arg = coordinator};
+    struct stele_groups_sink sink = {
+        .emit = emit, .wake = wake, .response_lost = response_lost, .rebalanced = rebalanced, .arg = coordinator};
     return stele_groups_new(coordinator->all->shard->env->mem, &service_of(coordinator)->config, &sink);
 }
 
@@ -125,8 +139,18 @@ static enum stele_err tick(struct stele_coordinator *coordinator)
     return stele_groups_tick(coordinator->machine, &step);
 }
 
-static const struct stele_coordinator_machine group_machine = {
-    .create = create, .destroy = destroy, .replay = replay, .loaded = loaded, .deadline = deadline, .tick = tick};
+static int64_t subject_end(const void *machine, const char *group_id)
+{
+    return stele_groups_membership_end(machine, group_id);
+}
+
+static const struct stele_coordinator_machine group_machine = {.create = create,
+                                                               .destroy = destroy,
+                                                               .replay = replay,
+                                                               .loaded = loaded,
+                                                               .deadline = deadline,
+                                                               .tick = tick,
+                                                               .subject_end = subject_end};
 
 /* Requests. */
 

@@ -20,7 +20,8 @@ struct stele_group_service {
     bool is_watching_topics;
 };
 
-/** A request whose step may link `waiter`. The service releases the request when the machine wakes the waiter. */
+/** A request whose step may link `waiter`, as every held request is. The service releases the request when the machine
+ * wakes the waiter. */
 struct stele_group_request {
     struct stele_coordinator_request request;
     struct stele_group_waiter waiter;

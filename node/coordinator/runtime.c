@@ -9,7 +9,8 @@
 enum {
     BATCHES_IN_FLIGHT = 2,        /* beyond these, steps share the next batch */
     BATCH_BYTES = 512 << 10,      /* a batch of this size does not wait for that */
-    PENDING_BYTES_MAX = 16 << 20, /* uncommitted, before requests are refused */
+    PENDING_BYTES_MAX = 16 << 20, /* uncommitted, before the coordinator is read-only */
+    READ_ONLY_POLL_MS = 250,
     RETRY_MS = 50,
     RETRY_MS_MAX = 5000,
 };
@@ -18,8 +19,9 @@ struct batch {
     struct stele_list link;
     struct stele_coordinator *coordinator;
     struct stele_produce_op produce;
-    struct stele_buf *bytes; /* NULL: it only waits for the loaded records */
+    struct stele_buf *bytes; /* NULL: it only waits for the records before it */
     int64_t end_offset;      /* as the machine expects it */
+    bool is_submitted;       /* false again after a full disk has refused it */
     bool is_done;
     bool is_orphan; /* its machine was dropped */
 };
@@ -91,7 +93,7 @@ enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, con
     if (key_bytes > INT32_MAX || value_bytes > INT32_MAX)
         return STELE_TOO_LARGE;
     if (coordinator->builder == NULL)
-        coordinator->builder = stele_batch_builder_new(env->mem, &options);
+        coordinator->builder = stele_batch_builder_new_tagged(env->mem, STELE_MEM_COORDINATOR, &options);
     if (coordinator->builder == NULL)
         return STELE_NO_MEMORY;
     struct stele_record_in record = {.timestamp = stele_node_clock(coordinator->all->shard->node, env).timestamp_ms,
@@ -102,10 +104,41 @@ enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, con
     return stele_batch_builder_add(coordinator->builder, &record);
 }
 
-static size_t unsubmitted_bytes(const struct stele_coordinator *coordinator)
+static size_t unbatched_bytes(const struct stele_coordinator *coordinator)
 {
     const struct stele_batch_builder *builder = coordinator->builder;
     return builder != NULL && stele_batch_builder_count(builder) > 0 ? stele_batch_builder_bytes(builder) : 0;
+}
+
+static size_t pending_bytes(const struct stele_coordinator *coordinator)
+{
+    return coordinator->batch_bytes + unbatched_bytes(coordinator);
+}
+
+/* The records that wait on the whole node may take as much memory as its offsets. */
+static bool has_backlog(const struct stele_coordinator *coordinator)
+{
+    const struct stele_mem *mem = env_of(coordinator)->mem;
+    int64_t limit = stele_budget_limit(mem, STELE_BUDGET_OFFSETS);
+    size_t bytes = pending_bytes(coordinator);
+    return bytes > PENDING_BYTES_MAX ||
+           (bytes > BATCH_BYTES && limit > 0 && mem->tag_bytes[STELE_MEM_COORDINATOR] > limit);
+}
+
+/* NULL: it can write. */
+static const char *why_read_only(const struct stele_coordinator *coordinator)
+{
+    struct stele_internal_log log = stele_internal_log_of(coordinator->all->shard, &coordinator->key);
+    if (log.is_under_min_isr)
+        return "fewer replicas are in sync than min.insync.replicas; start the missing nodes";
+    if (log.is_disk_full)
+        return "the disk is full or below log.dir.reserve.bytes; free some space";
+    return has_backlog(coordinator) ? "too many records wait to be replicated; check the partition's ISR" : NULL;
+}
+
+bool stele_coordinator_is_read_only(const struct stele_coordinator *coordinator)
+{
+    return why_read_only(coordinator) != NULL;
 }
 
 static void batch_done(struct stele_op *op)
@@ -115,29 +148,46 @@ static void batch_done(struct stele_op *op)
     post_turn(batch->coordinator);
 }
 
+static size_t batch_size(const struct batch *batch)
+{
+    return batch->bytes != NULL ? batch->bytes->count : 0;
+}
+
 static void batch_free(struct batch *batch)
 {
     struct stele_coordinator *coordinator = batch->coordinator;
     stele_list_remove(&batch->link);
     coordinator->batch_count--;
-    coordinator->batch_bytes -= batch->produce.count;
+    coordinator->batch_bytes -= batch_size(batch);
     stele_buf_unref(batch->bytes);
     stele_mem_free(env_of(coordinator)->mem, batch->produce.message);
     stele_mem_free(env_of(coordinator)->mem, batch);
 }
 
 /* Takes over `bytes`. */
-static enum stele_err submit_batch(struct stele_coordinator *coordinator, struct stele_buf *bytes, int32_t record_count)
+static enum stele_err add_batch(struct stele_coordinator *coordinator, struct stele_buf *bytes, int32_t record_count)
 {
-    struct batch *batch = stele_mem_alloc(env_of(coordinator)->mem, STELE_MEM_GROUPS, sizeof(*batch));
+    struct batch *batch = stele_mem_alloc(env_of(coordinator)->mem, STELE_MEM_COORDINATOR, sizeof(*batch));
     if (batch == NULL) {
         stele_buf_unref(bytes);
         return STELE_NO_MEMORY;
     }
-    coordinator->submitted_offset += record_count;
+    coordinator->batched_offset += record_count;
     batch->coordinator = coordinator;
     batch->bytes = bytes;
-    batch->end_offset = coordinator->submitted_offset;
+    batch->end_offset = coordinator->batched_offset;
+    stele_list_init(&batch->produce.op.link);
+    stele_list_push(&coordinator->batches, &batch->link);
+    coordinator->batch_count++;
+    coordinator->batch_bytes += batch_size(batch);
+    return STELE_OK;
+}
+
+static void submit_batch(struct batch *batch)
+{
+    struct stele_coordinator *coordinator = batch->coordinator;
+    stele_mem_free(env_of(coordinator)->mem, batch->produce.message);
+    batch->is_submitted = true;
     batch->produce = (struct stele_produce_op){.op = {.home = coordinator->all->shard,
                                                       .origin = coordinator,
                                                       .topic_id = coordinator->key.topic_id,
@@ -145,56 +195,82 @@ static enum stele_err submit_batch(struct stele_coordinator *coordinator, struct
                                                       .leader_epoch = coordinator->leader_epoch,
                                                       .run = stele_partition_produce,
                                                       .done = batch_done},
-                                               .bytes = bytes != NULL ? bytes->bytes : NULL,
-                                               .count = bytes != NULL ? bytes->count : 0,
+                                               .bytes = batch->bytes != NULL ? batch->bytes->bytes : NULL,
+                                               .count = batch_size(batch),
                                                .acks = -1,
                                                .is_internal = true,
                                                .appended_us = -1};
-    stele_list_push(&coordinator->batches, &batch->link);
-    coordinator->batch_count++;
-    coordinator->batch_bytes += batch->produce.count;
     stele_op_submit(&batch->produce.op);
-    return STELE_OK;
 }
 
-/* A batch must not reach the log if the one before it does not. */
-static bool is_last_batch_appended(struct stele_coordinator *coordinator)
+static bool is_appended(const struct batch *batch)
 {
-    if (stele_list_is_empty(&coordinator->batches))
-        return true;
-    const struct batch *last = batch_at(coordinator->batches.prev);
-    return last->is_orphan || (last->is_done ? last->produce.op.err == STELE_OK : last->produce.appended_us >= 0);
+    return batch->is_submitted &&
+           (batch->is_done ? batch->produce.op.err == STELE_OK : batch->produce.appended_us >= 0);
+}
+
+/* A batch must not reach the log if the one before it does not. Returns whether all have reached it. */
+static bool submit_batches(struct stele_coordinator *coordinator)
+{
+    for (struct stele_list *at = coordinator->batches.next; at != &coordinator->batches; at = at->next) {
+        struct batch *batch = batch_at(at);
+        if (!batch->is_submitted &&
+            (batch->bytes == NULL || !stele_internal_log_of(coordinator->all->shard, &coordinator->key).is_disk_full))
+            submit_batch(batch);
+        if (!batch->is_orphan && !is_appended(batch))
+            return false;
+    }
+    return true;
+}
+
+/* Whether records wait although no batch is under way, whose result would bring a turn. */
+static bool is_stalled(const struct stele_coordinator *coordinator)
+{
+    if (coordinator->batch_count == 0)
+        return coordinator->committed_offset < coordinator->batched_offset;
+    return !batch_at(coordinator->batches.next)->is_submitted;
 }
 
 static void flush(struct stele_coordinator *coordinator)
 {
-    size_t bytes = unsubmitted_bytes(coordinator);
-    if (bytes == 0 || !is_last_batch_appended(coordinator) ||
-        (coordinator->batch_count >= BATCHES_IN_FLIGHT && bytes < BATCH_BYTES))
+    size_t bytes = unbatched_bytes(coordinator);
+    bool has_slot = submit_batches(coordinator) && coordinator->batch_count < BATCHES_IN_FLIGHT;
+    enum stele_err err;
+    if (bytes >= BATCH_BYTES || (bytes > 0 && has_slot)) {
+        struct stele_buf *batch = NULL;
+        int32_t record_count = stele_batch_builder_count(coordinator->builder);
+        err = stele_batch_builder_finish(coordinator->builder, &batch);
+        if (err == STELE_OK)
+            err = add_batch(coordinator, batch, record_count);
+    } else if (coordinator->batch_count == 0 && is_stalled(coordinator) &&
+               !stele_coordinator_is_read_only(coordinator)) {
+        err = add_batch(coordinator, NULL, 0); /* the ISR was too small to acknowledge the last batch */
+    } else {
         return;
-    struct stele_buf *batch = NULL;
-    int32_t record_count = stele_batch_builder_count(coordinator->builder);
-    enum stele_err err = stele_batch_builder_finish(coordinator->builder, &batch);
+    }
     if (err == STELE_OK)
-        err = submit_batch(coordinator, batch, record_count);
-    if (err != STELE_OK)
+        (void)submit_batches(coordinator);
+    else
         fail(coordinator, err, stele_err_text(err));
 }
 
 static bool is_leadership_error(enum stele_err err)
 {
     return err == STELE_NOT_LEADER_OR_FOLLOWER || err == STELE_FENCED_LEADER_EPOCH ||
-           err == STELE_UNKNOWN_LEADER_EPOCH || err == STELE_LEADER_NOT_AVAILABLE || err == STELE_UNKNOWN_TOPIC_ID ||
-           err == STELE_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
+           err == STELE_UNKNOWN_LEADER_EPOCH || err == STELE_LEADER_NOT_AVAILABLE || err == STELE_UNKNOWN_TOPIC_ID;
 }
 
 static void take_result(struct stele_coordinator *coordinator, const struct batch *batch)
 {
     const struct stele_produce_op *produce = &batch->produce;
     enum stele_err err = produce->op.err;
-    /* The high watermark has passed the loaded records, so they can be read although the ISR is too small to write. */
-    if (batch->bytes == NULL && err == STELE_NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+    if (err == STELE_NOT_ENOUGH_REPLICAS_AFTER_APPEND) {
+        if (batch->end_offset > coordinator->loaded_offset)
+            return; /* a later batch confirms these records */
+        /* The high watermark has passed the loaded records, so they can be read although the ISR is too small to write.
+         */
         err = STELE_OK;
+    }
     if (is_leadership_error(err)) {
         retry_later(coordinator);
         invalidate(coordinator);
@@ -216,7 +292,12 @@ static void reap_batches(struct stele_coordinator *coordinator)
         at = at->next;
         if (!batch->is_done)
             continue;
-        if (!batch->is_orphan && !coordinator->is_stale)
+        bool is_current = !batch->is_orphan && !coordinator->is_stale;
+        if (is_current && batch->produce.op.err == STELE_NO_SPACE) {
+            batch->is_submitted = batch->is_done = false;
+            continue;
+        }
+        if (is_current)
             take_result(coordinator, batch);
         batch_free(batch);
     }
@@ -257,11 +338,21 @@ static void respond(struct stele_coordinator_request *request)
     stele_shard_send(request->all->shard, request->home, &request->task);
 }
 
-static void refuse(struct stele_coordinator_request *request, enum stele_err err, const char *why)
+static void set_error(struct stele_coordinator_request *request, enum stele_err err, const char *why)
 {
     (void)stele_error_set(&request->error, err, "%s-%d on node %d: %s", request->all->topic, (int)request->key.number,
                           (int)request->all->shard->node->node_id, why);
+}
+
+static void refuse(struct stele_coordinator_request *request, enum stele_err err, const char *why)
+{
+    set_error(request, err, why);
     respond(request);
+}
+
+void stele_coordinator_void(struct stele_coordinator_request *request, const char *why)
+{
+    set_error(request, STELE_COORDINATOR_NOT_AVAILABLE, why);
 }
 
 static bool is_committed(const struct stele_coordinator_request *request)
@@ -318,6 +409,19 @@ static void arm(struct stele_coordinator *coordinator, int64_t deadline_ms)
         stele_shard_arm(shard, &coordinator->timer, deadline_ms);
 }
 
+/* Nothing reports that a disk has room again or that the ISR has grown, so a coordinator with work left polls. */
+static void arm_active(struct stele_coordinator *coordinator)
+{
+    int64_t deadline_ms = coordinator->all->ops->deadline(coordinator->machine);
+    bool is_read_only = stele_coordinator_is_read_only(coordinator);
+    bool has_work = coordinator->wants_tick || coordinator->committed_offset < coordinator->batched_offset;
+    if (is_read_only && has_work)
+        deadline_ms = stele_env_mono_ms(env_of(coordinator)) + READ_ONLY_POLL_MS;
+    else if (coordinator->wants_tick || is_stalled(coordinator))
+        deadline_ms = stele_env_mono_ms(env_of(coordinator));
+    arm(coordinator, deadline_ms);
+}
+
 static void drop_machine(struct stele_coordinator *coordinator)
 {
     if (coordinator->machine != NULL)
@@ -331,8 +435,13 @@ static void unload(struct stele_coordinator *coordinator)
 {
     coordinator->state = STELE_COORDINATOR_WAITING;
     coordinator->is_stale = false;
-    for (struct stele_list *at = coordinator->batches.next; at != &coordinator->batches; at = at->next)
-        batch_at(at)->is_orphan = true;
+    for (struct stele_list *at = coordinator->batches.next; at != &coordinator->batches;) {
+        struct batch *batch = batch_at(at);
+        at = at->next;
+        batch->is_orphan = true;
+        if (!batch->is_submitted)
+            batch_free(batch);
+    }
     struct stele_list *const lists[] = {&coordinator->deferred, &coordinator->held};
     for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++) {
         while (!stele_list_is_empty(lists[i])) {
@@ -361,14 +470,16 @@ static void load_done(struct stele_loader *loader)
     }
     coordinator->state = STELE_COORDINATOR_ACTIVE;
     coordinator->failure.err = STELE_OK;
-    coordinator->loaded_offset = coordinator->submitted_offset = loader->offset;
+    coordinator->loaded_offset = coordinator->batched_offset = loader->offset;
     coordinator->committed_offset = -1;
     STELE_METRIC_ADD(env->metrics, coordinator_loads, 1);
     stele_trace(env, STELE_TRACE_COORDINATOR_LOADED, coordinator->all->topic, NULL, coordinator->key.number,
                 loader->offset, stele_env_mono_ms(env) - coordinator->load_began_ms);
-    enum stele_err err = submit_batch(coordinator, NULL, 0);
-    if (err == STELE_OK)
+    enum stele_err err = add_batch(coordinator, NULL, 0);
+    if (err == STELE_OK) {
+        (void)submit_batches(coordinator);
         err = coordinator->all->ops->loaded(coordinator, loader->offset);
+    }
     if (err != STELE_OK)
         fail(coordinator, err, stele_err_text(err));
     post_turn(coordinator);
@@ -437,16 +548,18 @@ static void coordinator_free(struct stele_coordinator *coordinator)
 
 static void serve(struct stele_coordinator *coordinator)
 {
-    const struct stele_coordinator_machine *ops = coordinator->all->ops;
-    enum stele_err err = coordinator->wants_tick ? ops->tick(coordinator) : STELE_OK;
-    coordinator->wants_tick = false;
+    enum stele_err err = STELE_OK;
+    if (coordinator->wants_tick && !stele_coordinator_is_read_only(coordinator)) {
+        err = coordinator->all->ops->tick(coordinator);
+        coordinator->wants_tick = false;
+    }
     if (err != STELE_OK) {
         fail(coordinator, err, stele_err_text(err));
         return;
     }
     flush(coordinator);
     respond_committed(coordinator);
-    arm(coordinator, ops->deadline(coordinator->machine));
+    arm_active(coordinator);
 }
 
 static void turn(struct stele_task *task)
@@ -488,7 +601,7 @@ static void timer_fired(struct stele_timer *timer)
 static struct stele_coordinator *coordinator_new(struct stele_coordinators *all, const struct stele_partition_key *key)
 {
     struct stele_coordinator *coordinator =
-        stele_mem_alloc(all->shard->env->mem, STELE_MEM_GROUPS, sizeof(*coordinator));
+        stele_mem_alloc(all->shard->env->mem, STELE_MEM_COORDINATOR, sizeof(*coordinator));
     if (coordinator == NULL)
         return NULL;
     coordinator->all = all;
@@ -530,18 +643,15 @@ static void refuse_inactive(struct stele_coordinator_request *request, const str
         refuse(request, STELE_COORDINATOR_LOAD_IN_PROGRESS, "the coordinator is loading the partition");
 }
 
-/* NULL: it may run. */
+/* NULL: it may run. A request without `writes` may still emit. Once many records wait, each subject gets one such step,
+ * so that the backlog has a limit and no subject is refused for the records of another. */
 static const char *why_unavailable(const struct stele_coordinator_request *request)
 {
     const struct stele_coordinator *coordinator = request->coordinator;
-    if (coordinator->batch_bytes + unsubmitted_bytes(coordinator) > PENDING_BYTES_MAX)
-        return "too many records wait to be replicated; check the partition's ISR";
-    if (!request->writes)
-        return NULL;
-    struct stele_internal_log log = stele_internal_log_of(request->all->shard, &request->key);
-    if (log.is_under_min_isr)
-        return "fewer replicas are in sync than min.insync.replicas; start the missing nodes";
-    return log.is_disk_full ? "the disk is full or below log.dir.reserve.bytes; free some space" : NULL;
+    bool would_wait =
+        request->subject != NULL && pending_bytes(coordinator) > BATCH_BYTES &&
+        request->all->ops->subject_end(coordinator->machine, request->subject) > coordinator->committed_offset;
+    return request->writes || would_wait ? why_read_only(coordinator) : NULL;
 }
 
 static void request_arrived(struct stele_task *task)
@@ -558,7 +668,9 @@ static void request_arrived(struct stele_task *task)
         refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, why);
         return;
     }
+    coordinator->running = request;
     enum stele_err err = request->run(request, coordinator);
+    coordinator->running = NULL;
     if (request->hold_ms > 0) {
         request->is_held = true;
         request->held_us = -stele_env_mono_us(env_of(coordinator));
@@ -568,12 +680,12 @@ static void request_arrived(struct stele_task *task)
         refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, stele_err_text(err));
         return;
     }
-    size_t bytes = unsubmitted_bytes(coordinator);
+    size_t bytes = unbatched_bytes(coordinator);
     if (bytes >= BATCH_BYTES)
         flush(coordinator);
     else if (bytes > 0 && coordinator->batch_count < BATCHES_IN_FLIGHT)
         post_turn(coordinator); /* the other requests of this round of the loop join the batch */
-    arm(coordinator, request->all->ops->deadline(coordinator->machine));
+    arm_active(coordinator);
     if (request->is_held)
         enqueue(request, &coordinator->held, request->hold_ms);
     else if (!is_committed(request))

@@ -6,8 +6,11 @@
  *  1. A machine serves no request before it has replayed the log up to its end.
  *  2. A request succeeds only when every record that the load saw, and every record below its `wait_offset`, is
  *     acknowledged as with acks=all, in the leader epoch of the load.
- *  3. The log holds a prefix of the emitted records, and the records of one step are in one batch. After any failure
- *     the machine is dropped and loaded again, so it never needs to undo a change.
+ *  3. The log holds a prefix of the emitted records, and the records of one step are in one batch. The machine never
+ *     needs to undo a change: records that a full disk refuses wait in memory until it has room, and after any other
+ *     failure the machine is dropped and loaded again.
+ *  4. While records cannot be committed, the coordinator is read-only. It refuses requests that write, and delays the
+ *     machine's ticks. It still serves every request that does not depend on a waiting record.
  * States: WAITING -> LOADING -> ACTIVE, and any -> WAITING. A coordinator that does not lead is freed. */
 #ifndef STELE_NODE_COORDINATOR_RUNTIME_H
 #define STELE_NODE_COORDINATOR_RUNTIME_H
@@ -30,6 +33,8 @@ struct stele_coordinator_machine {
     int64_t (*deadline)(const void *machine);
     /** It may emit. */
     enum stele_err (*tick)(struct stele_coordinator *coordinator);
+    /** The offset that every response about a request's `subject` has to wait for. */
+    int64_t (*subject_end)(const void *machine, const char *subject);
 };
 
 /** The coordinators of one topic on one shard. The owner sets the first four fields and zeroes the rest. */
@@ -49,7 +54,9 @@ struct stele_coordinator {
     UT_hash_handle hh;
     struct stele_coordinators *all;
     struct stele_partition_key key;
-    void *machine; /* use it only if stele_coordinator_is_active */
+    void *machine;                             /* use it only if stele_coordinator_is_active */
+    struct stele_coordinator_request *running; /* during its step */
+    struct stele_list held;                    /* requests, by `link` */
 
     /* Private. */
     enum stele_coordinator_state state;
@@ -63,12 +70,12 @@ struct stele_coordinator {
     int failures;               /* since the last committed batch */
     struct stele_error failure; /* the last one; OK once a load has succeeded */
 
-    struct stele_batch_builder *builder; /* emitted records that are not submitted yet */
-    struct stele_list batches;           /* submitted, oldest first */
+    struct stele_batch_builder *builder; /* emitted records that are in no batch yet */
+    struct stele_list batches;           /* oldest first */
     int batch_count;
     size_t batch_bytes;
-    int64_t loaded_offset, submitted_offset, committed_offset; /* ends; committed_offset is -1 at first */
-    struct stele_list held, deferred;                          /* requests */
+    int64_t loaded_offset, batched_offset, committed_offset; /* ends; committed_offset is -1 at first */
+    struct stele_list deferred;                              /* requests */
 };
 
 /** Lives in the caller's memory from submit until `done`. */
@@ -77,7 +84,8 @@ struct stele_coordinator_request {
     struct stele_shard *home;
     struct stele_coordinators *all; /* of the partition's shard */
     struct stele_partition_key key;
-    bool writes; /* refuse it at once if its records could not be committed now */
+    bool writes;         /* refuse it at once if the coordinator is read-only */
+    const char *subject; /* what it is about, such as a group; may be NULL */
     /** One step of the active machine, on its shard. It may emit, and set `wait_offset` and `hold_ms`. */
     enum stele_err (*run)(struct stele_coordinator_request *request, struct stele_coordinator *coordinator);
     /** On the machine's shard, when a hold ends for any reason. Needed only with `hold_ms`. */
@@ -111,6 +119,10 @@ void stele_coordinator_release(struct stele_coordinator_request *request);
 STELE_MUST_CHECK enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, const uint8_t *key,
                                                        size_t key_bytes, const uint8_t *value, size_t value_bytes);
 bool stele_coordinator_is_active(const struct stele_coordinator *coordinator);
+/** Whether a record that the active machine emitted now would have to wait (invariant 4). */
+bool stele_coordinator_is_read_only(const struct stele_coordinator *coordinator);
+/** From inside a step: the running request, or a held one, will end with COORDINATOR_NOT_AVAILABLE. */
+void stele_coordinator_void(struct stele_coordinator_request *request, const char *why);
 /** Has the active machine's tick called soon. */
 void stele_coordinator_tick_soon(struct stele_coordinator *coordinator);
 

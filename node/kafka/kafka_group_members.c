@@ -20,6 +20,7 @@ struct member_call {
     void (*finish)(struct member_call *member, const struct stele_error *error);
     const char *client_host;
     struct stele_uuid nonce;
+    bool writes; /* it joins or leaves */
 
     /* Of ConsumerGroupHeartbeat. */
     struct stele_group_heartbeat_request heartbeat;
@@ -93,7 +94,8 @@ static void submit(struct member_call *member, enum stele_operation operation, c
     struct stele_server_call *call = member->kafka->call;
     struct stele_coordinator_request *request = &member->group.request;
     const struct stele_metadata_topic *topic = NULL;
-    member->group = (struct stele_group_request){.request = {.run = run, .released = released, .done = done}};
+    member->group = (struct stele_group_request){
+        .request = {.writes = member->writes, .subject = group_id, .run = run, .released = released, .done = done}};
     stele_list_init(&member->group.waiter.link);
     if (authorize(member, operation, group_id, &request->error) != STELE_OK ||
         stele_group_id_check(group_id, &request->error) != STELE_OK ||
@@ -162,6 +164,7 @@ void stele_kafka_join_group(struct kafka_call *kafka)
     if (member == NULL)
         return;
     draw_nonce(member);
+    member->writes = true;
     submit(member, STELE_OPERATION_READ, kafka->request.join_group.group_id);
 }
 
@@ -238,8 +241,10 @@ void stele_kafka_leave_group(struct kafka_call *kafka)
     if (!stele_kafka_check_count(kafka, kafka->request.leave_group.members_count))
         return;
     struct member_call *member = begin(kafka, step_leave, finish_leave);
-    if (member != NULL)
-        submit(member, STELE_OPERATION_READ, kafka->request.leave_group.group_id);
+    if (member == NULL)
+        return;
+    member->writes = true;
+    submit(member, STELE_OPERATION_READ, kafka->request.leave_group.group_id);
 }
 
 /* ConsumerGroupHeartbeat. */
@@ -324,6 +329,7 @@ void stele_kafka_consumer_group_heartbeat(struct kafka_call *kafka)
         stele_group_member_id(kafka->header.client_id, &member->nonce, member->member_id);
         member->heartbeat.member_id = member->member_id;
     }
+    member->writes = request->member_epoch <= STELE_EPOCH_JOIN;
     submit(member, STELE_OPERATION_READ, request->group_id);
 }
 

@@ -76,11 +76,12 @@ static struct stele_describe_group_response describe(const char *group_id)
     return call(describe_request(group_id)).body.describe_group;
 }
 
-static void send_heartbeat(struct node_conn *from, const char *member_id, int32_t epoch, int32_t max_wait_ms)
+static void send_group_heartbeat(struct node_conn *from, const char *group_id, const char *member_id, int32_t epoch,
+                                 int32_t max_wait_ms)
 {
     static const char *const topics[] = {"t"};
     struct stele_request request = {.header.api = STELE_API_GROUP_HEARTBEAT,
-                                    .body.group_heartbeat = {.group_id = "g",
+                                    .body.group_heartbeat = {.group_id = group_id,
                                                              .member_id = member_id,
                                                              .member_epoch = epoch,
                                                              .rebalance_timeout_ms = epoch == 0 ? 60000 : -1,
@@ -90,6 +91,17 @@ static void send_heartbeat(struct node_conn *from, const char *member_id, int32_
                                                              .has_owned = epoch == 0,
                                                              .max_wait_ms = max_wait_ms}};
     (void)node_conn_send(from, &request, NULL, 0);
+}
+
+static void send_heartbeat(struct node_conn *from, const char *member_id, int32_t epoch, int32_t max_wait_ms)
+{
+    send_group_heartbeat(from, "g", member_id, epoch, max_wait_ms);
+}
+
+static struct stele_group_heartbeat_response heartbeat(const char *group_id, const char *member_id, int32_t epoch)
+{
+    send_group_heartbeat(conn, group_id, member_id, epoch, 0);
+    return take(conn).body.group_heartbeat;
 }
 
 static int32_t join(struct node_conn *from, const char *member_id)
@@ -318,6 +330,123 @@ static void test_a_closed_connection_removes_its_member_unless_it_reconnects(voi
     end();
 }
 
+/* The groups "g", "j" and "m" are in one partition. */
+
+static void keep_heartbeating(int32_t epoch, int seconds)
+{
+    for (int i = 0; i < seconds; i++) {
+        assert_ok(heartbeat("g", "a", epoch).err);
+        assert_int_equal(committed("g"), 5);
+        node_world_pass(world, 1000);
+    }
+}
+
+static void expect_no_reload(void)
+{
+    assert_int_equal(world->traces[STELE_TRACE_COORDINATOR_FAILED], 0);
+    assert_int_equal(world->traces[STELE_TRACE_COORDINATOR_LOADED], 3);
+}
+
+static void test_a_full_disk_stops_only_the_requests_that_write(void **state)
+{
+    (void)state;
+    begin(8);
+    assert_ok(commit("g", 5));
+    int32_t epoch = join(conn, "a");
+    assert_ok(heartbeat("j", "silent", 0).err);
+    sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk));
+
+    /* The first write finds out that the disk is full. Its group waits, and shows nothing of it. */
+    struct node_conn *writer = node_world_greet(world, STELE_SHARD_DATA + 1);
+    struct stele_request fetch = fetch_request("m");
+    send_commit("m", 9);
+    (void)node_conn_send(conn, &fetch, NULL, 0);
+    assert_false(has_response(conn));
+    send_group_heartbeat(writer, "g", "b", 0, 0);
+    struct stele_group_heartbeat_response refused = take(writer).body.group_heartbeat;
+    assert_int_equal(refused.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_non_null(strstr(refused.message, "disk is full"));
+    node_world_pass(world, 5100);
+    assert_int_equal(take(conn).body.offset_commit.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(take(conn).body.offset_fetch.err, STELE_COORDINATOR_NOT_AVAILABLE);
+
+    keep_heartbeating(epoch, 20); /* past the session of the silent member */
+    assert_int_equal(describe("j").member_count, 1);
+    sim_disk_set_quota(world->disk, INT64_MAX / 2);
+    keep_heartbeating(epoch, 35);
+    assert_int_equal(describe("j").member_count, 0);
+    assert_int_equal(describe("g").member_count, 1);
+    assert_int_equal(committed("m"), 9);
+    expect_no_reload();
+    node_world_crash(world, SIM_DISK_ADVERSARIAL);
+    start();
+    assert_int_equal(committed("m"), 9);
+    end();
+}
+
+static void test_a_node_stops_with_records_that_wait_for_room(void **state)
+{
+    (void)state;
+    begin(9);
+    assert_ok(commit("g", 5));
+    sim_disk_break(world->disk, "*" OFFSETS "*", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+    send_commit("g", 6);
+    assert_false(has_response(conn));
+    sim_disk_mend(world->disk, "*" OFFSETS "*");
+    assert_ok(node_world_stop(world));
+    start();
+    assert_int_equal(committed("g"), 5);
+    end();
+}
+
+enum { WIDE = 40 }; /* partitions of the topic "wide" */
+
+/* Commits `count` offsets, which go round the partitions of "wide". */
+static struct stele_offset_commit_response commit_wide(const char *group_id, size_t count, size_t metadata_bytes)
+{
+    struct stele_commit_partition *partitions = stele_arena_array(&world->arena, count, sizeof(*partitions));
+    char *metadata = memset(stele_arena_alloc(&world->arena, metadata_bytes + 1), 'm', metadata_bytes);
+    for (size_t i = 0; i < count; i++)
+        partitions[i] = (struct stele_commit_partition){
+            .topic = "wide", .partition = (int32_t)(i % WIDE), .offset = 1, .leader_epoch = -1, .metadata = metadata};
+    return call((struct stele_request){.header.api = STELE_API_OFFSET_COMMIT,
+                                       .body.offset_commit = {.group_id = group_id,
+                                                              .member_epoch = -1,
+                                                              .partitions = partitions,
+                                                              .partition_count = count}})
+        .body.offset_commit;
+}
+
+static void test_a_batch_or_response_beyond_the_memory_limit_spares_other_groups(void **state)
+{
+    (void)state;
+    enum { REPEATS = 2000 };
+    static struct stele_group_partition repeats[REPEATS];
+    char long_id[STELE_GROUP_ID_BYTES_MAX + 1] = {0};
+    struct stele_uuid id;
+    begin(10);
+    assert_ok(node_conn_create_topic(conn, "wide", WIDE, &id));
+    assert_ok(commit("g", 5));
+    int32_t epoch = join(conn, "a");
+    assert_ok(commit_wide("j", WIDE, 4000).err);
+    world->mem.mem.limit_bytes = world->mem.mem.total_bytes + (5 << 20);
+
+    for (size_t i = 0; i < REPEATS; i++)
+        repeats[i] = (struct stele_group_partition){.topic = "wide"};
+    struct stele_request fetch = fetch_request("j");
+    fetch.body.offset_fetch.partitions = repeats;
+    fetch.body.offset_fetch.partition_count = REPEATS;
+    struct stele_offset_fetch_response response = call(fetch).body.offset_fetch;
+    assert_int_equal(response.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_non_null(strstr(response.message, "memory.limit"));
+
+    /* Each record repeats the group id. */
+    assert_ok(commit_wide(memset(long_id, 'x', sizeof(long_id) - 1), 7000, 0).err);
+    keep_heartbeating(epoch, 2);
+    expect_no_reload();
+    end();
+}
+
 static void keep_text(void *arg, struct stele_buf *text)
 {
     char **out = arg;
@@ -424,6 +553,9 @@ int main(void)
         cmocka_unit_test(test_a_commit_and_a_read_of_it_wait_for_the_high_watermark),
         cmocka_unit_test(test_a_held_heartbeat_ends_for_news_a_request_or_its_time),
         cmocka_unit_test(test_a_closed_connection_removes_its_member_unless_it_reconnects),
+        cmocka_unit_test(test_a_full_disk_stops_only_the_requests_that_write),
+        cmocka_unit_test(test_a_node_stops_with_records_that_wait_for_room),
+        cmocka_unit_test(test_a_batch_or_response_beyond_the_memory_limit_spares_other_groups),
         cmocka_unit_test(test_lag_is_described_and_exported),
         cmocka_unit_test(test_stop_or_crash_at_any_step),
         cmocka_unit_test(test_every_allocation_may_fail),

@@ -119,7 +119,7 @@ struct cluster_topic {
     bool flushes_before_ack;
     int32_t min_isr;                       /* min.insync.replicas of the topic or the cluster, once seen; 0: not set */
     int64_t retention_ms, retention_bytes; /* -1: no limit */
-    char segment_bytes[16];
+    char segment_bytes[32];
     struct cluster_keys keys;
     bool must_get_clean; /* after the faults, the operator has set it up to be compacted completely */
     int partition_count;
