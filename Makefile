@@ -11,8 +11,8 @@ help:
 	@echo "make demo            kill nodes during a load, kill consumers of a group, compact a topic; check every record"
 	@echo "make sim             the simulator, build/bin/stele-sim"
 	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
-	@echo "make test            all unit tests, lint and the main process tests: under 10 minutes"
-	@echo "make test-full       what make test leaves out: sanitizers, clang, fuzzers, 500 seeds, mutations, process tests"
+	@echo "make test            all unit tests and the main process tests: under 10 minutes"
+	@echo "make test-full       what make test leaves out: lint, sanitizers, clang, fuzzers, 500 seeds, mutations, process tests"
 	@echo "make test-long       longer fuzzing, more crashes and seeds, valgrind, containers: about three hours"
 	@echo "make test-compat     the test suites of Kafka clients, and Kafka applications, against three nodes"
 	@echo "make chaos           real nodes under a seeded schedule of faults, with a report; ARGS=--help lists the options"
@@ -55,7 +55,7 @@ bench-programs: configure-tests
 	@cmake --build build/release --target bench/all
 
 check:
-	@tools/deps.sh test
+	@tools/deps.sh lint
 	@tools/test.sh --changed
 
 test:

@@ -2,7 +2,8 @@
 # Installs the missing packages on Debian 12 or 13:  deps.sh [LEVEL]. Each level up to long includes those above it.
 #   build    compiling and running Stele (default)
 #   dev      cmocka, for STELE_BUILD_TESTS
-#   test     the linters, the benchmark's client libraries, kcat, and a JDK with Maven for Kafka's tools
+#   test     the benchmark's client libraries, kcat, and a JDK with Maven for Kafka's tools
+#   lint     the linters
 #   full     clang and its sanitizers, Chromium, chaos and package
 #   long     valgrind and debootstrap
 #   package  build, and debhelper for the Debian packages
@@ -15,28 +16,30 @@ set -euo pipefail
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev libssl-dev
     zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libxxhash-dev uthash-dev libcjson-dev libpcre2-dev python3 zstd)
 dev=("${build[@]}" libcmocka-dev)
-test=("${dev[@]}" git clang-format clang-tidy shellcheck python3-venv binutils tar librdkafka-dev libnats-dev kcat
-    openssl)
+test=("${dev[@]}" git binutils tar librdkafka-dev libnats-dev kcat openssl)
 command -v javac >/dev/null || test+=(default-jdk-headless)
 command -v mvn >/dev/null || test+=(maven)
-command -v npm >/dev/null || test+=(npm)
+scripting=(python3-venv)
+command -v npm >/dev/null || scripting+=(npm)
+lint=("${test[@]}" "${scripting[@]}" clang-format clang-tidy shellcheck)
 faults=(git iproute2 nftables e2fsprogs mount openssl python3-confluent-kafka)
 browser=(chromium chromium-driver python3-selenium)
-full=("${test[@]}" "${faults[@]}" "${browser[@]}" clang libclang-rt-dev debhelper)
+full=("${lint[@]}" "${faults[@]}" "${browser[@]}" clang libclang-rt-dev debhelper)
 
 case ${1:-build} in
 build) want=("${build[@]}") ;;
 dev) want=("${dev[@]}") ;;
 test) want=("${test[@]}") ;;
+lint) want=("${lint[@]}") ;;
 full) want=("${full[@]}") ;;
 long) want=("${full[@]}" valgrind debootstrap) ;;
 package) want=("${build[@]}" debhelper) ;;
 bench)
-    want=("${test[@]}")
+    want=("${test[@]}" "${scripting[@]}")
     command -v go >/dev/null || want+=(golang-go)
     ;;
 compat)
-    want=("${test[@]}" g++ curl)
+    want=("${test[@]}" "${scripting[@]}" g++ curl)
     command -v go >/dev/null || want+=(golang-go)
     ;;
 chaos) want=("${build[@]}" "${faults[@]}") ;;
@@ -45,7 +48,7 @@ docker)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
-*) echo "usage: deps.sh build|dev|test|full|long|package|bench|compat|chaos|docker" >&2 && exit 2 ;;
+*) echo "usage: deps.sh build|dev|test|lint|full|long|package|bench|compat|chaos|docker" >&2 && exit 2 ;;
 esac
 
 missing=()

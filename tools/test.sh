@@ -18,7 +18,8 @@ done
 
 run_tests() { ctest --preset "$1" -j "$jobs" "${@:2}"; }
 
-check_release-build() { cmake --preset release-checked && make test-programs bench-programs; }
+check_release-build() { cmake --preset release-checked && make sim; }
+check_release-tools() { make test-programs bench-programs; }
 check_pipelines() { tools/pipelines.sh; }
 check_floors() { tools/floors.sh build/release; }
 
@@ -59,14 +60,15 @@ check_tsan() {
 # The check that builds the programs which check $1 uses.
 prerequisite() {
     case $1 in
-    *.sh | floors) echo release-build ;;
+    *.sh) [[ " ${test_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
+    release-tools | floors) echo release-build ;;
     lint* | unit* | few-seeds) echo dev-build ;;
     seeds | sim) echo sim-build ;;
     esac
 }
 
 # Runs a check once, after its prerequisite. If that build failed, the check would test stale programs and does not run.
-declare -A has_run
+declare -A has_run is_blocked
 run() {
     local name=$1 first
     [ -z "${has_run[$name]:-}" ] || return 0
@@ -74,7 +76,7 @@ run() {
     first=$(prerequisite "$name")
     if [ -n "$first" ]; then
         run "$first"
-        [[ " ${failures[*]} " != *" $first "* ]] || return 0
+        [[ " ${failures[*]} " != *" $first "* && -z ${is_blocked[$first]:-} ]] || { is_blocked[$name]=1 && return 0; }
     fi
     case $name in
     *.sh) check "$name" "$name" ;;
@@ -84,9 +86,9 @@ run() {
 }
 
 case "$*" in
-'') names=(unit few-seeds lint pipelines floors "${test_scripts[@]}") ;;
+'') names=(unit few-seeds pipelines floors "${test_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
---full) names=(release-build seeds "${full_scripts[@]}" sim clang asan tsan fuzz) ;;
+--full) names=(release-tools seeds "${full_scripts[@]}" sim lint clang asan tsan fuzz) ;;
 --compat) names=(cluster-tests/compat/test_*.sh) ;;
 *) names=("$@") ;;
 esac
