@@ -46,6 +46,14 @@ int64_t stele_mem_room(const struct stele_mem *mem)
     return stele_max_i64(limit - stored, limit / 2) - (total - stored);
 }
 
+/* One compressed batch can fill any limit, so it leaves room for the requests of others. */
+static int64_t reserve_for(const struct stele_mem *mem, enum stele_mem_tag tag)
+{
+    return tag == STELE_MEM_CODEC
+               ? stele_min_i64(stele_budget_limit(mem, STELE_BUDGET_REQUESTS), mem->limit_bytes / 2) / 2
+               : 0;
+}
+
 void *stele_mem_resize(struct stele_mem *mem, enum stele_mem_tag tag, void *ptr, size_t bytes)
 {
     struct block *old = ptr == NULL ? NULL : (struct block *)ptr - 1;
@@ -55,7 +63,8 @@ void *stele_mem_resize(struct stele_mem *mem, enum stele_mem_tag tag, void *ptr,
     STELE_ASSERT(old == NULL || old->tag == (uint32_t)tag);
     atomic_fetch_add_explicit(&mem->calls, 1, memory_order_relaxed);
     if (bytes > (size_t)INT64_MAX - sizeof(struct block) ||
-        (bytes > old_bytes && !is_stored_tag[tag] && (int64_t)(bytes - old_bytes) > stele_mem_room(mem)))
+        (bytes > old_bytes && !is_stored_tag[tag] &&
+         (int64_t)(bytes - old_bytes) > stele_mem_room(mem) - reserve_for(mem, tag)))
         return NULL;
     struct block *block = mem->source.resize(mem->source.ctx, old, bytes + sizeof(struct block));
     if (block == NULL)

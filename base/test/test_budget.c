@@ -26,6 +26,21 @@ static void test_the_limit_never_fails_stored_memory_and_leaves_half_to_the_rest
     stele_test_mem_check_empty(&test);
 }
 
+static void test_compression_leaves_room_for_requests(void **state)
+{
+    (void)state;
+    struct stele_test_mem test;
+    struct stele_mem *mem = &test.mem;
+    stele_test_mem_init(&test);
+    mem->limit_bytes = 1000;
+    stele_budget_set(mem, STELE_BUDGET_REQUESTS, 300, 0);
+    assert_null(stele_mem_raw(mem, STELE_MEM_CODEC, 851));
+    void *batch = stele_mem_raw(mem, STELE_MEM_CODEC, 850), *request = stele_mem_raw(mem, STELE_MEM_REQUEST, 150);
+    assert_true(batch != NULL && request != NULL);
+    stele_mem_free(mem, batch);
+    stele_mem_free(mem, request);
+}
+
 static void test_a_budget_sums_its_tags_and_names_its_setting(void **state)
 {
     (void)state;
@@ -72,6 +87,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_limit_never_fails_stored_memory_and_leaves_half_to_the_rest),
+        cmocka_unit_test(test_compression_leaves_room_for_requests),
         cmocka_unit_test(test_a_budget_sums_its_tags_and_names_its_setting),
         cmocka_unit_test(test_the_most_frequent_client_is_named_and_the_log_has_a_rate),
     };

@@ -105,6 +105,17 @@ struct stele_root_hooks {
     bool (*drop_session)(struct stele_shard *shard, int64_t session_id, const char *why);
 };
 
+enum { STELE_REQUEST_OFFENDERS = 64 };
+
+/** What the shards share of node/net/request_budget.h. Times are monotonic. */
+struct stele_request_pressure {
+    _Atomic int64_t starved_ms, offender_starved_ms, large_starved_ms; /* when such a frame last had waited too long */
+    struct stele_request_offender { /* a client one of whose connections was closed, by a hash of its description */
+        _Atomic uint32_t key;
+        _Atomic int64_t until_ms;
+    } offenders[STELE_REQUEST_OFFENDERS];
+};
+
 struct stele_node_context {
     struct stele_node_options options;
     struct stele_mem *mem;
@@ -143,8 +154,7 @@ struct stele_node_context {
 
     struct stele_quorum_loss quorum_loss; /* published by the leader search */
 
-    /* Monotonic, when a frame last had waited too long for memory (node/net/request_budget.h); 0: never. */
-    _Atomic int64_t frame_starved_ms, large_frame_starved_ms;
+    struct stele_request_pressure requests;
 
     _Atomic int64_t move_due_us;  /* monotonic, when moves may copy the next bytes */
     _Atomic int64_t clean_due_us; /* monotonic, when the cleaner may read or write the next bytes */

@@ -2,6 +2,11 @@
 
 #include "node/core/context.h"
 
+#include <string.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 enum {
     SMALL_BYTES = 64 << 10,      /* of a frame that never waits, and of a connection that holds little */
     FIRST_BYTES = 16 << 10,      /* of a growing frame; how soon they arrive shows whether its client is slow */
@@ -10,6 +15,7 @@ enum {
     SLOW_MS = 1000,              /* memory that a client has kept for so long does not count as draining */
     LARGE_SLOW_MS = 5000,        /* the same for a large frame while another one waits */
     STARVED_MS = 100,            /* a fast client that has waited for so long makes the node close slow ones */
+    OFFENDER_MS = 30000,         /* after one of its connections was closed, a client gives way to others for so long */
     RETRY_MS = 10,
     SCAN_MS = 100,
     SIZE_CLASSES = 64
@@ -21,11 +27,12 @@ enum mark {
     MARK_WHOLE = 2,     /* allocate a whole frame at its header, which saves copying it as it grows */
     MARK_GROW = 3,      /* double a frame's buffer */
     MARK_LARGE = 4,     /* what a large frame leaves free */
+    MARK_RECLAIMED = 4, /* closing connections aims at this use */
     MARK_BEGIN = 5,     /* allocate a frame's first bytes */
-    MARK_SLOW = 6,      /* allocate the rest of a frame for a slow client, or for one that holds much */
-    MARK_RECLAIMED = 6, /* closing connections aims at this use */
+    MARK_SLOW = 6,      /* allocate the rest of a frame for a slow client, one that holds much, or an offender */
     MARK_FAST = 7,      /* allocate the rest of any other frame */
-    MARK_BUDGET = 8
+    MARK_BUDGET = 8,
+    MARK_URGENT = 16 /* above it, connections are closed however briefly they have kept their memory */
 };
 
 struct pressure {
@@ -108,6 +115,29 @@ static int64_t stuck_bytes(const struct stele_session *session, int64_t now_ms, 
     return bytes;
 }
 
+/* Offenders. Without them, a client would wait in line behind every connection that stalls. */
+
+static uint32_t key_of(const char *client)
+{
+    return XXH32(client, strlen(client), 0);
+}
+
+static void note_offender(struct stele_shard *shard, uint32_t key)
+{
+    struct stele_request_offender *slot = &shard->node->requests.offenders[key % STELE_REQUEST_OFFENDERS];
+    slot->key = key;
+    slot->until_ms = stele_env_mono_ms(shard->env) + OFFENDER_MS;
+}
+
+static bool is_offender(const struct stele_session *session, int64_t now_ms)
+{
+    char client[STELE_BUDGET_CLIENT_BYTES];
+    const uint32_t key = is_waiting(session) ? session->client_key : key_of(stele_session_client(session, client));
+    const struct stele_request_offender *slot =
+        &session->shard->node->requests.offenders[key % STELE_REQUEST_OFFENDERS];
+    return slot->key == key && now_ms < slot->until_ms;
+}
+
 /* Closing connections. */
 
 static void evict(struct stele_session *session)
@@ -115,6 +145,7 @@ static void evict(struct stele_session *session)
     char client[STELE_BUDGET_CLIENT_BYTES];
     stele_budget_note(session->shard->env, STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED, 1,
                       stele_session_client(session, client));
+    note_offender(session->shard, key_of(client));
     stele_session_close(session, "it kept too much of memory.budget.requests: it sent or read too slowly");
 }
 
@@ -170,9 +201,10 @@ static void scan(struct stele_shard *shard, int64_t now_ms)
 {
     const struct pressure pressure = pressure_of(shard->env->mem);
     shard->requests.scan_due_ms = now_ms + SCAN_MS;
-    if (!fits(pressure, 0, MARK_BUDGET) || is_recent(shard->node->frame_starved_ms, now_ms))
+    if (!fits(pressure, 0, MARK_BUDGET) || is_recent(shard->node->requests.starved_ms, now_ms) ||
+        is_recent(shard->node->requests.offender_starved_ms, now_ms))
         reclaim(shard, pressure, now_ms, SLOW_MS);
-    if (is_recent(shard->node->large_frame_starved_ms, now_ms))
+    if (is_recent(shard->node->requests.large_starved_ms, now_ms))
         close_slow_large_frame(shard, now_ms);
 }
 
@@ -222,7 +254,7 @@ void stele_request_budget_check(struct stele_session *session)
 {
     struct stele_shard *shard = session->shard;
     const struct pressure pressure = pressure_of(shard->env->mem);
-    if (pressure.room >= 2 * pressure.eighth || pressure.eighth == 0)
+    if (pressure.eighth == 0 || (pressure.room >= 2 * pressure.eighth && fits(pressure, 0, MARK_URGENT)))
         return;
     const int64_t now_ms = stele_env_mono_ms(shard->env);
     if (now_ms < shard->requests.urgent_due_ms)
@@ -257,7 +289,7 @@ static struct stele_frame_grant decide_large(struct stele_session *session, stru
     if (needed - others - stele_budget_used(mem, STELE_BUDGET_REQUESTS) > pressure.room)
         return (struct stele_frame_grant){.verdict = STELE_FRAME_NEVER};
     if (is_waiting(session) && now_ms - session->waits_since_ms >= STARVED_MS)
-        shard->node->large_frame_starved_ms = now_ms;
+        shard->node->requests.large_starved_ms = now_ms;
     return (struct stele_frame_grant){.verdict = STELE_FRAME_WAITS};
 }
 
@@ -285,13 +317,16 @@ static struct stele_frame_grant decide(struct stele_session *session, int64_t no
         return granted(next, STELE_MEM_REQUEST);
 
     const bool is_fast = receiving_ms(session, now_ms) < SLOW_MS && held <= pressure.eighth;
-    const bool would_overtake = !shard->requests.is_retrying && is_recent(shard->node->frame_starved_ms, now_ms);
+    const bool gives_way = is_offender(session, now_ms);
+    _Atomic int64_t *starved_ms =
+        gives_way ? &shard->node->requests.offender_starved_ms : &shard->node->requests.starved_ms;
+    const bool would_overtake = !shard->requests.is_retrying && is_recent(*starved_ms, now_ms);
     /* A frame that began under a larger budget must not need more than the gap between two marks. */
     const int64_t charged = stele_min_i64(rest, pressure.eighth);
-    if (!would_overtake && fits(pressure, charged, is_fast ? MARK_FAST : MARK_SLOW))
+    if (!would_overtake && fits(pressure, charged, is_fast && !gives_way ? MARK_FAST : MARK_SLOW))
         return granted(bytes, STELE_MEM_REQUEST);
     if (is_fast && is_waiting(session) && now_ms - session->waits_since_ms >= STARVED_MS)
-        shard->node->frame_starved_ms = now_ms;
+        *starved_ms = now_ms;
     return (struct stele_frame_grant){.verdict = STELE_FRAME_WAITS};
 }
 
@@ -307,6 +342,7 @@ struct stele_frame_grant stele_request_budget_grant(struct stele_session *sessio
         STELE_METRIC_ADD(shard->env->metrics, memory_pauses, 1);
         stele_budget_note(shard->env, STELE_BUDGET_REQUESTS, STELE_BUDGET_PAUSED, 1,
                           stele_session_client(session, client));
+        session->client_key = key_of(client);
     } else if (grant.verdict != STELE_FRAME_WAITS && is_waiting(session)) {
         session->frame_began_ms += now_ms - session->waits_since_ms;
         stele_list_remove(&session->wait_link);

@@ -68,6 +68,7 @@ struct stele_session {
     int64_t waits_since_ms, unsent_since_ms;
     size_t unsent_memory;    /* an estimate of what the queued responses take; file ranges take little */
     size_t last_call_memory; /* what the last request took beside its frame; 0 after a Produce */
+    uint32_t client_key;     /* a hash of stele_session_client, while the frame waits */
     bool has_large_frame;
     /* node/net/connection_budget.h */
     uint8_t touches;

@@ -25,6 +25,10 @@ static int begin(void **state)
     node_world_start(world);
     normal = node_world_greet(world, STELE_SHARD_DATA);
     assert_ok(node_conn_create_topic(normal, "t", PARTITIONS, &topic_id));
+    struct stele_request named = {.header = {.api = STELE_API_METADATA, .client_id = "normal"}};
+    (void)node_conn_send(normal, &named, NULL, 0);
+    node_world_run(world);
+    node_world_drain(world);
     for (int i = 0; i < 10; i++)
         assert_ok(node_conn_produce(normal, &topic_id, 0)->err);
     return 0;
@@ -107,7 +111,11 @@ static void test_senders_that_stall_are_closed_when_others_wait(void **state)
     assert_in_range(used(STELE_BUDGET_REQUESTS), BUDGET / 2, BUDGET);
     assert_int_equal(produce_ms(normal, 50000), 0);
     assert_int_equal(produce_ms(node_world_greet(world, STELE_SHARD_DATA + 1), 100), 0);
-    assert_in_range(produce_ms(normal, FRAME), 10, 30000);
+    assert_in_range(produce_ms(normal, FRAME), 10, 1500);
+    for (int i = 0; i < 20; i++) {
+        node_world_pass(world, 300);
+        assert_in_range(produce_ms(normal, FRAME), 0, 100);
+    }
     assert_true(actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED) > 0);
 }
 
@@ -180,13 +188,13 @@ static void check_holders_are_closed(void (*hold)(struct node_conn *conn))
         hold(greedy[i]);
         node_world_run(world);
         assert_int_equal(produce_ms(normal, 100), 0);
-        assert_true(stele_mem_room(mem) > 0);
+        assert_in_range(used(STELE_BUDGET_REQUESTS), 0, 2 * BUDGET);
     }
     assert_true(
         actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED) + actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_PAUSED) > 0);
     node_world_pass(world, 2000);
     assert_in_range(used(STELE_BUDGET_REQUESTS), 0, BUDGET);
-    assert_in_range(produce_ms(normal, FRAME), 0, 30000);
+    assert_in_range(produce_ms(normal, FRAME), 0, 1500);
     assert_false(consumer->is_closed);
 }
 
