@@ -19,8 +19,12 @@ stele_module(coordinator
         ownership.c
         partition_set.c
         pattern.c
+        pcre_pattern.c
         rebalance.c
         records.c
+        regex.c
+        regex_class.c
+        regex_compile.c
         replay.c
         step.c
         subscriptions.c
@@ -36,6 +40,8 @@ target_link_libraries(stele_group_machine PRIVATE stele_flags PUBLIC stele_test_
 
 stele_test(test/test_assignor.c DEPS stele::coordinator)
 stele_test(test/test_membership.c DEPS stele_group_machine)
+stele_test(test/test_pattern.c DEPS stele::coordinator)
+stele_fuzz(test/fuzz_pattern.c DEPS stele::coordinator CORPUS test/corpus/pattern)
 stele_test(test/test_records.c DEPS stele_group_machine ARGS ${CMAKE_BINARY_DIR}/samples)
 set_tests_properties(coordinator_records PROPERTIES FIXTURES_REQUIRED samples)
 stele_fuzz(test/fuzz_replay.c DEPS stele_group_machine CORPUS test/corpus/replay)

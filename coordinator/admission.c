@@ -14,11 +14,26 @@ static bool put_off(struct stele_groups *groups, struct coord_group *group, int6
 
 bool stele_coord_may_follow(struct stele_groups *groups, struct coord_group *group)
 {
-    return group->members == NULL || !groups->step->is_read_only || put_off(groups, group, 1);
+    if (group->members != NULL && groups->step->is_read_only)
+        return put_off(groups, group, 1);
+    for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
+        stele_coord_subscription_resolve(groups, member->subscription, NULL);
+        if (!stele_coord_subscription_is_current(groups, member->subscription))
+            return put_off(groups, group, 1);
+    }
+    return true;
 }
 
 bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group, size_t partition_count)
 {
     (void)partition_count;
+    /* With a pattern that is only partly matched, the assignor would revoke partitions. */
+    for (const struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
+        if (!stele_coord_subscription_is_current(groups, member->subscription) ||
+            member->topics_hash != member->subscription->hash) {
+            group->seen_seq = 0;
+            return put_off(groups, group, 1);
+        }
+    }
     return !groups->step->is_read_only || put_off(groups, group, 1);
 }

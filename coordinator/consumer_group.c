@@ -64,6 +64,8 @@ static bool stamp_subscribed(struct stele_groups *groups, struct coord_group *gr
     uint64_t stamp = ++groups->stamp;
     for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
         struct coord_subscription *subscription = member->subscription;
+        if (!stele_coord_subscription_is_current(groups, subscription))
+            return false;
         for (size_t i = 0; subscription->stamp != stamp && i < subscription->topic_count; i++)
             subscription->topics[i]->stamp = stamp;
         subscription->stamp = stamp;

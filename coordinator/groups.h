@@ -83,6 +83,7 @@ struct stele_group_step {
     int64_t now_ms;       /* monotonic */
     int64_t wall_ms;      /* Unix time */
     bool is_wall_trusted; /* false: no offset expires */
+    bool has_old_nodes;   /* a node of release 0.4 may become the coordinator, so new patterns must suit it */
     bool is_read_only;    /* records cannot be committed now, so work that can wait is put off */
     struct stele_group_topics topics;
     struct stele_arena *arena; /* everything that the response points to is copied here */

@@ -1,82 +1,16 @@
 #include "coordinator/pattern.h"
 
-#define PCRE2_CODE_UNIT_WIDTH 8
-#include <pcre2.h>
+#include "coordinator/pcre_pattern.h"
+
 #include <string.h>
 
-enum {
-    COMPILED_BYTES_MAX = 32 << 10,
-    WORKSPACE_INTS = 3072, /* about 500 simultaneous states */
-    STEPS_MAX = 10000,     /* pattern items tried on one name */
-    NESTING_MAX = 16,      /* of parentheses, and of the matcher's recursion */
-};
+enum { PCRE_STEP_COST = 4 }; /* in steps of the automaton */
 
 struct stele_pattern {
     struct stele_mem *mem;
-    pcre2_code *code;
-    pcre2_match_context *context;
-    pcre2_match_data *match;
-    size_t steps;
+    struct stele_regex regex;
+    struct stele_pcre_pattern *pcre; /* NULL: `regex` is used */
 };
-
-static void *allocate(PCRE2_SIZE bytes, void *mem)
-{
-    return stele_mem_raw(mem, STELE_MEM_GROUPS, bytes);
-}
-
-static void release(void *block, void *mem)
-{
-    stele_mem_free(mem, block);
-}
-
-/** PCRE2 calls this before each pattern item. Its own match limit does not count the DFA matcher's states. */
-static int count_step(pcre2_callout_block *block, void *arg)
-{
-    (void)block;
-    struct stele_pattern *pattern = arg;
-    return ++pattern->steps > STEPS_MAX ? PCRE2_ERROR_MATCHLIMIT : 0;
-}
-
-static enum stele_err compile(struct stele_pattern *pattern, pcre2_general_context *general, const char *text,
-                              struct stele_error *error)
-{
-    pcre2_compile_context *context = pcre2_compile_context_create(general);
-    if (context == NULL)
-        return STELE_NO_MEMORY;
-    pcre2_set_parens_nest_limit(context, NESTING_MAX);
-    int code;
-    PCRE2_SIZE position;
-    pattern->code = pcre2_compile((PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED,
-                                  PCRE2_ANCHORED | PCRE2_AUTO_CALLOUT | PCRE2_NO_AUTO_POSSESS | PCRE2_NEVER_UTF, &code,
-                                  &position, context);
-    pcre2_compile_context_free(context);
-    if (pattern->code == NULL) {
-        if (code == PCRE2_ERROR_HEAP_FAILED)
-            return STELE_NO_MEMORY;
-        PCRE2_UCHAR reason[160] = {0};
-        pcre2_get_error_message(code, reason, sizeof reason);
-        return stele_error_set(error, STELE_INVALID_REGULAR_EXPRESSION,
-                               "the pattern is not a valid regular expression: %s at offset %zu", (const char *)reason,
-                               (size_t)position);
-    }
-    uint32_t references = 0;
-    size_t bytes = 0;
-    pcre2_pattern_info(pattern->code, PCRE2_INFO_BACKREFMAX, &references);
-    pcre2_pattern_info(pattern->code, PCRE2_INFO_SIZE, &bytes);
-    if (references > 0)
-        return stele_error_set(error, STELE_INVALID_REGULAR_EXPRESSION,
-                               "the pattern has a backreference, which is not supported; remove it");
-    if (bytes > COMPILED_BYTES_MAX)
-        return stele_error_set(error, STELE_INVALID_REGULAR_EXPRESSION,
-                               "the pattern is too complex; use smaller repeat counts, or subscribe to a list");
-    pattern->context = pcre2_match_context_create(general);
-    pattern->match = pcre2_match_data_create(1, general);
-    if (pattern->context == NULL || pattern->match == NULL)
-        return STELE_NO_MEMORY;
-    pcre2_set_callout(pattern->context, count_step, pattern);
-    pcre2_set_depth_limit(pattern->context, NESTING_MAX);
-    return STELE_OK;
-}
 
 enum stele_err stele_pattern_new(struct stele_mem *mem, const char *text, struct stele_pattern **out_pattern,
                                  struct stele_error *error)
@@ -90,48 +24,55 @@ enum stele_err stele_pattern_new(struct stele_mem *mem, const char *text, struct
     if (pattern == NULL)
         return STELE_NO_MEMORY;
     pattern->mem = mem;
-    pcre2_general_context *general = pcre2_general_context_create(allocate, release, mem);
-    enum stele_err err = general == NULL ? STELE_NO_MEMORY : compile(pattern, general, text, error);
-    pcre2_general_context_free(general);
-    if (err == STELE_OK)
+    struct stele_error reason = {0};
+    enum stele_err err = stele_regex_init(mem, text, &pattern->regex, &reason);
+    if (err == STELE_INVALID_REGULAR_EXPRESSION)
+        err = stele_pcre_pattern_new(mem, text, &pattern->pcre);
+    if (err == STELE_OK) {
         *out_pattern = pattern;
-    else
-        stele_pattern_free(pattern);
-    return err;
+        return STELE_OK;
+    }
+    stele_pattern_free(pattern);
+    return err == STELE_NO_MEMORY ? err : stele_error_set(error, err, "%s", reason.text);
+}
+
+enum stele_err stele_pattern_check_old(struct stele_mem *mem, const char *text, struct stele_error *error)
+{
+    struct stele_pcre_pattern *pcre;
+    enum stele_err err = stele_pcre_pattern_new(mem, text, &pcre);
+    stele_pcre_pattern_free(pcre);
+    if (err != STELE_INVALID_REGULAR_EXPRESSION)
+        return err;
+    return stele_error_set(error, err,
+                           "this pattern needs feature level 6, because release 0.4 cannot read it: upgrade every "
+                           "node, then run: stele cluster level 6");
 }
 
 void stele_pattern_free(struct stele_pattern *pattern)
 {
     if (pattern == NULL)
         return;
-    pcre2_match_data_free(pattern->match);
-    pcre2_match_context_free(pattern->context);
-    pcre2_code_free(pattern->code);
+    stele_regex_deinit(pattern->mem, &pattern->regex);
+    stele_pcre_pattern_free(pattern->pcre);
     stele_mem_free(pattern->mem, pattern);
 }
 
 enum stele_err stele_pattern_match(struct stele_pattern *pattern, const char *name, bool *out_is_match,
                                    struct stele_error *error)
 {
-    int workspace[WORKSPACE_INTS];
-    size_t bytes = strlen(name);
-    pattern->steps = 0;
-    int result = pcre2_dfa_match(pattern->code, (PCRE2_SPTR)name, bytes, 0, 0, pattern->match, pattern->context,
-                                 workspace, WORKSPACE_INTS);
-    /* The longest match comes first. */
-    *out_is_match = result >= 0 && pcre2_get_ovector_pointer(pattern->match)[1] == bytes;
-    if (result >= 0 || result == PCRE2_ERROR_NOMATCH)
-        return STELE_OK;
-    if (result == PCRE2_ERROR_NOMEMORY)
-        return STELE_NO_MEMORY;
-    PCRE2_UCHAR reason[160] = {0};
-    pcre2_get_error_message(result, reason, sizeof reason);
-    return stele_error_set(error, STELE_INVALID_REGULAR_EXPRESSION,
-                           "cannot match the pattern against topic %s: %s; simplify it, or subscribe to a list", name,
-                           (const char *)reason);
+    if (pattern->pcre != NULL)
+        return stele_pcre_pattern_match(pattern->pcre, name, out_is_match, error);
+    *out_is_match = stele_regex_matches(&pattern->regex, name);
+    return STELE_OK;
 }
 
 size_t stele_pattern_steps(const struct stele_pattern *pattern)
 {
-    return pattern->steps;
+    return pattern->pcre != NULL ? PCRE_STEP_COST * stele_pcre_pattern_steps(pattern->pcre) : pattern->regex.steps;
+}
+
+size_t stele_pattern_bytes(const struct stele_pattern *pattern)
+{
+    return sizeof *pattern +
+           (pattern->pcre != NULL ? stele_pcre_pattern_bytes(pattern->pcre) : stele_regex_bytes(&pattern->regex));
 }

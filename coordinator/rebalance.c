@@ -108,7 +108,6 @@ void stele_coord_follow_topics(struct stele_groups *groups, struct coord_group *
     const struct coord_topic *changed = NULL;
     for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
         struct coord_subscription *subscription = member->subscription;
-        stele_coord_subscription_resolve(groups, subscription, NULL);
         if (member->topics_hash != subscription->hash)
             changed = subscription->last_changed;
         group->topics_hash += subscription->hash - member->topics_hash;

@@ -50,7 +50,9 @@ struct coord_subscription {
     struct coord_topic **topics; /* the named ones, sorted; then the others that the pattern matches */
     size_t named_count, topic_count, topic_capacity;
     struct stele_pattern *matcher; /* NULL: no pattern, or a stored one that does not compile */
-    bool is_resolved;
+    bool is_compiled, is_resolved;
+    uint64_t matched_seq;       /* the `created_seq` of the newest topic that the pattern was matched against */
+    struct coord_topic *cursor; /* that topic, while newer ones are left */
     uint64_t seen_seq;
     uint64_t hash; /* of the ids and partition counts of the topics that exist */
     struct coord_topic *last_changed;
@@ -263,8 +265,12 @@ struct coord_subscription *stele_coord_subscription_acquire(struct stele_groups 
                                                             size_t topic_count, const char *pattern);
 /** NULL is fine. */
 void stele_coord_subscription_release(struct stele_groups *groups, struct coord_subscription *subscription);
-/** Matches new topics and updates `hash`. `error`, if not NULL, is set if the pattern is invalid or cannot be matched
- * within the limits; the caller must then release the subscription. Otherwise such a topic does not match. */
+/** Whether `topics` and `hash` reflect the machine's topics. */
+bool stele_coord_subscription_is_current(const struct stele_groups *groups,
+                                         const struct coord_subscription *subscription);
+/** Matches new topics as far as the step's work allows, and updates `hash` once all are matched. `error`, if not NULL,
+ * is set if the pattern is invalid or cannot be matched within the limits; the caller must then release the
+ * subscription. Otherwise such a topic does not match. */
 void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_subscription *subscription,
                                       struct stele_error *error);
 
@@ -272,7 +278,7 @@ void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_
 
 /* A group that has to wait gets false from these, and its assignment timer brings it back. */
 
-/** Whether its subscriptions may be brought up to date with the topics now. */
+/** Resolves its subscriptions. Returns whether all are current, and a rebalance may start. */
 bool stele_coord_may_follow(struct stele_groups *groups, struct coord_group *group);
 /** Whether its assignor may run now. */
 bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group, size_t partition_count);

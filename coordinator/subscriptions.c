@@ -1,11 +1,12 @@
-/* Subscriptions, and the topics that they resolve to. A pattern is matched against each topic once. */
+/* Subscriptions, and the topics that they resolve to. A pattern is matched against each topic once, oldest
+ * first, in as many steps as that takes. */
 #include "base/sort.h"
 #include "coordinator/state.h"
 
 #include <string.h>
 
-/** For matching a new pattern against all topics, which is done in one step. */
-enum { FIRST_MATCH_STEPS_MAX = 3000000 };
+/** A step matches no further name once it has done this much work, a few milliseconds. */
+enum { MATCH_WORK_MAX = 512 << 10, NAME_WORK = 8 };
 
 static int compare_names(const void *a, const void *b)
 {
@@ -83,6 +84,16 @@ struct coord_subscription *stele_coord_subscription_acquire(struct stele_groups 
     return subscription;
 }
 
+/** Replaces a reference. Either topic may be NULL. */
+static void hold_topic(struct stele_groups *groups, struct coord_topic **inout_held, struct coord_topic *topic)
+{
+    if (topic != NULL)
+        topic->refs++;
+    if (*inout_held != NULL)
+        stele_coord_topic_release(groups, *inout_held);
+    *inout_held = topic;
+}
+
 void stele_coord_subscription_release(struct stele_groups *groups, struct coord_subscription *subscription)
 {
     if (subscription == NULL || --subscription->refs > 0)
@@ -90,8 +101,8 @@ void stele_coord_subscription_release(struct stele_groups *groups, struct coord_
     HASH_DELETE(hh, groups->subscriptions, subscription);
     for (size_t i = 0; i < subscription->topic_count; i++)
         stele_coord_topic_release(groups, subscription->topics[i]);
-    if (subscription->last_changed != NULL)
-        stele_coord_topic_release(groups, subscription->last_changed);
+    hold_topic(groups, &subscription->last_changed, NULL);
+    hold_topic(groups, &subscription->cursor, NULL);
     if (subscription->pattern[0] != 0 && --groups->pattern_count == 0 && groups->has_all_topics)
         stele_coord_topics_trim(groups);
     stele_pattern_free(subscription->matcher);
@@ -99,36 +110,90 @@ void stele_coord_subscription_release(struct stele_groups *groups, struct coord_
     stele_mem_free(groups->mem, subscription);
 }
 
-static void match_new_topics(struct stele_groups *groups, struct coord_subscription *subscription,
+static struct coord_topic *topic_at(struct stele_list *link)
+{
+    return STELE_CONTAINER_OF(link, struct coord_topic, link);
+}
+
+/** The oldest topic that the pattern has not been matched against, or the end of the list. */
+static struct stele_list *first_unmatched(struct stele_groups *groups, const struct coord_subscription *subscription)
+{
+    struct stele_list *head = &groups->topics_by_age, *link = head;
+    if (subscription->matched_seq == 0)
+        return head->next;
+    if (subscription->cursor != NULL && subscription->cursor->created_seq == subscription->matched_seq)
+        return subscription->cursor->link.next;
+    while (link->prev != head && topic_at(link->prev)->created_seq > subscription->matched_seq)
+        link = link->prev;
+    return link;
+}
+
+static void match_topic(struct stele_groups *groups, struct coord_subscription *subscription,
+                        const struct coord_topic *topic, struct stele_error *error)
+{
+    bool is_match;
+    if (topic->is_internal && strstr(subscription->pattern, topic->name) == NULL)
+        return;
+    enum stele_err err = stele_pattern_match(subscription->matcher, topic->name, &is_match, error);
+    groups->step_work += stele_pattern_steps(subscription->matcher);
+    if (err == STELE_NO_MEMORY)
+        groups->failure = err;
+    else if (err == STELE_OK && is_match)
+        add_topic(groups, subscription, topic->name);
+}
+
+/** Returns whether it has reached the newest topic. */
+static bool match_new_topics(struct stele_groups *groups, struct coord_subscription *subscription,
                              struct stele_error *error)
 {
     uint64_t stamp = ++groups->stamp;
-    size_t steps = 0;
     for (size_t i = 0; i < subscription->topic_count; i++)
         subscription->topics[i]->stamp = stamp;
-    for (struct stele_list *link = groups->topics_by_age.prev; link != &groups->topics_by_age; link = link->prev) {
-        struct coord_topic *topic = STELE_CONTAINER_OF(link, struct coord_topic, link);
-        if (topic->created_seq <= subscription->seen_seq || coord_has_failed(groups))
-            return;
-        if (topic->stamp == stamp || !topic->exists ||
-            (topic->is_internal && strstr(subscription->pattern, topic->name) == NULL))
-            continue;
-        bool is_match;
-        enum stele_err err = stele_pattern_match(subscription->matcher, topic->name, &is_match, error);
-        groups->step_work += stele_pattern_steps(subscription->matcher);
-        steps += stele_pattern_steps(subscription->matcher);
-        if (err == STELE_OK && error != NULL && steps > FIRST_MATCH_STEPS_MAX)
-            err = stele_error_set(error, STELE_INVALID_REGULAR_EXPRESSION,
-                                  "the pattern takes too long to match against %zu topics; simplify it, or subscribe "
-                                  "to a list",
-                                  groups->step->topics.count);
-        if (err == STELE_NO_MEMORY)
-            groups->failure = err;
-        else if (err != STELE_OK && error != NULL)
-            return;
-        else if (is_match)
-            add_topic(groups, subscription, topic->name);
+    struct stele_list *link = first_unmatched(groups, subscription);
+    struct coord_topic *last = subscription->cursor;
+    while (link != &groups->topics_by_age && groups->step_work < MATCH_WORK_MAX && !coord_has_failed(groups) &&
+           (error == NULL || error->err == STELE_OK)) {
+        last = topic_at(link);
+        link = link->next;
+        subscription->matched_seq = last->created_seq;
+        groups->step_work += NAME_WORK;
+        if (last->stamp != stamp && last->exists)
+            match_topic(groups, subscription, last, error);
     }
+    bool is_done = link == &groups->topics_by_age;
+    hold_topic(groups, &subscription->cursor, is_done ? NULL : last);
+    return is_done;
+}
+
+static void compile(struct stele_groups *groups, struct coord_subscription *subscription, struct stele_error *error)
+{
+    enum stele_err err = stele_pattern_new(groups->mem, subscription->pattern, &subscription->matcher, error);
+    if (err == STELE_OK && error != NULL && groups->step->has_old_nodes)
+        err = stele_pattern_check_old(groups->mem, subscription->pattern, error);
+    subscription->is_compiled = true;
+    if (err == STELE_NO_MEMORY)
+        groups->failure = err;
+    if (subscription->matcher == NULL)
+        return;
+    groups->step_work += stele_pattern_steps(subscription->matcher);
+    if (!groups->has_all_topics)
+        stele_coord_topics_complete(groups);
+}
+
+/** Returns whether the pattern has been matched against every topic. */
+static bool match(struct stele_groups *groups, struct coord_subscription *subscription, struct stele_error *error)
+{
+    if (groups->step_work >= MATCH_WORK_MAX && error == NULL)
+        return false;
+    if (!subscription->is_compiled)
+        compile(groups, subscription, error);
+    return subscription->matcher == NULL || match_new_topics(groups, subscription, error);
+}
+
+bool stele_coord_subscription_is_current(const struct stele_groups *groups,
+                                         const struct coord_subscription *subscription)
+{
+    return subscription->is_resolved && subscription->seen_seq >= groups->changed_seq;
 }
 
 /** FNV-1a. It is stored, so a change here makes every group rebalance once. */
@@ -147,27 +212,16 @@ void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_
                                       struct stele_error *error)
 {
     bool is_first = !subscription->is_resolved;
-    if (!is_first && subscription->seen_seq >= groups->changed_seq)
+    if (stele_coord_subscription_is_current(groups, subscription) ||
+        (subscription->pattern[0] != 0 && !match(groups, subscription, is_first ? error : NULL)))
         return;
-    if (is_first && subscription->pattern[0] != 0) {
-        if (stele_pattern_new(groups->mem, subscription->pattern, &subscription->matcher, error) == STELE_NO_MEMORY)
-            groups->failure = STELE_NO_MEMORY;
-        if (subscription->matcher != NULL && !groups->has_all_topics)
-            stele_coord_topics_complete(groups);
-    }
-    if (subscription->matcher != NULL)
-        match_new_topics(groups, subscription, is_first ? error : NULL);
 
     size_t kept = 0;
     subscription->hash = 0;
     for (size_t i = 0; i < subscription->topic_count; i++) {
         struct coord_topic *topic = subscription->topics[i];
-        if (!is_first && topic->changed_seq > subscription->seen_seq) {
-            topic->refs++;
-            if (subscription->last_changed != NULL)
-                stele_coord_topic_release(groups, subscription->last_changed);
-            subscription->last_changed = topic;
-        }
+        if (!is_first && topic->changed_seq > subscription->seen_seq)
+            hold_topic(groups, &subscription->last_changed, topic);
         if (topic->exists)
             subscription->hash += hash_topic(topic);
         if (topic->exists || i < subscription->named_count)

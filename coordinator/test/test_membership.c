@@ -397,11 +397,13 @@ static void test_bad_requests_are_refused(void **state)
     REFUSED(session_timeout_ms, 999, STELE_INVALID_SESSION_TIMEOUT, "min.session.timeout.ms");
     REFUSED(assignor, "sticky", STELE_UNSUPPORTED_ASSIGNOR, "uniform or range");
     REFUSED(topics[0], long_text, STELE_INVALID_TOPIC_EXCEPTION, "1 to 249");
+    static char long_pattern[INT16_MAX + 2];
+    memset(long_pattern, 'a', sizeof long_pattern - 1);
     REFUSED(pattern, "(a", STELE_INVALID_REGULAR_EXPRESSION, "parenthesis");
     REFUSED(pattern, "(a)\\1", STELE_INVALID_REGULAR_EXPRESSION, "backreference");
-    REFUSED(pattern, long_text, STELE_INVALID_REGULAR_EXPRESSION, "limit is 1024");
-    REFUSED(pattern, "((ab){40}){35}", STELE_INVALID_REGULAR_EXPRESSION, "too complex");
-    REFUSED(pattern, "(.*a*){90}", STELE_INVALID_REGULAR_EXPRESSION, "simplify");
+    REFUSED(pattern, long_pattern, STELE_INVALID_REGULAR_EXPRESSION, "limit is 32767");
+    REFUSED(pattern, "((ab){400}){350}", STELE_INVALID_REGULAR_EXPRESSION, "too complex");
+    REFUSED(pattern, "(?!b)(.*a*){90}", STELE_INVALID_REGULAR_EXPRESSION, "simplify");
     bad = good;
     assert_ok(consumer_heartbeat(machine, &bad).err);
     REFUSED(id[0], 'b', STELE_GROUP_MAX_SIZE_REACHED, "group.consumer.max.size");
@@ -409,11 +411,11 @@ static void test_bad_requests_are_refused(void **state)
     REFUSED(instance_id, "late", STELE_INVALID_REQUEST, "new member id");
 }
 
-static void test_the_work_of_a_pattern_is_limited(void **state)
+static void test_the_work_of_a_pattern_with_a_lookahead_is_limited(void **state)
 {
     struct machine *machine = *state;
-    struct consumer a = consumer_of("a", NULL), b = consumer_of("b", NULL);
-    a.pattern = "(.*){45}";
+    struct consumer a = consumer_of("a", NULL);
+    a.pattern = "(?!b)(.*){45}";
     machine_set_topic(machine, "t", 1);
     consumers_settle(machine, &a, 1);
 
@@ -424,15 +426,46 @@ static void test_the_work_of_a_pattern_is_limited(void **state)
     a.is_full = true;
     consumers_settle(machine, &a, 1);
     assert_int_equal(a.owned_count, 1);
+}
 
-    a.epoch = STELE_EPOCH_LEAVE;
-    consumer_heartbeat(machine, &a);
+/** Returns the number of ticks until the group's patterns are matched. */
+static int finish_matching(struct machine *machine, struct consumer *consumer, size_t assigned_count)
+{
+    int ticks = 0;
+    for (; stele_groups_deadline(machine->groups) <= machine->now_ms + 1; ticks++) {
+        assert_ok(consumer_heartbeat(machine, consumer).err);
+        assert_true(consumer->assigned_count == assigned_count || consumer->assigned_count == 10);
+        machine_advance(machine, 1);
+    }
+    return ticks;
+}
+
+static void test_a_pattern_is_matched_in_bounded_steps(void **state)
+{
+    struct machine *machine = *state;
+    struct consumer a = consumer_of("a", NULL);
+    char name[250];
     for (int i = 0; i < 1000; i++) {
         snprintf(name, sizeof name, "%0240d", i);
         machine_set_topic(machine, name, 1);
     }
-    b.pattern = "(.*){8}";
-    expect_refusal(machine, b, STELE_INVALID_REGULAR_EXPRESSION, "against 1002 topics");
+    a.pattern = "(.*){20}99";
+    assert_ok(consumer_heartbeat(machine, &a).err);
+    assert_int_equal(machine_describe(machine, "g").state, STELE_GROUP_ASSIGNING);
+    for (int i = 0; i < 90; i++) { /* one of these is where the matching has stopped */
+        snprintf(name, sizeof name, "%0240d", i);
+        machine_delete_topic(machine, name);
+        machine_set_topic(machine, name, 1);
+    }
+    assert_in_range(finish_matching(machine, &a, 0), 5, 100);
+    consumers_settle(machine, &a, 1);
+    assert_int_equal(a.owned_count, 10);
+
+    /* The next coordinator takes nothing away while it matches. */
+    int32_t epoch = machine_describe(machine, "g").group_epoch;
+    assert_ok(machine_load(machine));
+    assert_in_range(finish_matching(machine, &a, 10), 5, 100);
+    assert_int_equal(machine_describe(machine, "g").group_epoch, epoch);
 }
 
 static void test_the_history_is_bounded_and_reloaded(void **state)
@@ -529,7 +562,8 @@ int main(void)
         TEST(test_topics_and_patterns_are_followed),
         TEST(test_the_assignor_waits_for_its_interval),
         TEST(test_bad_requests_are_refused),
-        TEST(test_the_work_of_a_pattern_is_limited),
+        TEST(test_the_work_of_a_pattern_with_a_lookahead_is_limited),
+        TEST(test_a_pattern_is_matched_in_bounded_steps),
         TEST(test_the_history_is_bounded_and_reloaded),
         TEST(test_a_log_that_lost_records_loads_with_one_owner_each),
         TEST(test_a_large_group_settles_with_few_records),

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LOG_TEXT_BYTES = 200 };
+enum { LOG_TEXT_BYTES = 200, FEATURE_RE2_PATTERNS = 6 };
 
 static struct stele_group_service *service_of(const struct stele_coordinator *coordinator)
 {
@@ -53,6 +53,7 @@ struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinat
     return (struct stele_group_step){.now_ms = stele_env_mono_ms(shard->env),
                                      .wall_ms = clock.timestamp_ms,
                                      .is_wall_trusted = clock.is_trusted,
+                                     .has_old_nodes = shard->node->feature_level < FEATURE_RE2_PATTERNS,
                                      .is_read_only = stele_coordinator_is_read_only(coordinator),
                                      .topics = {.find = find_topic,
                                                 .at = topic_at,

@@ -226,6 +226,23 @@ static void test_old_level_and_a_users_topic_of_the_name(void **state)
     end();
 }
 
+static void test_a_pattern_that_release_0_4_refuses_needs_level_6(void **state)
+{
+    (void)state;
+    struct stele_request request = {.header.api = STELE_API_GROUP_HEARTBEAT,
+                                    .body.group_heartbeat = {.group_id = "g",
+                                                             .member_id = "a",
+                                                             .rebalance_timeout_ms = 60000,
+                                                             .has_subscription = true,
+                                                             .pattern = "[\\w-.]+"}};
+    begin(2);
+    world->node->context.feature_level = 5;
+    assert_non_null(strstr(call(request).body.group_heartbeat.message, "stele cluster level 6"));
+    world->node->context.feature_level = 6;
+    assert_int_equal(call(request).body.group_heartbeat.assignment_count, 1);
+    end();
+}
+
 static void test_nothing_is_served_while_loading(void **state)
 {
     (void)state;
@@ -549,6 +566,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_first_use_creates_a_protected_topic),
         cmocka_unit_test(test_old_level_and_a_users_topic_of_the_name),
+        cmocka_unit_test(test_a_pattern_that_release_0_4_refuses_needs_level_6),
         cmocka_unit_test(test_nothing_is_served_while_loading),
         cmocka_unit_test(test_a_commit_and_a_read_of_it_wait_for_the_high_watermark),
         cmocka_unit_test(test_a_held_heartbeat_ends_for_news_a_request_or_its_time),

@@ -1,0 +1,101 @@
+/* Runs the automaton: it follows all paths at once, one byte of the name at a time. */
+#include "coordinator/regex.h"
+
+#include <string.h>
+
+enum { WORKSPACE_BYTES = sizeof(uint32_t) + 2 * sizeof(uint16_t) }; /* for each instruction */
+
+_Static_assert(STELE_REGEX_INSTRUCTIONS_MAX <= UINT16_MAX, "the lists hold 16-bit indexes");
+
+enum stele_err stele_regex_init(struct stele_mem *mem, const char *text, struct stele_regex *out_regex,
+                                struct stele_error *error)
+{
+    *out_regex = (struct stele_regex){0};
+    enum stele_err err = stele_regex__compile(mem, text, out_regex, error);
+    if (err == STELE_OK)
+        out_regex->marks = stele_mem_array(mem, STELE_MEM_GROUPS, out_regex->count, WORKSPACE_BYTES);
+    if (out_regex->marks != NULL)
+        return STELE_OK;
+    stele_regex_deinit(mem, out_regex);
+    return err != STELE_OK ? err : STELE_NO_MEMORY;
+}
+
+void stele_regex_deinit(struct stele_mem *mem, struct stele_regex *regex)
+{
+    stele_mem_free(mem, regex->code);
+    stele_mem_free(mem, regex->sets);
+    stele_mem_free(mem, regex->marks);
+    *regex = (struct stele_regex){.steps = regex->steps};
+}
+
+size_t stele_regex_bytes(const struct stele_regex *regex)
+{
+    return regex->count * (sizeof *regex->code + WORKSPACE_BYTES) + regex->set_count * sizeof *regex->sets;
+}
+
+struct list {
+    uint16_t *items;
+    size_t count;
+};
+
+static bool is_word(char c)
+{
+    return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_';
+}
+
+static void reach(struct stele_regex *regex, struct list *stack, int32_t index)
+{
+    if (regex->marks[index] != regex->generation)
+        stack->items[stack->count++] = (uint16_t)index;
+    regex->marks[index] = regex->generation;
+}
+
+/** Empties `stack`, and lists the instructions that it leads to at position `at` and that take a character. */
+static void follow(struct stele_regex *regex, struct list *stack, const char *name, size_t at, struct list *out_takers)
+{
+    bool is_boundary = (at > 0 && is_word(name[at - 1])) != is_word(name[at]);
+    out_takers->count = 0;
+    while (stack->count > 0) {
+        int32_t index = stack->items[--stack->count];
+        struct stele_regex_instruction instruction = regex->code[index];
+        enum stele_regex_op op = instruction.op;
+        regex->steps++;
+        if (op == STELE_REGEX_CHAR || op == STELE_REGEX_SET)
+            out_takers->items[out_takers->count++] = (uint16_t)index;
+        if (op == STELE_REGEX_SPLIT || op == STELE_REGEX_JUMP)
+            reach(regex, stack, index + instruction.arg);
+        if (op == STELE_REGEX_SPLIT || (op == STELE_REGEX_BEGIN && at == 0) ||
+            (op == STELE_REGEX_END && name[at] == 0) || (op == STELE_REGEX_BOUNDARY && is_boundary == instruction.arg))
+            reach(regex, stack, index + 1);
+    }
+}
+
+static void next_generation(struct stele_regex *regex)
+{
+    if (++regex->generation > 0)
+        return;
+    memset(regex->marks, 0, regex->count * sizeof *regex->marks);
+    regex->generation = 1;
+}
+
+bool stele_regex_matches(struct stele_regex *regex, const char *name)
+{
+    uint16_t *lists = (uint16_t *)(regex->marks + regex->count);
+    struct list stack = {lists, 0}, takers = {lists + regex->count, 0};
+    regex->steps = 0;
+    next_generation(regex);
+    reach(regex, &stack, 0);
+    for (size_t at = 0; stack.count > 0; at++) {
+        follow(regex, &stack, name, at, &takers);
+        unsigned char c = (unsigned char)name[at];
+        if (c == 0)
+            return regex->marks[regex->count - 1] == regex->generation;
+        next_generation(regex);
+        for (size_t i = 0; i < takers.count; i++) {
+            struct stele_regex_instruction taker = regex->code[takers.items[i]];
+            if (taker.op == STELE_REGEX_CHAR ? taker.arg == c : stele_char_set_has(&regex->sets[taker.arg], c))
+                reach(regex, &stack, takers.items[i] + 1);
+        }
+    }
+    return false;
+}
