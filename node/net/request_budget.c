@@ -32,7 +32,7 @@ enum mark {
     MARK_SLOW = 6,      /* allocate the rest of a frame for a slow client, one that holds much, or an offender */
     MARK_FAST = 7,      /* allocate the rest of any other frame */
     MARK_BUDGET = 8,
-    MARK_URGENT = 16 /* above it, connections are closed however briefly they have kept their memory */
+    MARK_URGENT = 12 /* above it, connections are closed however briefly they have kept their memory */
 };
 
 struct pressure {
