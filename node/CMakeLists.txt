@@ -62,6 +62,7 @@ stele_module(node
         controller/active_partitions.c
         controller/active_recovery.c
         controller/active_scan.c
+        controller/admission.c
         controller/log_inquiry.c
         controller/node_watch.c
         controller/topic_make.c
@@ -163,6 +164,7 @@ stele_module(node
         partition/partition_suspend.c
         partition/partition_truncate.c
         partition/partitions.c
+        partition/producer_budget.c
         partition/replica_fetcher.c
         partition/replica_session.c
         partition/scrubber.c
@@ -247,6 +249,7 @@ stele_test(test/test_node_session.c DEPS stele_node_world)
 stele_test(test/test_node_settings.c DEPS stele_node_world)
 stele_test(test/test_node_status.c DEPS stele_node_world)
 stele_test(test/test_node_stop.c DEPS stele_node_world)
+stele_test(test/test_node_stored_budgets.c DEPS stele_node_world)
 stele_test(test/test_node_topics.c DEPS stele_node_world)
 stele_test(test/test_node_truncate.c DEPS stele_node_world)
 stele_test(test/test_partition_points.c DEPS stele_node_world)

@@ -259,7 +259,8 @@ static enum stele_err encode(struct stele_link_group *group, struct stele_call *
     call->is_sent = false;
     request->header.version = 1;
     request->header.correlation_id = call->correlation_id;
-    request->header.client_id = group->client_id;
+    if (request->header.client_id == NULL) /* a forwarded request keeps its own */
+        request->header.client_id = group->client_id;
     enum stele_err err = stele_request_encode(&group->arena, request, records_bytes, &call->frame);
     stele_arena_reset(&group->arena);
     return err;

@@ -42,6 +42,7 @@ stele_module(storage
         log/log_scrub.c
         log/log_time.c
         log/log_trim.c
+        log/producer_pool.c
         log/producer_state.c
         log/recover.c
         log/recover_compaction.c

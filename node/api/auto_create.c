@@ -33,15 +33,18 @@ void stele_auto_create_begin(struct stele_auto_create *create, const char *name)
     struct stele_services *services = stele_services_of(create->call->session);
     bool is_internal =
         strcmp(name, STELE_OFFSETS_TOPIC_NAME) == 0 && services->node->feature_level >= STELE_FEATURE_GROUPS;
-    create->change = (struct stele_topic_change){
-        .make = {.name = name, .is_internal = is_internal, .partition_count = -1, .replication_factor = -1},
-        .done = created};
+    create->change = (struct stele_topic_change){.make = {.name = name,
+                                                          .client = create->call->request.header.client_id,
+                                                          .is_internal = is_internal,
+                                                          .partition_count = -1,
+                                                          .replication_factor = -1},
+                                                 .done = created};
     if (!services->forward->is_open) {
         create_here(create);
         return;
     }
     create->request = (struct stele_request){
-        .header = {.api = STELE_API_CREATE_TOPIC},
+        .header = {.api = STELE_API_CREATE_TOPIC, .client_id = create->call->request.header.client_id},
         .body.create_topic = {
             .name = name, .is_internal = is_internal, .partition_count = -1, .replication_factor = -1}};
     if (!is_internal) /* the node creates that one for itself */

@@ -1,6 +1,7 @@
 /* DescribeAcls and ExplainAcl are served from the shard's view. CreateAcls and DeleteAcls take a turn at the
  * controller, and each writes one batch. */
 #include "node/api/turn_call.h"
+#include "node/controller/admission.h"
 #include "node/metadata/metadata_view.h"
 
 #include <stdio.h>
@@ -128,6 +129,7 @@ struct change {
     size_t changed_bytes, comparisons;
     enum stele_err err; /* of the whole request */
     const char *message;
+    struct stele_error refusal; /* of the budget */
 };
 
 static struct change *change_of(struct stele_active_turn *turn)
@@ -233,6 +235,8 @@ static void begin(struct stele_active_turn *turn)
     struct change *change = change_of(turn);
     for (size_t i = 0; i < change->count && change->err == STELE_OK; i++)
         (change->is_removal ? delete_one : create_one)(change, &change->items[i], &change->results[i]);
+    if (change->err == STELE_OK && stele_admit_turn(turn, change->base.client, &change->refusal) != STELE_OK)
+        refuse(change, change->refusal.err, change->refusal.text);
     if (change->err != STELE_OK)
         turn->count = 0;
     stele_active_write(turn);

@@ -9,6 +9,7 @@ struct admin {
     struct stele_task task;
     struct stele_server_call *call; /* its arena is ours until the task goes home */
     struct stele_topic_change change;
+    char client[STELE_BUDGET_CLIENT_BYTES];
 };
 
 static void home(struct stele_task *task)
@@ -38,6 +39,7 @@ static void begin(struct stele_server_call *call, void (*arrived)(struct stele_t
         return;
     }
     admin->call = call;
+    (void)stele_server_call_client(call, admin->client);
     call->state = admin;
     call->release = release;
     admin->task.run = arrived;
@@ -71,6 +73,7 @@ static void create_arrived(struct stele_task *task)
     struct stele_server_call *call = admin->call;
     const struct stele_create_topic_request *request = &call->request.body.create_topic;
     admin->change = (struct stele_topic_change){.make = {.name = request->name,
+                                                         .client = admin->client,
                                                          .validate_only = request->validate_only,
                                                          .partition_count = request->partition_count,
                                                          .replication_factor = request->replication_factor,
@@ -106,6 +109,7 @@ static void grow_arrived(struct stele_task *task)
     struct stele_server_call *call = admin->call;
     const struct stele_create_partitions_request *request = &call->request.body.create_partitions;
     admin->change = (struct stele_topic_change){.make = {.name = request->name,
+                                                         .client = admin->client,
                                                          .is_growth = true,
                                                          .validate_only = request->validate_only,
                                                          .partition_count = request->partition_count,

@@ -2,6 +2,7 @@
 #include "node/api/quota_gate.h"
 #include "node/api/services.h"
 #include "node/partition/operation.h"
+#include "node/partition/producer_budget.h"
 
 struct produce {
     struct stele_server_call *call;
@@ -45,12 +46,31 @@ static void fill(struct stele_produce_result *result, const struct stele_produce
     result->durability = produce->durability;
 }
 
+/* The client that has added producers pays for the room that they take. */
+static void settle_producers(const struct produce *all)
+{
+    struct stele_shard *shard = all->call->shard;
+    char client[STELE_BUDGET_CLIENT_BYTES];
+    int64_t added = 0, refused = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        added += all->parts[i].produce.is_new_producer;
+        refused += all->parts[i].produce.is_over_budget;
+    }
+    if (refused == 0 && (added == 0 || stele_budget_has_room(shard->env->mem, STELE_BUDGET_PRODUCERS, 0)))
+        return;
+    (void)stele_server_call_client(all->call, client);
+    if (refused > 0)
+        stele_budget_note(shard->env, STELE_BUDGET_PRODUCERS, STELE_BUDGET_REFUSED, refused, client);
+    stele_producer_budget_enforce(shard, client);
+}
+
 static void answer(struct produce *all)
 {
     struct stele_server_call *call = all->call;
     struct stele_produce_result *results = stele_arena_array(&call->arena, all->count, sizeof(*results));
     struct stele_hints hints = {.count = 0};
     bool has_error = false;
+    settle_producers(all);
     if (results == NULL) {
         stele_server_call_fail(call, "memory ran out");
         return;

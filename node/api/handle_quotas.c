@@ -1,6 +1,7 @@
 /* DescribeQuotas and AlterQuota. node/api/quota_gate.h enforces the quotas. */
 #include "base/utf8.h"
 #include "node/api/turn_call.h"
+#include "node/controller/admission.h"
 #include "node/metadata/metadata_view.h"
 
 #include <string.h>
@@ -94,8 +95,12 @@ static void begin(struct stele_active_turn *turn)
     struct stele_metadata_record record = {.kind = STELE_METADATA_QUOTA};
     struct stele_error error = {.text = ""};
     enum stele_err err = make_record(&turn_call->services->mlog->image, request, &record.u.quota, &error);
-    if (err == STELE_OK && !request->validate_only)
+    if (err == STELE_OK)
         err = stele_active_add(turn, &record);
+    if (err == STELE_OK)
+        err = stele_admit_turn(turn, turn_call->client, &error);
+    if (request->validate_only)
+        turn->count = 0;
     if (err == STELE_OK) {
         stele_active_write(turn);
         return;

@@ -3,6 +3,7 @@
 #include "node/api/services.h"
 #include "node/api/turn_call.h"
 #include "node/controller/active_partitions.h"
+#include "node/controller/admission.h"
 #include "replication/placement.h"
 
 #include <stdio.h>
@@ -12,6 +13,7 @@ struct reassign {
     struct stele_placement_node *nodes; /* that are registered */
     int32_t node_count;
     struct stele_reassign_result *results;
+    struct stele_error refusal; /* of the whole request, by the budget for metadata */
 };
 
 static struct reassign *reassign_of(struct stele_active_turn *turn)
@@ -94,7 +96,7 @@ static void begin(struct stele_active_turn *turn)
         reassign->base.has_no_memory = err == STELE_NO_MEMORY;
     }
     stele_active_unmark(turn);
-    if (reassign->base.has_no_memory)
+    if (reassign->base.has_no_memory || stele_admit_turn(turn, reassign->base.client, &reassign->refusal) != STELE_OK)
         turn->count = 0;
     stele_active_write(turn);
 }
@@ -108,6 +110,9 @@ static void done(struct stele_active_turn *turn, enum stele_err err)
                         : (struct stele_reassign_response){.message = "",
                                                            .results = reassign->results,
                                                            .result_count = call->request.body.reassign.partition_count};
+    if (reassign->refusal.err != STELE_OK)
+        call->response.body.reassign =
+            (struct stele_reassign_response){.err = reassign->refusal.err, .message = reassign->refusal.text};
     stele_turn_call_home(&reassign->base);
 }
 

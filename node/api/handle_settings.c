@@ -3,6 +3,7 @@
 #include "node/api/services.h"
 #include "node/broker/setting_shadows.h"
 #include "node/controller/active_partitions.h"
+#include "node/controller/admission.h"
 #include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
 #include "replication/min_isr.h"
@@ -30,6 +31,7 @@ struct settings_call {
     int32_t min_isr; /* that would hold where a topic has none of its own, or of the topic */
     bool flushes;    /* likewise flush.before.ack */
     bool has_no_memory;
+    char client[STELE_BUDGET_CLIENT_BYTES];
 };
 
 static void call_home(struct stele_task *task)
@@ -55,6 +57,7 @@ static void go_there(struct stele_server_call *call, void (*arrived)(struct stel
         return;
     }
     settings->call = call;
+    (void)stele_server_call_client(call, settings->client);
     settings->services = stele_services_of(call->session);
     call->state = settings;
     settings->task.run = arrived;
@@ -609,6 +612,8 @@ static void turn_begins(struct stele_active_turn *turn)
     bool is_written = err == STELE_OK && !request->validate_only && request->setting_count > 0;
     if (is_written)
         err = add_records(settings, &error);
+    if (is_written && err == STELE_OK)
+        err = stele_admit_turn(&settings->turn, settings->client, &error);
     if (is_written && err == STELE_OK) {
         stele_active_write(turn);
         return;

@@ -1,6 +1,7 @@
 /* DescribeUsers and AlterUser: the SCRAM credentials in the metadata log. No response contains a salt or a key. */
 #include "base/sort.h"
 #include "node/api/turn_call.h"
+#include "node/controller/admission.h"
 #include "node/metadata/metadata_security.h"
 #include "node/metadata/metadata_view.h"
 
@@ -201,6 +202,8 @@ static void begin(struct stele_active_turn *turn)
         err = check_state(turn_call->services, request, stored, &error);
     if (err == STELE_OK)
         err = add_records(turn, request, stored);
+    if (err == STELE_OK)
+        err = stele_admit_turn(turn, turn_call->client, &error);
     if (err == STELE_OK) {
         stele_active_write(turn);
         return;

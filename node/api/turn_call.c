@@ -46,6 +46,7 @@ static void release(struct stele_server_call *call)
 void stele_turn_call_begin(struct stele_turn_call *turn_call, struct stele_server_call *call)
 {
     turn_call->call = call;
+    (void)stele_server_call_client(call, turn_call->client);
     turn_call->services = stele_services_of(call->session);
     call->state = turn_call;
     call->release = release;

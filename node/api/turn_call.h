@@ -14,7 +14,8 @@ struct stele_turn_call {
     /* On the control shard; NULL: the turn is taken at once. */
     void (*arrived)(struct stele_turn_call *turn_call);
     struct stele_task task;
-    bool has_no_memory; /* the connection is closed instead of an answer */
+    char client[STELE_BUDGET_CLIENT_BYTES]; /* for node/controller/admission.h */
+    bool has_no_memory;                     /* the connection is closed instead of an answer */
 };
 
 /** Begins: turn.begin and turn.done are set, all else is zero. */

@@ -1,5 +1,6 @@
 /* How topics and partitions are made. */
 #include "base/check.h"
+#include "node/controller/admission.h"
 #include "node/controller/topic_ops.h"
 #include "node/core/context.h"
 #include "node/core/settings.h"
@@ -214,12 +215,16 @@ static enum stele_err work_out(struct stele_topic_make *make)
     enum stele_err err = make->is_internal ? shape_offsets_topic(make) : STELE_OK;
     if (err == STELE_OK)
         err = make->is_growth ? check_growth(make, topic) : check_new(make);
+    if (err == STELE_OK && !make->is_internal)
+        err = stele_admit_partitions(active, make->partition_count - make->first, make->client, &make->error);
     if (err == STELE_OK && !make->is_growth)
         err = add_new(make);
     if (err == STELE_OK)
         err = stele_topic_place(make, topic);
     if (err == STELE_OK && !make->is_growth && add_min_isr(make) != STELE_OK)
         err = stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
+    if (err == STELE_OK && !make->is_internal)
+        err = stele_admit_turn(&make->turn, make->client, &make->error);
     return err;
 }
 

@@ -28,6 +28,7 @@ struct stele_topic_make {
     size_t setting_count;
     const struct stele_assigned_partition *assignments; /* of every new partition, or none: they are placed */
     size_t assignment_count;
+    const char *client;                          /* for stele_budget_note, until `done`; may be NULL */
     void (*done)(struct stele_topic_make *make); /* on the control shard, never from inside the call */
 
     struct stele_error error; /* OK: with an empty text */

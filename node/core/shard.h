@@ -15,6 +15,7 @@
 #include "node/core/nodes.h"
 #include "node/core/throttle.h"
 #include "proto/link.h"
+#include "storage/log/producer_pool.h"
 #include "storage/segment/file_cache.h"
 
 struct stele_group_service;
@@ -67,6 +68,14 @@ struct stele_clean_queue {
     _Atomic int32_t bid; /* 1 + the highest priority at which a log waits, 0: none; other shards read it */
     struct stele_timer timer;
     int64_t timer_ms, checked_ms; /* monotonic */
+};
+
+/** A shard's part in the budget for producers (node/partition/producer_budget.h). */
+struct stele_shard_producers {
+    struct stele_producer_pool pool;
+    _Atomic bool is_posted; /* the shard that sets it owns the fields below until it posts the task */
+    struct stele_task task;
+    char cause[STELE_BUDGET_CLIENT_BYTES];
 };
 
 /** A shard's unauthenticated connections (node/net/login.h). */
@@ -140,6 +149,7 @@ struct stele_shard {
     struct stele_repairs *repairs;      /* NULL: nothing was ever damaged */
     struct stele_list replica_sessions; /* of its connections (node/partition/replica_session.h) */
 
+    struct stele_shard_producers producers;
     struct stele_clean_queue clean_queue;
     struct stele_scrubber *scrubber; /* NULL until its first pass */
 

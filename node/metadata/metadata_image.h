@@ -121,8 +121,8 @@ struct stele_image_tally {
     int64_t known, leaderless, reassigning, imbalanced;
 };
 
-/* So many changes of the past are kept. */
-enum { STELE_IMAGE_PAST_MAX = 1000 };
+/* So many changes of the past are kept, in so many bytes. */
+enum { STELE_IMAGE_PAST_MAX = 1000, STELE_IMAGE_PAST_BYTES_MAX = 512 << 10 };
 
 struct stele_image {
     struct stele_mem *mem;
@@ -136,6 +136,7 @@ struct stele_image {
     struct stele_image_node *nodes;
     struct stele_list changes, past;
     int past_count;
+    int64_t setting_bytes, past_bytes; /* the memory of `changes`, and of its part `past` */
     int64_t setting_records;  /* of cluster and nodes, applied so far: settings are others when it is another */
     int64_t member_records;   /* likewise members */
     int64_t next_producer_id; /* ids below it may have been given */
@@ -170,6 +171,9 @@ const struct stele_image_settings *stele_image_settings_of(const struct stele_im
                                                            enum stele_subject_kind kind, const char *subject);
 /** NULL when it does not hold. */
 const struct stele_image_change *stele_image_setting(const struct stele_image_settings *settings, const char *name);
+
+/** The memory that a change takes. `value` may be NULL. */
+int64_t stele_image_change_bytes(const char *subject, const char *name, const char *value);
 
 /** Everything is to be looked at: all topics are in `touched`, with all their partitions, none is in `gone`. */
 void stele_image_touch_all(struct stele_image *image);

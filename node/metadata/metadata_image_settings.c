@@ -10,10 +10,25 @@ void stele_image__settings_init(struct stele_image_settings *settings)
     stele_list_init(&settings->history);
 }
 
+int64_t stele_image_change_bytes(const char *subject, const char *name, const char *value)
+{
+    const size_t text_bytes = strlen(subject) + strlen(name) + (value != NULL ? strlen(value) : 0) + 3;
+    return (int64_t)(sizeof(struct stele_image_change) + 3 * sizeof(void *) + text_bytes);
+}
+
+static int64_t bytes_of(const struct stele_image_change *change)
+{
+    return stele_image_change_bytes(change->subject, change->name, change->value);
+}
+
 static void change_free(struct stele_image *image, struct stele_image_change *change)
 {
-    if (!stele_list_is_empty(&change->past))
+    if (!stele_list_is_empty(&change->all))
+        image->setting_bytes -= bytes_of(change);
+    if (!stele_list_is_empty(&change->past)) {
         image->past_count--;
+        image->past_bytes -= bytes_of(change);
+    }
     stele_list_remove(&change->past);
     stele_list_remove(&change->of_subject);
     stele_list_remove(&change->all);
@@ -136,7 +151,8 @@ static void make_past(struct stele_image *image, struct stele_image_change *chan
 {
     stele_list_push(&image->past, &change->past);
     image->past_count++;
-    if (image->past_count > STELE_IMAGE_PAST_MAX)
+    image->past_bytes += bytes_of(change);
+    while (image->past_count > STELE_IMAGE_PAST_MAX || image->past_bytes > STELE_IMAGE_PAST_BYTES_MAX)
         change_free(image, STELE_CONTAINER_OF(image->past.next, struct stele_image_change, past));
 }
 
@@ -186,6 +202,7 @@ enum stele_err stele_image__apply_setting(struct stele_image *image, const struc
     if (change == NULL)
         return STELE_NO_MEMORY;
     stele_list_push(&image->changes, &change->all);
+    image->setting_bytes += bytes_of(change);
     stele_list_push(&settings->history, &change->of_subject);
     int at = find(settings, change->name);
     if (at < settings->count)

@@ -92,11 +92,33 @@ static const char *keep_text(uint8_t **at, const char *text)
     return keep(at, text, text_bytes(text));
 }
 
+static size_t acl_bytes(const struct stele_acl_binding *acl)
+{
+    return text_bytes(acl->name) + text_bytes(acl->principal) + text_bytes(acl->host);
+}
+
+static size_t verifier_bytes(const struct stele_scram_record *scram)
+{
+    return text_bytes(scram->user) + scram->salt_bytes + scram->stored_key_bytes + scram->server_key_bytes;
+}
+
+static size_t quota_bytes(const struct stele_quota_record *quota)
+{
+    return text_bytes(quota->user) + text_bytes(quota->client_id);
+}
+
+static int32_t entry_bytes(size_t more_bytes)
+{
+    const size_t table_bytes = 128; /* in the image's table, its copies and the index of ACLs */
+    return (int32_t)(sizeof(struct stele_security_entry) + more_bytes + table_bytes);
+}
+
 static struct stele_security_entry *entry_new(struct stele_mem *mem, size_t more_bytes, uint8_t **out_more)
 {
     struct stele_security_entry *entry = stele_mem_alloc(mem, STELE_MEM_METADATA, sizeof(*entry) + more_bytes);
     if (entry != NULL) {
         entry->refs = 1;
+        entry->bytes = entry_bytes(more_bytes);
         *out_more = (uint8_t *)(entry + 1);
     }
     return entry;
@@ -111,8 +133,7 @@ static void entry_unref(struct stele_mem *mem, struct stele_security_entry *entr
 static struct stele_security_entry *copy_acl(struct stele_mem *mem, const struct stele_acl_binding *acl)
 {
     uint8_t *at = NULL;
-    struct stele_security_entry *entry =
-        entry_new(mem, text_bytes(acl->name) + text_bytes(acl->principal) + text_bytes(acl->host), &at);
+    struct stele_security_entry *entry = entry_new(mem, acl_bytes(acl), &at);
     if (entry == NULL)
         return NULL;
     entry->acl = *acl;
@@ -125,8 +146,7 @@ static struct stele_security_entry *copy_acl(struct stele_mem *mem, const struct
 static struct stele_security_entry *copy_verifier(struct stele_mem *mem, const struct stele_scram_record *scram)
 {
     uint8_t *at = NULL;
-    struct stele_security_entry *entry = entry_new(
-        mem, text_bytes(scram->user) + scram->salt_bytes + scram->stored_key_bytes + scram->server_key_bytes, &at);
+    struct stele_security_entry *entry = entry_new(mem, verifier_bytes(scram), &at);
     if (entry == NULL)
         return NULL;
     entry->scram = *scram;
@@ -140,7 +160,7 @@ static struct stele_security_entry *copy_verifier(struct stele_mem *mem, const s
 static struct stele_security_entry *copy_quota(struct stele_mem *mem, const struct stele_quota_record *quota)
 {
     uint8_t *at = NULL;
-    struct stele_security_entry *entry = entry_new(mem, text_bytes(quota->user) + text_bytes(quota->client_id), &at);
+    struct stele_security_entry *entry = entry_new(mem, quota_bytes(quota), &at);
     if (entry == NULL)
         return NULL;
     entry->quota = *quota;
@@ -160,6 +180,7 @@ static enum stele_err put(struct stele_mem *mem, struct stele_security_table *ta
         return STELE_NO_MEMORY;
     struct stele_security_entry *replaced = find(table, entry, compare, &at);
     if (replaced != NULL) {
+        table->bytes += entry->bytes - replaced->bytes;
         entry_unref(mem, replaced);
         table->entries[at] = entry;
         return STELE_OK;
@@ -176,6 +197,7 @@ static enum stele_err put(struct stele_mem *mem, struct stele_security_table *ta
         table->capacity = capacity;
     }
     memmove(table->entries + at + 1, table->entries + at, (table->count++ - at) * sizeof(void *));
+    table->bytes += entry->bytes;
     table->entries[at] = entry;
     return STELE_OK;
 }
@@ -187,6 +209,7 @@ static enum stele_err erase(struct stele_mem *mem, struct stele_security_table *
     struct stele_security_entry *entry = find(table, key, compare, &at);
     if (entry != NULL) {
         memmove(table->entries + at, table->entries + at + 1, (--table->count - at) * sizeof(void *));
+        table->bytes -= entry->bytes;
         entry_unref(mem, entry);
     }
     return STELE_OK;
@@ -223,6 +246,32 @@ static bool table_copy(struct stele_mem *mem, const struct stele_security_table 
 }
 
 /* Records. */
+
+int64_t stele_security_bytes(const struct stele_security_tables *tables)
+{
+    return tables->acls.bytes + tables->verifiers.bytes + tables->quotas.bytes;
+}
+
+int64_t stele_security_growth(const struct stele_security_tables *tables, const struct stele_metadata_record *record)
+{
+    const struct stele_scram_record *scram = &record->u.scram;
+    const struct stele_quota_record *quota = &record->u.quota;
+    int64_t bytes = 0;
+    if (record->kind == STELE_METADATA_ACL && !record->u.acl.is_removed) {
+        for (size_t i = 0; i < record->u.acl.acl_count; i++) {
+            const struct stele_acl_binding *acl = &record->u.acl.acls[i];
+            bytes += stele_security_acl(tables, acl) == NULL ? entry_bytes(acl_bytes(acl)) : 0;
+        }
+    } else if (record->kind == STELE_METADATA_SCRAM && !scram->is_removed &&
+               stele_security_verifier(tables, scram->user, scram->mechanism) == NULL) {
+        bytes = entry_bytes(verifier_bytes(scram));
+    } else if (record->kind == STELE_METADATA_QUOTA &&
+               (quota->producer_byte_rate > 0 || quota->consumer_byte_rate > 0) &&
+               stele_security_quota(tables, quota->user, quota->client_id) == NULL) {
+        bytes = entry_bytes(quota_bytes(quota));
+    }
+    return bytes;
+}
 
 static enum stele_err apply_acls(struct stele_mem *mem, struct stele_security_table *table,
                                  const struct stele_acl_record *record)

@@ -14,7 +14,8 @@ enum { STELE_FEATURE_SECURITY = 5 };
 
 struct stele_security_entry {
     _Atomic int32_t refs;
-    union { /* its strings and bytes are in the same block */
+    int32_t bytes; /* its memory, with its share of the tables */
+    union {        /* its strings and bytes are in the same block */
         struct stele_acl_binding acl;
         struct stele_scram_record scram;
         struct stele_quota_record quota;
@@ -24,6 +25,7 @@ struct stele_security_entry {
 struct stele_security_table {
     struct stele_security_entry **entries;
     size_t count, capacity;
+    int64_t bytes; /* of its entries; kept in the image only */
 };
 
 struct stele_security_tables {
@@ -58,6 +60,11 @@ const struct stele_quota_record *stele_security_quota(const struct stele_securit
 /** The stored binding that equals `binding`. */
 const struct stele_acl_binding *stele_security_acl(const struct stele_security_tables *tables,
                                                    const struct stele_acl_binding *binding);
+
+/** The memory of an image's tables. */
+int64_t stele_security_bytes(const struct stele_security_tables *tables);
+/** The memory of the entries that a record would add. 0 for a removal, a replacement or a record of another kind. */
+int64_t stele_security_growth(const struct stele_security_tables *tables, const struct stele_metadata_record *record);
 
 /** Applies an ACL, SCRAM or QUOTA record. Adding what exists replaces it, and removing what is absent does nothing, so
  * the record can be applied again after NO_MEMORY. Errors: NO_MEMORY, CORRUPT (the record is not valid). */

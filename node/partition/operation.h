@@ -73,7 +73,9 @@ struct stele_produce_op {
     struct stele_appended appended;
     int64_t log_start_offset;
     enum stele_durability durability;
-    char *message; /* what is wrong, or NULL; tag REQUEST, the asker frees */
+    bool is_new_producer; /* the partition had no state for the batch's producer */
+    bool is_over_budget;  /* and refused it for that (node/partition/producer_budget.h) */
+    char *message;        /* what is wrong, or NULL; tag REQUEST, the asker frees */
 
     /* the partition's */
     struct stele_job job;

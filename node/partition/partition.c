@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/isr_wish.h"
+#include "node/partition/producer_budget.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -365,6 +366,20 @@ static void refuse_transactional(struct stele_produce_op *produce)
     stele_op__finish(&produce->op, STELE_INVALID_RECORD);
 }
 
+/* Every client retries NOT_ENOUGH_REPLICAS, and knows from it that the batch was not stored. */
+static void refuse_producer(struct stele_produce_op *produce)
+{
+    char budget[STELE_BUDGET_ERROR_BYTES];
+    struct stele_error error;
+    stele_buf_unref(produce->validated.rebuilt);
+    produce->validated.rebuilt = NULL;
+    produce->is_over_budget = true;
+    (void)stele_error_set(&error, STELE_NOT_ENOUGH_REPLICAS, "too many new producers wait for replication: %s",
+                          stele_budget_error(produce->op.shard->env->mem, STELE_BUDGET_PRODUCERS, budget));
+    set_message(produce, error.text);
+    stele_op__finish(&produce->op, error.err);
+}
+
 static void produce_internal(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     produce->validated.bytes = produce->count;
@@ -405,8 +420,13 @@ static void produce_now(struct stele_partition *partition, struct stele_produce_
         stele_op__finish(&produce->op, produce->validate_err);
         return;
     }
+    const int64_t producer_id = produce->validated.header.producer_id;
+    produce->is_new_producer =
+        producer_id != STELE_NO_PRODUCER_ID && !stele_producers_has(stele_log_producers(partition->log), producer_id);
     if ((produce->validated.header.attributes & STELE_BATCH_TRANSACTIONAL) != 0)
         refuse_transactional(produce);
+    else if (produce->is_new_producer && !stele_producer_budget_admits(partition))
+        refuse_producer(produce);
     else
         append(partition, produce);
 }

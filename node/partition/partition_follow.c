@@ -4,6 +4,7 @@
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
+#include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
 #include "storage/log/log_compaction.h"
 
@@ -504,6 +505,7 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
         partition->shard->is_changed = true;
     }
     raise(partition, &update);
+    stele_producer_budget_replayed(partition);
     if (update.wants_sync)
         stele_partition__flush(partition);
     stele_partition__arm_flush(partition);

@@ -6,6 +6,7 @@
 #include "node/partition/partition_integrity.h"
 #include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
+#include "node/partition/producer_budget.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -185,6 +186,7 @@ static void use_opened(struct stele_partition *partition)
     partition->has_kept_cache = false;
     partition->state = STELE_PARTITION_OPEN;
     stele_log_attach(partition->log, shard->cache);
+    stele_log_join_pool(partition->log, &shard->producers.pool);
     shard->is_changed = true;
     if (!partition->is_named)
         stele_partition__name(partition);
@@ -192,6 +194,7 @@ static void use_opened(struct stele_partition *partition)
         stele_log_set_config(partition->log, &partition->next_config);
     stele_clean_queue_configured(partition);
     stele_replica__opened(partition);
+    stele_producer_budget_replayed(partition);
     stele_partition__advance(partition);
     stele_partition__arm_flush(partition);
     stele_partition__arm_unlink(partition);

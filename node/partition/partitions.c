@@ -4,6 +4,7 @@
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_integrity.h"
 #include "node/partition/partition_repair.h"
+#include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
 #include "node/partition/scrubber.h"
@@ -33,8 +34,10 @@ static void expire_fired(struct stele_timer *timer)
 
 static void file_check_fired(struct stele_timer *timer)
 {
+    struct stele_shard *shard = STELE_CONTAINER_OF(timer, struct stele_shard, file_check_timer);
     stele_integrity_check_files(timer);
-    stele_scrubber_tick(STELE_CONTAINER_OF(timer, struct stele_shard, file_check_timer));
+    stele_scrubber_tick(shard);
+    stele_producer_budget_enforce(shard, "a lowered budget or a late commit");
 }
 
 void stele_partitions_init(struct stele_shard *shard)

@@ -446,7 +446,7 @@ static void begin_group(struct stele_shard *shard)
     if (shard->fetchers.has_group)
         return;
     shard->fetchers.has_group = true;
-    stele_link_group_init(group, shard->env, shard->net, STELE_MEM_NODE);
+    stele_link_group_init(group, shard->env, shard->net, STELE_MEM_REPLICATION);
     group->credentials = &shard->node->login.own;
     group->client_id = "replica";
     group->software_name = "steled";

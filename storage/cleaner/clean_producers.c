@@ -45,7 +45,9 @@ enum stele_err stele_clean_producers_init(struct stele_clean_producers *producer
                                           int64_t end_offset, struct stele_error *error)
 {
     const struct stele_producers *state = stele_log_producers(log);
-    *producers = (struct stele_clean_producers){.mem = stele_log_segment(log, 0)->env->mem};
+    struct stele_env *env = stele_log_segment(log, 0)->env;
+    *producers = (struct stele_clean_producers){
+        .mem = env->mem, .expired_through_ms = stele_producers_expired_through(state, stele_env_wall_ms(env))};
     producers->known = stele_mem_array(producers->mem, STELE_MEM_CLEANER, (size_t)stele_producers_count(state),
                                        sizeof(*producers->known));
     if (producers->known == NULL)
@@ -146,13 +148,22 @@ void stele_clean_producers_see(struct stele_clean_producers *producers, const st
         producer->last_offset = stele_batch_last_offset(header);
 }
 
+/* Any batch of an evicted producer may be its last. If that one went while an earlier one stayed, a replica that copies
+ * the log would learn an old sequence number, and refuse the producer when it returns. A first batch has no earlier. */
+static bool may_be_last_of_evicted(const struct stele_clean_producers *producers,
+                                   const struct stele_batch_header *header)
+{
+    return header->producer_id >= 0 && (header->producer_epoch > 0 || header->base_sequence > 0) &&
+           header->max_timestamp > producers->expired_through_ms;
+}
+
 bool stele_clean_producers_is_last(const struct stele_clean_producers *producers,
                                    const struct stele_batch_header *header)
 {
     const struct stele_clean_producer *producer = find_known(producers, header->producer_id);
     bool is_control = (header->attributes & STELE_BATCH_CONTROL) != 0;
     if (producer == NULL)
-        return false;
+        return !is_control && may_be_last_of_evicted(producers, header);
     if (producer->last_offset >= 0)
         return producer->last_offset == stele_batch_last_offset(header);
     return producer->is_unsettled ? !is_control : is_control && producer->producer_epoch == header->producer_epoch;

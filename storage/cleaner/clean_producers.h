@@ -20,6 +20,7 @@ struct stele_clean_producers {
     int64_t *open;                      /* ascending ids of the producers with data since their last marker */
     size_t known_count, aborted_count, open_count;
     size_t aborted_capacity, open_capacity;
+    int64_t expired_through_ms; /* an unknown producer with a later timestamp may have been evicted */
     bool is_sorted;
 };
 

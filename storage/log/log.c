@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "storage/files/checkpoint.h"
 #include "storage/log/log_struct.h"
+#include "storage/log/producer_pool.h"
 
 #include <string.h>
 
@@ -29,6 +30,7 @@ enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_lo
         stele_log_free(log);
         return STELE_NO_MEMORY;
     }
+    stele_producers_on_high_watermark(log->producers, open->high_watermark);
     *out_log = log;
     return STELE_OK;
 }
@@ -383,6 +385,17 @@ const struct stele_producers *stele_log_producers(const struct stele_log *log)
     return log->producers;
 }
 
+void stele_log_join_pool(struct stele_log *log, struct stele_producer_pool *pool)
+{
+    stele_producers_on_high_watermark(log->producers, log->high_watermark);
+    stele_producers_join(log->producers, pool);
+}
+
+void stele_log_unprotect_producers(struct stele_log *log)
+{
+    stele_producers_unprotect(log->producers);
+}
+
 const struct stele_log_config *stele_log_config(const struct stele_log *log)
 {
     return &log->config;
@@ -391,6 +404,7 @@ const struct stele_log_config *stele_log_config(const struct stele_log *log)
 void stele_log_set_config(struct stele_log *log, const struct stele_log_config *config)
 {
     log->config = *config;
+    stele_producers_set_expiration(log->producers, config->producer_id_expiration_ms);
 }
 
 bool stele_log_is_failed(const struct stele_log *log)

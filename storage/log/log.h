@@ -91,6 +91,10 @@ struct stele_segment *stele_log_segment(const struct stele_log *log, int index);
 int64_t stele_log_first_base(const struct stele_log *log);
 const struct stele_epoch_cache *stele_log_epochs(const struct stele_log *log);
 const struct stele_producers *stele_log_producers(const struct stele_log *log);
+/** Puts the log's producers into its shard's pool (producer_pool.h). The log must then be freed on that shard. */
+void stele_log_join_pool(struct stele_log *log, struct stele_producer_pool *pool);
+/** See stele_producers_unprotect. */
+void stele_log_unprotect_producers(struct stele_log *log);
 const struct stele_log_config *stele_log_config(const struct stele_log *log);
 void stele_log_set_config(struct stele_log *log, const struct stele_log_config *config);
 bool stele_log_is_failed(const struct stele_log *log);

@@ -5,6 +5,15 @@
 
 #include <string.h>
 
+enum {
+    HEADERS_KEPT = 32,
+    SEGMENT_INDEX_ENTRIES = 64, /* take about as much memory as a sealed segment does */
+    EARLY_ROLL_ENTRIES_MIN = 1024,
+    LATE_ROLL_SEGMENTS_MIN = 64,
+    LATE_ROLL_STEP_BYTES = 16 << 10,
+    LATE_ROLL_BYTES_MAX = 64 << 20
+};
+
 /* What one append works on: the batches in `bytes`, their headers in the log's scratch. */
 struct appending {
     struct stele_log *log;
@@ -158,6 +167,24 @@ static enum stele_err check_producers(struct appending *a, struct stele_duplicat
     return STELE_OK;
 }
 
+/* Sealed segments and the active segment's indexes take memory. Beyond the budget for metadata, a log rolls early if
+ * its indexes take more than its segments, and late if it has many small segments. Either way its memory then grows
+ * with the square root of its size. */
+static enum stele_reason fit_roll_to_budget(struct stele_log *log, enum stele_reason reason)
+{
+    const struct stele_segment *seg = stele_log__active(log);
+    const int64_t segments = log->segment_count;
+    const bool is_early = reason == STELE_REASON_COUNT &&
+                          seg->offsets.count >= stele_max_i64(EARLY_ROLL_ENTRIES_MIN, segments * SEGMENT_INDEX_ENTRIES);
+    const bool is_late = reason != STELE_REASON_COUNT && segments >= LATE_ROLL_SEGMENTS_MIN &&
+                         seg->bytes < stele_min_i64(segments * LATE_ROLL_STEP_BYTES, LATE_ROLL_BYTES_MAX);
+    if ((!is_early && !is_late) || stele_budget_has_room(log->env->mem, STELE_BUDGET_METADATA, 0))
+        return reason;
+    stele_budget_note(log->env, STELE_BUDGET_METADATA, is_early ? STELE_BUDGET_EVICTED : STELE_BUDGET_REFUSED, 1,
+                      log->name);
+    return is_early ? STELE_REASON_OFFSET_INDEX_FULL : STELE_REASON_COUNT;
+}
+
 /* Why the active segment must be rolled before this append; STELE_REASON_COUNT: it need not. */
 static enum stele_err roll_reason(const struct appending *a, enum stele_reason *out_reason)
 {
@@ -178,7 +205,9 @@ static enum stele_err roll_reason(const struct appending *a, enum stele_reason *
         *out_reason = STELE_REASON_OFFSET_INDEX_FULL;
     else if (seg->bytes > 0 && stele_time_index_is_full(&seg->times))
         *out_reason = STELE_REASON_TIME_INDEX_FULL;
-    else if (last - seg->base_offset > INT32_MAX)
+    if (seg->bytes <= INT32_MAX - (int64_t)a->count)
+        *out_reason = fit_roll_to_budget(log, *out_reason);
+    if (*out_reason == STELE_REASON_COUNT && last - seg->base_offset > INT32_MAX)
         *out_reason = STELE_REASON_OFFSET_RANGE;
     return STELE_OK;
 }
@@ -461,7 +490,7 @@ static bool is_too_large(const struct appending *a)
     return (int64_t)a->count > (is_given ? INT32_MAX : a->log->config.segment_bytes);
 }
 
-enum stele_err stele_log_append(struct stele_log *log, const struct stele_append *append, struct stele_appended *out)
+static enum stele_err append_all(struct stele_log *log, const struct stele_append *append, struct stele_appended *out)
 {
     struct stele_appended appended = {.log_append_time_ms = -1};
     struct stele_duplicate duplicate;
@@ -506,4 +535,17 @@ enum stele_err stele_log_append(struct stele_log *log, const struct stele_append
     *out = appended;
     STELE_DCHECK(log->log_end_offset == appended.last_offset + 1);
     return STELE_OK;
+}
+
+enum stele_err stele_log_append(struct stele_log *log, const struct stele_append *append, struct stele_appended *out)
+{
+    const enum stele_err err = append_all(log, append, out);
+    if (log->header_capacity > HEADERS_KEPT) { /* one fetch of small batches would leave a MiB with every log */
+        stele_mem_free(log->env->mem, log->headers);
+        stele_mem_free(log->env->mem, log->controls);
+        log->headers = NULL;
+        log->controls = NULL;
+        log->header_capacity = 0;
+    }
+    return err;
 }

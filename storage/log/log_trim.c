@@ -35,17 +35,9 @@ static enum stele_err see_name(void *arg, const char *name)
 static enum stele_err load_snapshot(struct stele_log *log, int64_t offset)
 {
     char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
-    uint8_t *bytes = NULL;
-    size_t count = 0;
     stele_segment_name(offset, ".snapshot", name);
     enum stele_err err = stele_path_join(path, log->dir, name);
-    if (err == STELE_OK)
-        err = stele_vfs_read_whole(log->env->vfs, log->env->mem, STELE_MEM_LOG, path, INT32_MAX, &bytes, &count);
-    if (err != STELE_OK)
-        return err;
-    err = stele_producers_load(log->producers, bytes, count, offset);
-    stele_mem_free(log->env->mem, bytes);
-    return err;
+    return err == STELE_OK ? stele_producers_load_file(log->producers, log->env->vfs, path, offset) : err;
 }
 
 static enum stele_err apply_scanned(struct stele_log *log, const struct stele_scanned *batch)
@@ -92,7 +84,7 @@ static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, con
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
 }
 
-enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset)
+static enum stele_err rebuild_producers(struct stele_log *log, int64_t offset)
 {
     struct snapshot_search search = {.log = log, .target = offset, .best = -1};
     struct stele_scan scan;
@@ -100,7 +92,6 @@ enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offse
     int64_t from = log->log_start_offset;
     if (err != STELE_OK)
         return err;
-    stele_producers_clear(log->producers, from);
     if (search.best >= from) {
         err = load_snapshot(log, search.best);
         if (err == STELE_OK)
@@ -116,6 +107,16 @@ enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offse
     stele_scan_deinit(&scan);
     stele_producers_set_map_end(log->producers, offset);
     stele_producers_on_high_watermark(log->producers, log->high_watermark);
+    return err;
+}
+
+/* Outside the pool the replay limits itself, and does not evict the producers of other logs. */
+enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset)
+{
+    struct stele_producer_pool *pool = stele_producers_leave(log->producers, log->log_start_offset);
+    const enum stele_err err = rebuild_producers(log, offset);
+    if (pool != NULL)
+        stele_log_join_pool(log, pool);
     return err;
 }
 

@@ -1,85 +1,87 @@
-/* Invariants
- *  1. Producers lie in a hash table by id. A producer's batches are all of its epoch, oldest first, at most 5.
- *  2. A producer is in the open list exactly when it has an open transaction; the list is in order of first offsets.
- *  3. done holds the transactions that ended at or above the high watermark, in order of their markers. */
-#include "storage/log/producer_state.h"
-
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "base/list.h"
+#include "storage/log/producer_struct.h"
 
-#include <string.h>
-
-/* uthash takes its memory from the table's owner, which is in scope as `uthash_mem`. */
-#define uthash_malloc(bytes) stele_mem_raw(uthash_mem, STELE_MEM_PRODUCERS, (bytes))
-#define uthash_free(ptr, bytes) stele_mem_free(uthash_mem, (ptr))
-#define HASH_NONFATAL_OOM 1
-#define uthash_nonfatal_oom(element) (has_no_memory = true)
-#define uthash_bzero(ptr, bytes) memset((ptr), 0, (bytes))
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wconversion"
 #pragma GCC diagnostic ignored "-Wsign-conversion"
 #pragma GCC diagnostic ignored "-Wswitch-enum"
-#include <uthash.h>
 
-enum { BATCHES_MAX = 5, SNAPSHOT_VERSION = 1 };
-
-struct batch {
-    int32_t last_sequence;
-    int64_t last_offset;
-    int32_t offset_delta;
-    int64_t timestamp;
-};
-
-struct producer {
-    int64_t id;
-    int16_t epoch;
-    int32_t coordinator_epoch;
-    int64_t last_timestamp;
-    int64_t txn_first_offset; /* -1: no open transaction */
-    struct batch batches[BATCHES_MAX];
-    int batch_count;
-    bool is_new; /* reserved, not yet applied */
-    struct stele_list open;
-    UT_hash_handle hh;
-};
-
-struct stele_producers {
-    struct stele_mem *mem;
-    int64_t expiration_ms;
-    struct producer *table;
-    struct stele_list open;
-    struct stele_completed_txn *done;
-    int done_count, done_capacity;
-    int64_t map_end;
-};
+enum { SNAPSHOT_VERSION = 1, LOAD_ENTRIES = 1024, STEADY_SPAN_MS = 1000, DONE_KEPT = 32 };
 
 struct stele_producers *stele_producers_new(struct stele_mem *mem, int64_t expiration_ms)
 {
-    struct stele_producers *producers = stele_mem_alloc(mem, STELE_MEM_PRODUCERS, sizeof(*producers));
+    struct stele_producers *producers = stele_mem_alloc(mem, STELE_MEM_LOG, sizeof(*producers));
     if (producers == NULL)
         return NULL;
     producers->mem = mem;
     producers->expiration_ms = expiration_ms;
+    producers->expired_through_ms = INT64_MIN;
     stele_list_init(&producers->open);
+    stele_list_init(&producers->uncommitted);
     return producers;
 }
 
-static void remove_producer(struct stele_producers *producers, struct producer *producer)
+/* uthash never shrinks, so every log that a flood has passed through would keep its buckets. */
+static void halve_buckets(struct stele_producers *producers, UT_hash_table *table)
 {
-    struct stele_mem *uthash_mem = producers->mem;
-    stele_list_remove(&producer->open);
+    const unsigned count = table->num_buckets / 2;
+    UT_hash_bucket *buckets = stele_producers__alloc(producers, count * sizeof(*buckets));
+    if (buckets == NULL)
+        return;
+    for (struct stele_known_producer *at = producers->table; at != NULL; at = at->hh.next) {
+        UT_hash_bucket *bucket = &buckets[at->hh.hashv & (count - 1)];
+        at->hh.hh_prev = NULL;
+        at->hh.hh_next = bucket->hh_head;
+        if (bucket->hh_head != NULL)
+            bucket->hh_head->hh_prev = &at->hh;
+        bucket->hh_head = &at->hh;
+        bucket->count++;
+    }
+    stele_producers__free(producers, table->buckets, table->num_buckets * sizeof(*buckets));
+    table->buckets = buckets;
+    table->num_buckets = count;
+    table->log2_num_buckets--;
+}
+
+static void free_producer(struct stele_producers *producers, struct stele_known_producer *producer)
+{
+    stele_producers__unlink(producer);
     HASH_DEL(producers->table, producer);
-    stele_mem_free(producers->mem, producer);
+    stele_producers__free(producers, producer, sizeof(*producer));
+}
+
+void stele_producers__remove(struct stele_known_producer *producer)
+{
+    struct stele_producers *producers = producer->owner;
+    UT_hash_table *table = producer->hh.tbl;
+    free_producer(producers, producer);
+    if (producers->table != NULL && table->num_buckets > HASH_INITIAL_NUM_BUCKETS &&
+        table->num_items < table->num_buckets / 2)
+        halve_buckets(producers, table);
+}
+
+void stele_producers_set_expiration(struct stele_producers *producers, int64_t expiration_ms)
+{
+    producers->expiration_ms = expiration_ms;
 }
 
 void stele_producers_clear(struct stele_producers *producers, int64_t map_end)
 {
-    struct producer *producer, *next;
+    struct stele_known_producer *producer, *next;
     HASH_ITER(hh, producers->table, producer, next)
-    remove_producer(producers, producer);
+    free_producer(producers, producer);
     producers->done_count = 0;
     producers->map_end = map_end;
+}
+
+struct stele_producer_pool *stele_producers_leave(struct stele_producers *producers, int64_t map_end)
+{
+    struct stele_producer_pool *pool = producers->pool;
+    stele_producers_clear(producers, map_end);
+    STELE_ASSERT(producers->bytes == 0 && producers->uncommitted_count == 0);
+    producers->pool = NULL;
+    return pool;
 }
 
 void stele_producers_free(struct stele_producers *producers)
@@ -91,37 +93,41 @@ void stele_producers_free(struct stele_producers *producers)
     stele_mem_free(producers->mem, producers);
 }
 
-static struct producer *of_open(struct stele_list *open)
+static struct stele_known_producer *of_open(struct stele_list *open)
 {
-    return STELE_CONTAINER_OF(open, struct producer, open);
+    return STELE_CONTAINER_OF(open, struct stele_known_producer, link);
 }
 
-static struct producer *find(const struct stele_producers *producers, int64_t id)
+static struct stele_known_producer *find(const struct stele_producers *producers, int64_t id)
 {
-    struct producer *producer = NULL;
+    struct stele_known_producer *producer = NULL;
     HASH_FIND(hh, producers->table, &id, sizeof(id), producer);
     return producer;
 }
 
-static struct producer *add(struct stele_producers *producers, int64_t id)
+static struct stele_known_producer *add(struct stele_producers *producers, int64_t id)
 {
-    struct stele_mem *uthash_mem = producers->mem;
     bool has_no_memory = false;
-    struct producer *producer = stele_mem_alloc(producers->mem, STELE_MEM_PRODUCERS, sizeof(*producer));
+    struct stele_known_producer *producer = stele_producers__alloc(producers, sizeof(*producer));
     if (producer == NULL)
         return NULL;
     producer->id = id;
+    producer->owner = producers;
+    producer->offset = producers->map_end;
     producer->epoch = -1;
     producer->coordinator_epoch = -1;
     producer->last_timestamp = -1;
     producer->txn_first_offset = -1;
     producer->is_new = true;
-    stele_list_init(&producer->open);
+    stele_list_init(&producer->link);
     HASH_ADD(hh, producers->table, id, sizeof(producer->id), producer);
     if (has_no_memory) {
-        stele_mem_free(producers->mem, producer);
+        stele_producers__free(producers, producer, sizeof(*producer));
         return NULL;
     }
+    if (producers->pool != NULL)
+        producers->pool->added++;
+    stele_producers__touch(producer);
     return producer;
 }
 
@@ -133,7 +139,7 @@ enum stele_err stele_producers_reserve(struct stele_producers *producers, int64_
     if (producers->done_capacity - producers->done_count < batches) {
         int capacity = 2 * producers->done_capacity + batches;
         struct stele_completed_txn *done =
-            stele_mem_resize(producers->mem, STELE_MEM_PRODUCERS, producers->done, (size_t)capacity * sizeof(*done));
+            stele_mem_resize(producers->mem, STELE_MEM_LOG, producers->done, (size_t)capacity * sizeof(*done));
         if (done == NULL)
             return STELE_NO_MEMORY;
         producers->done = done;
@@ -141,7 +147,15 @@ enum stele_err stele_producers_reserve(struct stele_producers *producers, int64_
     }
     if (find(producers, producer_id) != NULL)
         return STELE_OK;
+    if (batches == 1)
+        stele_producers__shed(producers);
     return add(producers, producer_id) == NULL ? STELE_NO_MEMORY : STELE_OK;
+}
+
+bool stele_producers_has(const struct stele_producers *producers, int64_t producer_id)
+{
+    const struct stele_known_producer *producer = find(producers, producer_id);
+    return producer != NULL && !producer->is_new;
 }
 
 static int32_t last_sequence_of(const struct stele_batch_header *header)
@@ -151,13 +165,14 @@ static int32_t last_sequence_of(const struct stele_batch_header *header)
 }
 
 /* One of the last batches of this epoch with the same first and last sequence. */
-static const struct batch *find_duplicate(const struct producer *producer, const struct stele_batch_header *header)
+static const struct stele_producer_batch *find_duplicate(const struct stele_known_producer *producer,
+                                                         const struct stele_batch_header *header)
 {
     int32_t last = last_sequence_of(header);
     if (producer->epoch != header->producer_epoch)
         return NULL;
     for (int i = 0; i < producer->batch_count; i++) {
-        const struct batch *batch = &producer->batches[i];
+        const struct stele_producer_batch *batch = &producer->batches[i];
         if (batch->last_sequence == last && batch->last_sequence >= 0 &&
             stele_sequence_sub(batch->last_sequence, batch->offset_delta) == header->base_sequence)
             return batch;
@@ -165,7 +180,7 @@ static const struct batch *find_duplicate(const struct producer *producer, const
     return NULL;
 }
 
-static bool is_next_sequence(const struct producer *producer, const struct stele_batch_header *header)
+static bool is_next_sequence(const struct stele_known_producer *producer, const struct stele_batch_header *header)
 {
     int32_t first = header->base_sequence;
     if (producer->epoch < 0)
@@ -176,7 +191,7 @@ static bool is_next_sequence(const struct producer *producer, const struct stele
     return last < 0 ? first == 0 : first == stele_sequence_add(last, 1);
 }
 
-static enum stele_err check_marker(const struct producer *producer, const struct stele_batch_header *header,
+static enum stele_err check_marker(const struct stele_known_producer *producer, const struct stele_batch_header *header,
                                    const struct stele_control *control)
 {
     if (header->producer_epoch < producer->epoch)
@@ -195,13 +210,13 @@ enum stele_err stele_producers_check(const struct stele_producers *producers, co
     if (header->producer_id == STELE_NO_PRODUCER_ID || origin == STELE_ORIGIN_REPLICATION ||
         origin == STELE_ORIGIN_METADATA)
         return STELE_OK;
-    const struct producer *producer = find(producers, header->producer_id);
+    const struct stele_known_producer *producer = find(producers, header->producer_id);
     if (producer == NULL || producer->is_new)
         return STELE_OK;
     if (control != NULL)
         return check_marker(producer, header, control);
     if (origin == STELE_ORIGIN_CLIENT) {
-        const struct batch *duplicate = find_duplicate(producer, header);
+        const struct stele_producer_batch *duplicate = find_duplicate(producer, header);
         if (duplicate != NULL) {
             *out_is_duplicate = true;
             *out_duplicate = (struct stele_duplicate){.base_offset = duplicate->last_offset - duplicate->offset_delta,
@@ -219,19 +234,21 @@ enum stele_err stele_producers_check(const struct stele_producers *producers, co
     return STELE_OK;
 }
 
-static void add_batch(struct producer *producer, const struct stele_batch_header *header)
+static void add_batch(struct stele_known_producer *producer, const struct stele_batch_header *header)
 {
-    if (producer->batch_count == BATCHES_MAX) {
-        memmove(producer->batches, producer->batches + 1, (BATCHES_MAX - 1) * sizeof(struct batch));
+    if (producer->batch_count == STELE_PRODUCER_BATCHES_MAX) {
+        memmove(producer->batches, producer->batches + 1,
+                (STELE_PRODUCER_BATCHES_MAX - 1) * sizeof(struct stele_producer_batch));
         producer->batch_count--;
     }
-    producer->batches[producer->batch_count++] = (struct batch){.last_sequence = last_sequence_of(header),
-                                                                .last_offset = stele_batch_last_offset(header),
-                                                                .offset_delta = header->last_offset_delta,
-                                                                .timestamp = header->max_timestamp};
+    producer->batches[producer->batch_count++] =
+        (struct stele_producer_batch){.last_sequence = last_sequence_of(header),
+                                      .last_offset = stele_batch_last_offset(header),
+                                      .offset_delta = header->last_offset_delta,
+                                      .timestamp = header->max_timestamp};
 }
 
-static void set_epoch(struct producer *producer, int16_t epoch)
+static void set_epoch(struct stele_known_producer *producer, int16_t epoch)
 {
     if (producer->epoch != epoch) {
         producer->epoch = epoch;
@@ -240,18 +257,32 @@ static void set_epoch(struct producer *producer, int16_t epoch)
 }
 
 /* Batches come in order of offsets, so the walk from the end is short; only a snapshot's entries come in any order. */
-static void open_txn(struct stele_producers *producers, struct producer *producer, int64_t first_offset)
+static void open_txn(struct stele_producers *producers, struct stele_known_producer *producer, int64_t first_offset)
 {
     struct stele_list *at = &producers->open;
+    stele_producers__unlink(producer);
     producer->txn_first_offset = first_offset;
     while (at->prev != &producers->open && of_open(at->prev)->txn_first_offset > first_offset)
         at = at->prev;
-    stele_list_push(at, &producer->open);
+    stele_list_push(at, &producer->link);
 }
 
-static void apply_data(struct stele_producers *producers, struct producer *producer,
+/* Before a data batch is applied, or with the last batch of a snapshot's entry. */
+static void classify(struct stele_known_producer *producer, int16_t epoch, int32_t base_sequence, int64_t timestamp)
+{
+    int64_t span_ms;
+    if (producer->is_new)
+        producer->first_timestamp = timestamp;
+    if (__builtin_sub_overflow(timestamp, producer->first_timestamp, &span_ms) || span_ms >= STEADY_SPAN_MS)
+        producer->class = STELE_PRODUCER_STEADY;
+    else if (producer->class == STELE_PRODUCER_ONE_SHOT && (epoch > 0 || base_sequence > 0))
+        producer->class = STELE_PRODUCER_REPEATED;
+}
+
+static void apply_data(struct stele_producers *producers, struct stele_known_producer *producer,
                        const struct stele_batch_header *header)
 {
+    classify(producer, header->producer_epoch, header->base_sequence, header->max_timestamp);
     set_epoch(producer, header->producer_epoch);
     add_batch(producer, header);
     producer->last_timestamp = header->max_timestamp;
@@ -259,7 +290,7 @@ static void apply_data(struct stele_producers *producers, struct producer *produ
         open_txn(producers, producer, header->base_offset);
 }
 
-static bool apply_marker(struct stele_producers *producers, struct producer *producer,
+static bool apply_marker(struct stele_producers *producers, struct stele_known_producer *producer,
                          const struct stele_batch_header *header, const struct stele_control *control,
                          struct stele_completed_txn *out_txn)
 {
@@ -273,7 +304,7 @@ static bool apply_marker(struct stele_producers *producers, struct producer *pro
                                                 .last_offset = header->base_offset,
                                                 .is_aborted = control->type == STELE_CONTROL_ABORT};
         producer->txn_first_offset = -1;
-        stele_list_remove(&producer->open);
+        stele_producers__unlink(producer);
         STELE_ASSERT(producers->done_count < producers->done_capacity);
         producers->done[producers->done_count++] = *out_txn;
     }
@@ -285,7 +316,7 @@ bool stele_producers_apply(struct stele_producers *producers, const struct stele
 {
     bool ended = false;
     if (header->producer_id != STELE_NO_PRODUCER_ID) {
-        struct producer *producer = find(producers, header->producer_id);
+        struct stele_known_producer *producer = find(producers, header->producer_id);
         STELE_ASSERT(producer != NULL);
         bool is_control = (header->attributes & STELE_BATCH_CONTROL) != 0;
         bool is_marker =
@@ -296,6 +327,9 @@ bool stele_producers_apply(struct stele_producers *producers, const struct stele
             apply_data(producers, producer, header);
         /* What compaction left of a marker says nothing of its producer. */
         producer->is_new = producer->is_new && is_control && !is_marker;
+        producer->offset = stele_batch_last_offset(header);
+        if (producer->txn_first_offset < 0)
+            stele_producers__touch(producer);
     }
     producers->map_end = stele_batch_last_offset(header) + 1;
     return ended;
@@ -331,19 +365,31 @@ int64_t stele_producers_first_unstable(const struct stele_producers *producers)
     return first == INT64_MAX ? -1 : first;
 }
 
-void stele_producers_on_high_watermark(struct stele_producers *producers, int64_t high_watermark)
+static void forget_done(struct stele_producers *producers, int64_t below)
 {
     int kept = 0;
     for (int i = 0; i < producers->done_count; i++) {
-        if (producers->done[i].last_offset >= high_watermark)
+        if (producers->done[i].last_offset >= below)
             producers->done[kept++] = producers->done[i];
     }
     producers->done_count = kept;
+    if (kept == 0 && producers->done_capacity > DONE_KEPT) { /* one append of many batches reserved it */
+        stele_mem_free(producers->mem, producers->done);
+        producers->done = NULL;
+        producers->done_capacity = 0;
+    }
+}
+
+void stele_producers_on_high_watermark(struct stele_producers *producers, int64_t high_watermark)
+{
+    forget_done(producers, high_watermark);
+    producers->high_watermark = high_watermark;
+    stele_producers__commit(producers);
 }
 
 void stele_producers_on_log_start(struct stele_producers *producers, int64_t log_start_offset)
 {
-    stele_producers_on_high_watermark(producers, log_start_offset);
+    forget_done(producers, log_start_offset);
     producers->map_end = stele_max_i64(producers->map_end, log_start_offset);
 }
 
@@ -356,15 +402,24 @@ static bool is_expired(const struct stele_producers *producers, int64_t last_tim
            last_timestamp <= oldest;
 }
 
+int64_t stele_producers_expired_through(const struct stele_producers *producers, int64_t wall_ms)
+{
+    int64_t oldest;
+    if (__builtin_sub_overflow(wall_ms, producers->expiration_ms, &oldest))
+        return producers->expired_through_ms;
+    return stele_max_i64(oldest, producers->expired_through_ms);
+}
+
 int stele_producers_expire(struct stele_producers *producers, int64_t wall_ms)
 {
-    struct producer *producer, *next;
+    struct stele_known_producer *producer, *next;
     int dropped = 0;
+    producers->expired_through_ms = stele_producers_expired_through(producers, wall_ms);
     HASH_ITER(hh, producers->table, producer, next)
     {
         if (producer->is_new || is_expired(producers, producer->last_timestamp, producer->txn_first_offset, wall_ms)) {
             dropped += !producer->is_new;
-            remove_producer(producers, producer);
+            stele_producers__remove(producer);
         }
     }
     return dropped;
@@ -373,22 +428,23 @@ int stele_producers_expire(struct stele_producers *producers, int64_t wall_ms)
 int stele_producers_count(const struct stele_producers *producers)
 {
     int count = 0;
-    for (const struct producer *producer = producers->table; producer != NULL; producer = producer->hh.next)
+    for (const struct stele_known_producer *producer = producers->table; producer != NULL; producer = producer->hh.next)
         count += !producer->is_new;
     return count;
 }
 
 bool stele_producers_is_empty(const struct stele_producers *producers)
 {
-    const struct producer *producer = producers->table;
+    const struct stele_known_producer *producer = producers->table;
     while (producer != NULL && producer->is_new)
         producer = producer->hh.next;
     return producer == NULL;
 }
 
-static void entry_of(const struct producer *producer, struct stele_producer_entry *out)
+static void entry_of(const struct stele_known_producer *producer, struct stele_producer_entry *out)
 {
-    const struct batch *last = producer->batch_count == 0 ? NULL : &producer->batches[producer->batch_count - 1];
+    const struct stele_producer_batch *last =
+        producer->batch_count == 0 ? NULL : &producer->batches[producer->batch_count - 1];
     *out = (struct stele_producer_entry){
         .producer_id = producer->id,
         .producer_epoch = producer->epoch,
@@ -401,25 +457,31 @@ static void entry_of(const struct producer *producer, struct stele_producer_entr
     };
 }
 
-static int by_id(const struct producer *a, const struct producer *b)
+static int by_id(const struct stele_known_producer *a, const struct stele_known_producer *b)
 {
     return a->id < b->id ? -1 : a->id > b->id;
 }
 
-/* The first producer, all in ascending id. uthash sorts its list in place and without memory; the order of the table
- * is no part of the state, so a const table is sorted too. */
-static const struct producer *sorted(const struct stele_producers *producers)
+struct stele_known_producer *stele_producers__sort(const struct stele_producers *producers,
+                                                   int (*compare)(const struct stele_known_producer *a,
+                                                                  const struct stele_known_producer *b))
 {
-    struct producer *head = producers->table;
-    HASH_SRT(hh, head, by_id);
+    struct stele_known_producer *head = producers->table;
+    HASH_SRT(hh, head, compare);
     ((struct stele_producers *)(uintptr_t)producers)->table = head;
     return head;
+}
+
+static const struct stele_known_producer *sorted(const struct stele_producers *producers)
+{
+    return stele_producers__sort(producers, by_id);
 }
 
 void stele_producers_each(const struct stele_producers *producers,
                           void (*each)(void *arg, const struct stele_producer_entry *entry), void *arg)
 {
-    for (const struct producer *producer = sorted(producers); producer != NULL; producer = producer->hh.next) {
+    for (const struct stele_known_producer *producer = sorted(producers); producer != NULL;
+         producer = producer->hh.next) {
         struct stele_producer_entry entry;
         entry_of(producer, &entry);
         if (!producer->is_new)
@@ -443,14 +505,15 @@ enum stele_err stele_producers_snapshot(const struct stele_producers *producers,
 {
     int entries = stele_producers_count(producers);
     size_t count = STELE_SNAPSHOT_HEADER_BYTES + (size_t)entries * STELE_SNAPSHOT_ENTRY_BYTES;
-    uint8_t *bytes = stele_mem_raw(producers->mem, STELE_MEM_PRODUCERS, count);
+    uint8_t *bytes = stele_mem_raw(producers->mem, STELE_MEM_LOG, count);
     if (bytes == NULL)
         return STELE_NO_MEMORY;
     struct stele_writer writer = stele_writer_of(bytes, count);
     stele_write_i16(&writer, SNAPSHOT_VERSION);
     stele_write_u32(&writer, 0);
     stele_write_i32(&writer, entries);
-    for (const struct producer *producer = sorted(producers); producer != NULL; producer = producer->hh.next) {
+    for (const struct stele_known_producer *producer = sorted(producers); producer != NULL;
+         producer = producer->hh.next) {
         struct stele_producer_entry entry;
         entry_of(producer, &entry);
         if (!producer->is_new)
@@ -463,11 +526,10 @@ enum stele_err stele_producers_snapshot(const struct stele_producers *producers,
     return STELE_OK;
 }
 
-enum stele_err stele_snapshot_check(const uint8_t *bytes, size_t count, int *out_entries)
+/* Everything but the checksum. `count` is the size of the whole snapshot. */
+static enum stele_err check_header(const uint8_t *bytes, size_t count, int *out_entries)
 {
     if (count < STELE_SNAPSHOT_HEADER_BYTES || stele_get_i16(bytes) != SNAPSHOT_VERSION)
-        return STELE_CORRUPT;
-    if (stele_crc32c(0, bytes + 6, count - 6) != stele_get_u32(bytes + 2))
         return STELE_CORRUPT;
     int32_t entries = stele_get_i32(bytes + 6);
     if (entries < 0 || (size_t)entries != (count - STELE_SNAPSHOT_HEADER_BYTES) / STELE_SNAPSHOT_ENTRY_BYTES ||
@@ -475,6 +537,13 @@ enum stele_err stele_snapshot_check(const uint8_t *bytes, size_t count, int *out
         return STELE_CORRUPT;
     *out_entries = entries;
     return STELE_OK;
+}
+
+enum stele_err stele_snapshot_check(const uint8_t *bytes, size_t count, int *out_entries)
+{
+    if (count < STELE_SNAPSHOT_HEADER_BYTES || stele_crc32c(0, bytes + 6, count - 6) != stele_get_u32(bytes + 2))
+        return STELE_CORRUPT;
+    return check_header(bytes, count, out_entries);
 }
 
 enum stele_err stele_snapshot_entry(const uint8_t *bytes, size_t count, int index,
@@ -504,21 +573,38 @@ static enum stele_err load_entry(struct stele_producers *producers, const struct
 {
     if (find(producers, entry->producer_id) != NULL)
         return STELE_CORRUPT;
-    struct producer *producer = add(producers, entry->producer_id);
+    stele_producers__shed(producers);
+    struct stele_known_producer *producer = add(producers, entry->producer_id);
     if (producer == NULL)
         return STELE_NO_MEMORY;
+    classify(producer, entry->producer_epoch, entry->last_sequence != entry->offset_delta, entry->timestamp);
     producer->is_new = false;
+    producer->offset = entry->last_offset;
     producer->epoch = entry->producer_epoch;
     producer->coordinator_epoch = entry->coordinator_epoch;
     producer->last_timestamp = entry->timestamp;
     if (entry->last_offset >= 0)
-        producer->batches[producer->batch_count++] = (struct batch){.last_sequence = entry->last_sequence,
-                                                                    .last_offset = entry->last_offset,
-                                                                    .offset_delta = entry->offset_delta,
-                                                                    .timestamp = entry->timestamp};
+        producer->batches[producer->batch_count++] =
+            (struct stele_producer_batch){.last_sequence = entry->last_sequence,
+                                          .last_offset = entry->last_offset,
+                                          .offset_delta = entry->offset_delta,
+                                          .timestamp = entry->timestamp};
     if (entry->txn_first_offset >= 0)
         open_txn(producers, producer, entry->txn_first_offset);
     return STELE_OK;
+}
+
+static enum stele_err load_entries(struct stele_producers *producers, const uint8_t *bytes, size_t count, int entries)
+{
+    enum stele_err err = STELE_OK;
+    STELE_ASSERT(producers->pool == NULL);
+    for (int i = 0; i < entries && err == STELE_OK; i++) {
+        struct stele_producer_entry entry;
+        err = stele_snapshot_entry(bytes, count, i, &entry);
+        if (err == STELE_OK)
+            err = load_entry(producers, &entry);
+    }
+    return err;
 }
 
 enum stele_err stele_producers_load(struct stele_producers *producers, const uint8_t *bytes, size_t count,
@@ -527,12 +613,63 @@ enum stele_err stele_producers_load(struct stele_producers *producers, const uin
     int entries = 0;
     stele_producers_clear(producers, offset);
     enum stele_err err = stele_snapshot_check(bytes, count, &entries);
-    for (int i = 0; i < entries && err == STELE_OK; i++) {
-        struct stele_producer_entry entry;
-        err = stele_snapshot_entry(bytes, count, i, &entry);
+    if (err == STELE_OK)
+        err = load_entries(producers, bytes, count, entries);
+    if (err != STELE_OK)
+        stele_producers_clear(producers, offset);
+    return err;
+}
+
+/* `buffer` has the header and the first piece, of LOAD_ENTRIES entries or of all. */
+static enum stele_err load_pieces(struct stele_producers *producers, struct stele_file *file, uint8_t *buffer,
+                                  int entries)
+{
+    uint8_t *piece = buffer + STELE_SNAPSHOT_HEADER_BYTES;
+    uint32_t crc = stele_crc32c(0, buffer + 6, STELE_SNAPSHOT_HEADER_BYTES - 6);
+    for (int64_t at = 0; at < entries; at += LOAD_ENTRIES) {
+        const int count = (int)stele_min_i64(entries - at, LOAD_ENTRIES);
+        const size_t bytes = (size_t)count * STELE_SNAPSHOT_ENTRY_BYTES;
+        enum stele_err err = at == 0 ? STELE_OK
+                                     : stele_file_read(file, piece, bytes,
+                                                       STELE_SNAPSHOT_HEADER_BYTES + at * STELE_SNAPSHOT_ENTRY_BYTES);
         if (err == STELE_OK)
-            err = load_entry(producers, &entry);
+            err = load_entries(producers, buffer, STELE_SNAPSHOT_HEADER_BYTES + bytes, count);
+        if (err != STELE_OK)
+            return err;
+        crc = stele_crc32c(crc, piece, bytes);
     }
+    return crc == stele_get_u32(buffer + 2) ? STELE_OK : STELE_CORRUPT;
+}
+
+static enum stele_err load_file(struct stele_producers *producers, struct stele_vfs *vfs, struct stele_file *file)
+{
+    int64_t bytes = 0;
+    int entries = 0;
+    enum stele_err err = vfs->ops->size(file, &bytes);
+    if (err != STELE_OK || bytes < STELE_SNAPSHOT_HEADER_BYTES)
+        return err != STELE_OK ? err : STELE_CORRUPT;
+    const size_t first_bytes =
+        (size_t)stele_min_i64(bytes, STELE_SNAPSHOT_HEADER_BYTES + LOAD_ENTRIES * STELE_SNAPSHOT_ENTRY_BYTES);
+    uint8_t *buffer = stele_mem_raw(producers->mem, STELE_MEM_LOG, first_bytes);
+    err = buffer != NULL ? stele_file_read(file, buffer, first_bytes, 0) : STELE_NO_MEMORY;
+    if (err == STELE_OK)
+        err = check_header(buffer, (size_t)bytes, &entries);
+    if (err == STELE_OK)
+        err = load_pieces(producers, file, buffer, entries);
+    stele_mem_free(producers->mem, buffer);
+    return err;
+}
+
+enum stele_err stele_producers_load_file(struct stele_producers *producers, struct stele_vfs *vfs, const char *path,
+                                         int64_t offset)
+{
+    struct stele_file *file = NULL;
+    enum stele_err err = vfs->ops->open(vfs, path, STELE_OPEN_READ, &file);
+    if (err != STELE_OK)
+        return err;
+    stele_producers_clear(producers, offset);
+    err = load_file(producers, vfs, file);
+    vfs->ops->close(file);
     if (err != STELE_OK)
         stele_producers_clear(producers, offset);
     return err;

@@ -4,13 +4,17 @@
  * Invariants: 1. map_end is the offset up to which batches were applied. 2. A producer holds at most 5 batches, all of
  * its present epoch.
  * 3. first_unstable is the smallest first offset of the open transactions and of those completed at or above the high
- * watermark. */
+ * watermark.
+ *
+ * A producer that is not known may begin with any sequence number, so one that was evicted (producer_pool.h) or has
+ * expired carries on. */
 #ifndef STELE_STORAGE_PRODUCER_STATE_H
 #define STELE_STORAGE_PRODUCER_STATE_H
 
 #include "base/env.h"
 #include "proto/record_batch.h"
 
+struct stele_producer_pool;
 struct stele_producers;
 
 enum stele_origin {
@@ -22,6 +26,7 @@ enum stele_origin {
 
 STELE_MUST_CHECK struct stele_producers *stele_producers_new(struct stele_mem *mem, int64_t expiration_ms);
 void stele_producers_free(struct stele_producers *producers);
+void stele_producers_set_expiration(struct stele_producers *producers, int64_t expiration_ms);
 
 struct stele_duplicate {
     int64_t base_offset, last_offset, timestamp;
@@ -40,7 +45,7 @@ STELE_MUST_CHECK enum stele_err stele_producers_check(const struct stele_produce
                                                       const struct stele_control *control, enum stele_origin origin,
                                                       bool *out_is_duplicate, struct stele_duplicate *out_duplicate);
 /** Makes room so that the apply of a batch of this producer, as the last of `batches` batches whose producers are all
- * reserved, cannot fail. Errors: NO_MEMORY. */
+ * reserved, cannot fail. The high watermark must not move in between. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_producers_reserve(struct stele_producers *producers, int64_t producer_id,
                                                         int batches);
 /** Applies an appended (or replayed) batch; needs reserve. True and *out_txn set when a marker ended an open
@@ -60,7 +65,12 @@ void stele_producers_on_high_watermark(struct stele_producers *producers, int64_
 void stele_producers_on_log_start(struct stele_producers *producers, int64_t log_start_offset);
 /** Drops producers without open transaction whose last timestamp is too old. Returns how many. */
 int stele_producers_expire(struct stele_producers *producers, int64_t wall_ms);
+/** The highest last timestamp with which a producer has expired, or would at `wall_ms`. */
+int64_t stele_producers_expired_through(const struct stele_producers *producers, int64_t wall_ms);
 void stele_producers_clear(struct stele_producers *producers, int64_t map_end);
+/** Clears the table and takes it out of its pool, which is returned; NULL: it was in none. */
+struct stele_producer_pool *stele_producers_leave(struct stele_producers *producers, int64_t map_end);
+bool stele_producers_has(const struct stele_producers *producers, int64_t producer_id);
 bool stele_producers_is_empty(const struct stele_producers *producers);
 int stele_producers_count(const struct stele_producers *producers);
 
@@ -86,10 +96,14 @@ enum { STELE_SNAPSHOT_HEADER_BYTES = 10, STELE_SNAPSHOT_ENTRY_BYTES = 46 };
 /** The snapshot's bytes (entries in ascending producer id); caller frees. */
 STELE_MUST_CHECK enum stele_err stele_producers_snapshot(const struct stele_producers *producers, uint8_t **out_bytes,
                                                          size_t *out_count);
-/** Replaces the content by a snapshot taken at `offset`. Expired producers are loaded too, because the clock may
- * not have been checked yet. Errors: CORRUPT (version, crc, length), NO_MEMORY; the content is then empty. */
+/** Replaces the content by a snapshot taken at `offset`; the table must be in no pool. Expired producers are loaded
+ * too, because the clock may not have been checked yet. Errors: CORRUPT (version, crc, length), NO_MEMORY; the content
+ * is then empty. */
 STELE_MUST_CHECK enum stele_err stele_producers_load(struct stele_producers *producers, const uint8_t *bytes,
                                                      size_t count, int64_t offset);
+/** The same from a file, which is read in small pieces. More errors: NOT_FOUND, IO. */
+STELE_MUST_CHECK enum stele_err stele_producers_load_file(struct stele_producers *producers, struct stele_vfs *vfs,
+                                                          const char *path, int64_t offset);
 /** Decodes without a map. `out_entry` NULL counts only. Errors: CORRUPT. */
 STELE_MUST_CHECK enum stele_err stele_snapshot_entry(const uint8_t *bytes, size_t count, int index,
                                                      struct stele_producer_entry *out_entry);

@@ -732,22 +732,15 @@ static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_pr
 /* Loads the newest good snapshot in [start, target]; a bad one is deleted. */
 static enum stele_err load_snapshot(struct stele_recovery *rec, struct stele_producers *producers, int64_t target)
 {
-    struct stele_mem *mem = rec->env->mem;
     for (int i = rec->files.snapshot_count - 1; i >= 0; i--) {
         int64_t offset = rec->files.snapshots[i];
-        uint8_t *bytes = NULL;
-        size_t count = 0;
         char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
         if (offset > target || offset < rec->start)
             continue;
         stele_segment_name(offset, ".snapshot", name);
         enum stele_err err = stele_path_join(path, rec->open->dir, name);
         if (err == STELE_OK)
-            err = stele_vfs_read_whole(rec->env->vfs, mem, STELE_MEM_LOG, path, INT32_MAX, &bytes, &count);
-        if (err == STELE_OK) {
-            err = stele_producers_load(producers, bytes, count, offset);
-            stele_mem_free(mem, bytes);
-        }
+            err = stele_producers_load_file(producers, rec->env->vfs, path, offset);
         if (err != STELE_CORRUPT && err != STELE_TOO_LARGE && err != STELE_NOT_FOUND)
             return err;
         stele_trace(rec->env, STELE_TRACE_LOG_SNAPSHOT_BAD, rec->open->name, stele_err_text(err), offset, 0, 0);

@@ -1,5 +1,6 @@
 /* What a pass of the cleaner keeps and removes, and when a log is chosen. */
 #include "storage/log/log_compaction.h"
+#include "storage/log/producer_pool.h"
 #include "storage/test/clean_world.h"
 
 #include <string.h>
@@ -83,6 +84,20 @@ static void keeps_the_batches_that_replicas_rebuild_their_state_from(void **stat
     assert_int_equal(stele_log_expire_producers(c->w.log, INT64_MAX / 4 * 3), 2);
     assert_ok(clean_run(c));
     assert_int_equal(c->stats.bytes_before - c->stats.bytes_after, STELE_BATCH_HEADER_BYTES);
+}
+
+/* Otherwise a new replica would learn the sequence number of offset 1, and refuse the producer's next batch. */
+static void keeps_the_last_batch_of_an_evicted_producer(void **state)
+{
+    struct clean_world *c = *state;
+    struct stele_producer_pool pool;
+    stele_producer_pool_init(&pool, &c->w.test.env);
+    clean_write(c, "x 1:b 1:a a |");
+    stele_log_join_pool(c->w.log, &pool);
+    stele_producer_pool_evict(&pool);
+    assert_true(stele_producers_is_empty(stele_log_producers(c->w.log)));
+    clean_to(c, "0x 1b [2] 3a");
+    world_drop(&c->w);
 }
 
 static void a_batch_that_may_be_truncated_does_not_count_as_a_producers_last(void **state)
@@ -447,6 +462,7 @@ int main(void)
         TEST(rewrites_every_codec_and_timestamp_type),
         TEST(rewrites_a_batch_larger_than_its_buffers),
         TEST(keeps_the_batches_that_replicas_rebuild_their_state_from),
+        TEST(keeps_the_last_batch_of_an_evicted_producer),
         TEST(a_batch_that_may_be_truncated_does_not_count_as_a_producers_last),
         TEST(does_not_write_segments_that_would_not_change),
         TEST(groups_segments_by_size_and_offset_range),

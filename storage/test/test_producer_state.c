@@ -1,5 +1,6 @@
 #include "base/crc32c.h"
 #include "base/test/support.h"
+#include "storage/log/producer_pool.h"
 #include "storage/log/producer_state.h"
 
 #include <stdio.h>
@@ -750,6 +751,88 @@ static void test_failures(void **state)
     stele_mem_free(&f->memory.mem, bytes);
 }
 
+static void write_at_end(struct stele_producers *producers, int64_t producer_id, enum step_kind kind, int32_t sequence)
+{
+    struct stele_control control;
+    struct stele_completed_txn txn;
+    const struct step step = {.kind = kind, .sequence = sequence, .count = 1};
+    struct stele_batch_header header = header_of(&step, producer_id, stele_producers_map_end(producers), &control);
+    header.max_timestamp = 1000;
+    assert_ok(stele_producers_reserve(producers, producer_id, 1));
+    (void)stele_producers_apply(producers, &header, kind == COMMIT ? &control : NULL, &txn);
+}
+
+static void evict_all(struct stele_producer_pool *pool)
+{
+    while (pool->next_rank_ms != INT64_MAX)
+        stele_producer_pool_evict(pool);
+}
+
+static void test_pool_spares_what_is_not_settled(void **state)
+{
+    struct fixture *f = *state;
+    struct stele_test_env test;
+    struct stele_producer_pool pool;
+    stele_test_env_init(&test, NULL);
+    stele_producer_pool_init(&pool, &test.env);
+    write_at_end(f->producers, 1, TXN, 0);
+    stele_producers_join(f->producers, &pool);
+    for (int64_t id = 100; id < 5000; id++)
+        write_at_end(f->producers, id, DATA, 0);
+    write_at_end(f->producers, 100, DATA, 1);
+    stele_producers_on_high_watermark(f->producers, stele_producers_map_end(f->producers) - 1);
+    evict_all(&pool);
+    assert_int_equal(stele_producers_count(f->producers), 2);
+    assert_true(stele_producers_has(f->producers, 1) && stele_producers_has(f->producers, 100));
+    assert_int_equal(pool.bytes, f->memory.mem.tag_bytes[STELE_MEM_PRODUCERS]);
+    assert_true(pool.bytes < 2048); /* the hash table has shrunk too */
+
+    write_at_end(f->producers, 1, COMMIT, 0);
+    stele_producers_on_high_watermark(f->producers, stele_producers_map_end(f->producers) - 1);
+    evict_all(&pool);
+    assert_true(stele_producers_has(f->producers, 1) && !stele_producers_has(f->producers, 100));
+    stele_producers_unprotect(f->producers);
+    evict_all(&pool);
+    assert_int_equal(pool.bytes, 0);
+    assert_int_equal(pool.uncommitted_bytes, 0);
+    assert_ptr_equal(stele_producers_leave(f->producers, 0), &pool);
+}
+
+static void test_pool_forgets_the_class_with_time(void **state)
+{
+    struct fixture *f = *state;
+    struct stele_test_env test;
+    struct stele_producer_pool pool;
+    stele_test_env_init(&test, NULL);
+    stele_producer_pool_init(&pool, &test.env);
+    stele_producers_join(f->producers, &pool);
+    for (int64_t id = 1; id <= 3; id++) { /* at 0 s, 40 s and 80 s; only the first has written before */
+        write_at_end(f->producers, id, DATA, id == 1);
+        stele_producers_on_high_watermark(f->producers, stele_producers_map_end(f->producers));
+        test.mono_us += 40000000;
+    }
+    stele_producer_pool_evict(&pool);
+    assert_false(stele_producers_has(f->producers, 2));
+    stele_producer_pool_evict(&pool);
+    assert_false(stele_producers_has(f->producers, 1));
+    assert_ptr_equal(stele_producers_leave(f->producers, 0), &pool);
+}
+
+static void test_replay_limits_itself(void **state)
+{
+    enum { BUDGET = 64 << 10, PRODUCERS = 5000 };
+    struct fixture *f = *state;
+    stele_budget_set(&f->memory.mem, STELE_BUDGET_PRODUCERS, BUDGET, 0);
+    write_at_end(f->producers, 1, TXN, 0);
+    write_at_end(f->producers, 2, DATA, 1);
+    for (int64_t id = 100; id < PRODUCERS; id++) {
+        write_at_end(f->producers, id, DATA, 0);
+        assert_true(f->memory.mem.tag_bytes[STELE_MEM_PRODUCERS] < BUDGET * 9 / 4);
+    }
+    assert_true(stele_producers_has(f->producers, 1) && stele_producers_has(f->producers, 2));
+    assert_true(stele_producers_has(f->producers, PRODUCERS - 100));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -763,6 +846,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_round_trip, setup, teardown),
         cmocka_unit_test(test_against_model),
         cmocka_unit_test_setup_teardown(test_failures, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_pool_spares_what_is_not_settled, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_pool_forgets_the_class_with_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_replay_limits_itself, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,117 @@
+#include "node/partition/producer_budget.h"
+
+#include "node/partition/partition_struct.h"
+
+#include <stdio.h>
+
+enum {
+    RANK_SLACK_MS = 100,     /* ranks so close count as equal, which saves messages */
+    EVICTIONS_MAX = 1024,    /* in one turn of the loop, besides one for each producer that was added */
+    UNCOMMITTED_PER_LOG = 4, /* are always admitted, so that a stalled partition does not stop the others */
+};
+
+struct totals {
+    int64_t bytes, uncommitted_bytes;
+    struct stele_shard *lowest; /* of the other shards, the one with the lowest rank; NULL: none can evict */
+    int64_t lowest_rank_ms;
+};
+
+static struct totals totals_of(const struct stele_shard *shard)
+{
+    struct totals totals = {.lowest_rank_ms = INT64_MAX};
+    for (int i = STELE_SHARD_DATA; i < shard->node->shard_count; i++) {
+        struct stele_shard *each = &shard->node->shards[i];
+        const int64_t rank_ms = each->producers.pool.next_rank_ms;
+        totals.bytes += each->producers.pool.bytes;
+        totals.uncommitted_bytes += each->producers.pool.uncommitted_bytes;
+        if (each != shard && rank_ms < totals.lowest_rank_ms) {
+            totals.lowest = each;
+            totals.lowest_rank_ms = rank_ms;
+        }
+    }
+    return totals;
+}
+
+static void task_arrived(struct stele_task *task)
+{
+    struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_shard, producers.task);
+    char cause[STELE_BUDGET_CLIENT_BYTES];
+    memcpy(cause, shard->producers.cause, sizeof(cause));
+    shard->producers.is_posted = false;
+    stele_producer_budget_enforce(shard, cause);
+}
+
+static void hand_over(struct stele_shard *to, const char *cause)
+{
+    if (atomic_exchange(&to->producers.is_posted, true))
+        return;
+    (void)snprintf(to->producers.cause, sizeof(to->producers.cause), "%s", cause);
+    to->producers.task.run = task_arrived;
+    to->env->ops->post(to->env, &to->producers.task);
+}
+
+/* Returns how many were evicted. `*out_next` is the shard that must continue, or stays NULL. */
+static int64_t evict(struct stele_shard *shard, int64_t limit, int64_t most, struct stele_shard **out_next)
+{
+    struct stele_producer_pool *pool = &shard->producers.pool;
+    const struct totals totals = totals_of(shard);
+    const int64_t target = stele_max_i64(limit, totals.uncommitted_bytes + limit / 2);
+    const int64_t elsewhere = totals.bytes - pool->bytes, share = limit / (shard->node->shard_count - STELE_SHARD_DATA);
+    int64_t count = 0;
+    for (; elsewhere + pool->bytes > target; count++) {
+        const bool is_lowest = pool->next_rank_ms - RANK_SLACK_MS <= totals.lowest_rank_ms;
+        /* A shard that is busy or hung must not let the others grow without bound. */
+        const bool cannot_wait =
+            (elsewhere + pool->bytes) / 2 > target && pool->bytes - pool->uncommitted_bytes > share;
+        const bool is_my_turn = pool->next_rank_ms != INT64_MAX && (is_lowest || cannot_wait);
+        if (!is_my_turn || count == most) {
+            *out_next = is_my_turn ? shard : totals.lowest;
+            break;
+        }
+        stele_producer_pool_evict(pool);
+    }
+    return count;
+}
+
+static bool is_due(const struct stele_shard *shard)
+{
+    return shard->producers.pool.shed > 0 || !stele_budget_has_room(shard->env->mem, STELE_BUDGET_PRODUCERS, 0);
+}
+
+void stele_producer_budget_enforce(struct stele_shard *shard, const char *cause)
+{
+    struct stele_producer_pool *pool = &shard->producers.pool;
+    const int64_t limit = stele_budget_limit(shard->env->mem, STELE_BUDGET_PRODUCERS);
+    const int64_t most = EVICTIONS_MAX + pool->added;
+    struct stele_shard *next = NULL;
+    pool->added = 0;
+    if (!is_due(shard) || shard->is_stopping || shard->is_closed)
+        return;
+    const int64_t count = pool->shed + (limit > 0 ? evict(shard, limit, most, &next) : 0);
+    pool->shed = 0;
+    if (count > 0)
+        stele_budget_note(shard->env, STELE_BUDGET_PRODUCERS, STELE_BUDGET_EVICTED, count, cause);
+    if (next != NULL)
+        hand_over(next, cause);
+}
+
+void stele_producer_budget_replayed(struct stele_partition *partition)
+{
+    struct stele_shard *shard = partition->shard;
+    char cause[STELE_BUDGET_CLIENT_BYTES];
+    if (partition->state != STELE_PARTITION_OPEN || !is_due(shard))
+        return;
+    /* A follower cannot refuse. It gets here only if its leaders have larger budgets or none. */
+    if (partition->replica.role == STELE_REPLICA_FOLLOWER &&
+        totals_of(shard).uncommitted_bytes / 2 > stele_budget_limit(shard->env->mem, STELE_BUDGET_PRODUCERS))
+        stele_log_unprotect_producers(partition->log);
+    (void)snprintf(cause, sizeof(cause), "the producers of %.100s", partition->name);
+    stele_producer_budget_enforce(shard, cause);
+}
+
+bool stele_producer_budget_admits(const struct stele_partition *partition)
+{
+    const int64_t limit = stele_budget_limit(partition->shard->env->mem, STELE_BUDGET_PRODUCERS);
+    return limit == 0 || stele_producers_uncommitted(stele_log_producers(partition->log)) < UNCOMMITTED_PER_LOG ||
+           totals_of(partition->shard).uncommitted_bytes < limit / 2;
+}

@@ -1,0 +1,19 @@
+/* Keeps the producer state of a node within memory.budget.producers.
+ *
+ * Each shard orders its own producers (storage/log/producer_pool.h) and publishes the rank of the next one to evict.
+ * The shard with the lowest rank evicts, and hands over to another when that one's rank is lower. Producers with
+ * uncommitted batches are not evicted, and get half of the budget; beyond that a leader refuses new producers. */
+#ifndef STELE_NODE_PARTITION_PRODUCER_BUDGET_H
+#define STELE_NODE_PARTITION_PRODUCER_BUDGET_H
+
+#include "node/core/context.h"
+
+/** On any shard: evicts, here or by a message to another shard, until the node is within the budget. `cause` is copied
+ * for stele_budget_note. Costs O(1) within the budget. */
+void stele_producer_budget_enforce(struct stele_shard *shard, const char *cause);
+/** The same after an open partition has learned producers from its files or from its leader. */
+void stele_producer_budget_replayed(struct stele_partition *partition);
+/** Whether a leader may accept a batch of a producer that it does not know. */
+bool stele_producer_budget_admits(const struct stele_partition *partition);
+
+#endif
