@@ -39,27 +39,101 @@ size_t stele_utf8_next(const uint8_t *bytes, size_t count, bool *out_is_valid)
     return at;
 }
 
-size_t stele_utf8_control(const uint8_t *bytes, size_t count)
+uint32_t stele_utf8_point(const uint8_t *bytes, size_t count)
+{
+    uint32_t point = count == 1 ? bytes[0] : bytes[0] & (0x7fU >> count);
+    for (size_t i = 1; i < count; i++)
+        point = point << 6 | (bytes[i] & 0x3fU);
+    return point;
+}
+
+size_t stele_utf8_c0_c1(const uint8_t *bytes, size_t count)
 {
     if (count >= 2 && bytes[0] == 0xc2)
         return bytes[1] >= 0x80 && bytes[1] < 0xa0 ? 2 : 0;
     return count > 0 && (bytes[0] < 0x20 || bytes[0] == 0x7f);
 }
 
-void stele_utf8_printable(const char *text, char *out, size_t bytes)
+/* The categories Cf, Zl and Zp, and Default_Ignorable_Code_Point, of Unicode 15. */
+static bool is_invisible(uint32_t point)
+{
+    static const uint32_t ranges[][2] = {
+        {0xad, 0xad},       {0x34f, 0x34f},     {0x600, 0x605},     {0x61c, 0x61c},     {0x6dd, 0x6dd},
+        {0x70f, 0x70f},     {0x890, 0x891},     {0x8e2, 0x8e2},     {0x115f, 0x1160},   {0x17b4, 0x17b5},
+        {0x180b, 0x180f},   {0x200b, 0x200f},   {0x2028, 0x202e},   {0x2060, 0x206f},   {0x3164, 0x3164},
+        {0xfe00, 0xfe0f},   {0xfeff, 0xfeff},   {0xffa0, 0xffa0},   {0xfff0, 0xfffb},   {0x110bd, 0x110bd},
+        {0x110cd, 0x110cd}, {0x13430, 0x1343f}, {0x1bca0, 0x1bca3}, {0x1d173, 0x1d17a}, {0xe0000, 0xe0fff}};
+    for (size_t i = 0; i < sizeof(ranges) / sizeof(ranges[0]) && point >= ranges[i][0]; i++) {
+        if (point <= ranges[i][1])
+            return true;
+    }
+    return false;
+}
+
+size_t stele_utf8_control(const uint8_t *bytes, size_t count)
+{
+    bool is_valid = false;
+    const size_t control = stele_utf8_c0_c1(bytes, count);
+    if (control > 0 || count == 0 || bytes[0] < 0xc2)
+        return control;
+    const size_t length = stele_utf8_next(bytes, count, &is_valid);
+    return is_valid && is_invisible(stele_utf8_point(bytes, length)) ? length : 0;
+}
+
+static bool is_hex_digit(char letter)
+{
+    return (letter >= '0' && letter <= '9') || (letter >= 'a' && letter <= 'f');
+}
+
+static bool is_chosen_backslash(const char *text, enum stele_backslashes backslashes)
+{
+    if (text[0] != '\\' || backslashes == STELE_BACKSLASHES_NONE)
+        return false;
+    return backslashes == STELE_BACKSLASHES_ALL || (text[1] == 'x' && is_hex_digit(text[2]) && is_hex_digit(text[3]));
+}
+
+size_t stele_utf8_escape_next(const char *text, enum stele_backslashes backslashes, char out[STELE_UTF8_ESCAPED_BYTES])
 {
     const uint8_t *at = (const uint8_t *)text;
+    bool is_valid = false;
+    const size_t count = stele_utf8_next(at, strnlen(text, 4), &is_valid);
+    if (is_valid && stele_utf8_control(at, count) == 0 && !is_chosen_backslash(text, backslashes)) {
+        memcpy(out, text, count);
+        out[count] = 0;
+        return count;
+    }
+    out[0] = 0;
+    for (size_t i = 0; i < count; i++)
+        (void)snprintf(out + 4 * i, 5, "\\x%02x", at[i]);
+    return count;
+}
+
+bool stele_utf8_escape(const char *text, enum stele_backslashes backslashes, char *out, size_t bytes)
+{
     size_t used = 0;
-    for (size_t left = strlen(text); left > 0;) {
-        bool is_valid = false;
-        size_t count = stele_utf8_next(at, left, &is_valid);
-        bool is_plain = is_valid && stele_utf8_control(at, count) == 0 && at[0] != '\\';
-        if (used + (is_plain ? count : 4 * count) >= bytes)
+    while (*text != 0) {
+        char escaped[STELE_UTF8_ESCAPED_BYTES];
+        const size_t count = stele_utf8_escape_next(text, backslashes, escaped), length = strlen(escaped);
+        if (used + length >= bytes)
             break;
-        for (size_t i = 0; i < count; i++)
-            used += (size_t)snprintf(out + used, bytes - used, is_plain ? "%c" : "\\x%02x", at[i]);
-        at += count;
-        left -= count;
+        memcpy(out + used, escaped, length + 1);
+        used += length;
+        text += count;
     }
     out[used] = 0;
+    return *text == 0;
+}
+
+void stele_utf8_printable(const char *text, char *out, size_t bytes)
+{
+    (void)stele_utf8_escape(text, STELE_BACKSLASHES_ALL, out, bytes);
+}
+
+size_t stele_utf8_json_escape(const uint8_t *bytes, size_t count, char out[STELE_UTF8_JSON_ESCAPE_BYTES])
+{
+    const uint32_t point = stele_utf8_point(bytes, count), above = point - 0x10000;
+    if (point < 0x10000)
+        return (size_t)snprintf(out, STELE_UTF8_JSON_ESCAPE_BYTES, "\\u%04x", (unsigned)point);
+    return (size_t)snprintf(out, STELE_UTF8_JSON_ESCAPE_BYTES, "\\u%04x\\u%04x", 0xd800U | (above >> 10 & 0x3ffU),
+                            0xdc00U | (above & 0x3ffU));
 }

@@ -14,11 +14,33 @@
  * surrogate. 0 only when count is. */
 size_t stele_utf8_next(const uint8_t *bytes, size_t count, bool *out_is_valid);
 
-/** The length in bytes of the control character (C0, DEL or C1) that `bytes` starts with; 0 if there is none. */
+/** The code point of a valid character of `count` bytes. */
+uint32_t stele_utf8_point(const uint8_t *bytes, size_t count);
+
+/** The length in bytes of the C0, DEL or C1 character that `bytes` starts with; 0 if there is none. */
+size_t stele_utf8_c0_c1(const uint8_t *bytes, size_t count);
+/** The same for every character that steers a display or has no glyph: C0, DEL, C1, the line and paragraph separators,
+ * Unicode's format characters, which include the bidirectional ones, and its default ignorable code points. */
 size_t stele_utf8_control(const uint8_t *bytes, size_t count);
 
-/** Copies a user's text for a log line. Control characters (C0, DEL and C1), backslashes and bytes that are not UTF-8
- * become \xHH. Text that does not fit in `bytes`, which must be positive, is left out. The result is terminated. */
+/** Which backslashes are escaped. With ALL and AMBIGUOUS, different texts stay different. */
+enum stele_backslashes {
+    STELE_BACKSLASHES_ALL,
+    STELE_BACKSLASHES_AMBIGUOUS, /* those that would read as the start of \xHH */
+    STELE_BACKSLASHES_NONE,      /* for a text with parts that are already escaped */
+};
+
+enum { STELE_UTF8_ESCAPED_BYTES = 4 * 4 + 1 };
+/** Copies the first character of a text that is not empty, and returns its length in `text`. Each byte of a control
+ * character, of a malformed one, or of a chosen backslash becomes \xHH. The result is terminated. */
+size_t stele_utf8_escape_next(const char *text, enum stele_backslashes backslashes, char out[STELE_UTF8_ESCAPED_BYTES]);
+/** The same for a whole text. False: characters that do not fit in `bytes`, which must be positive, are left out. */
+bool stele_utf8_escape(const char *text, enum stele_backslashes backslashes, char *out, size_t bytes);
+/** Escapes a user's text for a log line, with all its backslashes. */
 void stele_utf8_printable(const char *text, char *out, size_t bytes);
+
+enum { STELE_UTF8_JSON_ESCAPE_BYTES = 2 * 6 + 1 };
+/** Writes a valid character as \uHHHH, or as a surrogate pair, and returns the length. The result is terminated. */
+size_t stele_utf8_json_escape(const uint8_t *bytes, size_t count, char out[STELE_UTF8_JSON_ESCAPE_BYTES]);
 
 #endif

@@ -94,10 +94,16 @@ bool stele_view_cell(const cJSON *object, const struct stele_view_column *column
                 bytes += put_element(element, column->view, is_exact, out_text + bytes, capacity - bytes);
         }
     }
-    if (bytes >= capacity && capacity > 3)
-        memcpy(out_text + capacity - 4, "...", 3);
-    stele_format_printable(out_text); /* a peer's name may not write to the terminal */
-    return bytes < capacity;
+    char *raw = strdup(out_text);
+    out_text[0] = 0;
+    const bool is_whole =
+        raw != NULL && stele_utf8_escape(raw, STELE_BACKSLASHES_AMBIGUOUS, out_text, capacity) && bytes < capacity;
+    if (!is_whole && capacity > 3) {
+        (void)stele_utf8_escape(raw != NULL ? raw : "", STELE_BACKSLASHES_AMBIGUOUS, out_text, capacity - 3);
+        memcpy(out_text + strlen(out_text), "...", sizeof("..."));
+    }
+    free(raw);
+    return is_whole;
 }
 
 /* Characters, not bytes; a wide one counts as one. */

@@ -1,7 +1,5 @@
 #include "cli/format.h"
 
-#include "base/utf8.h"
-
 #include <stdarg.h>
 #include <string.h>
 #include <time.h>
@@ -23,28 +21,13 @@ void stele_format_time(int64_t ms, char out_text[STELE_FORMAT_BYTES])
                    parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec, (int)rest);
 }
 
-void stele_format_printable(char *text)
-{
-    size_t count = strlen(text), end = 0;
-    for (size_t at = 0, taken; at < count; at += taken) {
-        bool is_valid = false;
-        taken = stele_utf8_next((const uint8_t *)text + at, count - at, &is_valid);
-        if (is_valid && stele_utf8_control((const uint8_t *)text + at, taken) == 0) {
-            memmove(text + end, text + at, taken);
-            end += taken;
-        } else
-            text[end++] = '?';
-    }
-    text[end] = 0;
-}
-
 void stele_format_line(FILE *out, const char *format, ...)
 {
-    char text[1 << 14];
+    char text[1 << 14], escaped[4 * sizeof(text)];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    stele_format_printable(text);
-    fprintf(out, "%s\n", text);
+    (void)stele_utf8_escape(text, STELE_BACKSLASHES_AMBIGUOUS, escaped, sizeof(escaped));
+    fprintf(out, "%s\n", escaped);
 }

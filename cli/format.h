@@ -3,6 +3,7 @@
 #define STELE_CLI_FORMAT_H
 
 #include "base/units.h"
+#include "base/utf8.h"
 
 #include <stddef.h>
 #include <stdint.h>
@@ -11,9 +12,7 @@
 /** "2024-05-01T12:00:03.120Z", which is also how a time may be given. */
 void stele_format_time(int64_t ms, char out_text[STELE_FORMAT_BYTES]);
 
-/** Replaces every control character and every byte sequence that is not UTF-8 by '?', in place. */
-void stele_format_printable(char *text);
-/** Prints a line that may contain users' text, made printable as above, and a newline. It is truncated at 16 KiB. */
+/** Prints a line that may contain users' text, escaped as in base/utf8.h, and a newline. It is truncated at 16 KiB. */
 __attribute__((format(printf, 2, 3))) void stele_format_line(FILE *out, const char *format, ...);
 
 #endif

@@ -129,8 +129,9 @@ int stele_cli_fail(const struct stele_cli *cli, int status, const char *format, 
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    stele_format_printable(text);
-    fprintf(stderr, "stele %s: %s", cli->command->name, text);
+    char escaped[4 * MESSAGE_BYTES];
+    (void)stele_utf8_escape(text, STELE_BACKSLASHES_NONE, escaped, sizeof(escaped)); /* a node escapes its messages */
+    fprintf(stderr, "stele %s: %s", cli->command->name, escaped);
     fputs(status == STELE_CLI_USAGE ? "; see stele " : "\n", stderr);
     if (status == STELE_CLI_USAGE)
         fprintf(stderr, "%s --help\n", cli->command->name);

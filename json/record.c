@@ -37,7 +37,7 @@ static void put_quoted(const struct stele_json_writer *writer, const uint8_t *by
     size_t from = 0;
     put(writer, "\"", 1);
     for (size_t at = 0; at < count; at++) {
-        size_t control_bytes = stele_utf8_control(bytes + at, count - at);
+        size_t control_bytes = stele_utf8_c0_c1(bytes + at, count - at);
         if (control_bytes == 0 && bytes[at] != '"' && bytes[at] != '\\')
             continue;
         put(writer, bytes + from, at - from);

@@ -128,7 +128,7 @@ int64_t stele_document_get(const cJSON *object, const char *key, int64_t otherwi
     return cJSON_IsRaw(item) ? strtoll(item->valuestring, NULL, 10) : otherwise;
 }
 
-/* cJSON escapes only C0 characters. DEL and C1 can occur only inside strings, where an escape means the same. */
+/* cJSON escapes only C0 characters. The others occur only inside strings, where an escape means the same. */
 static size_t unescaped_control(const char *at, const char *end)
 {
     return (uint8_t)*at < 0x20 ? 0 : stele_utf8_control((const uint8_t *)at, (size_t)(end - at));
@@ -136,7 +136,6 @@ static size_t unescaped_control(const char *at, const char *end)
 
 char *stele_json_print(const cJSON *item, bool is_indented)
 {
-    enum { ESCAPE_BYTES = 6 };
     char *text = is_indented ? cJSON_Print(item) : cJSON_PrintUnformatted(item);
     if (text == NULL)
         return NULL;
@@ -146,15 +145,15 @@ char *stele_json_print(const cJSON *item, bool is_indented)
         controls += unescaped_control(at, end) > 0;
     if (controls == 0)
         return text;
-    char *escaped = cJSON_malloc((size_t)(end - text) + controls * ESCAPE_BYTES + 1);
+    char *escaped = cJSON_malloc((size_t)(end - text) + controls * STELE_UTF8_JSON_ESCAPE_BYTES + 1);
     for (const char *at = text; escaped != NULL && at <= end; at++) {
         size_t bytes = unescaped_control(at, end);
         if (bytes == 0) {
             escaped[used++] = *at;
             continue;
         }
+        used += stele_utf8_json_escape((const uint8_t *)at, bytes, escaped + used);
         at += bytes - 1;
-        used += (size_t)snprintf(escaped + used, ESCAPE_BYTES + 1, "\\u%04x", (uint8_t)*at);
     }
     cJSON_free(text);
     return escaped;

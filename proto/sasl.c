@@ -37,7 +37,7 @@ const char *stele_user_problem(const char *name)
     while (left > 0) {
         bool is_valid = false;
         size_t bytes = stele_utf8_next(at, left, &is_valid);
-        if (!is_valid || stele_utf8_control(at, bytes) > 0)
+        if (!is_valid || stele_utf8_c0_c1(at, bytes) > 0)
             return "a user name must be UTF-8 without control characters";
         at += bytes;
         left -= bytes;

@@ -194,12 +194,12 @@ static void make(struct stele_document *document)
  * reach the terminal as a command. */
 static void test_table(void **state)
 {
-    static const char *const wanted[] = {"NAME         SIZE  LIST\n"
-                                         "a?[31m\xef\xbf\xbd  1.50 KiB  1,22\n"
-                                         "\xc3\xa4        8.00 EiB\n",
-                                         "NAME                    SIZE  LIST\n"
-                                         "a?[31m\xef\xbf\xbd                 1536  1,22\n"
-                                         "\xc3\xa4        9223372036854775807\n"};
+    static const char *const wanted[] = {"NAME            SIZE  LIST\n"
+                                         "a\\x1b[31m\xef\xbf\xbd  1.50 KiB  1,22\n"
+                                         "\xc3\xa4           8.00 EiB\n",
+                                         "NAME                       SIZE  LIST\n"
+                                         "a\\x1b[31m\xef\xbf\xbd                 1536  1,22\n"
+                                         "\xc3\xa4           9223372036854775807\n"};
     (void)state;
     for (int is_exact = 0; is_exact < 2; is_exact++) {
         struct stele_document document;
@@ -291,21 +291,20 @@ static void test_printable(void **state)
     static const char *const cases[][2] = {
         {"", ""},
         {"plain \xc3\xa4 \xc2\xa0 \xe2\x82\xac", "plain \xc3\xa4 \xc2\xa0 \xe2\x82\xac"},
-        {"a\x1b[2J\r\n\t\x7f", "a?[2J????"},
-        {"\xc2\x9b"
-         "2J\xc2\x80",
-         "?2J?"},
-        {"\x9b"
-         "2J\xe2\x82",
-         "?2J?"},
-        {"\xc2", "?"},
+        {"a\x1b[2J\r\n\t\x7f", "a\\x1b[2J\\x0d\\x0a\\x09\\x7f"},
+        {"\xc2\x9b \x9b \xe2\x82", "\\xc2\\x9b \\x9b \\xe2\\x82"},
+        {"\xe2\x80\x8b", "\\xe2\\x80\\x8b"},
+        {"a\\b \\x09", "a\\b \\x5cx09"},
     };
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
-        char text[32];
-        (void)snprintf(text, sizeof(text), "%s", cases[i][0]);
-        stele_format_printable(text);
-        assert_string_equal(text, cases[i][1]);
+        char text[64] = "", expected[64];
+        FILE *out = fmemopen(text, sizeof(text), "w");
+        assert_non_null(out);
+        stele_format_line(out, "%s", cases[i][0]);
+        assert_int_equal(fclose(out), 0);
+        (void)snprintf(expected, sizeof(expected), "%s\n", cases[i][1]);
+        assert_string_equal(text, expected);
     }
 }
 

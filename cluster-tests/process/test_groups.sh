@@ -310,7 +310,7 @@ for output in table json; do
     stele group reset-offsets "$odd" one --to 0 --dry-run -o $output
 done >said 2>&1
 stele --complete group describe '' >>said
-prints '^a\?\[2J\?\?\?b '
+prints '^a\\x1b\[2J\\xc2\\x9b\\x7f\\x0ab '
 prints $'^team\tgroup$'
 ! LC_ALL=C grep -qP '[\x00-\x08\x0b-\x1f\x7f]|\xc2[\x80-\x9f]|^b\b' said || die "control characters were printed"
 

@@ -240,6 +240,14 @@ def partition_named_twice(cluster):
 def group_names_in_metrics(cluster):
     read(cluster, "three", "-G", 'a"\x1b\x9bä')
     wait_for("the group's lag", lambda: r'{group="a\"\\x1b\\xc2\\x9bä"}' in cluster[1].get("/metrics")[1])
+    shown = {"b\t": r"b\x09", r"b\x09": r"b\x5cx09", "b\u202e": r"b\xe2\x80\xae", r"b\c": r"b\c"}
+    for group in shown:
+        read(cluster, "three", "-G", group)
+    labels = ['{group="' + text.replace("\\", "\\\\") + '"}' for text in shown.values()]
+    wait_for("the groups' lag", lambda: all(label in cluster[1].get("/metrics")[1] for label in labels))
+    assert set(shown.values()) <= set(cluster.stele("group", "list").stdout.split())
+    assert '"b\\u202e"' in cluster.stele("group", "list", "-o", "json").stdout
+    assert "\u202e" not in cluster[1].log_text()
 
 
 def one_node(cluster: Cluster) -> None:

@@ -38,27 +38,22 @@ static void append_string(struct text *text, const char *string)
     append(text, string, strlen(string));
 }
 
-/* Backslash, quote and newline are escaped. */
-/* The format has no escape for other control characters, and Prometheus drops a whole page that is not UTF-8. Such
- * bytes become the text \xHH. */
+/* The format escapes backslash, quote and newline. It has no escape for other control characters, and Prometheus drops
+ * a whole page that is not UTF-8, so such bytes become the text \xHH. Different values give different labels. */
 static void append_label_value(struct text *text, const char *value)
 {
-    const char *end = value + strlen(value);
-    for (size_t bytes = 0; value < end; value += bytes) {
-        const uint8_t *at = (const uint8_t *)value;
-        char escape[8];
-        bool is_valid = false;
-        bytes = stele_utf8_next(at, (size_t)(end - value), &is_valid);
+    while (*value != 0) {
+        char escaped[STELE_UTF8_ESCAPED_BYTES];
         if (*value == '\n') {
             append_string(text, "\\n");
-        } else if (*value == '\\' || *value == '"') {
-            append(text, (const char[]){'\\', *value}, 2);
-        } else if (is_valid && stele_utf8_control(at, bytes) == 0) {
-            append(text, value, bytes);
-        } else {
-            bytes = 1;
-            (void)snprintf(escape, sizeof(escape), "\\\\x%02x", at[0]);
-            append_string(text, escape);
+            value++;
+            continue;
+        }
+        value += stele_utf8_escape_next(value, STELE_BACKSLASHES_AMBIGUOUS, escaped);
+        for (const char *at = escaped; *at != 0; at++) {
+            if (*at == '\\' || *at == '"')
+                append_string(text, "\\");
+            append(text, at, 1);
         }
     }
 }
