@@ -37,6 +37,7 @@ struct stele_http {
     struct event *sweep; /* closes who is late; armed while there are connections */
     struct stele_list conns, questions;
     struct stele_conn_limits *limits;
+    int conn_count, conns_max; /* conns is oldest first */
 };
 
 struct http_conn {
@@ -62,6 +63,7 @@ static void conn_free(struct http_conn *conn)
     if (conn->question != NULL)
         conn->question->conn = NULL;
     stele_list_remove(&conn->link);
+    conn->http->conn_count--;
     stele_mem_free(conn->http->mem, conn);
 }
 
@@ -276,6 +278,19 @@ static void sweep(evutil_socket_t fd, short what, void *arg)
     arm_sweep(http);
 }
 
+/* Keeps the last place free for the next connection, so that silent ones cannot shut out a health check. */
+static void make_room(struct stele_http *http)
+{
+    for (struct stele_list *at = http->conns.next; at != &http->conns && http->conn_count + 1 >= http->conns_max;) {
+        struct http_conn *conn = STELE_CONTAINER_OF(at, struct http_conn, link);
+        at = at->next;
+        if (conn->question != NULL)
+            continue;
+        stele_tcp_net(http->tcp)->ops->close(conn->conn, false);
+        conn_free(conn);
+    }
+}
+
 static enum stele_err accepted(void *arg, struct stele_conn *conn, const struct stele_conn_handler **out_handler,
                                void **out_arg)
 {
@@ -286,7 +301,9 @@ static enum stele_err accepted(void *arg, struct stele_conn *conn, const struct 
     taken->http = http;
     taken->conn = conn;
     taken->deadline_us = stele_clock_mono_us() + (int64_t)DEADLINE_S * 1000000;
+    make_room(http);
     stele_list_push(&http->conns, &taken->link);
+    http->conn_count++;
     arm_sweep(http);
     *out_handler = &handler;
     *out_arg = taken;
@@ -328,6 +345,7 @@ enum stele_err stele_http_serve(struct stele_http *http, int fd)
 
 void stele_http_limit(struct stele_http *http, int connections_max)
 {
+    http->conns_max = connections_max;
     stele_conn_limits_set_max(http->limits, connections_max);
 }
 

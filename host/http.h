@@ -28,7 +28,8 @@ struct stele_http_options {
 STELE_MUST_CHECK enum stele_err stele_http_new(const struct stele_http_options *options, struct stele_http **out_http);
 /** Serves a further bound socket, which stays the caller's. Errors: NO_MEMORY, IO. */
 STELE_MUST_CHECK enum stele_err stele_http_serve(struct stele_http *http, int fd);
-/** Closes new connections beyond `connections_max`. Call it before the loop runs, and when the budget changes. */
+/** The connection that takes the last of `connections_max` places replaces the oldest one that has not sent its
+ * request. If all have, further ones are closed. Call it before the loop runs, and when the budget changes. */
 void stele_http_limit(struct stele_http *http, int connections_max);
 /** Drops every connection; after the node, before the loop. NULL is fine. */
 void stele_http_free(struct stele_http *http);

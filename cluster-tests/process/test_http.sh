@@ -89,17 +89,14 @@ awk '
 [ "$(grep -c '^stele_topic_bytes{' "$work/metrics")" = 1 ] || die "topics"
 value 'stele_loop_longest_stall_seconds' | awk '$1 > 0 {ok = 1} END {exit !ok}' || die "stall"
 
-# 64 silent connections are all there may be; the next is closed at once, nobody else notices, and when they go there is room
+# Silent connections beyond the 64 places replace the oldest ones, and a health check is still served.
 silent=()
-for i in $(seq 1 64); do exec {fd}<>"/dev/tcp/127.0.0.1/$port"; silent+=("$fd"); done
-exec 3<>"/dev/tcp/127.0.0.1/$port"
-timeout 5 cat <&3 >"$work/answer" 2>/dev/null || [ $? != 124 ] || die "a connection too many is kept"
-[ ! -s "$work/answer" ] || die "a connection too many is answered"
-exec 3>&-
+for i in $(seq 1 100); do exec {fd}<>"/dev/tcp/127.0.0.1/$port"; silent+=("$fd"); done
+get /healthz; says "200 OK" alive
+timeout 5 cat <&"${silent[0]}" >"$work/answer" 2>/dev/null || [ $? != 124 ] || die "the oldest connection is kept"
+[ ! -s "$work/answer" ] || die "a silent connection got a response"
 "$bin/stele" topic create three >/dev/null || die "clients suffer"
 for fd in "${silent[@]}"; do exec {fd}>&-; done
-until exec 3<>"/dev/tcp/127.0.0.1/$port" && printf 'GET /healthz HTTP/1.1\r\n\r\n' >&3 && grep -q alive <&3; do exec 3>&-; done
-exec 3>&-
 
 # a stop while somebody asks, and somebody is silent
 for i in 1 2 3; do (answer=$work/answer.$i; while :; do get /metrics; done >/dev/null 2>&1) & pids+=($!); done
