@@ -87,16 +87,15 @@ static struct stele_result run_doctor(struct stele_console_request *request, cJS
 }
 
 /* The only place where a request gets its client. Requests share no client, and none stays connected between them. */
-static void work(struct stele_job *job)
+static void serve(struct pending *pending)
 {
     enum { WITHOUT_LOGIN = 2 };
-    struct pending *pending = STELE_CONTAINER_OF(job, struct pending, job);
     const struct stele_http_login *login = &pending->console->login;
     struct stele_setting settings[] = {
         {"client.id", "stele-console"},
         {"request.timeout.ms", CALL_TIMEOUT_MS},
         {"security.protocol", pending->console->tls != NULL ? "sasl_ssl" : "sasl_plaintext"},
-        {"sasl.mechanism", stele_sasl_name(login->mechanism)},
+        {"sasl.mechanism", stele_sasl_name(pending->credentials.mechanism)},
         {"sasl.username", pending->credentials.user},
         {"sasl.password", pending->credentials.password},
         {NULL, NULL}};
@@ -108,6 +107,17 @@ static void work(struct stele_job *job)
     pending->response = pending->request.client != NULL ? stele_console_serve(&pending->request)
                                                         : stele_console_refusal(503, result.text);
     stele_client_free(pending->request.client);
+}
+
+static void work(struct stele_job *job)
+{
+    struct pending *pending = STELE_CONTAINER_OF(job, struct pending, job);
+    serve(pending);
+    if (pending->response.status != 401 || pending->console->login.fallback == STELE_SASL_NONE)
+        return;
+    free(pending->response.json);
+    pending->credentials.mechanism = pending->console->login.fallback;
+    serve(pending);
 }
 
 /* On the control shard. */

@@ -20,6 +20,9 @@ struct stele_http_login stele_http_login_of(const struct stele_settings *setting
     struct stele_http_login login = {
         .is_needed = stele_settings_text(settings, "authorizer.class.name")[0] != 0,
         .mechanism = choose_mechanism(stele_settings_text(settings, "sasl.enabled.mechanisms"), peer->has_tls)};
+    if (login.mechanism == STELE_SASL_SCRAM_SHA_512 &&
+        strstr(stele_settings_text(settings, "sasl.enabled.mechanisms"), "SCRAM-SHA-256") != NULL)
+        login.fallback = STELE_SASL_SCRAM_SHA_256;
     for (int i = 0; i < listeners->count; i++)
         login.is_needed = login.is_needed || listeners->items[i].has_sasl;
     if (login.is_needed && !peer->has_sasl) /* there the console would act as the node */

@@ -13,6 +13,7 @@ struct stele_http_login {
     const char *refusal; /* a constant: why the console's API serves nobody; NULL: it serves */
     bool is_needed;
     enum stele_sasl_mechanism mechanism;
+    enum stele_sasl_mechanism fallback; /* for a user who has only the other SCRAM credential; may be NONE */
 };
 
 /** `host` is that of http.listener. */

@@ -137,6 +137,15 @@ def the_console_loads_no_system_certificates(cluster: Cluster) -> None:
     assert connection.getresponse().status == 200
 
 
+def the_console_takes_a_user_with_one_credential(cluster: Cluster) -> None:
+    """Without TLS it cannot use PLAIN, which takes either credential."""
+    cluster.stele("user", "create", "old", "--mechanism", "SCRAM-SHA-256", stdin="secret\n")
+    for login, status in ((b"old:secret", 200), (b"old:wrong", 401)):
+        connection = http.client.HTTPConnection(cluster[1].http_address, timeout=60)
+        connection.request("GET", "/api/topics", headers={"Authorization": f"Basic {base64.b64encode(login).decode()}"})
+        assert connection.getresponse().status == status
+
+
 def a_node_with_a_wrong_password(cluster: Cluster) -> None:
     """Without TLS. The cluster forms only when the password is fixed."""
     good, bad = cluster.credentials_file, cluster.work / "bad"
@@ -177,5 +186,6 @@ def the_principal_of_a_certificate(cluster: Cluster) -> None:
 SETTINGS: dict[str, object] = {"num.network.threads": 2, "offsets.topic.num.partitions": 3}
 run_test(users_and_clients, features=[Feature.TLS, Feature.SASL], settings=SETTINGS)
 run_test(the_console_loads_no_system_certificates, size=1, features=[Feature.TLS, Feature.SASL], start=False)
+run_test(the_console_takes_a_user_with_one_credential, size=1, features=[Feature.SASL])
 run_test(a_node_with_a_wrong_password, features=[Feature.SASL], start=False)
 run_test(the_principal_of_a_certificate, size=1, features=[Feature.TLS], start=False)

@@ -1,5 +1,6 @@
 /* DescribeUsers and AlterUser: the SCRAM credentials in the metadata log. No response contains a salt or a key. */
 #include "base/sort.h"
+#include "base/utf8.h"
 #include "node/api/turn_call.h"
 #include "node/controller/admission.h"
 #include "node/metadata/metadata_security.h"
@@ -212,18 +213,30 @@ static void begin(struct stele_active_turn *turn)
     respond(turn_call, err, error.text);
 }
 
+/* Kafka's tools replace one credential at a time, and the node cannot tell whether two are of the same password. */
+static void log_change(const struct stele_services *services, const struct stele_alter_user_request *request)
+{
+    const unsigned stored = stored_mechanisms(&services->mlog->image, request->user);
+    struct stele_env *env = services->shard->env;
+    char user[2 * STELE_USER_BYTES_MAX];
+    (void)stele_utf8_escape(request->user, STELE_BACKSLASHES_AMBIGUOUS, user, sizeof(user));
+    stele_trace(env, STELE_TRACE_USER_CHANGED, user, stored != 0 ? "has new credentials" : "is deleted", 0, 0, 0);
+    if (request->credential_count == 1 && __builtin_popcount(stored) == MECHANISMS)
+        stele_trace(env, STELE_TRACE_USER_HALF_CHANGED, user,
+                    request->credentials[0].mechanism == STELE_SASL_SCRAM_SHA_256 ? "SCRAM-SHA-512 and PLAIN"
+                                                                                  : "SCRAM-SHA-256",
+                    0, 0, 0);
+}
+
 static void done(struct stele_active_turn *turn, enum stele_err err)
 {
     struct stele_turn_call *turn_call = stele_turn_call_of(turn);
     const struct stele_services *services = turn_call->services;
-    const char *user = turn_call->call->request.body.alter_user.user;
     struct stele_error error = {.text = ""};
     if (err != STELE_OK)
         stele_active_explain(services->active, err, &error);
     else
-        stele_trace(services->shard->env, STELE_TRACE_USER_CHANGED, user,
-                    stored_mechanisms(&services->mlog->image, user) != 0 ? "has new credentials" : "is deleted", 0, 0,
-                    0);
+        log_change(services, &turn_call->call->request.body.alter_user);
     respond(turn_call, err, error.text);
 }
 
