@@ -49,9 +49,11 @@ struct stele_send_file {
 /** What TLS says about a connection. The handshake is complete before the first byte is received. */
 struct stele_conn_security {
     bool is_encrypted;
-    /* The subject of the verified client certificate in RFC 2253 form, such as "CN=app,O=Example". NULL: the client
-     * sent none, or the connection is an outgoing one. Borrowed until the connection is closed; a move keeps it. */
+    /* The subject of the verified client certificate as Kafka spells it, such as "CN=app,O=Example"; it may be empty.
+     * NULL: the client sent none, or the connection is an outgoing one. Borrowed until the connection is closed; a move
+     * keeps it. */
     const char *subject;
+    const char *legacy_subject; /* the same as release 0.4 spelled it; NULL unless that differs */
 };
 
 struct stele_net;

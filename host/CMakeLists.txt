@@ -50,7 +50,10 @@ stele_module(host
         tls_client.c
         tls_failure.c
         tls_load.c
+        tls_name.c
         tls_node.c
+        tls_pkcs12.c
+        tls_store.c
         vfs_posix.c
     DEPS stele::node stele::client stele::console stele::doctor PkgConfig::EVENT PkgConfig::OPENSSL)
 
@@ -67,6 +70,7 @@ stele_test(test/test_client_thread.c DEPS stele::host ARGS $<TARGET_FILE:steled>
 add_dependencies(host_client_thread steled)
 target_link_options(host_client_thread PRIVATE -Wl,--wrap=getaddrinfo)
 stele_test(test/test_config.c DEPS stele::host)
+target_link_options(host_config PRIVATE -Wl,--wrap=getaddrinfo)
 stele_test(test/test_conn_limits.c DEPS stele::host)
 stele_test(test/test_container.c DEPS stele::host)
 stele_test(test/test_dirty_files.c DEPS stele::host)
@@ -82,6 +86,7 @@ stele_test(test/test_tcp_slots.c DEPS stele::host)
 stele_test(test/test_tcp_tls.c DEPS stele::host)
 target_link_options(host_tcp_tls PRIVATE -Wl,--wrap=send,--wrap=pread)
 stele_test(test/test_thread.c DEPS stele::host)
+stele_test(test/test_tls_name.c DEPS stele::host)
 stele_test(test/test_vfs_posix.c DEPS stele::host)
 target_link_options(host_vfs_posix PRIVATE -Wl,--wrap=preadv2)
 stele_fuzz(test/fuzz_config_voters.c DEPS stele::host CORPUS test/corpus/config_voters)

@@ -45,6 +45,36 @@ static void keep_nearer(const char *name, const char *candidate, const char **in
         *inout_nearest = candidate;
 }
 
+/* What to use in place of a security setting of Kafka, alone or after a listener's prefix; NULL: there is nothing. */
+static const char *replacement_of(const char *name)
+{
+    static const char *const rows[][2] = {
+        {"sasl.jaas.config", "put the nodes' users into sasl.credentials.file, and add others with stele user create"},
+        {"ssl.keystore.key", "put the key into the PEM file of ssl.keystore.location"},
+        {"ssl.keystore.certificate.chain", "put the certificates into the PEM file of ssl.keystore.location"},
+        {"ssl.truststore.certificates", "put the certificates into the PEM file of ssl.truststore.location"},
+        {"principal.builder.class", "ssl.principal.mapping.rules turns a certificate's subject into a user name"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        const char *found = strstr(name, rows[i][0]);
+        if (found != NULL && strcmp(found, rows[i][0]) == 0)
+            return rows[i][1];
+    }
+    return NULL;
+}
+
+/* The setting of the whole node that `name` tries to override for a listener, or NULL. */
+static const char *overridden_setting(const char *name, const struct stele_setting_row *rows, int count)
+{
+    static const char prefix[] = "listener.name.";
+    if (strncmp(name, prefix, sizeof(prefix) - 1) != 0)
+        return NULL;
+    for (const char *dot = strchr(name + sizeof(prefix) - 1, '.'); dot != NULL; dot = strchr(dot + 1, '.')) {
+        if (strncmp(dot + 1, "ssl.", 4) != 0 && stele_settings_find(rows, count, dot + 1, false, NULL) != NULL)
+            return dot + 1;
+    }
+    return NULL;
+}
+
 /* No message repeats the value, which could be a password. */
 static void refuse_unknown(struct stele_node_config *config, const char *name, const char *origin)
 {
@@ -52,7 +82,7 @@ static void refuse_unknown(struct stele_node_config *config, const char *name, c
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
     const struct stele_setting_row *of_topic = stele_settings_find(rows, count, name, true, NULL);
-    const char *nearest = NULL;
+    const char *nearest = NULL, *common = overridden_setting(name, rows, count), *replacement = replacement_of(name);
     for (int i = 0; i < count; i++) {
         for (int rank = 0; stele_setting_name(&rows[i], rank) != NULL; rank++)
             keep_nearer(name, stele_setting_name(&rows[i], rank), &nearest);
@@ -64,6 +94,13 @@ static void refuse_unknown(struct stele_node_config *config, const char *name, c
     if (of_topic != NULL)
         stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s is a topic setting; a node's default for it is '%s'",
                             name, of_topic->name);
+    else if (common != NULL)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin,
+                            "%.150s is refused: a listener can override only ssl.* settings; set %s for the whole node",
+                            name, common);
+    else if (replacement != NULL)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin, "%.150s is refused: " NO_SECURITY "; %s", name,
+                            replacement);
     else if (is_of_security(name) && stele_setting_name_distance(name, nearest) > TYPO_EDITS_MAX)
         stele_config_report(config, STELE_LEVEL_ERROR, origin,
                             "%.100s is refused: " NO_SECURITY "; remove it only if the node may serve without it",

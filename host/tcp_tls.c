@@ -72,6 +72,7 @@ static int bio_write(BIO *bio, const char *bytes, size_t count, size_t *out_coun
         ERR_raise(ERR_LIB_BIO, ERR_R_MALLOC_FAILURE);
         return 0;
     }
+    conn->tls->key_bytes += count;
     *out_count = count;
     return 1;
 }
@@ -231,6 +232,7 @@ void stele_tcp__tls_free(struct stele_conn *conn)
     struct stele_mem *mem = conn->tcp->mem;
     SSL_free(conn->tls->ssl);
     stele_mem_free(mem, conn->tls->subject);
+    stele_mem_free(mem, conn->tls->legacy_subject);
     stele_mem_free(mem, conn->tls->kept_input);
     stele_mem_free(mem, conn->tls->output);
     stele_mem_free(mem, conn->tls);
@@ -240,7 +242,8 @@ struct stele_conn_security stele_tcp__security(struct stele_conn *conn)
 {
     if (conn->tls == NULL || !conn->tls->is_established)
         return (struct stele_conn_security){.is_encrypted = false};
-    return (struct stele_conn_security){.is_encrypted = true, .subject = conn->tls->subject};
+    return (struct stele_conn_security){
+        .is_encrypted = true, .subject = conn->tls->subject, .legacy_subject = conn->tls->legacy_subject};
 }
 
 const char *stele_tcp__tls_failure(struct stele_conn *conn)

@@ -22,6 +22,10 @@ enum {
     STELE_TLS_BATCH_RECORDS = 8,                         /* for one system call */
 };
 
+/* RFC 8446, 5.5 allows about 390 GB for one AES-GCM key, and OpenSSL leaves the update to its user. This is Java's
+ * limit, so clients meet a KeyUpdate no sooner than they do with Kafka. */
+#define STELE_TLS_KEY_BYTES_MAX (UINT64_C(1) << 37)
+
 /* Shared by the connections of one net. */
 struct stele_tls_scratch {
     struct stele_tls_failure failure; /* of the connection that is being handled */
@@ -35,7 +39,7 @@ struct stele_tcp_tls {
     struct stele_tls *config;
     SSL *ssl;                              /* NULL until an accepted connection has its first turn */
     struct stele_tls_handshake *handshake; /* of an accepted connection, until it is established */
-    char *subject;                         /* of the verified client certificate */
+    char *subject, *legacy_subject;        /* of the verified client certificate */
     pid_t opener;                          /* the process that opened it; 0: it was accepted */
 
     const uint8_t *input; /* ciphertext for OpenSSL, in the scratch memory or in kept_input */
@@ -43,6 +47,7 @@ struct stele_tcp_tls {
     uint8_t *kept_input;
     uint8_t *output; /* ciphertext that the socket has not taken */
     size_t output_at, output_bytes;
+    uint64_t key_bytes; /* ciphertext written under the current key */
 
     bool is_staging; /* OpenSSL writes to the scratch memory instead of `output` */
     bool is_starved; /* the last call of OpenSSL ended for lack of input */

@@ -19,7 +19,8 @@ enum {
     ACTIVE_MAX_WHEN_SHORT = 4, /* of memory; not 0, because other nodes must get in */
     SLOW_US = 2000000,         /* a handshake that has taken so long gives its place to a waiting one */
     FULL_RETRY_US = 50000,
-    SUBJECT_BYTES_MAX = 1024,
+    SUBJECT_BYTES_MAX = 1024,       /* with attribute names and text */
+    KAFKA_SUBJECT_BYTES_MAX = 8192, /* the same with OIDs and hexadecimal DER */
     HANDSHAKE_RECORD = 0x16,
 };
 
@@ -51,19 +52,23 @@ static struct timeval interval(int64_t us)
 
 static bool take_subject(struct stele_conn *conn)
 {
-    char subject[SUBJECT_BYTES_MAX];
-    const X509 *certificate = conn->tls->opener == 0 ? SSL_get0_peer_certificate(conn->tls->ssl) : NULL;
+    struct stele_tcp_tls *tls = conn->tls;
+    char subject[KAFKA_SUBJECT_BYTES_MAX], legacy[SUBJECT_BYTES_MAX];
+    const X509 *certificate = tls->opener == 0 ? SSL_get0_peer_certificate(tls->ssl) : NULL;
     if (certificate == NULL)
         return true;
-    if (!stele_tls__name_text(X509_get_subject_name(certificate), subject, sizeof(subject)) || subject[0] == 0) {
-        stele_tcp__tls_refuse(conn, STELE_TLS_FAILED,
-                              "the client certificate's subject is empty or has more than 1023 bytes");
+    if (!stele_tls_legacy_name_text(X509_get_subject_name(certificate), legacy, sizeof(legacy)) ||
+        !stele_tls_name_text(X509_get_subject_name(certificate), subject, sizeof(subject))) {
+        stele_tcp__tls_refuse(conn, STELE_TLS_FAILED, "the client certificate's subject has more than 1023 bytes");
         return false;
     }
-    conn->tls->subject = stele_mem_string(conn->tcp->mem, STELE_MEM_TLS, subject);
-    if (conn->tls->subject == NULL)
-        stele_tcp__conn_lost(conn, STELE_NO_MEMORY);
-    return conn->tls->subject != NULL;
+    const bool differs = strcmp(subject, legacy) != 0;
+    tls->subject = stele_mem_string(conn->tcp->mem, STELE_MEM_TLS, subject);
+    tls->legacy_subject = differs ? stele_mem_string(conn->tcp->mem, STELE_MEM_TLS, legacy) : NULL;
+    if (tls->subject != NULL && (!differs || tls->legacy_subject != NULL))
+        return true;
+    stele_tcp__conn_lost(conn, STELE_NO_MEMORY);
+    return false;
 }
 
 static void establish(struct stele_conn *conn)

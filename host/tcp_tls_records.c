@@ -154,6 +154,14 @@ static size_t gather(struct stele_conn *conn, size_t room, enum stele_err *out_e
     return count;
 }
 
+/* The next write sends the KeyUpdate. TLS 1.2 has none. */
+static void update_worn_key(struct stele_tcp_tls *tls)
+{
+    if (tls->key_bytes >= STELE_TLS_KEY_BYTES_MAX && SSL_version(tls->ssl) >= TLS1_3_VERSION &&
+        SSL_is_init_finished(tls->ssl) && SSL_key_update(tls->ssl, SSL_KEY_UPDATE_NOT_REQUESTED) == 1)
+        tls->key_bytes = 0;
+}
+
 /* Encrypts one batch from the queue into the scratch memory. False: the connection has ended. *out_err is for a range
  * that follows the batch. */
 static bool stage(struct stele_conn *conn, enum stele_err *out_err)
@@ -163,6 +171,7 @@ static bool stage(struct stele_conn *conn, enum stele_err *out_err)
     bool is_good = true;
     conn->tcp->tls_scratch->staged_bytes = 0;
     tls->is_staging = true;
+    update_worn_key(tls);
     while (is_good && conn->count > 0 && room > 0 && *out_err == STELE_OK) {
         const struct stele_piece *piece = &conn->pieces[conn->head];
         const size_t whole = piece->buf == NULL

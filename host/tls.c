@@ -48,7 +48,7 @@ void stele_tls_format_time(int64_t unix_s, char out_text[STELE_TLS_TIME_BYTES])
 /* stat follows links, so a swapped link, as in a Kubernetes secret, is a change too. */
 static uint64_t stamp_files(const struct stele_tls_options *options)
 {
-    const char *const paths[] = {options->certificate, options->key, options->ca};
+    const char *const paths[] = {options->certificate.path, options->key, options->ca.path};
     uint64_t stamp = 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(paths); i++) {
         struct stat file = {.st_ino = 0};
@@ -66,7 +66,8 @@ enum stele_err stele_tls_new(struct stele_mem *mem, const struct stele_tls_optio
                              struct stele_error *error)
 {
     struct stele_tls_options own = *options;
-    const char **texts[] = {&own.certificate, &own.key, &own.key_password, &own.ca, &own.protocols, &own.cipher_suites};
+    const char **texts[] = {&own.certificate.path, &own.certificate.password, &own.key,       &own.key_password,
+                            &own.ca.path,          &own.ca.password,          &own.protocols, &own.cipher_suites};
     size_t bytes = 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(texts); i++)
         bytes += strlen(*texts[i]) + 1;
@@ -130,16 +131,16 @@ static enum stele_err check_replacement(const struct stele_tls *tls, const struc
     if (has_expired || next->valid_from_s > now_s) {
         stele_tls_format_time(has_expired ? next->status.expiry_s : next->valid_from_s, time);
         return stele_error_set(error, STELE_INVALID_CONFIG, "the certificate in %.200s, or an issuer, %s %s",
-                               options->certificate, has_expired ? "expired at" : "is not valid before", time);
+                               options->certificate.path, has_expired ? "expired at" : "is not valid before", time);
     }
     if (covers(&tls->loaded, options->host) && !covers(next, options->host))
         return stele_error_set(error, STELE_INVALID_CONFIG,
                                "the certificate in %.200s is not valid for %.200s, which this node advertises: add "
                                "that to its subjectAltName",
-                               options->certificate, options->host);
+                               options->certificate.path, options->host);
     if (options->is_node && options->connects && tls->loaded.own_verdict == X509_V_OK && next->own_verdict != X509_V_OK)
         return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "other nodes would reject the certificate in %.200s (%s): %s", options->certificate,
+                               "other nodes would reject the certificate in %.200s (%s): %s", options->certificate.path,
                                X509_verify_cert_error_string(next->own_verdict),
                                next->own_verdict == X509_V_ERR_INVALID_PURPOSE
                                    ? "issue it with the extended key usages serverAuth and clientAuth"

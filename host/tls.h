@@ -1,5 +1,5 @@
-/* One TLS configuration: a certificate, its key and the trusted CAs, loaded from PEM files and replaceable while in
- * use. The nets of host/tcp.h use it for the connections that they accept or open. Any thread may use it. */
+/* One TLS configuration: a certificate, its key and the trusted CAs, loaded from PEM or PKCS12 files and replaceable
+ * while in use. The nets of host/tcp.h use it for the connections that they accept or open. Any thread may use it. */
 #ifndef STELE_HOST_TLS_H
 #define STELE_HOST_TLS_H
 
@@ -9,15 +9,21 @@
 
 enum stele_tls_client_auth { STELE_TLS_AUTH_NONE, STELE_TLS_AUTH_REQUESTED, STELE_TLS_AUTH_REQUIRED };
 
+struct stele_tls_file {
+    const char *path;
+    const char *password; /* of a PKCS12 store */
+    bool is_store;        /* its configured type is not PEM, so a PEM file is refused */
+};
+
 /** No text is NULL; "" means unset. */
 struct stele_tls_options {
-    const char *certificate;     /* a file with the certificate, then its issuers */
-    const char *key;             /* a file; "": the key is in the certificate's file */
-    const char *key_password;    /* for an encrypted key */
-    const char *ca;              /* a file or a hashed directory; "": the system's CAs, if it `connects` */
-    const char *protocols;       /* "TLSv1.2", "TLSv1.3" or both */
-    const char *cipher_suites;   /* IANA or OpenSSL names, separated by commas or colons */
-    char host[STELE_HOST_BYTES]; /* that a node advertises on this port */
+    struct stele_tls_file certificate; /* the certificate and its issuers */
+    const char *key;                   /* a file; "": the key is in the certificate's file */
+    const char *key_password;          /* for an encrypted key */
+    struct stele_tls_file ca;          /* may be a hashed directory; no path: the system's CAs, if it `connects` */
+    const char *protocols;             /* "TLSv1.2", "TLSv1.3" or both */
+    const char *cipher_suites;         /* IANA or OpenSSL names, separated by commas or colons */
+    char host[STELE_HOST_BYTES];       /* that a node advertises on this port */
     enum stele_tls_client_auth client_auth;
     int64_t handshake_timeout_ms; /* for accepted connections */
     bool connects;                /* it is used for outgoing connections */

@@ -54,7 +54,7 @@ void stele_tls__explain_rejection(const struct stele_tls *tls, const SSL *ssl, X
     *out_failure = (struct stele_tls_failure){.err = why == X509_V_ERR_OUT_OF_MEM ? STELE_NO_MEMORY : STELE_TLS_FAILED};
     if (certificate == NULL)
         certificate = X509_STORE_CTX_get0_cert(store);
-    (void)stele_tls__name_text(X509_get_subject_name(certificate), subject, sizeof(subject));
+    (void)stele_tls_name_text(X509_get_subject_name(certificate), subject, sizeof(subject));
     switch (why) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
         stele_tls_format_time(stele_tls__unix_time(X509_get0_notAfter(certificate)), detail);
@@ -78,7 +78,7 @@ void stele_tls__explain_rejection(const struct stele_tls *tls, const SSL *ssl, X
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-        (void)stele_tls__name_text(X509_get_issuer_name(certificate), detail, sizeof(detail));
+        (void)stele_tls_name_text(X509_get_issuer_name(certificate), detail, sizeof(detail));
         say(out_failure, "%s %s (%s) is from an untrusted CA (%s); if that CA is right, put its certificate in %s",
             whose, kind, subject, detail, stele_tls__names(&tls->options)->ca);
         break;

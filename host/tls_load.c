@@ -1,28 +1,29 @@
-/* Builds an OpenSSL context from PEM files. */
+/* Builds an OpenSSL context from the files of a configuration. */
 #include "host/tls_struct.h"
 
-#include <errno.h>
+#include "host/tls_store.h"
+
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
 /* AES-128 comes first because it costs the least CPU. */
 #define DEFAULT_SUITES_1_3 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 #define DEFAULT_SUITES_1_2 "ECDHE+AESGCM+AES128:ECDHE+AESGCM:ECDHE+CHACHA20"
 
-enum { SUITES_BYTES = 8192 };
+enum {
+    SUITES_BYTES = 8192,
+    CA_NAMES_BYTES_MAX = 30000, /* Java refuses a handshake message above 32 KiB */
+};
 
 struct load {
     const struct stele_tls_options *options;
     const struct stele_tls_names *names;
     SSL_CTX *context;
     struct stele_error *error;
-    bool needs_password;
 };
 
 const struct stele_tls_names *stele_tls__names(const struct stele_tls_options *options)
@@ -33,190 +34,166 @@ const struct stele_tls_names *stele_tls__names(const struct stele_tls_options *o
     return options->is_node ? &of_node : &of_client;
 }
 
-bool stele_tls__name_text(const X509_NAME *name, char *out_text, size_t bytes)
-{
-    const unsigned long flags = (unsigned long)(XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB); /* UTF-8, as in Java */
-    BIO *text = BIO_new(BIO_s_mem());
-    const bool is_printed = text != NULL && X509_NAME_print_ex(text, name, 0, flags) >= 0;
-    const int count = is_printed ? BIO_read(text, out_text, (int)bytes - 1) : 0;
-    const bool is_whole = is_printed && BIO_ctrl_pending(text) == 0;
-    out_text[count > 0 ? count : 0] = 0;
-    BIO_free(text);
-    return is_whole;
-}
-
 int64_t stele_tls__unix_time(const ASN1_TIME *time)
 {
     struct tm parts;
     return ASN1_TIME_to_tm(time, &parts) == 1 ? (int64_t)timegm(&parts) : 0;
 }
 
-static const char *last_reason(void)
-{
-    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
-    return reason != NULL ? reason : "unknown error";
-}
-
 static enum stele_err no_memory(struct load *load)
 {
-    return stele_error_set(load->error, STELE_NO_MEMORY, "TLS cannot be set up: %s", last_reason());
+    return stele_error_set(load->error, STELE_NO_MEMORY, "TLS cannot be set up: %s", stele_tls_last_reason());
 }
 
-/* Files. */
+/* The own certificate. */
 
-/* PKCS12 and DER both begin with a SEQUENCE; in PKCS12, the version 3 follows. */
-static enum stele_err refuse_binary(struct load *load, const char *setting, const char *path, const uint8_t head[8])
+static enum stele_err read_store(struct load *load, const char *setting, const struct stele_tls_file *file,
+                                 enum stele_tls_content content, struct stele_tls_store *out_store)
 {
-    const bool is_trust = setting == load->names->ca;
-    const char *flag = is_trust ? "-nokeys" : "-noenc";
-    if (memcmp(head, "\xfe\xed\xfe\xed", 4) == 0 || memcmp(head, "\xce\xce\xce\xce", 4) == 0)
-        return stele_error_set(
-            load->error, STELE_INVALID_CONFIG,
-            "%s is a JKS store, and only PEM is supported; convert it: keytool -importkeystore "
-            "-srckeystore %.200s -destkeystore store.p12 -deststoretype PKCS12 && openssl pkcs12 -in "
-            "store.p12 %s -out store.pem",
-            setting, path, flag);
-    if (head[0] != 0x30 || head[1] < 0x80)
-        return STELE_OK;
-    if (memmem(head + 2, 6, "\x02\x01\x03", 3) != NULL)
-        return stele_error_set(load->error, STELE_INVALID_CONFIG,
-                               "%s is a PKCS12 store, and only PEM is supported; convert it: openssl pkcs12 -in %.200s "
-                               "%s -out store.pem",
-                               setting, path, flag);
-    return stele_error_set(load->error, STELE_INVALID_CONFIG,
-                           "%s is in DER format, and only PEM is supported; convert it: openssl %s -inform DER -in "
-                           "%.200s -out file.pem",
-                           setting, setting == load->names->key ? "pkey" : "x509", path);
+    const struct stele_tls_source source = {
+        .setting = setting, .file = file, .key_password = load->options->key_password, .content = content};
+    return stele_tls_store_read(&source, out_store, load->error);
 }
 
-static enum stele_err open_pem(struct load *load, const char *setting, const char *path, BIO **out_file)
+/* Moves the issuers of `leaf` to the front, nearest first, and returns their number. */
+static int order_issuers(STACK_OF(X509) * certificates, X509 *leaf)
 {
-    struct stat status;
-    uint8_t head[8] = {0};
-    if (stat(path, &status) == 0 && !S_ISREG(status.st_mode)) /* a pipe could block, and cannot be read again */
-        return stele_error_set(load->error, STELE_INVALID_CONFIG, "%s: %.300s is not a regular file", setting, path);
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return stele_error_set(load->error, STELE_INVALID_CONFIG, "%s: cannot read %.300s: %s", setting, path,
-                               strerror(errno));
-    enum stele_err err =
-        pread(fileno(file), head, sizeof(head), 0) > 0 ? refuse_binary(load, setting, path, head) : STELE_OK;
-    *out_file = err == STELE_OK ? BIO_new_fp(file, BIO_CLOSE) : NULL;
-    if (*out_file != NULL)
-        return STELE_OK;
-    (void)fclose(file);
-    return err != STELE_OK ? err : no_memory(load);
-}
-
-/* Also keeps OpenSSL from prompting on the terminal. */
-static int give_password(char *out_password, int bytes, int is_writing, void *arg)
-{
-    struct load *load = arg;
-    const size_t length = strlen(load->options->key_password);
-    (void)is_writing;
-    load->needs_password = true;
-    if (length == 0 || length > (size_t)bytes)
-        return -1;
-    memcpy(out_password, load->options->key_password, length);
-    return (int)length;
-}
-
-/* Hands over every certificate of a file. A damaged one refuses the file, which may be half written. */
-static enum stele_err read_certificates(struct load *load, const char *setting, const char *path,
-                                        bool (*take)(SSL_CTX *context, X509 *certificate, int index))
-{
-    BIO *file = NULL;
-    X509 *certificate = NULL;
     int count = 0;
-    bool is_taken = true;
-    enum stele_err err = open_pem(load, setting, path, &file);
-    if (err != STELE_OK)
-        return err;
-    while (is_taken && (certificate = PEM_read_bio_X509_AUX(file, NULL, give_password, load)) != NULL) {
-        is_taken = take(load->context, certificate, count++);
-        X509_free(certificate);
+    for (int i = 0; i < sk_X509_num(certificates) && X509_self_signed(leaf, 0) != 1; i++) {
+        X509 *candidate = sk_X509_value(certificates, i);
+        if (X509_check_issued(candidate, leaf) != X509_V_OK)
+            continue;
+        (void)sk_X509_set(certificates, i, sk_X509_value(certificates, count));
+        (void)sk_X509_set(certificates, count, candidate);
+        leaf = candidate;
+        i = count++;
     }
-    if (!is_taken || ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
-        err = stele_error_set(load->error, STELE_INVALID_CONFIG, "%s: certificate %d in %.300s cannot be used: %s",
-                              setting, count + is_taken, path, last_reason());
-    else if (count == 0)
-        err = stele_error_set(load->error, STELE_INVALID_CONFIG,
-                              "%s: %.300s contains no certificate (no line BEGIN CERTIFICATE)", setting, path);
-    ERR_clear_error();
-    BIO_free(file);
-    return err;
+    return count;
 }
 
-static bool take_own(SSL_CTX *context, X509 *certificate, int index)
-{
-    return index == 0 ? SSL_CTX_use_certificate(context, certificate) == 1
-                      : SSL_CTX_add1_chain_cert(context, certificate) == 1;
-}
-
-static bool take_trusted(SSL_CTX *context, X509 *certificate, int index)
-{
-    (void)index;
-    return X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate) == 1;
-}
-
-static enum stele_err load_key(struct load *load)
+/* A PEM file that begins with the key's certificate is sent as it is. A store, or a file converted from one, has its
+ * entries in any order, and may hold other CAs too. */
+static enum stele_err use_identity(struct load *load, struct stele_tls_store *store, EVP_PKEY *key)
 {
     const struct stele_tls_options *options = load->options;
+    int place = 0;
+    while (place < sk_X509_num(store->certificates) &&
+           X509_check_private_key(sk_X509_value(store->certificates, place), key) != 1)
+        place++;
+    X509 *leaf = sk_X509_delete(store->certificates, place);
+    if (leaf == NULL)
+        return stele_error_set(
+            load->error, STELE_INVALID_CONFIG, "the key in %.200s does not belong to any certificate in %.200s",
+            options->key[0] != 0 ? options->key : options->certificate.path, options->certificate.path);
+    const int issuers =
+        place == 0 && !store->is_pkcs12 ? sk_X509_num(store->certificates) : order_issuers(store->certificates, leaf);
+    bool is_used = SSL_CTX_use_certificate(load->context, leaf) == 1 && SSL_CTX_use_PrivateKey(load->context, key) == 1;
+    for (int i = 0; is_used && i < issuers; i++)
+        is_used = SSL_CTX_add1_chain_cert(load->context, sk_X509_value(store->certificates, i)) == 1;
+    X509_free(leaf);
+    return is_used ? STELE_OK
+                   : stele_error_set(load->error, STELE_INVALID_CONFIG,
+                                     "%s: the certificate in %.300s, its key or an issuer cannot be used: %s",
+                                     load->names->certificate, options->certificate.path, stele_tls_last_reason());
+}
+
+static enum stele_err load_certificate(struct load *load)
+{
+    const struct stele_tls_options *options = load->options;
+    const struct stele_tls_file key_file = {.path = options->key, .password = options->certificate.password};
     const bool is_apart = options->key[0] != 0;
-    const char *setting = is_apart ? load->names->key : load->names->certificate;
-    const char *path = is_apart ? options->key : options->certificate;
-    BIO *file = NULL;
-    enum stele_err err = open_pem(load, setting, path, &file);
-    if (err != STELE_OK)
-        return err;
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(file, NULL, give_password, load);
-    if (key == NULL && load->needs_password)
-        err = stele_error_set(load->error, STELE_INVALID_CONFIG,
-                              "%s: the key in %.300s is encrypted, and ssl.key.password is %s", setting, path,
-                              options->key_password[0] != 0 ? "wrong" : "not set");
-    else if (key == NULL)
-        err = stele_error_set(load->error, STELE_INVALID_CONFIG, "%s: %.300s contains no private key%s", setting, path,
-                              is_apart ? "" : ": append the key to it, or set ssl.key.location");
-    else if (X509_check_private_key(SSL_CTX_get0_certificate(load->context), key) != 1)
-        err = stele_error_set(load->error, STELE_INVALID_CONFIG,
-                              "the key in %.200s does not belong to the first certificate in %.200s", path,
-                              options->certificate);
-    else if (SSL_CTX_use_PrivateKey(load->context, key) != 1)
-        err = stele_error_set(load->error, STELE_INVALID_CONFIG, "%s: the key in %.300s cannot be used: %s", setting,
-                              path, last_reason());
-    EVP_PKEY_free(key);
-    BIO_free(file);
+    struct stele_tls_store own, apart = {.key = NULL};
+    enum stele_err err = read_store(load, load->names->certificate, &options->certificate,
+                                    is_apart ? STELE_TLS_CHAIN : STELE_TLS_CHAIN_AND_KEY, &own);
+    if (err == STELE_OK && is_apart)
+        err = read_store(load, load->names->key, &key_file, STELE_TLS_KEY, &apart);
+    if (err == STELE_OK)
+        err = use_identity(load, &own, is_apart ? apart.key : own.key);
+    stele_tls_store_deinit(&own);
+    stele_tls_store_deinit(&apart);
     return err;
 }
 
 static enum stele_err load_identity(struct load *load)
 {
     const struct stele_tls_options *options = load->options;
-    if (options->certificate[0] != 0) {
-        enum stele_err err = read_certificates(load, load->names->certificate, options->certificate, take_own);
-        return err == STELE_OK ? load_key(load) : err;
-    }
+    if (options->certificate.path[0] != 0)
+        return load_certificate(load);
     if (options->is_node)
         return stele_error_set(load->error, STELE_INVALID_CONFIG,
-                               "TLS needs ssl.keystore.location, a PEM file with the node's certificate and key");
+                               "TLS needs ssl.keystore.location, a PKCS12 store or a PEM file with the node's "
+                               "certificate and key");
     if (options->key[0] != 0)
         return stele_error_set(load->error, STELE_INVALID_CONFIG, "ssl.key.location needs ssl.certificate.location");
     return STELE_OK;
 }
 
+/* The trusted certificates. */
+
+static bool has_name(const STACK_OF(X509_NAME) * names, const X509_NAME *name)
+{
+    for (int i = 0; i < sk_X509_NAME_num(names); i++) {
+        if (X509_NAME_cmp(sk_X509_NAME_value(names, i), name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Java and Go offer only a certificate with an issuer that the request names, or any if it names none. A trusted
+ * certificate that is no CA is a client's own, so its issuer is named. False: out of memory. */
+static bool name_issuers(SSL_CTX *context, const STACK_OF(X509) * trusted)
+{
+    STACK_OF(X509_NAME) *names = sk_X509_NAME_new_null();
+    int bytes = 0;
+    if (names == NULL)
+        return false;
+    SSL_CTX_set_client_CA_list(context, names);
+    for (int i = 0; i < sk_X509_num(trusted) && bytes <= CA_NAMES_BYTES_MAX; i++) {
+        X509 *each = sk_X509_value(trusted, i);
+        const X509_NAME *name = X509_check_ca(each) != 0 ? X509_get_subject_name(each) : X509_get_issuer_name(each);
+        if (X509_NAME_entry_count(name) == 0 || has_name(names, name))
+            continue;
+        X509_NAME *copy = X509_NAME_dup(name);
+        if (copy == NULL || sk_X509_NAME_push(names, copy) <= 0) {
+            X509_NAME_free(copy);
+            return false;
+        }
+        bytes += 2 + i2d_X509_NAME(name, NULL);
+    }
+    if (bytes > CA_NAMES_BYTES_MAX)
+        SSL_CTX_set_client_CA_list(context, NULL);
+    return true;
+}
+
+static enum stele_err load_trusted_file(struct load *load)
+{
+    struct stele_tls_store store;
+    enum stele_err err = read_store(load, load->names->ca, &load->options->ca, STELE_TLS_TRUSTED, &store);
+    for (int i = 0; err == STELE_OK && i < sk_X509_num(store.certificates); i++) {
+        if (X509_STORE_add_cert(SSL_CTX_get_cert_store(load->context), sk_X509_value(store.certificates, i)) != 1)
+            err = no_memory(load);
+    }
+    if (err == STELE_OK && load->options->client_auth != STELE_TLS_AUTH_NONE &&
+        !name_issuers(load->context, store.certificates))
+        err = no_memory(load);
+    stele_tls_store_deinit(&store);
+    return err;
+}
+
 static enum stele_err load_trust(struct load *load)
 {
     const struct stele_tls_options *options = load->options;
+    const char *path = options->ca.path;
     struct stat status;
     /* With the system's CAs, anyone who can buy a certificate would be let in. */
-    if (options->ca[0] == 0 && options->client_auth != STELE_TLS_AUTH_NONE)
+    if (path[0] == 0 && options->client_auth != STELE_TLS_AUTH_NONE)
         return stele_error_set(load->error, STELE_INVALID_CONFIG,
-                               "ssl.client.auth needs ssl.truststore.location, a PEM file with the clients' CAs");
-    if (options->ca[0] == 0)
+                               "ssl.client.auth needs ssl.truststore.location, a file with the clients' CAs");
+    if (path[0] == 0)
         return !options->connects || SSL_CTX_set_default_verify_paths(load->context) == 1 ? STELE_OK : no_memory(load);
-    if (stat(options->ca, &status) == 0 && S_ISDIR(status.st_mode))
-        return SSL_CTX_load_verify_dir(load->context, options->ca) == 1 ? STELE_OK : no_memory(load);
-    return read_certificates(load, load->names->ca, options->ca, take_trusted);
+    if (stat(path, &status) == 0 && S_ISDIR(status.st_mode))
+        return SSL_CTX_load_verify_dir(load->context, path) == 1 ? STELE_OK : no_memory(load);
+    return load_trusted_file(load);
 }
 
 /* Protocol versions and cipher suites. */
@@ -315,7 +292,7 @@ static enum stele_err inspect(struct load *load, struct stele_tls_loaded *loaded
     if (own == NULL)
         return STELE_OK;
     loaded->valid_from_s = stele_tls__unix_time(X509_get0_notBefore(own));
-    (void)stele_tls__name_text(X509_get_subject_name(own), loaded->status.subject, sizeof(loaded->status.subject));
+    (void)stele_tls_name_text(X509_get_subject_name(own), loaded->status.subject, sizeof(loaded->status.subject));
     /* With dates, as in a handshake: OpenSSL then prefers the valid copy of a renewed CA to the expired one. */
     enum stele_err err = verify_own(load, 0, 0, &loaded->own_verdict, &loaded->status.expiry_s);
     if (err == STELE_OK)

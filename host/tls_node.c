@@ -34,26 +34,17 @@ static const char *text_for(const struct stele_settings *settings, const char *s
     return stele_settings_text(stele_settings_for(settings, scope, name), name);
 }
 
-static enum stele_err check_store_type(const struct stele_settings *settings, const char *scope, bool is_trust,
-                                       struct stele_error *error)
+static const char *password_for(const struct stele_settings *settings, const char *scope, const char *name)
 {
-    const char *store = is_trust ? "truststore" : "keystore";
-    const char *type = text_for(settings, scope, is_trust ? "ssl.truststore.type" : "ssl.keystore.type");
-    const char *path = text_for(settings, scope, is_trust ? "ssl.truststore.location" : "ssl.keystore.location");
-    const char *flag = is_trust ? "-nokeys" : "-noenc";
-    if (strcmp(type, "JKS") == 0)
-        return stele_error_set(
-            error, STELE_INVALID_CONFIG,
-            "ssl.%s.type must be PEM; convert the store: keytool -importkeystore -srckeystore %.200s "
-            "-destkeystore store.p12 -deststoretype PKCS12 && openssl pkcs12 -in store.p12 %s -out "
-            "store.pem",
-            store, path, flag);
-    if (strcmp(type, "PEM") != 0)
-        return stele_error_set(
-            error, STELE_INVALID_CONFIG,
-            "ssl.%s.type must be PEM; convert the store: openssl pkcs12 -in %.200s %s -out store.pem", store, path,
-            flag);
-    return STELE_OK;
+    return text_for(settings, stele_settings_for(settings, scope, name) != settings ? scope : STELE_SECRET_SCOPE, name);
+}
+
+static struct stele_tls_file file_for(const struct stele_settings *settings, const char *scope, const char *location,
+                                      const char *password, const char *type)
+{
+    return (struct stele_tls_file){.path = text_for(settings, scope, location),
+                                   .password = password_for(settings, scope, password),
+                                   .is_store = strcmp(text_for(settings, scope, type), "PEM") != 0};
 }
 
 /* As in Kafka, a listener with SASL asks for certificates only by a setting of its own. */
@@ -73,12 +64,13 @@ static struct stele_tls_options options_for(const struct stele_settings *setting
     const char *scope = listener->name;
     /* A listener with its own keystore does not inherit the common key file. */
     const struct stele_settings *keystore = stele_settings_for(settings, scope, "ssl.keystore.location");
-    const char *password = text_for(settings, scope, "ssl.key.password");
+    const char *key_password = text_for(settings, scope, "ssl.key.password");
     return (struct stele_tls_options){
-        .certificate = stele_settings_text(keystore, "ssl.keystore.location"),
+        .certificate = file_for(settings, scope, "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.type"),
         .key = text_for(keystore, scope, "ssl.key.location"),
-        .key_password = password[0] != 0 ? password : text_for(settings, STELE_SECRET_SCOPE, "ssl.key.password"),
-        .ca = text_for(settings, scope, "ssl.truststore.location"),
+        .key_password =
+            key_password[0] != 0 ? key_password : text_for(settings, STELE_SECRET_SCOPE, "ssl.key.password"),
+        .ca = file_for(settings, scope, "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type"),
         .protocols = text_for(settings, scope, "ssl.enabled.protocols"),
         .cipher_suites = text_for(settings, scope, "ssl.cipher.suites"),
         .client_auth = client_auth_for(settings, listener),
@@ -100,11 +92,7 @@ static enum stele_err load_port(struct stele_node_tls *tls, int index, const str
     memcpy(options.host, listener->told_host[0] != 0 ? listener->told_host : listener->host, sizeof(options.host));
     (void)snprintf(port->name, sizeof(port->name), "listener %s", listener->name);
     port->requires_certificate = options.client_auth == STELE_TLS_AUTH_REQUIRED;
-    enum stele_err err = check_store_type(settings, listener->name, false, &cause);
-    if (err == STELE_OK)
-        err = check_store_type(settings, listener->name, true, &cause);
-    if (err == STELE_OK)
-        err = stele_tls_new(tls->mem, &options, &port->tls, &cause);
+    enum stele_err err = stele_tls_new(tls->mem, &options, &port->tls, &cause);
     return err == STELE_OK ? err : stele_error_set(error, err, "%s: %s", port->name, cause.text);
 }
 
@@ -163,7 +151,7 @@ bool stele_node_tls_requires_certificate(const struct stele_node_tls *tls, int l
 static void log_line(const struct stele_node_tls *tls, enum stele_trace_level level, const char *text)
 {
     char printable[STELE_LOG_LINE_BYTES];
-    stele_utf8_printable(text, printable, sizeof(printable));
+    (void)stele_utf8_escape(text, STELE_BACKSLASHES_AMBIGUOUS, printable, sizeof(printable));
     stele_log_sink_line(tls->sink, level, printable);
 }
 
@@ -173,7 +161,8 @@ static void log_certificate(const struct stele_node_tls *tls, const struct port 
     const bool has_expired = status.expiry_s <= stele_clock_wall_ms() / 1000;
     char time[STELE_TLS_TIME_BYTES], text[STELE_LOG_LINE_BYTES];
     stele_tls_format_time(status.expiry_s, time);
-    (void)snprintf(text, sizeof(text), "%s: %s the TLS certificate %s, which %s %s%s", port->name, verb, status.subject,
+    (void)snprintf(text, sizeof(text), "%s: %s the TLS certificate %s, which %s %s%s", port->name, verb,
+                   status.subject[0] != 0 ? status.subject : "with an empty subject",
                    has_expired ? "expired at" : "is valid until", time,
                    has_expired ? ": clients will reject it; replace its file, which needs no restart" : "");
     log_line(tls, has_expired ? STELE_LEVEL_ERROR : STELE_LEVEL_INFO, text);

@@ -11,7 +11,7 @@
 
 /** The scope (base/settings_scope.h) of the HTTP port's overrides. */
 #define STELE_HTTP_SCOPE "HTTP"
-/** The scope that holds the common ssl.key.password. A node describes no scope's values to clients. */
+/** The scope that holds the common passwords of keys and stores. A node describes no scope's values to clients. */
 #define STELE_SECRET_SCOPE ""
 
 enum { STELE_NODE_TLS_HTTP = STELE_LISTENERS_MAX }; /* in place of a listener's index */

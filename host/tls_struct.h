@@ -1,9 +1,10 @@
-/* The inside of a TLS configuration, shared by tls.c (its life and reloading), tls_load.c (reading PEM files),
+/* The inside of a TLS configuration, shared by tls.c (its life and reloading), tls_load.c (building a context),
  * tls_failure.c (explaining failed handshakes) and the connections of tcp_tls.h. */
 #ifndef STELE_HOST_TLS_STRUCT_H
 #define STELE_HOST_TLS_STRUCT_H
 
 #include "host/tls.h"
+#include "host/tls_name.h"
 
 #include <openssl/ssl.h>
 #include <pthread.h>
@@ -47,8 +48,6 @@ STELE_MUST_CHECK enum stele_err stele_tls__load(const struct stele_tls_options *
 /** A session with the current certificates. NULL: out of memory. */
 STELE_MUST_CHECK SSL *stele_tls__session(struct stele_tls *tls);
 
-/** A name in RFC 2253 form, with control characters escaped. False: it was cut to fit, or memory ran out. */
-bool stele_tls__name_text(const X509_NAME *name, char *out_text, size_t bytes);
 int64_t stele_tls__unix_time(const ASN1_TIME *time);
 
 /** Explains why the peer's certificate is being rejected, from inside a verify callback. */

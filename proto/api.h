@@ -20,6 +20,7 @@ struct stele_request_header {
     const char *client_id; /* may be NULL */
     /* Whom a node forwards the request for; otherwise NULL. */
     const char *forwarded_principal, *forwarded_host;
+    const char *forwarded_kafka_principal; /* NULL unless it differs from forwarded_principal */
 };
 
 struct stele_response_header {

@@ -97,6 +97,7 @@ static enum stele_err decode_request(struct stele_arena *arena, const uint8_t *b
         .client_id = message->client_id,
         .forwarded_principal = message->forwarded_principal,
         .forwarded_host = message->forwarded_host,
+        .forwarded_kafka_principal = message->forwarded_kafka_principal,
     };
     err = check_version(message->api, out->header.version);
     if (err == STELE_OK)
@@ -196,6 +197,7 @@ enum stele_err stele_request_encode(struct stele_arena *arena, const struct stel
     message.client_id = stele_codec_borrow(request->header.client_id);
     message.forwarded_principal = stele_codec_borrow(request->header.forwarded_principal);
     message.forwarded_host = stele_codec_borrow(request->header.forwarded_host);
+    message.forwarded_kafka_principal = stele_codec_borrow(request->header.forwarded_kafka_principal);
     enum stele_err err = request_body_put(arena, request, &message);
     return err == STELE_OK ? frame_of(arena, &message.base, records_bytes, out_frame) : err;
 }

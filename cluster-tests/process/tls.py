@@ -165,7 +165,7 @@ def files(cluster: Cluster) -> None:
     (cluster.work / "store.jks").write_bytes(bytes.fromhex("feedfeed00000002"))
     apart = {"ssl.keystore.location": issued.certificate, "ssl.key.location": locked}
     rows: list[tuple[Properties, str]] = [
-        ({"ssl.keystore.location": store}, f"openssl pkcs12 -in {store} -noenc"),
+        ({"ssl.keystore.location": store}, "is a PKCS12 store, and ssl.keystore.password is not set"),
         ({"ssl.keystore.location": cluster.work / "store.jks"}, "keytool -importkeystore"),
         ({"ssl.keystore.location": der}, "openssl x509 -inform DER"),
         ({"ssl.keystore.location": cut}, "certificate 2 in"),

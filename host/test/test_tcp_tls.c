@@ -1,8 +1,7 @@
 /* TLS between real sockets of three loops on one thread: a client, the net that accepts, and one to move to. */
 #include "base/test/support.h"
 #include "host/loop.h"
-#include "host/tcp.h"
-#include "host/tls.h"
+#include "host/tcp_tls.h"
 #include "host/vfs_posix.h"
 
 #include <errno.h>
@@ -18,7 +17,8 @@
 #include <unistd.h>
 
 enum { CLIENT, SERVER, OTHER, NETS, FILE_BYTES = 3 << 20, TURNS_MAX = 100000 };
-#define SUBJECT "CN=n\xc3\xb6\\0Ade,O=a\\,b"
+#define SUBJECT "CN=n\xc3\xb6\nde,O=a\\,b"
+#define LEGACY_SUBJECT "CN=n\xc3\xb6\\0Ade,O=a\\,b"
 
 static int send_calls;
 static bool fails_reads;
@@ -178,10 +178,10 @@ static int setup(void **state)
     (void)snprintf(world.pem, sizeof(world.pem), "%s/pem", world.dir);
     (void)snprintf(world.data, sizeof(world.data), "%s/data", world.dir);
     write_certificate("n\xc3\xb6\nde");
-    const struct stele_tls_options options = {.certificate = world.pem,
+    const struct stele_tls_options options = {.certificate = {.path = world.pem, .password = ""},
                                               .key = "",
                                               .key_password = "",
-                                              .ca = world.pem,
+                                              .ca = {.path = world.pem, .password = ""},
                                               .protocols = *state,
                                               .cipher_suites = "",
                                               .client_auth = STELE_TLS_AUTH_REQUIRED,
@@ -329,10 +329,36 @@ static void test_buffered_input(void **state)
     }
     assert_int_equal(world.server.net, OTHER);
     assert_string_equal(ops()->security(world.server.conn).subject, SUBJECT);
+    assert_string_equal(ops()->security(world.server.conn).legacy_subject, LEGACY_SUBJECT);
     assert_true(ops()->security(world.client.conn).is_encrypted);
     assert_null(ops()->security(world.client.conn).subject);
     assert_ok(send_next(&world.server, 50000, true));
     RUN_UNTIL(world.client.received == 50000);
+}
+
+static void count_key_update(int is_sent, int version, int type, const void *bytes, size_t count, SSL *ssl, void *arg)
+{
+    (void)version;
+    (void)ssl;
+    *(int *)arg += !is_sent && type == SSL3_RT_HANDSHAKE && count > 0 && *(const uint8_t *)bytes == SSL3_MT_KEY_UPDATE;
+}
+
+/* In the middle of a stream, in either direction. */
+static void test_a_worn_key_is_replaced(void **state)
+{
+    struct end *ends[] = {&world.client, &world.server};
+    static int updates;
+    updates = 0;
+    open_connection();
+    for (int i = 0; i < 2; i++) {
+        struct end *sender = ends[i], *receiver = ends[1 - i];
+        SSL_set_msg_callback(receiver->conn->tls->ssl, count_key_update);
+        (void)SSL_set_msg_callback_arg(receiver->conn->tls->ssl, &updates);
+        sender->conn->tls->key_bytes = STELE_TLS_KEY_BYTES_MAX - FILE_BYTES / 2;
+        assert_ok(send_next(sender, FILE_BYTES - sender->sent, i == 0));
+        RUN_UNTIL(receiver->received == FILE_BYTES);
+        assert_int_equal(updates, strcmp(*state, "TLSv1.3") == 0 ? i + 1 : 0);
+    }
 }
 
 /* Small pieces share records and one system call. */
@@ -500,6 +526,7 @@ int main(void)
         cmocka_unit_test_prestate_setup_teardown(name, setup, teardown, current)
     const struct CMUnitTest tests[] = {TEST(test_streams),
                                        TEST(test_buffered_input),
+                                       TEST(test_a_worn_key_is_replaced),
                                        TEST(test_batching),
                                        TEST(test_large_frames_are_read_in_batches),
                                        TEST(test_closing_loses_nothing),

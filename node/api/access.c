@@ -4,6 +4,7 @@
 #include "coordinator/groups.h"
 #include "node/api/services.h"
 #include "node/metadata/metadata_view.h"
+#include "node/net/identity.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -45,6 +46,7 @@ static struct stele_authorizer authorizer_on(const struct stele_server_call *cal
                                      .allows_if_no_acl = control_of(call)->allows_if_no_acl,
                                      .is_super_user = call->access->is_super_user,
                                      .principal = call->access->principal,
+                                     .legacy_principal = call->access->legacy_principal,
                                      .host = call->access->host};
 }
 
@@ -71,6 +73,15 @@ static const char *host_of(struct stele_server_call *call)
     return stele_arena_string(&call->arena, host, strlen(host));
 }
 
+void stele_access_set_principal(struct stele_server_call *call, const char *principal, const char *legacy_principal)
+{
+    const char *super_users = control_of(call)->super_users;
+    call->access->principal = principal;
+    call->access->legacy_principal = legacy_principal;
+    call->access->is_super_user = stele_is_super_user(super_users, principal) ||
+                                  (legacy_principal != NULL && stele_is_super_user(super_users, legacy_principal));
+}
+
 bool stele_access_begin(struct stele_server_call *call)
 {
     const struct stele_access *parent = call->parent != NULL ? call->parent->access : NULL;
@@ -87,10 +98,15 @@ bool stele_access_begin(struct stele_server_call *call)
     const struct stele_metadata_view *view = stele_shard_view(call->shard);
     access->view_offset = view != NULL ? view->offset : -1;
     access->host = host;
-    access->principal = stele_server_call_principal(call);
-    access->is_super_user =
-        parent != NULL ? parent->is_super_user : stele_is_super_user(control_of(call)->super_users, access->principal);
     call->access = access;
+    if (parent != NULL) {
+        access->principal = parent->principal;
+        access->legacy_principal = parent->legacy_principal;
+        access->is_super_user = parent->is_super_user;
+    } else {
+        stele_access_set_principal(call, stele_server_call_principal(call),
+                                   stele_legacy_principal(call->session->identity));
+    }
     call->finish = finish;
     return true;
 }
@@ -130,28 +146,37 @@ static const char *why_denied(const struct stele_decision *decision)
     return decision->reason == STELE_REASON_ACL ? "an ACL denies it" : "no ACL allows it";
 }
 
+/* A certificate's name keeps its backslashes, so that it can be copied into an ACL. */
+static void show_principal(const char *principal, char out_text[SHOWN_BYTES])
+{
+    (void)stele_utf8_escape(principal, STELE_BACKSLASHES_AMBIGUOUS, out_text, SHOWN_BYTES);
+}
+
 static void note_denial(struct stele_server_call *call, enum stele_operation operation, enum stele_resource_type type,
                         const char *name, const struct stele_decision *decision)
 {
     struct stele_env *env = call->shard->env;
-    char principal[SHOWN_BYTES / 2], shown[SHOWN_BYTES / 2], text[2 * SHOWN_BYTES];
+    char principal[SHOWN_BYTES], legacy[SHOWN_BYTES] = "", shown[SHOWN_BYTES / 2], text[4 * SHOWN_BYTES];
     STELE_METRIC_ADD(env->metrics, access_denied, 1);
-    stele_utf8_printable(call->access->principal, principal, sizeof(principal));
+    show_principal(call->access->principal, principal);
+    if (call->access->legacy_principal != NULL)
+        show_principal(call->access->legacy_principal, legacy);
     stele_utf8_printable(name, shown, sizeof(shown));
-    (void)snprintf(text, sizeof(text), "%s from %.64s needs %s on %s %s: %s", principal, call->access->host,
-                   stele_operation_name(operation), stele_resource_type_name(type), shown, why_denied(decision));
+    (void)snprintf(text, sizeof(text), "%s from %.64s needs %s on %s %s: %s%s%s", principal, call->access->host,
+                   stele_operation_name(operation), stele_resource_type_name(type), shown, why_denied(decision),
+                   legacy[0] != 0 ? "; its legacy name is " : "", legacy);
     stele_trace(env, STELE_TRACE_ACCESS_DENIED, NULL, text, 0, 0, 0);
 }
 
 const char *stele_access_message(struct stele_server_call *call, enum stele_operation operation,
                                  enum stele_resource_type type, const char *name)
 {
-    char principal[SHOWN_BYTES / 2], resource[SHOWN_BYTES] = "", text[2 * SHOWN_BYTES];
+    char principal[SHOWN_BYTES], resource[SHOWN_BYTES] = "", text[3 * SHOWN_BYTES];
     const char *kind = type == STELE_RESOURCE_CLUSTER ? "the cluster"
                        : type == STELE_RESOURCE_GROUP ? "group "
                        : name != NULL                 ? "topic "
                                                       : "the topic";
-    stele_utf8_printable(call->access->principal, principal, sizeof(principal));
+    show_principal(call->access->principal, principal);
     if (name != NULL && type != STELE_RESOURCE_CLUSTER)
         stele_utf8_printable(name, resource, sizeof(resource));
     (void)snprintf(text, sizeof(text), "not authorized: %s needs %s on %s%s; see stele acl explain", principal,

@@ -38,8 +38,9 @@ struct stele_refused_item {
 /** In the call's arena. */
 struct stele_access {
     const char *principal, *host;
-    bool is_super_user; /* also a node that acts for itself */
-    bool is_undecided;  /* see invariant 2 */
+    const char *legacy_principal; /* see node/net/identity.h; may be NULL */
+    bool is_super_user;           /* also a node that acts for itself */
+    bool is_undecided;            /* see invariant 2 */
 
     /* The guard's. */
     void (*filter)(struct stele_server_call *call); /* completes the response; may be NULL */
@@ -53,6 +54,8 @@ void stele_access_control_init(struct stele_access_control *control, const struc
 /** Sets `call->access` for the connection's principal, or for the parent's, and takes the shard's latest view. False:
  * the call has ended. */
 STELE_MUST_CHECK bool stele_access_begin(struct stele_server_call *call);
+/** Makes the call one of this principal, who may be a super user. The texts must outlive the call. */
+void stele_access_set_principal(struct stele_server_call *call, const char *principal, const char *legacy_principal);
 /** Applies the API's rule from proto/api.def. False: the call has ended. Otherwise the handler may run: refused items
  * have been blanked so that they name nothing, and the response is completed and filtered when the call is done. */
 STELE_MUST_CHECK bool stele_access_guard(struct stele_server_call *call);
@@ -87,8 +90,14 @@ void stele_access_limit_step(const struct stele_server_call *call, const struct 
 /** On any shard: names the call's principal in a request that goes to the controller for it. */
 static inline void stele_access_forward(const struct stele_server_call *call, struct stele_request_header *header)
 {
-    header->forwarded_principal = call->access != NULL ? call->access->principal : NULL;
-    header->forwarded_host = call->access != NULL ? call->access->host : NULL;
+    const struct stele_access *access = call->access;
+    header->forwarded_principal = access != NULL ? access->principal : NULL;
+    header->forwarded_host = access != NULL ? access->host : NULL;
+    header->forwarded_kafka_principal = NULL;
+    if (access != NULL && access->legacy_principal != NULL) { /* a controller of release 0.4 reads only the first */
+        header->forwarded_principal = access->legacy_principal;
+        header->forwarded_kafka_principal = access->principal;
+    }
 }
 
 /** On any shard: whether a Metadata request may create the topic at `index`. */

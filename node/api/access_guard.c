@@ -65,10 +65,11 @@ static bool take_forwarded(struct stele_server_call *call)
     access->is_super_user = true;
     if (header->forwarded_principal == NULL)
         return true;
-    access->principal = header->forwarded_principal;
     access->host = header->forwarded_host != NULL ? header->forwarded_host : "";
-    access->is_super_user =
-        stele_is_super_user(stele_services_of(call->session)->access.super_users, access->principal);
+    if (header->forwarded_kafka_principal != NULL)
+        stele_access_set_principal(call, header->forwarded_kafka_principal, header->forwarded_principal);
+    else
+        stele_access_set_principal(call, header->forwarded_principal, NULL);
     return true;
 }
 

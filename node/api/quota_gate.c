@@ -30,6 +30,11 @@ static struct stele_quota_buckets *buckets_of(struct stele_shard *shard)
     return buckets;
 }
 
+static int64_t rate_of(const struct stele_quota_record *quota, bool is_produce)
+{
+    return quota == NULL ? 0 : is_produce ? quota->producer_byte_rate : quota->consumer_byte_rate;
+}
+
 /* Kafka's precedence: the named user, the default user, no user; and for each, likewise the client id. A default gives
  * every name a bucket of its own. False: no memory. */
 static bool find_quota(struct stele_server_call *call, const struct stele_security_tables *tables)
@@ -37,15 +42,21 @@ static bool find_quota(struct stele_server_call *call, const struct stele_securi
     const bool is_produce = call->request.header.api == STELE_API_PRODUCE;
     const char *user = stele_server_call_principal(call) + strlen(STELE_PRINCIPAL_PREFIX);
     const char *client_id = call->request.header.client_id != NULL ? call->request.header.client_id : "";
+    const char *legacy = stele_legacy_principal(call->session->identity);
     const char *const users[] = {user, "", NULL}, *const client_ids[] = {client_id, "", NULL};
     for (size_t i = 0; i < 8; i++) {
+        const char *name = user;
         const struct stele_quota_record *quota = stele_security_quota(tables, users[i / 3], client_ids[i % 3]);
-        const int64_t rate = quota == NULL ? 0 : is_produce ? quota->producer_byte_rate : quota->consumer_byte_rate;
+        if (i < 3 && legacy != NULL && rate_of(quota, is_produce) == 0) { /* the certificate's other name */
+            name = legacy + strlen(STELE_PRINCIPAL_PREFIX);
+            quota = stele_security_quota(tables, name, client_ids[i]);
+        }
+        const int64_t rate = rate_of(quota, is_produce);
         if (rate == 0)
             continue;
         const struct stele_quota_buckets *buckets = buckets_of(call->shard);
         if (buckets != NULL)
-            call->quota = stele_quota_ticket(buckets, is_produce, quota->user != NULL ? user : NULL,
+            call->quota = stele_quota_ticket(buckets, is_produce, quota->user != NULL ? name : NULL,
                                              quota->client_id != NULL ? client_id : NULL, rate);
         return buckets != NULL;
     }

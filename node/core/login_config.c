@@ -1,5 +1,7 @@
 #include "node/core/login_config.h"
 
+#include "base/settings_scope.h"
+
 #include <string.h>
 
 enum { FILE_BYTES_MAX = 1 << 20 };
@@ -155,17 +157,32 @@ static enum stele_err load_sasl(struct stele_login_config *config, struct stele_
     return err == STELE_OK && peer->has_sasl ? take_own(config, settings, peer, error) : err;
 }
 
+static enum stele_err load_naming(struct stele_certificate_naming *naming, struct stele_mem *mem,
+                                  const struct stele_settings *settings, const struct stele_listener *listener,
+                                  struct stele_error *error)
+{
+    static const char rules[] = "ssl.principal.mapping.rules", legacy[] = "ssl.principal.legacy.names";
+    const struct stele_settings *from = stele_settings_for(settings, listener->name, rules);
+    struct stele_error cause = {.text = ""};
+    naming->ignores_legacy_names = !stele_settings_bool(stele_settings_for(settings, listener->name, legacy), legacy);
+    if (!stele_settings_is_set(from, rules))
+        return STELE_OK;
+    if (from == settings)
+        return stele_principal_mapping_new(mem, stele_settings_text(from, rules), &naming->mapping, error);
+    enum stele_err err = stele_principal_mapping_new(mem, stele_settings_text(from, rules), &naming->mapping, &cause);
+    return err == STELE_OK ? err : stele_error_set(error, err, "listener %s: %.400s", listener->name, cause.text);
+}
+
 enum stele_err stele_login_config_load(struct stele_login_config *config, struct stele_env *env,
                                        const struct stele_settings *settings, const struct stele_listeners *listeners,
                                        int data_shards, struct stele_error *error)
 {
-    static const char rules[] = "ssl.principal.mapping.rules";
     bool has_sasl = false;
-    for (int i = 0; i < listeners->count; i++)
-        has_sasl = has_sasl || listeners->items[i].has_sasl;
     enum stele_err err = STELE_OK;
-    if (stele_settings_is_set(settings, rules))
-        err = stele_principal_mapping_new(env->mem, stele_settings_text(settings, rules), &config->mapping, error);
+    for (int i = 0; i < listeners->count && err == STELE_OK; i++) {
+        has_sasl = has_sasl || listeners->items[i].has_sasl;
+        err = load_naming(&config->namings[i], env->mem, settings, &listeners->items[i], error);
+    }
     if (err != STELE_OK || !has_sasl)
         return err;
     read_limits(config, settings, data_shards);
@@ -177,6 +194,7 @@ void stele_login_config_deinit(struct stele_login_config *config, struct stele_m
     if (config->users != NULL)
         stele_wipe(config->users, config->user_count * sizeof(*config->users));
     stele_mem_free(mem, config->users);
-    stele_principal_mapping_free(config->mapping);
+    for (int i = 0; i < STELE_LISTENERS_MAX; i++)
+        stele_principal_mapping_free(config->namings[i].mapping);
     stele_wipe(config, sizeof(*config));
 }

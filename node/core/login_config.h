@@ -17,6 +17,12 @@ struct stele_file_user {
     struct stele_verifier sha_256, sha_512;
 };
 
+/** How one listener names the certificates of its clients. */
+struct stele_certificate_naming {
+    struct stele_principal_mapping *mapping; /* NULL: DEFAULT */
+    bool ignores_legacy_names;
+};
+
 struct stele_login_config {
     unsigned mechanisms; /* 1 << mechanism for each enabled one */
     uint32_t frame_bytes_max;
@@ -26,7 +32,7 @@ struct stele_login_config {
     size_t user_count;
     struct stele_credentials own;                /* for connections to other nodes */
     char decoy_key[STELE_SASL_RANDOM_BYTES + 1]; /* for the salts of unknown users, until there is a cluster id */
-    struct stele_principal_mapping *mapping;     /* NULL: DEFAULT */
+    struct stele_certificate_naming namings[STELE_LISTENERS_MAX]; /* by the listener's index */
 };
 
 /** Reads the settings and the credentials file; each user takes some milliseconds. `config` must be zero. Call deinit

@@ -202,12 +202,43 @@ static enum stele_err apply(const struct stele_principal_mapping *mapping, const
     return err;
 }
 
-enum stele_err stele_principal_map(const struct stele_principal_mapping *mapping, const char *subject,
-                                   char out_name[STELE_MAPPED_NAME_BYTES])
+/* What the rules give for one spelling. */
+struct outcome {
+    enum stele_err err;
+    int rule; /* the first that applies; RULES_MAX: none */
+    bool is_default;
+};
+
+static struct outcome map_spelling(const struct stele_principal_mapping *mapping, const char *subject, char *out_name)
 {
+    static const struct rule by_default = {.code = NULL};
     out_name[0] = 0;
-    enum stele_err err = mapping == NULL ? apply(NULL, &(struct rule){.code = NULL}, subject, out_name) : STELE_END;
-    for (int i = 0; mapping != NULL && i < mapping->count && err == STELE_END; i++)
-        err = apply(mapping, &mapping->rules[i], subject, out_name);
-    return err == STELE_END || (err == STELE_OK && out_name[0] == 0) ? STELE_NOT_FOUND : err;
+    for (int i = 0; subject != NULL && i < (mapping != NULL ? mapping->count : 1); i++) {
+        const struct rule *rule = mapping != NULL ? &mapping->rules[i] : &by_default;
+        enum stele_err err = apply(mapping, rule, subject, out_name);
+        if (err == STELE_OK && out_name[0] == 0 && subject[0] != 0)
+            err = STELE_NOT_FOUND;
+        if (err != STELE_END)
+            return (struct outcome){.err = err, .rule = i, .is_default = rule->code == NULL};
+    }
+    return (struct outcome){.err = STELE_NOT_FOUND, .rule = RULES_MAX};
+}
+
+enum stele_err stele_principal_map(const struct stele_principal_mapping *mapping, const char *subject,
+                                   const char *legacy_subject, struct stele_mapped_names *out_names)
+{
+    const struct outcome kafka = map_spelling(mapping, subject, out_names->name);
+    const struct outcome legacy = map_spelling(mapping, legacy_subject, out_names->legacy_name);
+    if (kafka.err == STELE_NO_MEMORY || legacy.err == STELE_NO_MEMORY)
+        return STELE_NO_MEMORY;
+    /* Kafka's spelling is the longer one, so it alone may be too long. */
+    if (legacy.rule < kafka.rule || (legacy.rule == kafka.rule && kafka.err != STELE_OK)) {
+        memcpy(out_names->name, out_names->legacy_name, sizeof(out_names->name));
+        out_names->legacy_name[0] = 0;
+        return legacy.err;
+    }
+    if (legacy.err != STELE_OK || (legacy.rule != kafka.rule && !legacy.is_default) ||
+        strcmp(out_names->name, out_names->legacy_name) == 0)
+        out_names->legacy_name[0] = 0;
+    return kafka.err;
 }

@@ -22,10 +22,21 @@ STELE_MUST_CHECK enum stele_err stele_principal_mapping_new(struct stele_mem *me
 /** NULL is fine. */
 void stele_principal_mapping_free(struct stele_principal_mapping *mapping);
 
+/** The user names of one certificate. */
+struct stele_mapped_names {
+    char name[STELE_MAPPED_NAME_BYTES];
+    char legacy_name[STELE_MAPPED_NAME_BYTES]; /* what release 0.4 called it; "": it has no second name */
+};
+
 /** From any thread; a NULL mapping is DEFAULT. The work for each rule is bounded.
- * Errors: NOT_FOUND (no rule applies, or the name would be empty), TOO_LARGE (the name is too long, or a pattern takes
- * too many steps), NO_MEMORY. */
+ *
+ * `legacy_subject` is the subject as release 0.4 spelled it, or NULL. The first rule that applies to either spelling
+ * decides, so that neither can pass the rule that was written for the certificate and get a name from a later, wider
+ * one. The one later rule that counts is DEFAULT for `legacy_subject`, which names no other certificate.
+ *
+ * Errors: NOT_FOUND (no rule applies, or it gives an empty name for a subject that is not empty), TOO_LARGE (the name
+ * is too long, or a pattern takes too many steps), NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_principal_map(const struct stele_principal_mapping *mapping, const char *subject,
-                                                    char out_name[STELE_MAPPED_NAME_BYTES]);
+                                                    const char *legacy_subject, struct stele_mapped_names *out_names);
 
 #endif

@@ -204,6 +204,8 @@ static void search_pattern(struct search *search, enum stele_pattern_type patter
             has_pattern(&index->entries[slot->first]->acl, search->type, pattern, name, length)) {
             search->is_covered = true;
             search_principal(search, slot, search->authorizer->principal);
+            if (search->authorizer->legacy_principal != NULL)
+                search_principal(search, slot, search->authorizer->legacy_principal);
             if (slot->has_any_principal)
                 search_principal(search, slot, STELE_ANY_PRINCIPAL);
             return;
@@ -261,6 +263,12 @@ static bool is_overridden(const struct stele_authorizer *authorizer, enum stele_
     return search.deny != NULL;
 }
 
+static bool names_principal(const struct stele_acl_binding *acl, const struct stele_authorizer *authorizer)
+{
+    return strcmp(acl->principal, authorizer->principal) == 0 || strcmp(acl->principal, STELE_ANY_PRINCIPAL) == 0 ||
+           (authorizer->legacy_principal != NULL && strcmp(acl->principal, authorizer->legacy_principal) == 0);
+}
+
 bool stele_authorize_any(const struct stele_authorizer *authorizer, enum stele_operation operation,
                          enum stele_resource_type type)
 {
@@ -270,7 +278,7 @@ bool stele_authorize_any(const struct stele_authorizer *authorizer, enum stele_o
     for (size_t i = 0; authorizer->acls != NULL && i < authorizer->acls->count; i++) {
         const struct stele_acl_binding *acl = &authorizer->acls->entries[i]->acl;
         if (acl->resource_type == type && acl->permission == STELE_PERMISSION_ALLOW && is_about(acl, operation) &&
-            (strcmp(acl->principal, authorizer->principal) == 0 || strcmp(acl->principal, STELE_ANY_PRINCIPAL) == 0) &&
+            names_principal(acl, authorizer) &&
             (strcmp(acl->host, authorizer->host) == 0 || strcmp(acl->host, "*") == 0) &&
             !is_overridden(authorizer, operation, acl))
             return true;

@@ -26,8 +26,9 @@ struct stele_authorizer {
     const struct stele_acl_index *acls; /* NULL: not known to be current */
     bool allows_if_no_acl;
     bool is_super_user;
-    const char *principal; /* such as "User:alice" */
-    const char *host;      /* the client's IP address as text */
+    const char *principal;        /* such as "User:alice" */
+    const char *legacy_principal; /* NULL, or a second name whose bindings count like the first one's */
+    const char *host;             /* the client's IP address as text */
 };
 
 struct stele_decision {

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/cursor.h"
-#include "base/utf8.h"
 #include "node/core/context.h"
 #include "node/net/login.h"
 #include "node/net/users.h"
@@ -92,19 +91,23 @@ static bool admit_unauthenticated(struct stele_server_call *call)
 static bool take_certificate(struct stele_server_call *call)
 {
     const struct stele_session *session = call->session;
-    const char *subject = stele_conn_security(call->shard->net, session->conn).subject;
-    char name[STELE_MAPPED_NAME_BYTES], detail[STELE_ERROR_TEXT_BYTES];
-    if (subject == NULL)
+    const struct stele_node_context *node = call->shard->node;
+    const struct stele_conn_security security = stele_conn_security(call->shard->net, session->conn);
+    struct stele_mapped_names names;
+    char detail[STELE_ERROR_TEXT_BYTES];
+    if (security.subject == NULL)
         return true;
-    enum stele_err err = stele_principal_map(call->shard->node->login.mapping, subject, name);
+    const struct stele_certificate_naming *naming = &node->login.namings[session->listener - node->listeners.items];
+    enum stele_err err = stele_principal_map(naming->mapping, security.subject,
+                                             naming->ignores_legacy_names ? NULL : security.legacy_subject, &names);
     if (err == STELE_OK)
-        return stele_login_identify(call, name);
+        return stele_login_identify(call, names.name, names.legacy_name[0] != 0 ? names.legacy_name : NULL);
     if (err == STELE_NO_MEMORY || (!session->is_kafka && decode_native(call) == STELE_NO_MEMORY)) {
         stele_server_call_fail(call, "memory ran out");
         return false;
     }
-    stele_utf8_printable(subject, name, sizeof(name));
-    (void)snprintf(detail, sizeof(detail), "ssl.principal.mapping.rules gives no user name for %.400s", name);
+    (void)snprintf(detail, sizeof(detail), "ssl.principal.mapping.rules gives no user name for %.400s",
+                   security.subject[0] != 0 ? security.subject : "an empty subject");
     stele_login_refuse(call, STELE_SASL_AUTHENTICATION_FAILED,
                        "authentication failed: the node's ssl.principal.mapping.rules gives no user name for the "
                        "client certificate",

@@ -15,11 +15,23 @@ struct stele_identity {
     uint8_t key_prefix[16];
     int64_t checked_offset;
 
+    /* The second principal of a certificate that release 0.4 named differently, in this block; otherwise NULL. ACLs,
+     * quotas and super.users match either. */
+    const char *legacy_principal;
     const char *name; /* the end of `principal` */
     char principal[]; /* "User:NAME"; constant */
 };
 
 /** NULL: no memory. */
 STELE_MUST_CHECK struct stele_identity *stele_identity_new(struct stele_mem *mem, const char *name);
+/** The same with a second name, unless that is NULL. */
+STELE_MUST_CHECK struct stele_identity *stele_identity_with_legacy(struct stele_mem *mem, const char *name,
+                                                                   const char *legacy_name);
+
+/** NULL: there is none. `identity` may be NULL. */
+static inline const char *stele_legacy_principal(const struct stele_identity *identity)
+{
+    return identity != NULL ? identity->legacy_principal : NULL;
+}
 
 #endif

@@ -1,5 +1,6 @@
 #include "node/net/login.h"
 
+#include "base/utf8.h"
 #include "node/core/context.h"
 #include "node/net/users.h"
 #include "proto/sasl_server.h"
@@ -31,7 +32,9 @@ void stele_login_log(struct stele_shard *shard, struct stele_conn *conn, const c
         logins->unlogged++;
         return;
     }
-    stele_trace(shard->env, STELE_TRACE_LOGIN_REFUSED, conn != NULL ? shard->net->ops->peer(conn) : NULL, why,
+    char shown[STELE_ERROR_TEXT_BYTES];
+    (void)stele_utf8_escape(why, STELE_BACKSLASHES_AMBIGUOUS, shown, sizeof(shown));
+    stele_trace(shard->env, STELE_TRACE_LOGIN_REFUSED, conn != NULL ? shard->net->ops->peer(conn) : NULL, shown,
                 logins->unlogged, 0, 0);
     logins->quiet_until_ms = now_ms + LOG_INTERVAL_MS;
     logins->unlogged = 0;
@@ -163,11 +166,11 @@ void stele_login_refuse(struct stele_server_call *call, enum stele_err err, cons
     stele_shard_arm(shard, &login->timer, stele_env_mono_ms(shard->env) + shard->node->login.failure_delay_ms);
 }
 
-bool stele_login_identify(struct stele_server_call *call, const char *name)
+bool stele_login_identify(struct stele_server_call *call, const char *name, const char *legacy_name)
 {
     struct stele_session *session = call->session;
     struct stele_shard *shard = call->shard;
-    session->identity = stele_identity_new(shard->env->mem, name);
+    session->identity = stele_identity_with_legacy(shard->env->mem, name, legacy_name);
     if (session->identity == NULL) {
         stele_server_call_fail(call, "memory ran out");
         return false;
@@ -226,7 +229,7 @@ static void conclude(struct stele_server_call *call, enum stele_err err, const s
                            NULL, respond);
     } else if (err != STELE_OK || exchange->origin == STELE_USER_UNKNOWN) {
         refuse_credentials(call, respond);
-    } else if (stele_login_identify(call, exchange->scram.user)) {
+    } else if (stele_login_identify(call, exchange->scram.user, NULL)) {
         if (exchange->origin == STELE_USER_OF_METADATA)
             stele_user_bind(session->identity, &exchange->scram.verifier);
         stele_login_end(session);

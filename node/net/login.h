@@ -57,8 +57,9 @@ void stele_login_step(struct stele_server_call *call, const uint8_t *token, size
  * client and must live as long as the call. `detail` goes only to the log; NULL: the message. */
 void stele_login_refuse(struct stele_server_call *call, enum stele_err err, const char *message, const char *detail,
                         stele_login_respond *respond);
-/** Gives the call's session its identity. False: there is no memory, and the call has ended. */
-STELE_MUST_CHECK bool stele_login_identify(struct stele_server_call *call, const char *name);
+/** Gives the call's session its identity; `legacy_name` may be NULL. False: there is no memory, and the call has ended.
+ */
+STELE_MUST_CHECK bool stele_login_identify(struct stele_server_call *call, const char *name, const char *legacy_name);
 
 /** Logs why a connection is not authenticated. A shard logs one such line a second. `conn` may be NULL. */
 void stele_login_log(struct stele_shard *shard, struct stele_conn *conn, const char *why);

@@ -67,6 +67,22 @@ static bool may_write_any(void)
     return stele_authorize_any(&of, OP(WRITE), TOPIC);
 }
 
+static void test_the_bindings_of_a_legacy_principal_count(void **state)
+{
+    (void)state;
+    add(PREFIXED, "t", OP(WRITE), ALLOW);
+    add(LITERAL, "u", OP(WRITE), DENY);
+    assert_ok(change((struct stele_acl_binding){TOPIC, "u", LITERAL, "User:b", "*", OP(ALL), ALLOW}, false));
+    assert_ok(change((struct stele_acl_binding){TOPIC, "t2", LITERAL, "User:b", "*", OP(ALL), DENY}, false));
+    struct stele_authorizer of = authorizer();
+    of.principal = "User:b";
+    assert_true(stele_authorize(&of, OP(WRITE), TOPIC, "u").is_allowed);
+    of.legacy_principal = "User:a";
+    assert_true(stele_authorize(&of, OP(WRITE), TOPIC, "t1").is_allowed && stele_authorize_any(&of, OP(WRITE), TOPIC));
+    assert_false(stele_authorize(&of, OP(WRITE), TOPIC, "t2").is_allowed);
+    assert_false(stele_authorize(&of, OP(WRITE), TOPIC, "u").is_allowed);
+}
+
 static void test_only_an_allow_implies_operations(void **state)
 {
     (void)state;
@@ -213,7 +229,7 @@ static void test_the_index_agrees_with_a_scan(void **state)
                 assert_ok(change(draw(&prng), false));
             for (int i = 0; i < 15; i++) {
                 struct stele_acl_binding ask = draw(&prng);
-                struct stele_authorizer of = {authorizer().acls, seed % 2 == 0, false, ask.principal, ask.host};
+                struct stele_authorizer of = {authorizer().acls, seed % 2 == 0, false, ask.principal, NULL, ask.host};
                 bool is_allowed = stele_authorize(&of, ask.operation, ask.resource_type, ask.name).is_allowed;
                 assert_int_equal(is_allowed, scan(&ask, of.allows_if_no_acl));
                 counts[is_allowed]++;
@@ -302,6 +318,7 @@ static void test_every_allocation_can_fail(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_the_bindings_of_a_legacy_principal_count, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_only_an_allow_implies_operations, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_order_of_the_rules, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_super_users, set_up, tear_down),

@@ -98,23 +98,54 @@ static void test_every_allocation_may_fail(void **state)
     }
 }
 
-static void check_mapping(const char *rules, const char *subject, enum stele_err expected, const char *expected_name)
+static void check_names(const char *rules, const char *subject, const char *legacy_subject, enum stele_err expected,
+                        const char *name, const char *legacy_name)
 {
     struct stele_principal_mapping *mapping = NULL;
     struct stele_test_mem mem;
-    char name[STELE_MAPPED_NAME_BYTES];
+    struct stele_mapped_names names;
     enum stele_err err = STELE_NO_MEMORY;
     stele_test_mem_init(&mem);
     assert_ok(stele_principal_mapping_new(&mem.mem, rules, &mapping, NULL));
     for (int64_t n = 1; err == STELE_NO_MEMORY; n++) {
         stele_test_mem_fail(&mem, n, false);
-        err = stele_principal_map(mapping, subject, name);
+        err = stele_principal_map(mapping, subject, legacy_subject, &names);
     }
     assert_int_equal(err, expected);
-    if (err == STELE_OK)
-        assert_string_equal(name, expected_name);
+    if (err == STELE_OK) {
+        assert_string_equal(names.name, name);
+        assert_string_equal(names.legacy_name, legacy_name);
+    }
     stele_principal_mapping_free(mapping);
     stele_test_mem_check_empty(&mem);
+}
+
+static void check_mapping(const char *rules, const char *subject, enum stele_err expected, const char *expected_name)
+{
+    check_names(rules, subject, NULL, expected, expected_name, "");
+}
+
+static void test_two_spellings(void **state)
+{
+    static const char kafka[] = "CN=admin,STREET=x", legacy[] = "CN=admin,street=x";
+    static const char *const rows[][3] = {
+        {"DEFAULT", kafka, legacy},
+        {"RULE:CN=(.*),.*/$1/", "admin", ""},
+        {"RULE:.*,(.*)/$1/", "STREET=x", "street=x"},
+        {"RULE:CN=(.*),street=x/$1/,DEFAULT", "admin", ""},
+        {"RULE:CN=(.*),STREET=x/$1/,DEFAULT", "admin", legacy},
+        /* The spelling that the first rule misses must not become the administrator. */
+        {"RULE:CN=(.*),street=x/partner-$1/,RULE:CN=(.*),.*/$1/", "partner-admin", ""},
+        {"RULE:CN=(.*),STREET=x/partner-$1/,RULE:CN=(.*),.*/$1/", "partner-admin", ""}};
+    char too_long[STELE_MAPPED_NAME_BYTES + 1] = {0};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++)
+        check_names(rows[i][0], kafka, legacy, STELE_OK, rows[i][1], rows[i][2]);
+    check_names("RULE:O=.*/x/", kafka, legacy, STELE_NOT_FOUND, NULL, NULL);
+    check_names("RULE:.*street=x//,DEFAULT", kafka, legacy, STELE_NOT_FOUND, NULL, NULL);
+    memset(too_long, 'a', STELE_MAPPED_NAME_BYTES);
+    check_names("DEFAULT", too_long, legacy, STELE_OK, legacy, "");
+    check_names("RULE:a*/$0/,DEFAULT", too_long, legacy, STELE_TOO_LARGE, NULL, NULL);
 }
 
 static void test_mapping_rules(void **state)
@@ -131,7 +162,8 @@ static void test_mapping_rules(void **state)
     check_mapping(rules, "O=Other,UID=bob", STELE_NOT_FOUND, NULL);
     check_mapping("RULE:a/b/,DEFAULT", "CN=x", STELE_OK, "CN=x");
     check_mapping("", "CN=x", STELE_OK, "CN=x");
-    check_mapping("DEFAULT", "", STELE_NOT_FOUND, NULL);
+    check_mapping("DEFAULT", "", STELE_OK, "");
+    check_mapping("RULE:CN=(.*)/$1/", "CN=", STELE_NOT_FOUND, NULL);
     memset(subject, 'a', STELE_MAPPED_NAME_BYTES);
     check_mapping("DEFAULT", subject, STELE_TOO_LARGE, NULL);
     check_mapping("RULE:(a+)+\\d/x/,RULE:.*/y/", subject, STELE_TOO_LARGE, NULL);
@@ -144,6 +176,7 @@ int main(void)
         cmocka_unit_test(test_refusals),
         cmocka_unit_test(test_every_allocation_may_fail),
         cmocka_unit_test(test_mapping_rules),
+        cmocka_unit_test(test_two_spellings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
 /* Authorization on one node, beyond the rights of each API that test_access_table.c checks. */
+#include "node/api/access.h"
 #include "node/node_struct.h"
 #include "node/test/access_world.h"
 
@@ -257,6 +258,27 @@ static void test_only_a_node_may_name_another_principal(void **state)
     assert_false(access_try(node, (struct stele_request){.header.api = STELE_API_METADATA}, NULL, &response));
 }
 
+static void test_a_controller_of_release_0_4_gets_the_name_that_it_knows(void **state)
+{
+    struct stele_access access = {.principal = "User:STREET=x", .legacy_principal = "User:street=x"};
+    struct stele_request_header header = {.api = STELE_API_CREATE_TOPIC};
+    (void)state;
+    stele_access_forward(&(struct stele_server_call){.access = &access}, &header);
+    assert_string_equal(header.forwarded_principal, "User:street=x");
+    assert_string_equal(header.forwarded_kafka_principal, "User:STREET=x");
+    access.legacy_principal = NULL;
+    stele_access_forward(&(struct stele_server_call){.access = &access}, &header);
+    assert_string_equal(header.forwarded_principal, "User:STREET=x");
+    assert_null(header.forwarded_kafka_principal);
+
+    struct stele_response response;
+    const struct stele_request claim = {
+        .header = {.api = STELE_API_DELETE_GROUP, .forwarded_kafka_principal = "User:admin"},
+        .body.delete_group = {"g"}};
+    assert_true(access_try(access_greet(&fixture, "u"), claim, NULL, &response));
+    assert_int_equal(response.body.delete_group.err, STELE_GROUP_AUTHORIZATION_FAILED);
+}
+
 static void test_denials_are_counted_and_logged(void **state)
 {
     struct node_conn *conn = access_greet(&fixture, "u");
@@ -391,6 +413,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_topic_configs_need_describe_configs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_authorized_operations, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_only_a_node_may_name_another_principal, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_controller_of_release_0_4_gets_the_name_that_it_knows, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_denials_are_counted_and_logged, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_acls_are_validated_limited_and_kept, set_up, tear_down),
         cmocka_unit_test_teardown(test_without_an_authorizer_acl_requests_fail, tear_down),

@@ -415,7 +415,10 @@ static void test_the_principal_of_a_certificate(void **state)
         assert_true(is_served(known, framing) && is_served(none, framing));
         assert_string_equal(principal_of(known), framing == KAFKA ? "User:app" : "User:CN=app,O=Example");
         assert_string_equal(principal_of(none), "User:ANONYMOUS");
-        assert_false(is_served(other, framing) || other->is_up);
+        if (framing == KAFKA)
+            assert_false(is_served(other, framing) || other->is_up);
+        else
+            assert_true(is_served(other, framing) && strcmp(principal_of(other), "User:") == 0);
         node_world_free(world);
     }
 }
@@ -429,6 +432,20 @@ describe(struct kafka_describe_user_scram_credentials_request_users *users, size
                      : ask_kafka(conn, KAFKA_DESCRIBE_USER_SCRAM_CREDENTIALS, 0,
                                  (union kafka_request){.describe_user_scram_credentials = {users, count}});
     return response != NULL ? &response->describe_user_scram_credentials : NULL;
+}
+
+static void test_a_half_changed_user_is_logged(void **state)
+{
+    (void)state;
+    begin(NULL, NULL);
+    struct kafka_alter_user_scram_credentials_request_upsertions both[] = {upsertion("zoe", SHA_512, "z"),
+                                                                           upsertion("zoe", SHA_256, "z")};
+    assert_ok(alter((struct kafka_alter_user_scram_credentials_request){.upsertions = both, .upsertions_count = 2}));
+    assert_ok(upsert(upsertion("bob", SHA_256, "b")));
+    assert_int_equal(world->traces[STELE_TRACE_USER_HALF_CHANGED], 0);
+    assert_ok(upsert(upsertion("zoe", SHA_256, "new")));
+    assert_int_equal(world->traces[STELE_TRACE_USER_HALF_CHANGED], 1);
+    node_world_free(world);
 }
 
 static void test_managing_users(void **state)
@@ -532,6 +549,7 @@ int main(void)
         cmocka_unit_test(test_limits_before_authentication),
         cmocka_unit_test(test_a_connection_ends_with_its_credential),
         cmocka_unit_test(test_the_principal_of_a_certificate),
+        cmocka_unit_test(test_a_half_changed_user_is_logged),
         cmocka_unit_test(test_managing_users),
         cmocka_unit_test(test_a_second_mechanism_counts_towards_the_limit),
         cmocka_unit_test(test_every_allocation_may_fail),

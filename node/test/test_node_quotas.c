@@ -1,5 +1,6 @@
 /* Client quotas on one node, on virtual time. */
 #include "node/api/quota_gate.h"
+#include "node/net/session.h"
 #include "node/test/node_world_kafka.h"
 
 #include <math.h>
@@ -105,6 +106,22 @@ static void test_the_most_specific_quota_applies(void **state)
         assert_ok(alter(entities[i][0], entities[i][1], 0, KEEP));
     }
     assert_int_equal(seconds_of_debt("c"), 0);
+}
+
+static void test_the_quota_of_a_legacy_name_applies(void **state)
+{
+    static const char *const users[] = {"", "street=x", "STREET=x"}; /* each wins over those before it */
+    struct node_answer answer;
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        struct node_conn *conn = node_world_greet(world, STELE_SHARD_DATA);
+        struct stele_session *session = conn->arg;
+        session->identity = stele_identity_with_legacy(&world->mem.mem, "STREET=x", "street=x");
+        assert_ok(alter(users[i], NULL, 3 * RATE / (i + 2), KEEP));
+        send_batch(conn, "c", (size_t)3 * RATE, 1);
+        node_conn_take(conn, &answer);
+        assert_int_equal((answer.response.header.throttle_time_ms + 500) / 1000, i + 1);
+    }
 }
 
 static void test_a_default_gives_each_name_its_own_bucket(void **state)
@@ -295,6 +312,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_connections_on_all_shards_share_the_produce_rate),
         TEST(test_the_most_specific_quota_applies),
+        TEST(test_the_quota_of_a_legacy_name_applies),
         TEST(test_a_default_gives_each_name_its_own_bucket),
         TEST(test_a_produce_is_appended_at_once_and_pauses_its_connection),
         TEST(test_a_request_whose_client_gave_up_during_the_pause_is_not_stored),
