@@ -31,6 +31,7 @@ stele_module(host
         lookup.c
         loop.c
         map_guard.c
+        notify.c
         own_place.c
         password_file.c
         process_stats.c

@@ -14,6 +14,7 @@ struct stele_node_config {
     void (*report)(void *arg, enum stele_trace_level level, const char *text);
     void *arg;
     int errors;             /* the node must not start unless it is 0 */
+    int lookup_errors;      /* those of them that a name lookup caused, so that another start may succeed */
     bool keeps_backslashes; /* a file was read as release 0.3 read it */
 };
 
@@ -39,7 +40,7 @@ void stele_config__take_foreign(struct stele_node_config *config, const char *na
                                 const char *origin);
 /** Turns Kafka's KRaft settings into peers and the peer listener. */
 void stele_config__map_kraft(struct stele_node_config *config);
-/** Takes a listener's override, or the key's password. False: `name` is neither. */
+/** Takes a listener's override, or the password of a key or a store. False: `name` is neither. */
 bool stele_config__take_scoped(struct stele_node_config *config, const char *name, const char *value,
                                const char *origin);
 /** Loads the certificates once, to report what is wrong with them. */

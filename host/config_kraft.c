@@ -113,7 +113,8 @@ static bool order_voters(struct quorum *quorum, char out_peers[STELE_PEERS_TEXT_
     return true;
 }
 
-static bool is_own_address(const char *address, const struct stele_listeners *listeners)
+/* Sets `*out_unknown` if the host cannot be looked up. */
+static bool is_own_address(const char *address, const struct stele_listeners *listeners, const char **out_unknown)
 {
     const struct stele_listener *own = stele_listeners_peer(listeners);
     struct stele_peer_list one = {.count = 1};
@@ -129,18 +130,30 @@ static bool is_own_address(const char *address, const struct stele_listeners *li
     if (port != own->port || (are_literals && !stele_host_is_any(own->host) && strcmp(host, own->host) != 0))
         return false;
     memcpy(one.addresses[0], address, strlen(address) + 1);
-    return stele_own_place(&one, listeners, &place, NULL) == STELE_OK;
+    const enum stele_err err = stele_own_place(&one, listeners, &place, NULL);
+    if (err == STELE_UNREACHABLE)
+        *out_unknown = address;
+    return err == STELE_OK;
 }
 
 /* The bootstrap servers have no ids. A node in the wrong place could form a cluster of its own. */
 static bool place_among_servers(struct quorum *quorum, const struct stele_listeners *listeners)
 {
     const struct stele_peer_list *list = &quorum->list;
+    const char *unknown = NULL;
     bool has_listed_id = quorum->node_id >= 1 && quorum->node_id <= list->count;
     for (int place = 1; place <= list->count && quorum->own_place != (has_listed_id ? quorum->node_id : -1); place++)
-        quorum->own_place = is_own_address(list->addresses[place - 1], listeners) ? place : quorum->own_place;
+        quorum->own_place = is_own_address(list->addresses[place - 1], listeners, &unknown) ? place : quorum->own_place;
     if (quorum->own_place == (has_listed_id ? quorum->node_id : 0) || (list->count == 1 && quorum->own_place == 1))
         return true;
+    if (unknown != NULL && quorum->own_place == 0) {
+        quorum->config->lookup_errors++;
+        stele_config_report(
+            quorum->config, STELE_LEVEL_ERROR, quorum->origin,
+            SERVERS ": cannot look up %.300s to find this machine: try again when names resolve, or use " VOTERS,
+            unknown);
+        return false;
+    }
     stele_config_report(quorum->config, STELE_LEVEL_ERROR, quorum->origin,
                         SERVERS ": entry K must be the controller listener of node K, which does not hold for "
                                 "node.id=%d: reorder the list, or use " VOTERS,

@@ -4,6 +4,7 @@
 #include "host/heap.h"
 #include "host/io_errors.h"
 #include "host/log_sink.h"
+#include "host/notify.h"
 #include "host/server.h"
 #include "host/tls.h"
 #include "host/vfs_posix.h"
@@ -232,7 +233,10 @@ static int parse(struct steled *steled, int argc, char **argv)
     stele_config_finish(&steled->config);
     if (steled->config.errors > STELE_CONFIG_ERRORS_MAX)
         return fail(STELE_EXIT_USAGE, "there are more errors; is this a properties file?");
-    return steled->config.errors > 0 ? STELE_EXIT_USAGE : -1;
+    if (steled->config.errors == 0)
+        return -1;
+    /* A service manager does not restart a node after EXIT_USAGE. */
+    return steled->config.errors == steled->config.lookup_errors ? STELE_EXIT_FAILED : STELE_EXIT_USAGE;
 }
 
 static void print_ready(void *arg, const char *addresses)
@@ -240,6 +244,7 @@ static void print_ready(void *arg, const char *addresses)
     (void)arg;
     printf("ready %s\n", addresses);
     fflush(stdout);
+    stele_notify("READY=1\nSTATUS=serving");
 }
 
 /* What a container's user meets first, whose directory was made by root. What becomes of the directory is not decided
@@ -316,6 +321,7 @@ static int serve(struct steled *steled)
     tell_request_limit(steled, &sink);
     if (steled->mem.limit_bytes > 0)
         steled->mem.source = stele_heap_hold(&steled->heap, &steled->mem);
+    stele_notify("STATUS=starting: recovering its logs, or waiting for a majority of the nodes");
     int code = stele_server_run(&options);
     stele_log_sink_flush(&sink);
     return code;

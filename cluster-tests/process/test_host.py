@@ -4,6 +4,7 @@ import fcntl
 import os
 import resource
 import signal
+import socket
 import subprocess
 
 from harness import Cluster, run_test, wait_for
@@ -29,6 +30,28 @@ def shards_follow_the_affinity(cluster: Cluster) -> None:
     node.settings["num.network.threads"] = 0
     cluster.start()
     assert "each of 1 data shards" in node.log_text()
+
+
+def the_service_manager_is_told_when_the_node_serves(cluster: Cluster) -> None:
+    node = cluster[1]
+    for name in (str(cluster.work / "notify"), f"@{cluster.work}"):
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+            manager.bind(name.replace("@", "\0"))
+            manager.settimeout(60)
+            node.environment["NOTIFY_SOCKET"] = name
+            node.start(wait=False)
+            assert manager.recv(200).startswith(b"STATUS=starting")
+            assert b"READY=1" in manager.recv(200).split(b"\n")
+            assert node.log.with_suffix(".out").read_text().startswith("ready ")
+            node.stop()
+
+
+def a_failed_lookup_is_no_invalid_setting(cluster: Cluster) -> None:
+    """The resolver refuses a label of more than 63 bytes without a query."""
+    command = [cluster.steled, "--check", "--data", cluster.work / "unused", "--peers", f"{'a' * 70}.invalid:1"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "cannot look up aaa" in done.stderr, done
+    assert subprocess.run([*command, "--set", "nonsense=1"], capture_output=True, check=False).returncode == 2
 
 
 def unread_standard_error(cluster: Cluster) -> None:
@@ -70,6 +93,8 @@ def client_errors_name_the_errno(cluster: Cluster) -> None:
 run_test(
     sighup_stops_cleanly,
     shards_follow_the_affinity,
+    the_service_manager_is_told_when_the_node_serves,
+    a_failed_lookup_is_no_invalid_setting,
     unread_standard_error,
     no_room_to_preallocate,
     changed_settings_are_logged,

@@ -3,6 +3,7 @@
 #include "host/config.h"
 #include "node/core/settings.h"
 
+#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,18 @@
 static struct stele_test_mem memory;
 static struct stele_node_config config;
 static char reports[1 << 16], work[64];
+
+/* A machine without a resolver. */
+int real_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
+                     struct addrinfo **out) __asm__("__real_getaddrinfo");
+int wrapped_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
+                        struct addrinfo **out) __asm__("__wrap_getaddrinfo");
+int wrapped_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **out)
+{
+    struct addrinfo numeric = *hints;
+    numeric.ai_flags |= AI_NUMERICHOST;
+    return real_getaddrinfo(host, port, &numeric, out) == 0 ? 0 : EAI_AGAIN;
+}
 
 static void keep(void *arg, enum stele_trace_level level, const char *text)
 {
@@ -141,7 +154,10 @@ static void test_tls_is_never_ignored(void **state)
     static const char *const rows[][2] = {
         {"listeners=SSL://:1", "listener SSL: TLS needs ssl.keystore.location"},
         {"http.ssl.enable=true", "listener HTTP: TLS needs ssl.keystore.location"},
-        {"ssl.keystore.password=hunter2", "an encrypted key takes ssl.key.password"},
+        {"listener.name.sasl_ssl.plain.sasl.jaas.config=hunter2", "into sasl.credentials.file"},
+        {"listener.name.sasl_ssl.sasl.enabled.mechanisms=PLAIN", "set sasl.enabled.mechanisms for the whole node"},
+        {"listener.name.ssl.max.connections=1", "set max.connections for the whole node"},
+        {"listener.name.http.ssl.cipher.suites=x", "but is plaintext: set http.ssl.enable=true"},
         {"ssl.client.auth=yes", "none,requested,required"},
         {"listener.name.plaintext.ssl.client.auth=yes", "none,requested,required"},
         {"listener.name.typo.ssl.client.auth=required", "listener.name.typo.*: there is no such listener"},
@@ -151,10 +167,6 @@ static void test_tls_is_never_ignored(void **state)
         {"security.inter.broker.protocol=SSL", "no listener has this protocol"},
         {"listeners=SASL_PLAINTEXT://:1,C://:2\ninter.broker.listener.name=SASL_PLAINTEXT\ncontroller.listener.names=C",
          "the controller listener C, which is less protected than SASL_PLAINTEXT"},
-        {"listeners=SSL://:1\nssl.keystore.type=JKS\nssl.keystore.location=k.jks",
-         "keytool -importkeystore -srckeystore k.jks"},
-        {"listeners=SSL://:1\nlistener.name.ssl.ssl.truststore.type=pkcs12\nssl.truststore.location=t.p12",
-         "openssl pkcs12 -in t.p12 -nokeys"},
         {"listeners=SSL://:1\nssl.key.password=\"hunter2\"\nssl.keystore.location=missing", "cannot read missing"},
         {"listeners=SSL://:1\nssl.cipher.suites=TLS_NONSENSE", "TLS_NONSENSE is unknown"},
         {"listeners=SSL://:1\nssl.cipher.suites=eNULL", "no usable suite"},
@@ -213,6 +225,19 @@ static void test_kraft_bootstrap_servers(void **state)
     assert_refused(KRAFT "node.id=1\n" SERVERS "127.0.0.1:9094,127.0.0.1:9093", "does not hold for node.id=1");
     assert_refused(KRAFT "node.id=0\n" SERVERS "127.0.0.1:9093,127.0.0.1:9094", "does not hold for node.id=0");
     assert_refused("listeners=127.0.0.2:1\nnode.id=1\n" SERVERS "127.0.0.1:1,127.0.0.2:1", "does not hold");
+}
+
+static void test_failed_lookups(void **state)
+{
+    static const char *const lines[] = {"peers=a:1,b:1", KRAFT "node.id=1\n" SERVERS "a:9093,b:9093"};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(lines); i++) {
+        assert_refused(lines[i], "cannot look up");
+        assert_int_equal(config.lookup_errors, 1);
+    }
+    assert_accepted("peers=a:1,127.0.0.1:1");
+    assert_refused("peers=192.0.2.1:1", "no entry of --peers is an address of this machine");
+    assert_int_equal(config.lookup_errors, 0);
 }
 
 static void test_unintended_directories(void **state)
@@ -315,6 +340,7 @@ int main(void)
         cmocka_unit_test(test_tls_is_never_ignored),
         cmocka_unit_test(test_kraft_voters),
         cmocka_unit_test(test_kraft_bootstrap_servers),
+        cmocka_unit_test(test_failed_lookups),
         cmocka_unit_test(test_unintended_directories),
         cmocka_unit_test(test_backslashes_of_release_0_3),
         cmocka_unit_test(test_warnings),
