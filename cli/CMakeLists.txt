@@ -39,6 +39,7 @@ stele_module(cli
         format.c
         help.c
         input.c
+        jaas.c
         latency.c
         line.c
         move_throttle.c
@@ -80,4 +81,5 @@ stele_test(test/test_record_parser.c DEPS stele::cli)
 stele_test(test/test_replica_plan.c DEPS stele::cli)
 stele_test(test/test_profile.c DEPS stele::cli)
 stele_fuzz(test/fuzz_input.c DEPS stele::cli CORPUS test/corpus/input)
+stele_fuzz(test/fuzz_jaas.c DEPS stele::cli CORPUS test/corpus/jaas)
 stele_fuzz(test/fuzz_record_parser.c DEPS stele::cli CORPUS test/corpus/record_parser)

@@ -1,6 +1,7 @@
 #include "cli/profile.h"
 
 #include "base/properties.h"
+#include "cli/jaas.h"
 #include "cli/options.h"
 #include "client/client_internal.h"
 
@@ -11,7 +12,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#define JAAS "sasl.jaas.config"
+
 enum { FILE_BYTES_MAX = 64 << 10 };
+
+static const char too_many[] = "the profile has too many properties";
 
 /* The values live as long as the process. */
 static char values[2 * FILE_BYTES_MAX];
@@ -34,14 +39,14 @@ static void find_file(const char *name, char out_path[PATH_MAX])
 }
 
 /* A relative file name is taken from the profile's directory. NULL: no room. */
-static const char *keep_value(const char *path, const struct stele_property *property)
+static const char *keep_value(const char *path, const char *name, const char *value)
 {
-    const char *slash = strrchr(path, '/'), *value = property->value;
-    const bool is_file = ends_with(property->name, ".location") || ends_with(property->name, ".file");
+    const char *slash = strrchr(path, '/');
+    const bool is_file = ends_with(name, ".location") || ends_with(name, ".file");
     const int directory_bytes =
         is_file && slash != NULL && value[0] != '/' && value[0] != 0 ? (int)(slash + 1 - path) : 0;
     size_t count = strlen(value);
-    while (count > 0 && !ends_with(property->name, "password") && (value[count - 1] == ' ' || value[count - 1] == '\t'))
+    while (count > 0 && !ends_with(name, "password") && (value[count - 1] == ' ' || value[count - 1] == '\t'))
         count--;
     char *kept = values + values_used;
     const int bytes =
@@ -52,26 +57,44 @@ static const char *keep_value(const char *path, const struct stele_property *pro
     return kept;
 }
 
-/* NULL: it was taken. */
+/* These three return why the property is not taken, or NULL. */
+
+static const char *add_property(struct stele_cli *cli, const char *path, const char *name, const char *value)
+{
+    const char *kept = keep_value(path, name, value);
+    if (kept == NULL || cli->property_count == STELE_CLI_LIST_MAX)
+        return too_many;
+    cli->properties[cli->property_count++] = (struct stele_cli_property){.name = name, .value = kept};
+    return NULL;
+}
+
+static const char *take_jaas(struct stele_cli *cli, const char *path, const char *text)
+{
+    struct stele_credentials credentials;
+    const char *problem = stele_jaas_read(text, &credentials);
+    if (problem == NULL)
+        problem = add_property(cli, path, "sasl.username", credentials.user);
+    return problem != NULL ? problem : add_property(cli, path, STELE_PASSWORD_SETTING, credentials.password);
+}
+
 static const char *take_property(struct stele_cli *cli, const char *path, const struct stele_property *property,
                                  const char **out_bootstrap)
 {
-    struct stele_error error = {.text = ""};
     int count = 0;
     const struct stele_setting_row *rows = stele_client__setting_rows(&count);
     if (property->fault != NULL)
         return property->fault;
-    const struct stele_setting_row *row = stele_settings_find(rows, count, property->name, false, &error);
-    if (row == NULL && strcmp(property->name, "bootstrap.servers") != 0)
-        return "not a client property; stele -X list shows them";
-    const char *value = keep_value(path, property);
-    if (value == NULL || cli->property_count == STELE_CLI_LIST_MAX)
-        return "the profile has too many properties";
-    if (row != NULL)
-        cli->properties[cli->property_count++] = (struct stele_cli_property){.name = row->name, .value = value};
-    else
-        *out_bootstrap = value;
-    return NULL;
+    if (property->drops_a_backslash)
+        return "a backslash before a letter or digit would be dropped: double it to keep it";
+    if (strcmp(property->name, JAAS) == 0)
+        return take_jaas(cli, path, property->value);
+    if (strcmp(property->name, "bootstrap.servers") == 0) {
+        *out_bootstrap = keep_value(path, property->name, property->value);
+        return *out_bootstrap != NULL ? NULL : too_many;
+    }
+    const struct stele_setting_row *row = stele_settings_find(rows, count, property->name, false, NULL);
+    return row != NULL ? add_property(cli, path, row->name, property->value)
+                       : "not a client property; stele -X list shows them";
 }
 
 static int take_properties(struct stele_cli *cli, const char *path, const char *text, size_t bytes, bool is_private)
@@ -88,7 +111,7 @@ static int take_properties(struct stele_cli *cli, const char *path, const char *
         if (problem != NULL)
             status = stele_cli_fail(cli, STELE_CLI_FAILED, "%s:%d: %s%s%s", path, property.line,
                                     shows_name ? property.name : "", shows_name ? ": " : "", problem);
-        else if (!is_private && ends_with(property.name, "password"))
+        else if (!is_private && (ends_with(property.name, "password") || strcmp(property.name, JAAS) == 0))
             (void)stele_cli_fail(cli, STELE_CLI_FAILED,
                                  "warning: other users can read the password in %s; run: chmod 600 %s", path, path);
     }

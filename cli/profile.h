@@ -1,4 +1,5 @@
-/* Connection profiles: files of client properties, in the syntax of Java properties. */
+/* Connection profiles: files of client properties, in the syntax of Java properties. A Java client's
+ * sasl.jaas.config becomes sasl.username and sasl.password. */
 #ifndef STELE_CLI_PROFILE_H
 #define STELE_CLI_PROFILE_H
 

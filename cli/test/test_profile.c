@@ -83,11 +83,53 @@ static void test_errors_name_every_line_and_no_value(void **state)
     assert_non_null(strstr(errors, "stele/absent.properties: No such file"));
 }
 
+#define JAAS "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required "
+
+static void test_a_java_client_properties_file(void **state)
+{
+    char store[160];
+    (void)state;
+    write_profile(JAAS "\\\n  username=alice \\\n  password = \"a; \\\\\"b\\\\101' \";\n"
+                       "ssl.truststore.location=ca.p12\nssl.truststore.password=secret\nssl.truststore.type=PKCS12\n",
+                  0600);
+    assert_int_equal(take(), STELE_CLI_DONE);
+    assert_string_equal(errors, "");
+    assert_string_equal(stele_cli_property(&cli, "sasl.username"), "alice");
+    assert_string_equal(stele_cli_property(&cli, "sasl.password"), "a; \"bA' ");
+    (void)snprintf(store, sizeof(store), "%s/ca.p12", directory);
+    assert_string_equal(stele_cli_property(&cli, "ssl.ca.location"), store);
+
+    write_profile(JAAS "username='a' password='hunter2';", 0644);
+    assert_int_equal(take(), STELE_CLI_DONE);
+    assert_non_null(strstr(errors, "other users can read the password"));
+}
+
+static void test_unusable_credentials_are_refused(void **state)
+{
+    static const char *const rows[][2] = {
+        {"sasl.password=hunter2\\cd", "sasl.password: a backslash"},
+        {JAAS "username=a password=hunter2", "write it as"},
+        {JAAS "username=a password=\"hunter2;", "write it as"},
+        {JAAS "password=hunter2;", "write it as"},
+        {JAAS "username=a password=hunter2; more", "write it as"},
+        {JAAS "username=a password=hunter2 tokenauth=true;", "delegation tokens"},
+        {"sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required;", "only ScramLoginModule"}};
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        write_profile(rows[i][0], 0600);
+        assert_int_equal(take(), STELE_CLI_FAILED);
+        assert_non_null(strstr(errors, rows[i][1]));
+        assert_null(strstr(errors, "hunter2"));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_command_line_wins_over_the_profile),
         cmocka_unit_test(test_errors_name_every_line_and_no_value),
+        cmocka_unit_test(test_a_java_client_properties_file),
+        cmocka_unit_test(test_unusable_credentials_are_refused),
     };
     return cmocka_run_group_tests(tests, begin, end);
 }
