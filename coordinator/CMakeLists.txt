@@ -2,6 +2,7 @@ stele_module(coordinator
     SOURCES
         admission.c
         assignor.c
+        classic.c
         classic_describe.c
         classic_group.c
         classic_join.c
@@ -10,16 +11,21 @@ stele_module(coordinator
         classic_requests.c
         classic_store.c
         consumer_group.c
+        consumer_protocol.c
         consumer_store.c
         describe.c
         groups.c
         heartbeat.c
         members.c
+        migration.c
+        mixed_members.c
+        mixed_requests.c
         offsets.c
         ownership.c
         partition_set.c
         pattern.c
         pcre_pattern.c
+        protocols.c
         rebalance.c
         records.c
         regex.c
@@ -35,22 +41,25 @@ if(NOT STELE_BUILD_TESTS)
     return()
 endif()
 
-add_library(stele_group_machine STATIC test/consumer.c test/machine.c)
+add_library(stele_group_machine STATIC test/classic_consumer.c test/consumer.c test/machine.c)
 target_link_libraries(stele_group_machine PRIVATE stele_flags PUBLIC stele_test_support stele::coordinator)
 
 stele_test(test/test_assignor.c DEPS stele::coordinator)
-stele_test(test/test_membership.c DEPS stele_group_machine)
 stele_test(test/test_pattern.c DEPS stele::coordinator)
 stele_fuzz(test/fuzz_pattern.c DEPS stele::coordinator CORPUS test/corpus/pattern)
 stele_test(test/test_records.c DEPS stele_group_machine ARGS ${CMAKE_BINARY_DIR}/samples)
 set_tests_properties(coordinator_records PROPERTIES FIXTURES_REQUIRED samples)
+stele_fuzz(test/fuzz_consumer_protocol.c DEPS stele_group_machine CORPUS test/corpus/consumer_protocol)
 stele_fuzz(test/fuzz_replay.c DEPS stele_group_machine CORPUS test/corpus/replay)
 
 # These tests have their own copies of the files with guards, which their argument can switch off.
 add_library(stele_group_guards OBJECT
-    classic_join.c classic_members.c classic_rebalance.c classic_requests.c members.c offsets.c ownership.c)
+    classic_join.c classic_members.c classic_rebalance.c classic_requests.c classic_store.c heartbeat.c members.c
+    migration.c mixed_requests.c offsets.c ownership.c)
 target_compile_definitions(stele_group_guards PUBLIC STELE_MUTATIONS)
 target_link_libraries(stele_group_guards PRIVATE stele_flags stele::proto)
 stele_test(test/test_classic.c DEPS stele_group_guards stele_group_machine)
+stele_test(test/test_membership.c DEPS stele_group_guards stele_group_machine)
+stele_test(test/test_migration.c DEPS stele_group_guards stele_group_machine)
 stele_test(test/test_model.c DEPS stele_group_guards stele_group_machine)
 stele_test(test/test_offsets.c DEPS stele_group_guards stele_group_machine)

@@ -10,7 +10,8 @@
  *     record is committed, and gets only the assignment of its own generation.
  *  3. A commit needs the current generation, and is refused between its start and its assignment.
  *  4. A load restores the last generation that has begun. Members that were waiting for the next one have to rejoin.
- *  5. A group has members of one protocol only. An empty group takes that of the next member, and keeps its offsets. */
+ *  5. An empty group takes the protocol of the next member, and keeps its offsets. While a group has a KIP-848 member,
+ *     it is a consumer group, which serves its classic members by the rules of coordinator/migration.h. */
 #ifndef STELE_COORDINATOR_CLASSIC_H
 #define STELE_COORDINATOR_CLASSIC_H
 

@@ -1,11 +1,8 @@
-/* Reading classic groups. For the protocol type "consumer", a member's metadata begins with a version i16 and [topic],
- * and its assignment with a version i16 and [topic, [partition i32]]. An array has an i32 length, a string an i16. */
+/* Reading classic groups. */
 #include "coordinator/classic_state.h"
+#include "coordinator/consumer_protocol.h"
 
-enum {
-    TOPIC_NAME_BYTES = 250,
-    DECODED_MAX = 2 * STELE_GROUP_OFFSETS_MAX, /* topics and partitions in one description */
-};
+enum { DECODED_MAX = 2 * STELE_GROUP_OFFSETS_MAX }; /* topics and partitions in one description */
 
 const char *stele_group_state_name(enum stele_group_state state)
 {
@@ -16,37 +13,7 @@ const char *stele_group_state_name(enum stele_group_state state)
 
 static bool is_consumer(const struct coord_group *group)
 {
-    return coord_text_equal(group->classic->protocol_type, "consumer");
-}
-
-static size_t read_count(struct stele_reader *reader, size_t item_bytes)
-{
-    size_t count = stele_read_u32(reader);
-    reader->failed |= count > stele_reader_left(reader) / item_bytes;
-    return reader->failed ? 0 : count;
-}
-
-/** Returns the number of topics. */
-static size_t open_topics(struct stele_reader *reader, struct kafka_bytes bytes)
-{
-    *reader = stele_reader_of(bytes.count > 0 ? (const void *)bytes.at : "", bytes.count);
-    (void)stele_read_i16(reader);
-    return read_count(reader, sizeof(int16_t));
-}
-
-/** False: no topic can have this name. */
-static bool read_topic(struct stele_reader *reader, char out_name[TOPIC_NAME_BYTES])
-{
-    size_t bytes = (uint16_t)stele_read_i16(reader);
-    const uint8_t *name = stele_read_bytes(reader, bytes);
-    if (name == NULL || bytes == 0 || bytes >= TOPIC_NAME_BYTES)
-        return false;
-    for (size_t i = 0; i < bytes; i++)
-        if (name[i] <= ' ' || name[i] > '~')
-            return false;
-    memcpy(out_name, name, bytes);
-    out_name[bytes] = 0;
-    return true;
+    return coord_text_equal(group->classic->protocol_type, STELE_CONSUMER_PROTOCOL_TYPE);
 }
 
 bool stele_classic_stamp_subscribed(struct stele_groups *groups, struct coord_group *group)
@@ -55,16 +22,16 @@ bool stele_classic_stamp_subscribed(struct stele_groups *groups, struct coord_gr
     if (group->classic->members != NULL && !is_consumer(group))
         return false;
     for (const struct classic_member *member = group->classic->members; member != NULL; member = member->hh.next) {
-        for (size_t i = 0; i < member->choice_count; i++) {
-            struct stele_reader reader;
-            for (size_t left = open_topics(&reader, member->choices[i].metadata); left > 0; left--) {
-                char name[TOPIC_NAME_BYTES];
-                struct coord_topic *topic = read_topic(&reader, name) ? stele_coord_topic_find(groups, name) : NULL;
+        for (size_t i = 0; i < member->choices.count; i++) {
+            struct stele_classic_subscription subscription;
+            stele_classic_subscription_read(member->choices.items[i].metadata, &subscription);
+            if (!subscription.topics.is_valid)
+                return false;
+            for (struct stele_topic_entry entry; stele_topic_list_next(&subscription.topics, &entry);) {
+                struct coord_topic *topic = stele_coord_topic_find(groups, entry.name);
                 if (topic != NULL)
                     topic->stamp = groups->stamp;
             }
-            if (reader.failed)
-                return false;
         }
     }
     return true;
@@ -82,14 +49,11 @@ static void *take(struct stele_groups *groups, size_t *inout_budget, size_t coun
 static void decode_subscription(struct stele_groups *groups, struct kafka_bytes bytes, size_t *inout_budget,
                                 struct stele_group_member *entry)
 {
-    struct stele_reader reader;
-    size_t count = open_topics(&reader, bytes);
-    const char **topics = take(groups, inout_budget, count, sizeof *topics);
-    for (size_t i = 0; topics != NULL && i < count; i++) {
-        char name[TOPIC_NAME_BYTES];
-        if (read_topic(&reader, name))
-            topics[entry->topic_count++] = stele_coord_response_text(groups, name);
-    }
+    struct stele_classic_subscription subscription;
+    stele_classic_subscription_read(bytes, &subscription);
+    const char **topics = take(groups, inout_budget, subscription.topics.topic_count, sizeof *topics);
+    for (struct stele_topic_entry topic; topics != NULL && stele_topic_list_next(&subscription.topics, &topic);)
+        topics[entry->topic_count++] = stele_coord_response_text(groups, topic.name);
     entry->topics = topics;
 }
 
@@ -98,22 +62,22 @@ static void decode_assignment(struct stele_groups *groups, struct kafka_bytes by
                               struct stele_group_member *entry)
 {
     const struct stele_group_topics *known = &groups->step->topics;
-    struct stele_reader reader;
-    size_t count = open_topics(&reader, bytes);
-    struct stele_topic_partitions *topics = take(groups, inout_budget, count, sizeof *topics);
-    for (size_t i = 0; topics != NULL && i < count; i++) {
-        char name[TOPIC_NAME_BYTES];
-        const struct stele_metadata_topic *topic = read_topic(&reader, name) ? known->find(known->arg, name) : NULL;
-        size_t kept = 0, left = read_count(&reader, sizeof(int32_t));
-        int32_t *partitions = topic != NULL ? take(groups, inout_budget, left, sizeof *partitions) : NULL;
-        for (; left > 0; left--) {
-            uint32_t partition = stele_read_u32(&reader);
-            if (partitions != NULL && partition < topic->partition_count)
+    struct stele_classic_assignment assignment;
+    stele_classic_assignment_read(bytes, &assignment);
+    struct stele_topic_partitions *topics = take(groups, inout_budget, assignment.topics.topic_count, sizeof *topics);
+    for (struct stele_topic_entry listed; topics != NULL && stele_topic_list_next(&assignment.topics, &listed);) {
+        const struct stele_metadata_topic *topic = known->find(known->arg, listed.name);
+        int32_t *partitions =
+            topic != NULL ? take(groups, inout_budget, listed.partition_count, sizeof *partitions) : NULL;
+        size_t kept = 0;
+        for (size_t i = 0; partitions != NULL && i < listed.partition_count; i++) {
+            uint32_t partition = stele_get_u32(listed.partitions + i * sizeof partition);
+            if (partition < topic->partition_count)
                 partitions[kept++] = (int32_t)partition;
         }
         if (kept > 0)
             topics[entry->assignment_count++] = (struct stele_topic_partitions){
-                topic->topic_id, stele_coord_response_text(groups, name), partitions, kept};
+                topic->topic_id, stele_coord_response_text(groups, listed.name), partitions, kept};
     }
     entry->assignment = entry->target = topics;
     entry->target_count = entry->assignment_count;
@@ -135,9 +99,10 @@ void stele_classic_describe(struct stele_groups *groups, const struct coord_grou
         entry->client_host = stele_coord_response_text(groups, member->client_host);
         entry->member_epoch = member->is_new ? 0 : classic->generation;
         entry->pattern = "";
+        entry->is_classic = 1;
         if (!is_consumer(group))
             continue;
-        decode_subscription(groups, member->choices[0].metadata, &subscribed_budget, entry);
+        decode_subscription(groups, member->choices.items[0].metadata, &subscribed_budget, entry);
         decode_assignment(groups, (struct kafka_bytes){member->assignment, member->assignment_bytes}, &assigned_budget,
                           entry);
     }

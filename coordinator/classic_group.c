@@ -1,5 +1,6 @@
 /* The operations of a classic group, whose members compute the assignment. */
 #include "coordinator/classic_state.h"
+#include "coordinator/migration.h"
 
 static size_t member_count(const struct coord_group *group)
 {
@@ -21,20 +22,8 @@ static const char *protocol_type(const struct coord_group *group)
     return coord_text(group->classic->protocol_type);
 }
 
-static enum stele_err admit_consumer(struct stele_groups *groups, const struct coord_group *group,
-                                     struct stele_error *error)
-{
-    (void)groups;
-    if (group->classic->members == NULL)
-        return STELE_OK;
-    return stele_error_set(error, STELE_GROUP_ID_NOT_FOUND,
-                           "group %s has members of Kafka's classic protocol, and a group cannot mix protocols; "
-                           "stop those consumers first, or use another group",
-                           group->id);
-}
-
 static const struct coord_group_type operations = {
-    .records = COORD_HAS(CLASSIC),
+    .records = COORD_HAS(CLASSIC) | COORD_HAS(CLASSIC_NOTE),
     .replay = stele_classic_replay,
     .restore = stele_classic_restore,
     .clear = stele_classic_clear,
@@ -46,8 +35,13 @@ static const struct coord_group_type operations = {
     .describe = stele_classic_describe,
     .stamp_subscribed = stele_classic_stamp_subscribed,
     .admit_commit = stele_classic_admit_commit,
-    .admit_consumer = admit_consumer,
-    .become_consumer = stele_classic_erase,
+    .admit_consumer = stele_migration_admit_upgrade,
+    .become_consumer = stele_migration_upgrade,
+    .join = stele_classic_join,
+    .sync = stele_classic_sync,
+    .heartbeat = stele_classic_heartbeat,
+    .leave = stele_classic_leave,
+    .end_leaving = stele_classic_end_leaving,
 };
 
 const struct coord_group_type *stele_classic_group_type(void)

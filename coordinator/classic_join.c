@@ -1,8 +1,8 @@
-/* JoinGroup. */
+/* JoinGroup in a classic group. */
 #include "base/guard.h"
 #include "coordinator/classic_state.h"
 
-enum { MEMBER_ID_REQUIRED_VERSION = 4, SKIP_ASSIGNMENT_VERSION = 9, PENDING_MAX = 10000 };
+enum { SKIP_ASSIGNMENT_VERSION = 9, PENDING_MAX = 10000 };
 
 struct join {
     struct stele_groups *groups;
@@ -12,40 +12,9 @@ struct join {
     struct coord_group *group;
     struct classic_member *member;  /* the sender, or the static member that it replaces; NULL: it is new */
     struct classic_member *pending; /* the sender, if it was given its id before */
-    char new_id[STELE_GROUP_ID_BYTES_MAX + 1];
+    bool needs_member_id;
+    const char *new_id;
 };
-
-static bool is_name(const char *text)
-{
-    struct stele_error error;
-    return stele_coord_check_id("name", text, STELE_INVALID_REQUEST, &error) == STELE_OK;
-}
-
-/** Checks what does not depend on the group. */
-static enum stele_err check_request(const struct stele_groups_config *config,
-                                    const struct kafka_join_group_request *request)
-{
-    if (!is_name(request->group_id))
-        return STELE_INVALID_GROUP_ID;
-    if (request->session_timeout_ms < config->classic_session_min_ms ||
-        request->session_timeout_ms > config->classic_session_max_ms)
-        return STELE_INVALID_SESSION_TIMEOUT;
-    if (request->protocol_type[0] == 0 || request->protocols_count == 0)
-        return STELE_INCONSISTENT_GROUP_PROTOCOL;
-    if (!is_name(request->protocol_type) || request->protocols_count > STELE_CLASSIC_PROTOCOLS_MAX ||
-        (coord_text(request->group_instance_id)[0] != 0 && !is_name(request->group_instance_id)))
-        return STELE_INVALID_REQUEST;
-    for (size_t i = 0; i < request->protocols_count; i++)
-        if (strlen(request->protocols[i].name) > STELE_GROUP_ID_BYTES_MAX)
-            return STELE_INVALID_REQUEST;
-    return STELE_OK;
-}
-
-static bool needs_member_id(const struct join *join)
-{
-    return join->request->member_id[0] == 0 && join->request->group_instance_id == NULL &&
-           join->version >= MEMBER_ID_REQUIRED_VERSION;
-}
 
 static enum stele_err check_room(const struct join *join)
 {
@@ -53,11 +22,11 @@ static enum stele_err check_room(const struct join *join)
     struct stele_error error;
     size_t bytes = stele_classic_protocol_bytes(join->request->protocols, join->request->protocols_count);
     if (classic != NULL)
-        bytes += classic->member_bytes - (join->member != NULL ? join->member->bytes : 0);
+        bytes += join->group->classic_bytes - (join->member != NULL ? join->member->choices.bytes : 0);
     bool is_full = bytes > STELE_CLASSIC_BYTES_MAX;
     if (classic != NULL && join->member == NULL)
         is_full = is_full || (int64_t)HASH_COUNT(classic->members) >= join->groups->config.classic_members_max ||
-                  (needs_member_id(join) && HASH_COUNT(classic->pending) >= PENDING_MAX);
+                  (join->needs_member_id && HASH_COUNT(classic->pending) >= PENDING_MAX);
     if (is_full)
         return STELE_GROUP_MAX_SIZE_REACHED;
     return join->group == NULL ? stele_coord_check_room(join->groups, join->request->group_id, &error) : STELE_OK;
@@ -68,14 +37,10 @@ static enum stele_err admit(struct join *join)
 {
     const struct kafka_join_group_request *request = join->request;
     const struct coord_group *group = join->group;
-    enum stele_err err = check_request(&join->groups->config, request);
-    if (err != STELE_OK)
-        return err;
-    if (group != NULL && group->members != NULL)
-        return STELE_INCONSISTENT_GROUP_PROTOCOL;
+    enum stele_err err = STELE_OK;
     if (group != NULL && group->classic != NULL && group->classic->members != NULL &&
         (!coord_text_equal(group->classic->protocol_type, request->protocol_type) ||
-         !stele_classic_is_compatible(group->classic, request->protocols, request->protocols_count)))
+         !stele_classic_is_compatible(group, request->protocols, request->protocols_count)))
         return STELE_INCONSISTENT_GROUP_PROTOCOL;
     if (request->group_instance_id == NULL)
         join->pending = stele_classic_find_pending(group, request->member_id);
@@ -97,7 +62,8 @@ static bool update_member(struct join *join)
         request->rebalance_timeout_ms >= 0 ? request->rebalance_timeout_ms : request->session_timeout_ms;
     stele_coord_set_label(groups, &member->client_id, coord_text(groups->step->client_id));
     stele_coord_set_label(groups, &member->client_host, coord_text(groups->step->client_host));
-    return stele_classic_set_protocols(groups, member, request->protocols, request->protocols_count);
+    return stele_classic_set_choices(groups, member->group, &member->choices, request->protocols,
+                                     request->protocols_count);
 }
 
 static void await_generation(struct join *join, const char *cause)
@@ -190,7 +156,7 @@ static void serve(struct join *join)
         join->group = stele_coord_group_add(join->groups, join->request->group_id);
     if (join->group == NULL || stele_classic_adopt(join->groups, join->group) == NULL)
         return;
-    if (needs_member_id(join))
+    if (join->needs_member_id)
         require_member_id(join);
     else if (join->member == NULL)
         add_member(join);
@@ -200,23 +166,18 @@ static void serve(struct join *join)
         rejoin(join);
 }
 
-enum stele_err stele_groups_join(struct stele_groups *groups, struct stele_group_step *step,
-                                 const struct kafka_join_group_request *request, int16_t version,
-                                 const struct stele_uuid *nonce, struct kafka_join_group_response *out_response)
+enum stele_err stele_classic_join(struct stele_groups *groups, struct coord_group *group,
+                                  const struct coord_join *given)
 {
-    *out_response = (struct kafka_join_group_response){
-        .error_code = STELE_NOT_COORDINATOR, .generation_id = -1, .leader = "", .member_id = ""};
-    if (!stele_coord_begin(groups, step))
-        return stele_coord_end(groups, 0);
-    out_response->member_id = stele_coord_response_text(groups, request->member_id);
-    struct join join = {.groups = groups, .request = request, .response = out_response, .version = version};
-    join.group = stele_coord_group_find(groups, request->group_id);
-    stele_group_member_id(request->group_instance_id != NULL ? request->group_instance_id : coord_text(step->client_id),
-                          nonce, join.new_id);
+    struct join join = {.groups = groups,
+                        .request = given->request,
+                        .response = given->response,
+                        .version = given->version,
+                        .group = group,
+                        .needs_member_id = given->needs_member_id,
+                        .new_id = given->new_id};
     enum stele_err err = admit(&join);
     if (err == STELE_OK)
         serve(&join);
-    else
-        out_response->error_code = (int16_t)err;
-    return stele_coord_end(groups, stele_coord_membership_end(groups, join.group));
+    return err;
 }

@@ -1,10 +1,8 @@
-/* The members of classic groups, and the protocols that they support. */
+/* The members of classic groups. */
 #include "base/guard.h"
 #include "coordinator/classic_state.h"
 
 #include <stdio.h>
-
-enum { MEMBER_OVERHEAD_BYTES = 256, CHOICE_OVERHEAD_BYTES = 32 };
 
 void stele_group_member_id(const char *prefix, const struct stele_uuid *nonce,
                            char out_id[STELE_GROUP_ID_BYTES_MAX + 1])
@@ -96,19 +94,6 @@ static void withdraw(struct stele_groups *groups, struct classic_member *member)
     HASH_DELETE(hh, *table, member);
 }
 
-static void release_choices(struct stele_groups *groups, struct coord_classic *classic, struct classic_choice *choices,
-                            size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        struct classic_protocol *protocol = choices[i].protocol;
-        if (--protocol->supporters == 0 && classic->protocols != NULL) {
-            HASH_DELETE(hh, classic->protocols, protocol);
-            stele_mem_free(groups->mem, protocol);
-        }
-    }
-    stele_mem_free(groups->mem, choices);
-}
-
 /** Frees a member that is in no table by id. */
 static void destroy(struct stele_groups *groups, struct classic_member *member)
 {
@@ -118,10 +103,9 @@ static void destroy(struct stele_groups *groups, struct classic_member *member)
     stele_coord_timer_set(&member->timer, INT64_MAX);
     if (member->has_instance_entry)
         HASH_DELETE(instance_hh, classic->instances, member);
-    release_choices(groups, classic, member->choices, member->choice_count);
+    stele_classic_free_choices(groups, member->group, &member->choices);
     if (classic->leader == member)
         classic->leader = NULL;
-    classic->member_bytes -= member->bytes;
     classic->joining_count -= member->is_joining;
     classic->owed_sync_count -= member->owes_sync;
     groups->member_count -= !member->is_pending;
@@ -182,101 +166,14 @@ void stele_classic_set_assignment(struct stele_groups *groups, struct classic_me
         memcpy(member->assignment, bytes.at, bytes.count);
 }
 
-/* Protocols. */
-
-static struct classic_protocol *find_protocol(const struct coord_classic *classic, const char *name)
-{
-    struct classic_protocol *protocol;
-    HASH_FIND_STR(classic->protocols, name, protocol);
-    return protocol;
-}
-
-static struct classic_protocol *add_protocol(struct stele_groups *groups, struct coord_classic *classic,
-                                             const char *name)
-{
-    size_t bytes = strlen(name);
-    struct classic_protocol *protocol = stele_coord_alloc(groups, 1, sizeof *protocol + bytes + 1);
-    if (protocol == NULL)
-        return NULL;
-    memcpy(protocol->name, name, bytes + 1);
-    HASH_ADD_KEYPTR(hh, classic->protocols, protocol->name, (unsigned)bytes, protocol);
-    if (protocol->hh.tbl != NULL)
-        return protocol;
-    stele_mem_free(groups->mem, protocol);
-    return NULL;
-}
-
-size_t stele_classic_protocol_bytes(const struct kafka_join_group_request_protocols *protocols, size_t count)
-{
-    size_t bytes = MEMBER_OVERHEAD_BYTES;
-    for (size_t i = 0; i < count; i++)
-        bytes += CHOICE_OVERHEAD_BYTES + strlen(protocols[i].name) + protocols[i].metadata.count;
-    return bytes;
-}
-
-static bool is_same_choice(const struct classic_choice *a, const struct classic_choice *b)
-{
-    return a->protocol == b->protocol && a->metadata.count == b->metadata.count &&
-           memcmp(a->metadata.at, b->metadata.at, a->metadata.count) == 0;
-}
-
-bool stele_classic_set_protocols(struct stele_groups *groups, struct classic_member *member,
-                                 const struct kafka_join_group_request_protocols *protocols, size_t count)
-{
-    struct coord_classic *classic = member->group->classic;
-    size_t block_bytes = count * sizeof *member->choices, kept = 0;
-    for (size_t i = 0; i < count; i++)
-        block_bytes += protocols[i].metadata.count;
-    struct classic_choice *choices = stele_coord_alloc(groups, 1, block_bytes);
-    if (choices == NULL)
-        return false;
-    uint8_t *at = (uint8_t *)(choices + count);
-    uint64_t stamp = ++groups->stamp;
-    bool differs = false;
-    for (size_t i = 0; i < count; i++) {
-        struct classic_protocol *protocol = find_protocol(classic, protocols[i].name);
-        if (protocol == NULL)
-            protocol = add_protocol(groups, classic, protocols[i].name);
-        if (protocol == NULL || protocol->stamp == stamp)
-            continue;
-        protocol->stamp = stamp;
-        protocol->supporters++;
-        choices[kept] = (struct classic_choice){protocol, {at, protocols[i].metadata.count}};
-        if (protocols[i].metadata.count > 0)
-            memcpy(at, protocols[i].metadata.at, protocols[i].metadata.count);
-        at += protocols[i].metadata.count;
-        differs = differs || kept >= member->choice_count || !is_same_choice(&choices[kept], &member->choices[kept]);
-        kept++;
-    }
-    differs = differs || kept != member->choice_count;
-    release_choices(groups, classic, member->choices, member->choice_count);
-    member->choices = choices;
-    member->choice_count = kept;
-    classic->member_bytes -= member->bytes;
-    member->bytes = stele_classic_protocol_bytes(protocols, count);
-    classic->member_bytes += member->bytes;
-    return differs;
-}
-
-bool stele_classic_is_compatible(const struct coord_classic *classic,
-                                 const struct kafka_join_group_request_protocols *protocols, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        const struct classic_protocol *protocol = find_protocol(classic, protocols[i].name);
-        if (protocol != NULL && protocol->supporters == HASH_COUNT(classic->members))
-            return true;
-    }
-    return false;
-}
-
 const char *stele_classic_vote(const struct coord_classic *classic)
 {
     const struct classic_protocol *winner = NULL;
-    for (struct classic_protocol *protocol = classic->protocols; protocol != NULL; protocol = protocol->hh.next)
+    for (struct classic_protocol *protocol = classic->group->protocols; protocol != NULL; protocol = protocol->hh.next)
         protocol->votes = 0;
     for (const struct classic_member *member = classic->members; member != NULL; member = member->hh.next) {
-        for (size_t i = 0; i < member->choice_count; i++) {
-            struct classic_protocol *protocol = member->choices[i].protocol;
+        for (size_t i = 0; i < member->choices.count; i++) {
+            struct classic_protocol *protocol = member->choices.items[i].protocol;
             if (protocol->supporters < HASH_COUNT(classic->members))
                 continue;
             protocol->votes++;
@@ -290,8 +187,6 @@ const char *stele_classic_vote(const struct coord_classic *classic)
 
 struct kafka_bytes stele_classic_metadata(const struct classic_member *member)
 {
-    for (size_t i = 0; i < member->choice_count; i++)
-        if (coord_text_equal(member->choices[i].protocol->name, member->group->classic->protocol))
-            return member->choices[i].metadata;
-    return (struct kafka_bytes){0};
+    const struct classic_choice *choice = stele_classic_find_choice(&member->choices, member->group->classic->protocol);
+    return choice != NULL ? choice->metadata : (struct kafka_bytes){0};
 }

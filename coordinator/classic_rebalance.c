@@ -133,8 +133,9 @@ void stele_classic_prepare(struct stele_groups *groups, struct coord_classic *cl
     else
         stele_coord_timer_set(&classic->timer, classic->delay_end_ms);
 
-    char label[COORD_LABEL_BYTES];
-    stele_classic_label(member, label);
+    char label[COORD_LABEL_BYTES] = "";
+    if (member != NULL)
+        stele_classic_label(member, label);
     struct coord_rebalance *rebalance =
         stele_coord_history_add(groups, classic->group,
                                 &(struct stele_epoch_value){.epoch = next_generation(classic),
@@ -193,7 +194,7 @@ static void begin_generation(struct stele_groups *groups, struct coord_classic *
         member->is_new = false;
         stele_classic_respond(groups, member, STELE_OK);
     }
-    groups->step_work += classic->member_bytes;
+    groups->step_work += classic->group->classic_bytes;
     stele_classic_await_syncs(groups, classic);
 }
 

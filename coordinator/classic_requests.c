@@ -1,4 +1,4 @@
-/* What a classic member sends once it has joined: SyncGroup, Heartbeat, LeaveGroup and commits. */
+/* What a member of a classic group sends once it has joined: SyncGroup, Heartbeat, LeaveGroup and commits. */
 #include "base/guard.h"
 #include "coordinator/classic_state.h"
 
@@ -56,48 +56,33 @@ static void sync_member(struct stele_groups *groups, struct classic_member *memb
     }
 }
 
-enum stele_err stele_groups_sync(struct stele_groups *groups, struct stele_group_step *step,
-                                 const struct kafka_sync_group_request *request,
-                                 struct kafka_sync_group_response *out_response)
+enum stele_err stele_classic_sync(struct stele_groups *groups, struct coord_group *group,
+                                  const struct kafka_sync_group_request *request,
+                                  struct kafka_sync_group_response *response)
 {
-    *out_response = (struct kafka_sync_group_response){.error_code = STELE_NOT_COORDINATOR};
-    if (!stele_coord_begin(groups, step))
-        return stele_coord_end(groups, 0);
-    const struct coord_group *group = stele_coord_group_find(groups, request->group_id);
     struct classic_member *member;
     enum stele_err err = check_sync(group, request, &member);
     if (err == STELE_OK)
-        sync_member(groups, member, request, out_response);
-    else
-        out_response->error_code = (int16_t)err;
-    return stele_coord_end(groups, stele_coord_membership_end(groups, group));
+        sync_member(groups, member, request, response);
+    return err;
 }
 
-enum stele_err stele_groups_classic_heartbeat(struct stele_groups *groups, struct stele_group_step *step,
-                                              const struct kafka_heartbeat_request *request,
-                                              struct kafka_heartbeat_response *out_response)
+enum stele_err stele_classic_heartbeat(struct stele_groups *groups, struct coord_group *group,
+                                       const struct kafka_heartbeat_request *request)
 {
-    *out_response = (struct kafka_heartbeat_response){0};
-    if (!stele_coord_begin(groups, step))
-        return stele_coord_end(groups, 0);
-    const struct coord_group *group = stele_coord_group_find(groups, request->group_id);
     struct classic_member *member;
     enum stele_err err = stele_classic_require(group, request->member_id, request->group_instance_id, &member);
-    if (err == STELE_OK && request->generation_id != group->classic->generation && STELE_GUARD(71)) {
-        err = STELE_ILLEGAL_GENERATION;
-    } else if (err == STELE_OK) {
-        stele_classic_touch(groups, member);
-        if (group->classic->state == STELE_GROUP_PREPARING_REBALANCE)
-            err = STELE_REBALANCE_IN_PROGRESS;
-    }
-    out_response->error_code = (int16_t)err;
-    return stele_coord_end(groups, stele_coord_membership_end(groups, group));
+    if (err != STELE_OK)
+        return err;
+    if (request->generation_id != group->classic->generation && STELE_GUARD(71))
+        return STELE_ILLEGAL_GENERATION;
+    stele_classic_touch(groups, member);
+    return group->classic->state == STELE_GROUP_PREPARING_REBALANCE ? STELE_REBALANCE_IN_PROGRESS : STELE_OK;
 }
 
 /* An administrator names a static member by its instance id alone. */
-
-static enum stele_err leave_classic(struct stele_groups *groups, const struct coord_group *group,
-                                    const struct kafka_leave_group_request_members *who)
+enum stele_err stele_classic_leave(struct stele_groups *groups, struct coord_group *group,
+                                   const struct kafka_leave_group_request_members *who)
 {
     bool is_admin = who->member_id[0] == 0;
     struct classic_member *member = is_admin ? stele_classic_find_instance(group, who->group_instance_id)
@@ -109,40 +94,10 @@ static enum stele_err leave_classic(struct stele_groups *groups, const struct co
     return err;
 }
 
-static enum stele_err leave_consumer(struct stele_groups *groups, const struct coord_group *group,
-                                     const struct kafka_leave_group_request_members *who)
+void stele_classic_end_leaving(struct stele_groups *groups, struct coord_group *group)
 {
-    struct stele_error error;
-    struct coord_member *member =
-        who->member_id[0] == 0 ? stele_coord_member_by_instance(group, who->group_instance_id) : NULL;
-    if (member == NULL)
-        member = stele_coord_member_require(group, group->id, who->member_id, who->group_instance_id, &error);
-    if (member == NULL)
-        return error.err;
-    stele_coord_member_remove(groups, member, "member removed");
-    return STELE_OK;
-}
-
-enum stele_err stele_groups_leave(struct stele_groups *groups, struct stele_group_step *step,
-                                  const struct kafka_leave_group_request *request,
-                                  struct kafka_leave_group_response *out_response)
-{
-    *out_response = (struct kafka_leave_group_response){0};
-    if (!stele_coord_begin(groups, step))
-        return stele_coord_end(groups, 0);
-    struct coord_group *group = stele_coord_group_find(groups, request->group_id);
-    out_response->members =
-        stele_coord_arena_alloc(groups, step->arena, request->members_count, sizeof *out_response->members);
-    for (size_t i = 0; i < request->members_count && !coord_has_failed(groups); i++) {
-        const struct kafka_leave_group_request_members *who = &request->members[i];
-        enum stele_err err = group != NULL && group->members != NULL ? leave_consumer(groups, group, who)
-                                                                     : leave_classic(groups, group, who);
-        out_response->members[out_response->members_count++] =
-            (struct kafka_leave_group_response_members){who->member_id, who->group_instance_id, (int16_t)err};
-    }
     if (group != NULL && group->classic != NULL)
         stele_classic_advance(groups, group->classic);
-    return stele_coord_end(groups, stele_coord_membership_end(groups, group));
 }
 
 enum stele_err stele_classic_admit_commit(struct stele_groups *groups, const struct coord_group *group,

@@ -5,30 +5,15 @@
 #include "coordinator/classic.h"
 #include "coordinator/state.h"
 
-/** A protocol, such as an assignor, that at least one member supports. */
-struct classic_protocol {
-    UT_hash_handle hh;
-    size_t supporters, votes;
-    uint64_t stamp; /* see stele_groups.stamp */
-    char name[];
-};
-
-struct classic_choice {
-    struct classic_protocol *protocol;
-    struct kafka_bytes metadata;
-};
-
 struct classic_member {
     UT_hash_handle hh, instance_hh;
     struct coord_group *group;
     char *id, *instance_id, *client_id, *client_host;
     int32_t session_timeout_ms, rebalance_timeout_ms;
-    struct classic_choice *choices; /* the preferred one first; one block with their metadata */
-    size_t choice_count;
+    struct classic_choices choices;
     uint8_t *assignment;
     size_t assignment_bytes;
 
-    size_t bytes;    /* its share of STELE_CLASSIC_BYTES_MAX */
     bool is_pending; /* it was given an id and has not joined with it */
     bool is_new;     /* it has not been in a generation */
     bool has_instance_entry;
@@ -45,8 +30,7 @@ struct coord_classic {
     int32_t generation;
     char *protocol_type, *protocol; /* `protocol` is the generation's; NULL if that is empty */
     struct classic_member *members, *instances, *pending, *leader;
-    struct classic_protocol *protocols;
-    size_t member_bytes, joining_count, owed_sync_count;
+    size_t joining_count, owed_sync_count;
 
     struct coord_timer timer; /* of the initial delay, the rejoining, or the owed SyncGroups */
     bool is_delaying, has_grown;
@@ -68,14 +52,6 @@ struct classic_member *stele_classic_add(struct stele_groups *groups, struct coo
 void stele_classic_rename(struct stele_groups *groups, struct classic_member *member, const char *id);
 /** Emits nothing and wakes nobody. */
 void stele_classic_member_free(struct stele_groups *groups, struct classic_member *member);
-/** What a member with these protocols counts toward STELE_CLASSIC_BYTES_MAX, besides its ids. */
-size_t stele_classic_protocol_bytes(const struct kafka_join_group_request_protocols *protocols, size_t count);
-/** Replaces its protocols; a repeated name is skipped. Returns whether they differ. */
-bool stele_classic_set_protocols(struct stele_groups *groups, struct classic_member *member,
-                                 const struct kafka_join_group_request_protocols *protocols, size_t count);
-/** Whether every member supports one of the protocols. */
-bool stele_classic_is_compatible(const struct coord_classic *classic,
-                                 const struct kafka_join_group_request_protocols *protocols, size_t count);
 /** Of the protocols that all members support, the one that most prefer. The group must have members. */
 const char *stele_classic_vote(const struct coord_classic *classic);
 /** For the generation's protocol. */
@@ -98,7 +74,7 @@ void stele_classic_fill_sync(struct stele_groups *groups, const struct classic_m
 void stele_classic_hold(struct stele_groups *groups, struct classic_member *member, void *response);
 /** Ends its joining or syncing, and completes the held responses. */
 void stele_classic_respond(struct stele_groups *groups, struct classic_member *member, enum stele_err err);
-/** Starts a rebalance, unless one is being prepared. */
+/** Starts a rebalance, unless one is being prepared. `member` caused it, and may be NULL. */
 void stele_classic_prepare(struct stele_groups *groups, struct coord_classic *classic, const char *cause,
                            const struct classic_member *member);
 /** Begins the next generation if nobody is missing. Call it after every change of the members. */
@@ -113,9 +89,12 @@ void stele_classic_timer_expired(struct stele_groups *groups, struct coord_timer
 
 /* classic_store.c */
 
+/** Makes the group an empty classic one. Emits nothing, and leaves any other state to the caller. */
+struct coord_classic *stele_classic_new(struct stele_groups *groups, struct coord_group *group);
 /** Makes a group without members a classic one, if it is not. */
 struct coord_classic *stele_classic_adopt(struct stele_groups *groups, struct coord_group *group);
 void stele_classic_emit(struct stele_groups *groups, struct coord_classic *classic);
+void stele_classic_emit_tombstones(struct stele_groups *groups, struct coord_group *group);
 
 /* Operations of stele_classic_group_type (classic_group.c). */
 
@@ -129,5 +108,15 @@ void stele_classic_describe(struct stele_groups *groups, const struct coord_grou
 bool stele_classic_stamp_subscribed(struct stele_groups *groups, struct coord_group *group);
 enum stele_err stele_classic_admit_commit(struct stele_groups *groups, const struct coord_group *group,
                                           const struct stele_offset_commit_request *request, struct stele_error *error);
+enum stele_err stele_classic_join(struct stele_groups *groups, struct coord_group *group,
+                                  const struct coord_join *given);
+enum stele_err stele_classic_sync(struct stele_groups *groups, struct coord_group *group,
+                                  const struct kafka_sync_group_request *request,
+                                  struct kafka_sync_group_response *response);
+enum stele_err stele_classic_heartbeat(struct stele_groups *groups, struct coord_group *group,
+                                       const struct kafka_heartbeat_request *request);
+enum stele_err stele_classic_leave(struct stele_groups *groups, struct coord_group *group,
+                                   const struct kafka_leave_group_request_members *who);
+void stele_classic_end_leaving(struct stele_groups *groups, struct coord_group *group);
 
 #endif

@@ -1,7 +1,8 @@
-/* A classic group in the log, where one record holds a whole generation, and a group's change of protocol. */
+/* A classic group in the log, where one record holds a whole generation. */
+#include "base/guard.h"
 #include "coordinator/classic_state.h"
 
-static struct coord_classic *classic_new(struct stele_groups *groups, struct coord_group *group)
+struct coord_classic *stele_classic_new(struct stele_groups *groups, struct coord_group *group)
 {
     struct coord_classic *classic = stele_coord_alloc(groups, 1, sizeof *classic);
     if (classic == NULL)
@@ -31,12 +32,20 @@ void stele_classic_clear(struct stele_groups *groups, struct coord_group *group)
     group->records &= ~COORD_HAS(CLASSIC);
 }
 
+void stele_classic_emit_tombstones(struct stele_groups *groups, struct coord_group *group)
+{
+    struct stele_group_record tombstone = {.type = STELE_GROUP_RECORD_CLASSIC, .is_tombstone = true};
+    stele_coord_emit(groups, group, &tombstone);
+    tombstone.type = STELE_GROUP_RECORD_CLASSIC_NOTE;
+    if (groups->has_notes)
+        stele_coord_emit(groups, group, &tombstone);
+}
+
 void stele_classic_erase(struct stele_groups *groups, struct coord_group *group)
 {
     if (group->classic == NULL)
         return;
-    stele_coord_emit(groups, group,
-                     &(struct stele_group_record){.type = STELE_GROUP_RECORD_CLASSIC, .is_tombstone = true});
+    stele_classic_emit_tombstones(groups, group);
     stele_classic_clear(groups, group);
     stele_coord_history_trim(groups, group, 0);
 }
@@ -47,7 +56,7 @@ struct coord_classic *stele_classic_adopt(struct stele_groups *groups, struct co
         return group->classic;
     group->type->erase(groups, group);
     /* The record says that the group is in use, so that a load does not expire its offsets. */
-    if (classic_new(groups, group) != NULL)
+    if (stele_classic_new(groups, group) != NULL)
         stele_classic_emit(groups, group->classic);
     return group->classic;
 }
@@ -70,6 +79,7 @@ void stele_classic_emit(struct stele_groups *groups, struct coord_classic *class
                                                     .time_ms = group->idle_since_ms,
                                                     .is_time_untrusted = group->is_time_untrusted,
                                                     .is_unassigned = is_unassigned,
+                                                    .has_note = groups->has_notes,
                                                     .members = members}};
     if (group->history_count > 0) {
         const struct coord_rebalance *last = STELE_CONTAINER_OF(group->history.prev, struct coord_rebalance, link);
@@ -88,6 +98,9 @@ void stele_classic_emit(struct stele_groups *groups, struct coord_classic *class
             .metadata = stele_classic_metadata(member),
             .assignment = {member->assignment, is_unassigned ? 0 : member->assignment_bytes}};
     stele_coord_emit(groups, group, &record);
+    record.type = STELE_GROUP_RECORD_CLASSIC_NOTE;
+    if (record.classic.has_note)
+        stele_coord_emit(groups, group, &record);
 }
 
 /** Skips a repeated member, which only a damaged record has. */
@@ -103,20 +116,49 @@ static void replay_member(struct stele_groups *groups, struct coord_group *group
     member->rebalance_timeout_ms = value->rebalance_timeout_ms;
     stele_coord_set_text(groups, &member->client_id, value->client_id);
     stele_coord_set_text(groups, &member->client_host, value->client_host);
-    stele_classic_set_protocols(groups, member, &(struct kafka_join_group_request_protocols){protocol, value->metadata},
-                                1);
+    stele_classic_set_choices(groups, group, &member->choices,
+                              &(struct kafka_join_group_request_protocols){protocol, value->metadata}, 1);
     stele_classic_set_assignment(groups, member, value->assignment);
 }
 
-void stele_classic_replay(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
-                          int64_t timestamp_ms)
+/** Takes what Kafka's fields do not hold. It describes the generation that has just been replayed. */
+static void replay_note(struct stele_groups *groups, struct coord_group *group, const struct stele_classic_value *value)
+{
+    struct coord_classic *classic = group->classic;
+    if (classic == NULL || classic->generation != value->generation)
+        return;
+    if (classic->members != NULL)
+        classic->state = value->is_unassigned ? STELE_GROUP_COMPLETING_REBALANCE : STELE_GROUP_STABLE;
+    group->is_time_untrusted = value->is_time_untrusted;
+    struct coord_rebalance *last =
+        group->history_count > 0 ? STELE_CONTAINER_OF(group->history.prev, struct coord_rebalance, link) : NULL;
+    if (last != NULL && last->entry.group_epoch == value->generation) {
+        if (value->cause == NULL)
+            return;
+        stele_list_remove(&last->link);
+        stele_mem_free(groups->mem, last);
+        group->history_count--;
+    }
+    if (value->generation > 0)
+        stele_coord_history_add(groups, group,
+                                &(struct stele_epoch_value){.epoch = value->generation,
+                                                            .time_ms = value->rebalance_time_ms != 0
+                                                                           ? value->rebalance_time_ms
+                                                                           : group->idle_since_ms,
+                                                            .cause = value->cause,
+                                                            .detail = value->detail,
+                                                            .member_count = (int32_t)HASH_COUNT(classic->members)});
+}
+
+static void replay_generation(struct stele_groups *groups, struct coord_group *group,
+                              const struct stele_group_record *record, int64_t timestamp_ms)
 {
     const struct stele_classic_value *value = &record->classic;
     int32_t previous = group->classic != NULL ? group->classic->generation : INT32_MAX;
     stele_classic_clear(groups, group);
     if (record->is_tombstone || value->generation < previous) /* the group was deleted, or had the other protocol */
         stele_coord_history_trim(groups, group, 0);
-    struct coord_classic *classic = record->is_tombstone ? NULL : classic_new(groups, group);
+    struct coord_classic *classic = record->is_tombstone ? NULL : stele_classic_new(groups, group);
     if (classic == NULL)
         return;
     const char *protocol = value->member_count > 0 ? coord_text(value->protocol) : NULL;
@@ -126,20 +168,19 @@ void stele_classic_replay(struct stele_groups *groups, struct coord_group *group
     for (size_t i = 0; i < value->member_count; i++)
         replay_member(groups, group, protocol, &value->members[i]);
     classic->leader = stele_classic_find(group, value->leader);
-    classic->state = value->is_unassigned ? STELE_GROUP_COMPLETING_REBALANCE : STELE_GROUP_STABLE;
-    if (classic->members == NULL)
-        classic->state = STELE_GROUP_EMPTY;
     group->idle_since_ms = value->time_ms > 0 ? value->time_ms : timestamp_ms;
-    group->is_time_untrusted = value->is_time_untrusted;
-    if (value->generation > 0 && value->generation != previous)
-        stele_coord_history_add(groups, group,
-                                &(struct stele_epoch_value){.epoch = value->generation,
-                                                            .time_ms = value->rebalance_time_ms != 0
-                                                                           ? value->rebalance_time_ms
-                                                                           : group->idle_since_ms,
-                                                            .cause = value->cause,
-                                                            .detail = value->detail,
-                                                            .member_count = (int32_t)HASH_COUNT(classic->members)});
+    replay_note(groups, group, value);
+}
+
+void stele_classic_replay(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
+                          int64_t timestamp_ms)
+{
+    if (record->type == STELE_GROUP_RECORD_CLASSIC) {
+        replay_generation(groups, group, record, timestamp_ms);
+    } else if (!record->is_tombstone) {
+        groups->has_notes = true;
+        replay_note(groups, group, &record->classic);
+    }
 }
 
 void stele_classic_restore(struct stele_groups *groups, struct coord_group *group)
@@ -153,4 +194,7 @@ void stele_classic_restore(struct stele_groups *groups, struct coord_group *grou
         stele_classic_touch(groups, member);
     if (group->classic->state == STELE_GROUP_COMPLETING_REBALANCE)
         stele_classic_await_syncs(groups, group->classic);
+    /* The generation was a consumer group's epoch. Its assignment may be incomplete, and nobody watches the topics. */
+    if (group->classic->state == STELE_GROUP_STABLE && group->classic->leader == NULL && STELE_GUARD(85))
+        stele_classic_prepare(groups, group->classic, COORD_PROTOCOL_CHANGED, NULL);
 }

@@ -1,4 +1,5 @@
 /* The operations of a consumer group, whose coordinator computes the assignment (KIP-848). */
+#include "coordinator/migration.h"
 #include "coordinator/state.h"
 
 static size_t member_count(const struct coord_group *group)
@@ -40,6 +41,7 @@ static void describe_member(struct stele_groups *groups, const struct coord_memb
     entry->client_id = stele_coord_response_text(groups, coord_text(member->client_id));
     entry->client_host = stele_coord_response_text(groups, coord_text(member->client_host));
     entry->member_epoch = member->epoch;
+    entry->is_classic = coord_is_classic(member);
     entry->pattern = stele_coord_response_text(groups, subscription->pattern);
     entry->assignment = stele_coord_response_set(groups, &member->assigned, &entry->assignment_count);
     entry->revoking = stele_coord_response_set(groups, &member->revoking, &entry->revoking_count);
@@ -76,7 +78,30 @@ static bool stamp_subscribed(struct stele_groups *groups, struct coord_group *gr
 static enum stele_err admit_commit(struct stele_groups *groups, const struct coord_group *group,
                                    const struct stele_offset_commit_request *request, struct stele_error *error)
 {
+    const struct coord_member *member = stele_coord_member_find(group, request->member_id);
+    if (member != NULL && coord_is_classic(member))
+        return stele_mixed_admit_commit(groups, member, request, error);
     return stele_coord_admit_member(groups, group, request, error);
+}
+
+/** An administrator names a static member by its instance id alone. */
+static enum stele_err leave(struct stele_groups *groups, struct coord_group *group,
+                            const struct kafka_leave_group_request_members *who)
+{
+    struct stele_error error;
+    bool is_admin = who->member_id[0] == 0;
+    struct coord_member *member = is_admin ? stele_coord_member_by_instance(group, who->group_instance_id) : NULL;
+    if (member == NULL)
+        member = stele_coord_member_require(group, group->id, who->member_id, who->group_instance_id, &error);
+    if (member == NULL)
+        return error.err;
+    stele_coord_member_remove(groups, member, !is_admin && coord_is_classic(member) ? "member left" : "member removed");
+    return STELE_OK;
+}
+
+static void end_leaving(struct stele_groups *groups, struct coord_group *group)
+{
+    stele_migration_downgrade(groups, group);
 }
 
 static const struct coord_group_type operations = {
@@ -92,6 +117,11 @@ static const struct coord_group_type operations = {
     .describe = describe,
     .stamp_subscribed = stamp_subscribed,
     .admit_commit = admit_commit,
+    .join = stele_mixed_join,
+    .sync = stele_mixed_sync,
+    .heartbeat = stele_mixed_heartbeat,
+    .leave = leave,
+    .end_leaving = end_leaving,
 };
 
 const struct coord_group_type *stele_consumer_group_type(void)

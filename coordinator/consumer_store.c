@@ -1,4 +1,5 @@
 /* A consumer group in the log: loading its records, and deleting them. */
+#include "coordinator/migration.h"
 #include "coordinator/state.h"
 
 static void mark_record(unsigned *inout_records, const struct stele_group_record *record)
@@ -39,6 +40,10 @@ static void replay_member_value(struct stele_groups *groups, struct coord_member
     member->assignor = stele_assignor_find(value->assignor);
     member->rebalance_timeout_ms = value->rebalance_timeout_ms;
     member->session_timeout_ms = value->session_timeout_ms;
+    if (value->protocol_count > 0)
+        stele_classic_set_choices(groups, member->group, &member->choices, value->protocols, value->protocol_count);
+    else
+        stele_classic_free_choices(groups, member->group, &member->choices);
 }
 
 /** A tombstone's value reads as all zero. */
@@ -89,6 +94,10 @@ static bool restore_member(struct stele_groups *groups, struct coord_member *mem
         return false;
     stele_coord_member_index(groups, member);
     stele_coord_member_touch(groups, member);
+    if (coord_is_classic(member))
+        stele_mixed_take_report(groups, member);
+    else
+        member->is_unheard = member->epoch > 0;
     return true;
 }
 
@@ -127,12 +136,12 @@ void stele_consumer_clear(struct stele_groups *groups, struct coord_group *group
 void stele_consumer_erase(struct stele_groups *groups, struct coord_group *group)
 {
     struct stele_group_record tombstone = {.type = STELE_GROUP_RECORD_TARGET_EPOCH, .is_tombstone = true};
-    if (group->records != 0) {
+    if ((group->records & ~COORD_HAS(CLASSIC)) != 0) {
         stele_coord_emit(groups, group, &tombstone);
         tombstone.type = STELE_GROUP_RECORD_EPOCH;
         stele_coord_emit(groups, group, &tombstone);
     }
-    group->records = 0;
+    group->records &= COORD_HAS(CLASSIC);
     group->epoch = group->assignment_epoch = 0;
     group->next_assignment_ms = 0;
     stele_coord_timer_set(&group->assignment_timer, INT64_MAX);

@@ -8,8 +8,7 @@ static void *response_array(struct stele_groups *groups, size_t count, size_t by
     return count == 0 ? NULL : stele_coord_arena_alloc(groups, groups->step->arena, count, bytes);
 }
 
-/** "" if the topic was deleted. */
-static const char *topic_name(const struct stele_groups *groups, const struct stele_uuid *id)
+const char *stele_coord_topic_name(const struct stele_groups *groups, const struct stele_uuid *id)
 {
     const struct coord_topic *used = stele_coord_topic_by_id(groups, id);
     if (used != NULL)
@@ -35,7 +34,7 @@ const struct stele_topic_partitions *stele_coord_response_set(struct stele_group
         size_t end = stele_partition_set_topic_end(set, i);
         const struct stele_uuid *id = &set->items[i].topic_id;
         topics[(*out_count)++] = (struct stele_topic_partitions){
-            *id, stele_coord_response_text(groups, topic_name(groups, id)), &partitions[i], end - i};
+            *id, stele_coord_response_text(groups, stele_coord_topic_name(groups, id)), &partitions[i], end - i};
         for (; i < end; i++)
             partitions[i] = set->items[i].partition;
     }
@@ -205,7 +204,7 @@ static size_t member_bytes(const struct stele_groups *groups, const struct coord
     for (size_t i = 0; i < STELE_ARRAY_LEN(sets); i++) {
         for (size_t at = 0; at < sets[i]->count; at = stele_partition_set_topic_end(sets[i], at))
             bytes += sizeof(struct stele_topic_partitions) + TEXT_OVERHEAD +
-                     strlen(topic_name(groups, &sets[i]->items[at].topic_id));
+                     strlen(stele_coord_topic_name(groups, &sets[i]->items[at].topic_id));
     }
     return bytes;
 }

@@ -8,6 +8,15 @@
 
 struct coord_group;
 
+/** A JoinGroup that has passed the checks that do not depend on the group. */
+struct coord_join {
+    const struct kafka_join_group_request *request;
+    struct kafka_join_group_response *response;
+    int16_t version;
+    bool needs_member_id; /* the sender only gets `new_id` now, and joins with it later */
+    char new_id[STELE_GROUP_ID_BYTES_MAX + 1];
+};
+
 struct coord_group_type {
     /* Storage. A replay can see records of several types for one group, so these are called for every type, and do
      * nothing if the group has no state of that type. */
@@ -40,11 +49,25 @@ struct coord_group_type {
     /** Checks that a commit comes from a member that may commit now. Otherwise sets `error`. */
     enum stele_err (*admit_commit)(struct stele_groups *groups, const struct coord_group *group,
                                    const struct stele_offset_commit_request *request, struct stele_error *error);
-    /** Checks that the group can become a consumer group. Otherwise sets `error`. NULL: it is one. */
+    /** Checks that the sender may join, and make the group a consumer group. Otherwise sets `error`. NULL: it is one.
+     */
     enum stele_err (*admit_consumer)(struct stele_groups *groups, const struct coord_group *group,
-                                     struct stele_error *error);
-    /** After `admit_consumer` in the same step. NULL: it is one. */
+                                     const struct stele_group_heartbeat_request *request, struct stele_error *error);
+    /** After `admit_consumer` in the same step. If it leaves members, the caller starts a rebalance. */
     void (*become_consumer)(struct stele_groups *groups, struct coord_group *group);
+
+    /* The requests of classic members. A result other than OK is the response's error. The classic type also takes
+     * those for a group that has no members, or is NULL. */
+
+    enum stele_err (*join)(struct stele_groups *groups, struct coord_group *group, const struct coord_join *join);
+    enum stele_err (*sync)(struct stele_groups *groups, struct coord_group *group,
+                           const struct kafka_sync_group_request *request, struct kafka_sync_group_response *response);
+    enum stele_err (*heartbeat)(struct stele_groups *groups, struct coord_group *group,
+                                const struct kafka_heartbeat_request *request);
+    enum stele_err (*leave)(struct stele_groups *groups, struct coord_group *group,
+                            const struct kafka_leave_group_request_members *who);
+    /** After the last `leave` of a request. */
+    void (*end_leaving)(struct stele_groups *groups, struct coord_group *group);
 };
 
 /** KIP-848 and the native protocol. A group that has only offsets is of this type too. */

@@ -39,6 +39,11 @@ struct stele_groups_config {
     int32_t classic_session_min_ms, classic_session_max_ms, classic_initial_delay_ms, classic_members_max;
 };
 
+/** Whether a group with members may change from the classic protocol to KIP-848, and back. */
+struct stele_migration_policy {
+    bool may_upgrade, may_downgrade;
+};
+
 /** A request whose response the owner holds back. The owner allocates it zeroed and initializes `link`. */
 struct stele_group_waiter {
     struct stele_list link; /* the machine's; stele_list_remove ends the wait */
@@ -83,13 +88,14 @@ struct stele_group_step {
     int64_t now_ms;       /* monotonic */
     int64_t wall_ms;      /* Unix time */
     bool is_wall_trusted; /* false: no offset expires */
-    bool has_old_nodes;   /* a node of release 0.4 may become the coordinator, so new patterns must suit it */
+    bool has_old_nodes;   /* below feature level 6: release 0.4 may load the records, so they must suit it */
     bool is_read_only;    /* records cannot be committed now, so work that can wait is put off */
     struct stele_group_topics topics;
     struct stele_arena *arena; /* everything that the response points to is copied here */
     bool is_kafka;             /* the request came in Kafka's protocol, so Kafka's rules apply where they differ */
 
     /* Of a heartbeat or a join. */
+    struct stele_migration_policy policy; /* of every request of a member */
     const char *client_id, *client_host;
     int64_t connection_id;             /* unique on this node; 0: closing it is not reported */
     struct stele_group_waiter *waiter; /* linked if the response has nothing new; may be NULL */

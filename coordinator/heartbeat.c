@@ -1,7 +1,9 @@
 /* KIP-848's heartbeat: joining, leaving, and handing over partitions. */
+#include "base/guard.h"
+#include "coordinator/migration.h"
 #include "coordinator/state.h"
 
-enum { TOPIC_NAME_BYTES_MAX = 249, OWNED_MAX = 1000000, KAFKA_UNSETTLED_HEARTBEAT_MS = 500 };
+enum { TOPIC_NAME_BYTES_MAX = 249, KAFKA_UNSETTLED_HEARTBEAT_MS = 500 };
 
 struct heartbeat {
     struct stele_groups *groups;
@@ -9,9 +11,9 @@ struct heartbeat {
     struct stele_group_heartbeat_response *response;
     struct coord_group *group;
     struct coord_member *member;             /* NULL: it is new */
-    struct coord_member *predecessor;        /* the static member that it replaces */
     struct coord_subscription *subscription; /* from the request, until the member has it */
     struct stele_partition_set owned;        /* from the request, until the member has it */
+    bool has_upgraded;                       /* the group was a classic one with members */
     struct stele_error error;
 };
 
@@ -75,10 +77,10 @@ static enum stele_err read_owned(struct heartbeat *heartbeat)
     size_t count = 0;
     for (size_t t = 0; request->has_owned && t < request->owned_count; t++)
         count += request->owned[t].partition_count;
-    if (count > OWNED_MAX)
+    if (count > COORD_OWNED_MAX)
         return stele_error_set(&heartbeat->error, STELE_INVALID_REQUEST,
                                "the member reports %zu partitions and the limit is %d; report only assigned ones",
-                               count, OWNED_MAX);
+                               count, COORD_OWNED_MAX);
     if (count == 0)
         return STELE_OK;
     owned->items = stele_coord_alloc(heartbeat->groups, count, sizeof *owned->items);
@@ -92,6 +94,26 @@ static enum stele_err read_owned(struct heartbeat *heartbeat)
     return STELE_OK;
 }
 
+/** Whether a new member may take the instance id from `holder`. A classic member never says that it has stopped. */
+static enum stele_err check_released(const struct stele_groups *groups, const struct coord_member *holder,
+                                     struct stele_error *error)
+{
+    bool may_be_running = holder->is_unheard && STELE_GUARD(87);
+    /* Kafka waits for the holder to leave or time out. Here a native consumer that crashed can also return at once, or
+     * after a load, when the holder has missed a heartbeat. */
+    if (holder->is_connected || (may_be_running && groups->step->is_kafka))
+        return stele_error_set(error, STELE_UNRELEASED_INSTANCE_ID,
+                               "group.instance.id %s of group %s is in use by a consumer on %s; stop that consumer, "
+                               "wait for its session timeout, or use another id",
+                               holder->instance_id, holder->group->id, coord_text(holder->client_host));
+    if (may_be_running && holder->session_end_ms - groups->now_ms > stele_coord_session_timeout(groups, holder) / 2)
+        return stele_error_set(error, STELE_COORDINATOR_LOAD_IN_PROGRESS,
+                               "the coordinator of group %s has changed, and the consumer on %s may still use "
+                               "group.instance.id %s; retry",
+                               holder->group->id, coord_text(holder->client_host), holder->instance_id);
+    return STELE_OK;
+}
+
 static enum stele_err admit_join(struct heartbeat *heartbeat)
 {
     const struct stele_group_heartbeat_request *request = heartbeat->request;
@@ -100,8 +122,8 @@ static enum stele_err admit_join(struct heartbeat *heartbeat)
     struct stele_error *error = &heartbeat->error;
     if (group == NULL)
         return stele_coord_check_room(groups, request->group_id, error);
-    if (group->type->admit_consumer != NULL && group->type->admit_consumer(groups, group, error) != STELE_OK)
-        return error->err;
+    if (group->type->admit_consumer != NULL)
+        return group->type->admit_consumer(groups, group, request, error);
     heartbeat->member = stele_coord_member_find(group, request->member_id);
     if (heartbeat->member != NULL) {
         if (coord_text_equal(heartbeat->member->instance_id, request->instance_id))
@@ -110,20 +132,10 @@ static enum stele_err admit_join(struct heartbeat *heartbeat)
                                "member %s of group %s joined with another group.instance.id; use a new member id",
                                request->member_id, group->id);
     }
-    struct coord_member *holder = stele_coord_member_by_instance(group, request->instance_id);
-    /* Kafka waits for the holder to leave or time out. Here a consumer that crashed can also return at once. */
-    if (holder != NULL && holder->is_connected)
-        return stele_error_set(error, STELE_UNRELEASED_INSTANCE_ID,
-                               "group.instance.id %s of group %s is in use by a consumer on %s; stop that consumer, "
-                               "wait for its session timeout, or use another id",
-                               request->instance_id, group->id, coord_text(holder->client_host));
-    heartbeat->predecessor = holder;
-    if (holder == NULL && (int64_t)HASH_COUNT(group->members) >= groups->config.members_max)
-        return stele_error_set(error, STELE_GROUP_MAX_SIZE_REACHED,
-                               "group %s has reached the limit of %d members; stop some or raise "
-                               "group.consumer.max.size",
-                               group->id, groups->config.members_max);
-    return STELE_OK;
+    const struct coord_member *holder = stele_coord_member_by_instance(group, request->instance_id);
+    if (holder != NULL)
+        return check_released(groups, holder, error);
+    return stele_coord_check_group_size(groups, group, false, error);
 }
 
 /** An earlier epoch is accepted from a member that may have missed the responses with the later ones. */
@@ -168,6 +180,13 @@ static bool admit(struct heartbeat *heartbeat)
     struct stele_groups *groups = heartbeat->groups;
     if (check_request(&groups->config, request, &heartbeat->error) != STELE_OK)
         return false;
+    const struct coord_member *known = stele_coord_member_find(heartbeat->group, request->member_id);
+    if (known != NULL && coord_is_classic(known)) {
+        stele_error_set(&heartbeat->error, STELE_UNKNOWN_MEMBER_ID,
+                        "member %s of group %s uses the classic protocol; use a new member id", known->id,
+                        known->group->id);
+        return false;
+    }
     if (request->member_epoch == STELE_EPOCH_JOIN) {
         if (admit_join(heartbeat) != STELE_OK)
             return false;
@@ -196,7 +215,8 @@ static void leave(struct heartbeat *heartbeat)
     heartbeat->response->member_epoch = heartbeat->request->member_epoch;
     if (heartbeat->request->member_epoch == STELE_EPOCH_LEAVE || member->instance_id == NULL) {
         stele_coord_member_remove(groups, member, "member left");
-        stele_coord_assign(groups, heartbeat->group);
+        if (!stele_migration_downgrade(groups, heartbeat->group))
+            stele_coord_assign(groups, heartbeat->group);
         return;
     }
     if (member->epoch == STELE_EPOCH_STATIC_LEAVE)
@@ -209,26 +229,6 @@ static void leave(struct heartbeat *heartbeat)
     stele_coord_member_wake(groups, member);
     stele_coord_member_touch(groups, member);
     stele_coord_note_progress(groups, heartbeat->group);
-}
-
-/** Gives a new static member the place of the previous one, without a rebalance. */
-static void inherit(struct stele_groups *groups, struct coord_member *member, struct coord_member *predecessor)
-{
-    struct stele_partition_set target = {0};
-    stele_coord_set_partitions(groups, &target, &predecessor->target);
-    predecessor->subscription->refs++;
-    stele_coord_member_subscribe(groups, member, predecessor->subscription);
-    member->assignor = predecessor->assignor;
-    stele_coord_member_delete(groups, predecessor);
-    stele_coord_set_target(groups, member, &target);
-    stele_mem_free(groups->mem, target.items);
-}
-
-static bool set_number(int32_t *inout_number, int32_t number)
-{
-    bool differs = *inout_number != number;
-    *inout_number = number;
-    return differs;
 }
 
 /** Takes over what the request says about the member. Returns the cause of a rebalance, or NULL. */
@@ -244,9 +244,9 @@ static const char *update_member(struct heartbeat *heartbeat)
     if (is_join || request->rack != NULL)
         has_changed |= stele_coord_set_text(groups, &member->rack, request->rack);
     if (request->rebalance_timeout_ms > 0)
-        has_changed |= set_number(&member->rebalance_timeout_ms, request->rebalance_timeout_ms);
+        has_changed |= coord_set_number(&member->rebalance_timeout_ms, request->rebalance_timeout_ms);
     if (request->session_timeout_ms > 0)
-        has_changed |= set_number(&member->session_timeout_ms, request->session_timeout_ms);
+        has_changed |= coord_set_number(&member->session_timeout_ms, request->session_timeout_ms);
     if ((is_join || request->assignor != NULL) && member->assignor != stele_assignor_find(request->assignor)) {
         member->assignor = stele_assignor_find(request->assignor);
         cause = "assignor changed";
@@ -268,22 +268,14 @@ static bool add_member(struct heartbeat *heartbeat)
         heartbeat->group = stele_coord_group_add(groups, heartbeat->request->group_id);
     if (heartbeat->group == NULL)
         return false;
-    if (heartbeat->group->type->become_consumer != NULL)
+    if (heartbeat->group->type->become_consumer != NULL) {
         heartbeat->group->type->become_consumer(groups, heartbeat->group);
-    heartbeat->member = stele_coord_member_add(groups, heartbeat->group, heartbeat->request->member_id);
-    if (heartbeat->member == NULL)
-        return false;
-    if (heartbeat->predecessor != NULL)
-        inherit(groups, heartbeat->member, heartbeat->predecessor);
-    stele_coord_set_text(groups, &heartbeat->member->instance_id, heartbeat->request->instance_id);
-    stele_coord_member_index(groups, heartbeat->member);
+        heartbeat->has_upgraded = heartbeat->group->members != NULL;
+    }
+    if (!coord_has_failed(groups))
+        heartbeat->member = stele_coord_member_enter(groups, heartbeat->group, heartbeat->request->member_id,
+                                                     heartbeat->request->instance_id);
     return !coord_has_failed(groups);
-}
-
-static bool reports_revoked(const struct coord_member *member)
-{
-    return member->revoking.count > 0 && member->has_reported &&
-           stele_partition_set_common(&member->reported, &member->revoking) == 0;
 }
 
 static bool is_hidden(const struct stele_groups *groups, const struct coord_topic *topic)
@@ -337,11 +329,8 @@ static void serve(struct heartbeat *heartbeat)
     bool is_new = member->subscription == NULL;
     stele_coord_member_wake(groups, member);
     const char *cause = update_member(heartbeat);
-    if (cause != NULL) {
-        char label[COORD_LABEL_BYTES];
-        stele_coord_member_label(member, label);
-        stele_coord_rebalance(groups, group, cause, label);
-    }
+    if (cause != NULL || heartbeat->has_upgraded)
+        stele_coord_member_rebalance(groups, member, heartbeat->has_upgraded ? COORD_PROTOCOL_CHANGED : cause);
     /* Even if the assignor is delayed, its epoch must be above any that this member id had before. */
     if (is_new)
         member->previous_epoch = group->epoch;
@@ -359,7 +348,7 @@ static void serve(struct heartbeat *heartbeat)
     if (coord_has_failed(groups))
         return;
     const bool is_recorded =
-        stele_coord_reconcile(groups, member, request->member_epoch, is_in_sync && reports_revoked(member));
+        stele_coord_reconcile(groups, member, request->member_epoch, is_in_sync && stele_coord_reports_revoked(member));
     stele_coord_member_touch(groups, member);
 
     bool is_full = request->has_subscription && request->has_owned && request->rebalance_timeout_ms > 0;
@@ -368,7 +357,7 @@ static void serve(struct heartbeat *heartbeat)
     response->member_epoch = member->epoch;
     response->heartbeat_interval_ms = (int32_t)stele_max_i64(interval_ms, 1);
     /* A member that never took the revoked partitions has no other reason to confirm soon. */
-    response->next_heartbeat_ms = reports_revoked(member) ? 0 : response->heartbeat_interval_ms;
+    response->next_heartbeat_ms = stele_coord_reports_revoked(member) ? 0 : response->heartbeat_interval_ms;
     /* Kafka's heartbeats are never held, so a member that waits for partitions has to ask more often. */
     if (groups->step->is_kafka && (!member->is_settled || group->assignment_epoch < group->epoch))
         response->next_heartbeat_ms = (int32_t)stele_min_i64(response->next_heartbeat_ms, KAFKA_UNSETTLED_HEARTBEAT_MS);

@@ -47,7 +47,7 @@ static void on_timeout(struct stele_groups *groups, struct coord_timer *timer)
     const char *cause = "session expired";
     if (member->grace_end_ms <= groups->now_ms)
         cause = "connection closed";
-    else if (member->revoke_end_ms <= groups->now_ms)
+    else if (stele_min_i64(member->revoke_end_ms, member->rejoin_end_ms) <= groups->now_ms)
         cause = "rebalance timeout expired";
     stele_coord_member_remove(groups, member, cause);
 }
@@ -66,12 +66,49 @@ struct coord_member *stele_coord_member_add(struct stele_groups *groups, struct 
     }
     member->group = group;
     member->is_settled = true;
-    member->session_end_ms = member->revoke_end_ms = member->grace_end_ms = INT64_MAX;
+    member->session_end_ms = member->revoke_end_ms = member->grace_end_ms = member->rejoin_end_ms = INT64_MAX;
     stele_list_init(&member->connection_link);
     stele_list_init(&member->waiters);
     stele_coord_timer_init(groups, &member->timer, on_timeout);
     groups->member_count++;
     return member;
+}
+
+/** Gives a new static member the place of the previous one, without a rebalance. */
+static void inherit(struct stele_groups *groups, struct coord_member *member, struct coord_member *predecessor)
+{
+    struct stele_partition_set target = {0};
+    stele_coord_set_partitions(groups, &target, &predecessor->target);
+    predecessor->subscription->refs++;
+    stele_coord_member_subscribe(groups, member, predecessor->subscription);
+    member->assignor = predecessor->assignor;
+    stele_coord_member_delete(groups, predecessor);
+    stele_coord_set_target(groups, member, &target);
+    stele_mem_free(groups->mem, target.items);
+}
+
+struct coord_member *stele_coord_member_enter(struct stele_groups *groups, struct coord_group *group, const char *id,
+                                              const char *instance_id)
+{
+    struct coord_member *predecessor = stele_coord_member_by_instance(group, instance_id);
+    struct coord_member *member = stele_coord_member_add(groups, group, id);
+    if (member == NULL)
+        return NULL;
+    if (predecessor != NULL)
+        inherit(groups, member, predecessor);
+    stele_coord_set_text(groups, &member->instance_id, instance_id);
+    stele_coord_member_index(groups, member);
+    return member;
+}
+
+enum stele_err stele_coord_check_group_size(const struct stele_groups *groups, const struct coord_group *group,
+                                            bool is_replacement, struct stele_error *error)
+{
+    if ((int64_t)stele_coord_member_count(group) + !is_replacement <= groups->config.members_max)
+        return STELE_OK;
+    return stele_error_set(error, STELE_GROUP_MAX_SIZE_REACHED,
+                           "group %s has reached the limit of %d members; stop some or raise group.consumer.max.size",
+                           group->id, groups->config.members_max);
 }
 
 void stele_coord_member_index(struct stele_groups *groups, struct coord_member *member)
@@ -100,6 +137,7 @@ void stele_coord_member_free(struct stele_groups *groups, struct coord_member *m
         stele_list_remove(member->waiters.next);
     stele_coord_member_disconnect(groups, member);
     stele_coord_member_subscribe(groups, member, NULL);
+    stele_classic_free_choices(groups, group, &member->choices);
     stele_coord_timer_set(&member->timer, INT64_MAX);
     if (member->has_instance_entry)
         HASH_DELETE(instance_hh, group->instances, member);
@@ -138,6 +176,13 @@ void stele_coord_member_label(const struct coord_member *member, char out_label[
     stele_coord_label(member->id, member->instance_id, member->client_id, member->client_host, out_label);
 }
 
+void stele_coord_member_rebalance(struct stele_groups *groups, struct coord_member *member, const char *cause)
+{
+    char label[COORD_LABEL_BYTES];
+    stele_coord_member_label(member, label);
+    stele_coord_rebalance(groups, member->group, cause, label);
+}
+
 void stele_coord_member_remove(struct stele_groups *groups, struct coord_member *member, const char *cause)
 {
     struct coord_group *group = member->group;
@@ -153,6 +198,11 @@ static struct stele_member_value member_value(struct stele_groups *groups, const
     const char **topics = stele_coord_arena_alloc(groups, &groups->scratch, subscription->named_count, sizeof *topics);
     for (size_t i = 0; topics != NULL && i < subscription->named_count; i++)
         topics[i] = subscription->topics[i]->name;
+    struct kafka_join_group_request_protocols *protocols =
+        stele_coord_arena_alloc(groups, &groups->scratch, member->choices.count, sizeof *protocols);
+    for (size_t i = 0; protocols != NULL && i < member->choices.count; i++)
+        protocols[i] = (struct kafka_join_group_request_protocols){member->choices.items[i].protocol->name,
+                                                                   member->choices.items[i].metadata};
     return (struct stele_member_value){.instance_id = member->instance_id,
                                        .rack = member->rack,
                                        .pattern = subscription->pattern,
@@ -162,7 +212,9 @@ static struct stele_member_value member_value(struct stele_groups *groups, const
                                        .topics = topics,
                                        .topic_count = subscription->named_count,
                                        .rebalance_timeout_ms = member->rebalance_timeout_ms,
-                                       .session_timeout_ms = member->session_timeout_ms};
+                                       .session_timeout_ms = member->session_timeout_ms,
+                                       .protocols = protocols,
+                                       .protocol_count = member->choices.count};
 }
 
 void stele_coord_member_emit(struct stele_groups *groups, struct coord_member *member,
@@ -199,7 +251,8 @@ int32_t stele_coord_session_timeout(const struct stele_groups *groups, const str
 
 static int64_t member_deadline(const struct coord_member *member)
 {
-    return stele_min_i64(member->session_end_ms, stele_min_i64(member->revoke_end_ms, member->grace_end_ms));
+    return stele_min_i64(stele_min_i64(member->session_end_ms, member->rejoin_end_ms),
+                         stele_min_i64(member->revoke_end_ms, member->grace_end_ms));
 }
 
 void stele_coord_member_touch(struct stele_groups *groups, struct coord_member *member)
@@ -216,7 +269,7 @@ void stele_coord_member_touch(struct stele_groups *groups, struct coord_member *
 void stele_coord_member_disconnect(struct stele_groups *groups, struct coord_member *member)
 {
     struct coord_connection *connection = member->connection;
-    member->is_connected = member->has_reported = false;
+    member->is_connected = member->is_unheard = member->has_reported = false;
     member->connection = NULL;
     stele_list_remove(&member->connection_link);
     if (connection != NULL && stele_list_is_empty(&connection->members)) {

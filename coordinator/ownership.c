@@ -95,6 +95,46 @@ bool stele_coord_claim_stored(struct stele_groups *groups, struct coord_member *
     return true;
 }
 
+void stele_coord_take(struct stele_groups *groups, struct coord_member *member, const struct stele_partition_set *set)
+{
+    struct stele_partition_set all = {0};
+    all.items = stele_coord_alloc(groups, member->assigned.count + set->count, sizeof *all.items);
+    if (all.items == NULL)
+        return;
+    for (; all.count < member->assigned.count; all.count++)
+        all.items[all.count] = member->assigned.items[all.count];
+    for (const struct stele_set_item *item = set->items; item != NULL && item < set->items + set->count; item++)
+        if (is_free(member->group, item, OWNER))
+            all.items[all.count++] = (struct stele_set_item){item->topic_id, item->partition, member->epoch};
+    stele_partition_set_normalize(&all);
+    claim(groups, member, &all, OWNER);
+    stele_coord_set_partitions(groups, &member->assigned, &all);
+    stele_mem_free(groups->mem, all.items);
+    update_settled(member);
+}
+
+bool stele_coord_owns(const struct coord_member *member, const struct stele_set_item *item)
+{
+    return stele_partition_set_has(&member->assigned, item) || stele_partition_set_has(&member->revoking, item);
+}
+
+bool stele_coord_can_progress(const struct coord_member *member)
+{
+    if (member->is_settled)
+        return false;
+    for (size_t i = 0; i < member->target.count; i++)
+        if (is_free(member->group, &member->target.items[i], OWNER))
+            return true;
+    return member->revoking.count > 0 ||
+           stele_partition_set_common(&member->assigned, &member->target) < member->assigned.count;
+}
+
+bool stele_coord_reports_revoked(const struct coord_member *member)
+{
+    return member->revoking.count > 0 && member->has_reported &&
+           stele_partition_set_common(&member->reported, &member->revoking) == 0;
+}
+
 void stele_coord_release_all(struct stele_groups *groups, struct coord_member *member)
 {
     release(groups, member, &member->target, &none, HEIR);

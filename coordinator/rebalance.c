@@ -56,13 +56,18 @@ void stele_coord_note_progress(struct stele_groups *groups, struct coord_group *
     }
 }
 
-static void finish_assignment(struct stele_groups *groups, struct coord_group *group)
+void stele_coord_emit_assignment_epoch(struct stele_groups *groups, struct coord_group *group)
 {
-    group->assignment_epoch = group->epoch;
     group->records |= COORD_HAS(TARGET_EPOCH);
     stele_coord_emit(
         groups, group,
-        &(struct stele_group_record){.type = STELE_GROUP_RECORD_TARGET_EPOCH, .target_epoch = group->epoch});
+        &(struct stele_group_record){.type = STELE_GROUP_RECORD_TARGET_EPOCH, .target_epoch = group->assignment_epoch});
+}
+
+static void finish_assignment(struct stele_groups *groups, struct coord_group *group)
+{
+    group->assignment_epoch = group->epoch;
+    stele_coord_emit_assignment_epoch(groups, group);
     stele_coord_timer_set(&group->assignment_timer, INT64_MAX);
     stele_coord_note_progress(groups, group);
 }

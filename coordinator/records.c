@@ -4,6 +4,8 @@
 
 enum {
     FLEXIBLE_VERSION = 4, /* of the types that began with version 0 before KIP-482 */
+    NOTED_VERSION = 3,
+    NOTE_KEY_TYPE = 10002,
     TAG_TOPIC_ID = 0,
     TAG_TOPICS_HASH = 0,
     TAG_CLASSIC_MEMBER = 0,
@@ -21,7 +23,7 @@ enum {
 /** A tagged field that a struct may have. It is of exactly one kind. Zero and NULL values are not written. */
 struct tag {
     uint32_t number;
-    bool is_null_struct; /* only for writing */
+    const struct stele_member_value *classic_member; /* only for writing */
     int64_t *integer;
     const char **text;
     struct stele_uuid *uuid;
@@ -77,9 +79,46 @@ static void write_metadata(struct stele_writer *writer, const char *metadata)
     stele_write_bytes(writer, metadata, strlen(metadata));
 }
 
+static void write_blob(struct stele_writer *writer, struct kafka_bytes bytes)
+{
+    write_uvarint(writer, bytes.count + 1);
+    if (bytes.count > 0)
+        stele_write_bytes(writer, bytes.at, bytes.count);
+}
+
+/** Of a string or an array with its length. */
+static size_t flexible_bytes(size_t count, size_t item_bytes)
+{
+    size_t bytes = count * item_bytes;
+    for (size_t length = count + 1; length > 0; length >>= 7)
+        bytes++;
+    return bytes;
+}
+
+/** A tagged field with its size. It is a nullable struct, which begins with 0 or 1. */
+static void write_classic_member(struct stele_writer *writer, const struct stele_member_value *value)
+{
+    size_t count = value->protocol_count, bytes = 1 + sizeof(int32_t) + flexible_bytes(count, 1) + 1;
+    for (size_t i = 0; i < count; i++)
+        bytes +=
+            flexible_bytes(strlen(value->protocols[i].name), 1) + flexible_bytes(value->protocols[i].metadata.count, 1);
+    write_uvarint(writer, count > 0 ? bytes : 1);
+    write_uvarint(writer, count > 0);
+    if (count == 0)
+        return;
+    stele_write_i32(writer, value->session_timeout_ms);
+    write_uvarint(writer, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        write_string(writer, value->protocols[i].name);
+        write_blob(writer, value->protocols[i].metadata);
+        write_uvarint(writer, 0);
+    }
+    write_uvarint(writer, 0);
+}
+
 static bool is_tag_set(const struct tag *tag)
 {
-    if (tag->is_null_struct)
+    if (tag->classic_member != NULL)
         return true;
     if (tag->integer != NULL)
         return *tag->integer != 0;
@@ -97,9 +136,8 @@ static void write_tags(struct stele_writer *writer, const struct tag *tags, size
         if (!is_tag_set(tag))
             continue;
         write_uvarint(writer, tag->number);
-        if (tag->is_null_struct) {
-            write_uvarint(writer, 1);
-            write_uvarint(writer, 0);
+        if (tag->classic_member != NULL) {
+            write_classic_member(writer, tag->classic_member);
         } else if (tag->integer != NULL) {
             write_uvarint(writer, sizeof *tag->integer);
             stele_write_i64(writer, *tag->integer);
@@ -115,12 +153,9 @@ static void write_tags(struct stele_writer *writer, const struct tag *tags, size
 
 static void write_epochs(struct stele_writer *writer, const struct stele_set_item *items, size_t count)
 {
-    size_t bytes = count * sizeof items->epoch;
-    for (size_t length = count + 1; length > 0; length >>= 7)
-        bytes++;
     write_uvarint(writer, 1);
     write_uvarint(writer, TAG_ASSIGNMENT_EPOCHS);
-    write_uvarint(writer, bytes);
+    write_uvarint(writer, flexible_bytes(count, sizeof items->epoch));
     write_uvarint(writer, count + 1);
     for (size_t i = 0; i < count; i++)
         stele_write_i32(writer, items[i].epoch);
@@ -160,36 +195,61 @@ static void write_set(struct stele_writer *writer, const struct stele_partition_
             {TAG_UNASSIGNED, .integer = (unassigned)},                                                                 \
     }
 
-static void write_blob(struct stele_writer *writer, struct kafka_bytes bytes)
+static void write_classic_tags(struct stele_writer *writer, struct stele_classic_value value)
 {
-    write_uvarint(writer, bytes.count + 1);
+    int64_t untrusted = value.is_time_untrusted, unassigned = value.is_unassigned;
+    const struct tag tags[] = CLASSIC_TAGS(&value, &untrusted, &unassigned);
+    write_tags(writer, tags, STELE_ARRAY_LEN(tags));
+}
+
+static void write_classic_string(struct stele_writer *writer, int16_t version, const char *text)
+{
+    if (version >= FLEXIBLE_VERSION)
+        write_string(writer, text);
+    else if (text != NULL)
+        write_key_string(writer, text);
+    else
+        stele_write_i16(writer, -1);
+}
+
+static void write_classic_count(struct stele_writer *writer, int16_t version, size_t count)
+{
+    if (version >= FLEXIBLE_VERSION)
+        write_uvarint(writer, count + 1);
+    else
+        stele_write_i32(writer, (int32_t)count);
+}
+
+static void write_classic_blob(struct stele_writer *writer, int16_t version, struct kafka_bytes bytes)
+{
+    write_classic_count(writer, version, bytes.count);
     if (bytes.count > 0)
         stele_write_bytes(writer, bytes.at, bytes.count);
 }
 
-static void write_classic(struct stele_writer *writer, struct stele_classic_value value)
+static void write_classic(struct stele_writer *writer, int16_t version, const struct stele_classic_value *value)
 {
-    int64_t untrusted = value.is_time_untrusted, unassigned = value.is_unassigned;
-    const struct tag tags[] = CLASSIC_TAGS(&value, &untrusted, &unassigned);
-    write_string(writer, value.protocol_type);
-    stele_write_i32(writer, value.generation);
-    write_string(writer, value.protocol);
-    write_string(writer, value.leader);
-    stele_write_i64(writer, value.time_ms);
-    write_uvarint(writer, value.member_count + 1);
-    for (size_t i = 0; i < value.member_count; i++) {
-        const struct stele_classic_member_value *member = &value.members[i];
-        write_string(writer, member->id);
-        write_string(writer, member->instance_id);
-        write_string(writer, member->client_id);
-        write_string(writer, member->client_host);
+    write_classic_string(writer, version, value->protocol_type);
+    stele_write_i32(writer, value->generation);
+    write_classic_string(writer, version, value->protocol);
+    write_classic_string(writer, version, value->leader);
+    stele_write_i64(writer, value->time_ms);
+    write_classic_count(writer, version, value->member_count);
+    for (size_t i = 0; i < value->member_count; i++) {
+        const struct stele_classic_member_value *member = &value->members[i];
+        write_classic_string(writer, version, member->id);
+        write_classic_string(writer, version, member->instance_id);
+        write_classic_string(writer, version, member->client_id);
+        write_classic_string(writer, version, member->client_host);
         stele_write_i32(writer, member->rebalance_timeout_ms);
         stele_write_i32(writer, member->session_timeout_ms);
-        write_blob(writer, member->metadata);
-        write_blob(writer, member->assignment);
-        write_tags(writer, NULL, 0);
+        write_classic_blob(writer, version, member->metadata);
+        write_classic_blob(writer, version, member->assignment);
+        if (version >= FLEXIBLE_VERSION)
+            write_tags(writer, NULL, 0);
     }
-    write_tags(writer, tags, STELE_ARRAY_LEN(tags));
+    if (version >= FLEXIBLE_VERSION)
+        write_classic_tags(writer, *value);
 }
 
 static void write_offset(struct stele_writer *writer, struct stele_offset_value value)
@@ -213,9 +273,9 @@ static void write_epoch(struct stele_writer *writer, struct stele_epoch_value va
 
 static void write_member(struct stele_writer *writer, const struct stele_member_value *value)
 {
-    int64_t session_timeout_ms = value->session_timeout_ms;
+    int64_t session_timeout_ms = value->protocol_count == 0 ? value->session_timeout_ms : 0;
     /* Kafka takes a member without the first tag for one of the classic protocol. */
-    const struct tag tags[] = {{TAG_CLASSIC_MEMBER, .is_null_struct = true},
+    const struct tag tags[] = {{TAG_CLASSIC_MEMBER, .classic_member = value},
                                {TAG_SESSION_TIMEOUT, .integer = &session_timeout_ms}};
     write_string(writer, value->instance_id);
     write_string(writer, value->rack);
@@ -233,7 +293,8 @@ static void write_member(struct stele_writer *writer, const struct stele_member_
 size_t stele_group_record_write(const struct stele_group_record *record, struct stele_writer *writer)
 {
     size_t start = stele_writer_pos(writer);
-    stele_write_i16(writer, (int16_t)record->type);
+    stele_write_i16(writer,
+                    (int16_t)(record->type == STELE_GROUP_RECORD_CLASSIC_NOTE ? NOTE_KEY_TYPE : (int)record->type));
     write_key_string(writer, record->group_id);
     if (record->type == STELE_GROUP_RECORD_OFFSET) {
         write_key_string(writer, record->topic);
@@ -245,13 +306,20 @@ size_t stele_group_record_write(const struct stele_group_record *record, struct 
     if (record->is_tombstone)
         return key_bytes;
 
-    stele_write_i16(writer, latest_version(record->type));
+    int16_t version = latest_version(record->type);
+    if (record->type == STELE_GROUP_RECORD_CLASSIC && record->classic.has_note)
+        version = NOTED_VERSION;
+    stele_write_i16(writer, version);
     switch (record->type) {
     case STELE_GROUP_RECORD_OFFSET:
         write_offset(writer, record->offset);
         break;
     case STELE_GROUP_RECORD_CLASSIC:
-        write_classic(writer, record->classic);
+        write_classic(writer, version, &record->classic);
+        break;
+    case STELE_GROUP_RECORD_CLASSIC_NOTE:
+        stele_write_i32(writer, record->classic.generation);
+        write_classic_tags(writer, record->classic);
         break;
     case STELE_GROUP_RECORD_EPOCH:
         write_epoch(writer, record->epoch);
@@ -497,11 +565,18 @@ static void read_classic_member(struct decoder *decoder, int16_t version, struct
         read_tags(decoder, NULL, 0);
 }
 
+static void read_classic_tags(struct decoder *decoder, struct stele_classic_value *value)
+{
+    int64_t untrusted = 0, unassigned = 0;
+    const struct tag tags[] = CLASSIC_TAGS(value, &untrusted, &unassigned);
+    read_tags(decoder, tags, STELE_ARRAY_LEN(tags));
+    value->is_unassigned = unassigned != 0;
+    value->is_time_untrusted = untrusted != 0;
+}
+
 static void read_classic(struct decoder *decoder, int16_t version, struct stele_classic_value *value)
 {
     enum { MEMBER_BYTES_MIN = 15 };
-    int64_t untrusted = 0, unassigned = 0;
-    const struct tag tags[] = CLASSIC_TAGS(value, &untrusted, &unassigned);
     value->protocol_type = read_classic_string(decoder, version, false);
     value->generation = stele_read_i32(&decoder->reader);
     value->protocol = read_classic_string(decoder, version, true);
@@ -512,11 +587,10 @@ static void read_classic(struct decoder *decoder, int16_t version, struct stele_
     for (size_t i = 0; members != NULL && i < value->member_count; i++)
         read_classic_member(decoder, version, &members[i]);
     value->members = members;
-    if (version >= FLEXIBLE_VERSION)
-        read_tags(decoder, tags, STELE_ARRAY_LEN(tags));
+    value->has_note = version < FLEXIBLE_VERSION;
+    if (!value->has_note)
+        read_classic_tags(decoder, value);
     require(decoder, value->generation >= 0);
-    value->is_unassigned = unassigned != 0;
-    value->is_time_untrusted = untrusted != 0;
 }
 
 static void read_epoch(struct decoder *decoder, struct stele_epoch_value *value)
@@ -530,9 +604,36 @@ static void read_epoch(struct decoder *decoder, struct stele_epoch_value *value)
     value->is_time_untrusted = untrusted != 0;
 }
 
+/** From the bytes of its tagged field. */
+static void read_protocols(struct decoder *decoder, struct kafka_bytes bytes, struct stele_member_value *value)
+{
+    enum { PROTOCOL_BYTES_MIN = 3 };
+    struct stele_reader outer = decoder->reader;
+    decoder->reader = stele_reader_of(bytes.at, bytes.count);
+    if (stele_read_uvarint(&decoder->reader) > 0) {
+        value->session_timeout_ms = stele_read_i32(&decoder->reader);
+        value->protocol_count = read_count(decoder, PROTOCOL_BYTES_MIN);
+        struct kafka_join_group_request_protocols *protocols =
+            allocate(decoder, value->protocol_count, sizeof *protocols);
+        for (size_t i = 0; protocols != NULL && i < value->protocol_count; i++) {
+            protocols[i].name = read_string(decoder);
+            protocols[i].metadata = read_blob(decoder, FLEXIBLE_VERSION);
+            read_tags(decoder, NULL, 0);
+        }
+        value->protocols = protocols;
+        read_tags(decoder, NULL, 0);
+    }
+    require(decoder, value->session_timeout_ms >= 0 && stele_reader_left(&decoder->reader) == 0);
+    outer.failed = decoder->reader.failed;
+    decoder->reader = outer;
+}
+
 static void read_member(struct decoder *decoder, struct stele_member_value *value)
 {
     int64_t session_timeout_ms = 0;
+    struct kafka_bytes classic = {0};
+    const struct tag tags[] = {{TAG_CLASSIC_MEMBER, .bytes = &classic},
+                               {TAG_SESSION_TIMEOUT, .integer = &session_timeout_ms}};
     value->instance_id = read_nullable_string(decoder);
     value->rack = read_nullable_string(decoder);
     value->client_id = read_string(decoder);
@@ -545,9 +646,11 @@ static void read_member(struct decoder *decoder, struct stele_member_value *valu
     value->pattern = read_nullable_string(decoder);
     value->rebalance_timeout_ms = stele_read_i32(&decoder->reader);
     value->assignor = read_nullable_string(decoder);
-    read_tags(decoder, &(struct tag){TAG_SESSION_TIMEOUT, .integer = &session_timeout_ms}, 1);
+    read_tags(decoder, tags, STELE_ARRAY_LEN(tags));
     require(decoder, session_timeout_ms >= 0 && session_timeout_ms <= INT32_MAX);
     value->session_timeout_ms = (int32_t)session_timeout_ms;
+    if (classic.count > 0 && !decoder->reader.failed)
+        read_protocols(decoder, classic, value);
 }
 
 static void read_value(struct decoder *decoder, struct stele_group_record *record)
@@ -561,6 +664,10 @@ static void read_value(struct decoder *decoder, struct stele_group_record *recor
         break;
     case STELE_GROUP_RECORD_CLASSIC:
         read_classic(decoder, version, &record->classic);
+        break;
+    case STELE_GROUP_RECORD_CLASSIC_NOTE:
+        record->classic.generation = stele_read_i32(reader);
+        read_classic_tags(decoder, &record->classic);
         break;
     case STELE_GROUP_RECORD_EPOCH:
         read_epoch(decoder, &record->epoch);
@@ -585,6 +692,17 @@ static void read_value(struct decoder *decoder, struct stele_group_record *recor
     }
 }
 
+static enum stele_group_record_type type_of_key(int16_t type)
+{
+    if (type == 0)
+        return STELE_GROUP_RECORD_OFFSET;
+    if (type == NOTE_KEY_TYPE)
+        return STELE_GROUP_RECORD_CLASSIC_NOTE;
+    bool is_known = (type >= STELE_GROUP_RECORD_OFFSET && type <= STELE_GROUP_RECORD_EPOCH) ||
+                    (type >= STELE_GROUP_RECORD_MEMBER && type <= STELE_GROUP_RECORD_CURRENT);
+    return is_known ? (enum stele_group_record_type)type : STELE_GROUP_RECORD_UNKNOWN;
+}
+
 enum stele_err stele_group_record_read(struct stele_arena *arena, const uint8_t *key, size_t key_bytes,
                                        const uint8_t *value, size_t value_bytes, struct stele_group_record *out_record)
 {
@@ -592,18 +710,12 @@ enum stele_err stele_group_record_read(struct stele_arena *arena, const uint8_t 
     if (key_bytes < sizeof(int16_t))
         return STELE_CORRUPT;
     struct decoder decoder = {.reader = stele_reader_of(key, key_bytes), .arena = arena};
-    int16_t type = stele_read_i16(&decoder.reader);
-    if (type == 0)
-        type = STELE_GROUP_RECORD_OFFSET;
-    if ((type < STELE_GROUP_RECORD_OFFSET || type > STELE_GROUP_RECORD_EPOCH) &&
-        (type < STELE_GROUP_RECORD_MEMBER || type > STELE_GROUP_RECORD_CURRENT)) {
-        out_record->type = STELE_GROUP_RECORD_UNKNOWN;
+    out_record->type = type_of_key(stele_read_i16(&decoder.reader));
+    if (out_record->type == STELE_GROUP_RECORD_UNKNOWN)
         return STELE_OK;
-    }
-    out_record->type = (enum stele_group_record_type)type;
     out_record->is_tombstone = value == NULL;
     out_record->group_id = read_key_string(&decoder);
-    if (type == STELE_GROUP_RECORD_OFFSET) {
+    if (out_record->type == STELE_GROUP_RECORD_OFFSET) {
         out_record->topic = read_key_string(&decoder);
         out_record->partition = stele_read_i32(&decoder.reader);
     } else if (has_member_key(out_record->type)) {

@@ -9,14 +9,20 @@
  *                                tag 0: topic id. Written as type 1, version 4.
  *   2   group                    protocol type, generation i32, protocol?, leader?, Unix time i64 (2+), [member id,
  *                                instance id? (3+), client id, client host, rebalance timeout i32 (1+),
- *                                session timeout i32, metadata bytes, assignment bytes]. Written as version 4.
+ *                                session timeout i32, metadata bytes, assignment bytes]. Written as version 3, as by
+ *                                Kafka, and followed by a note; below feature level 6 as version 4.
  *   3   group                    group epoch i32; tag 0: hash of the subscribed topics i64
  *   5   group, member            instance id?, rack?, client id, client host, [topic], pattern?,
- *                                rebalance timeout i32, assignor?; tag 0: classic protocol metadata, always null
+ *                                rebalance timeout i32, assignor?; tag 0: null, or for a classic member its session
+ *                                timeout i32 and [protocol, metadata bytes]
  *   6   group                    assignment epoch i32
  *   7   group, member            target: [topic id, [partition i32]]
  *   8   group, member            epoch i32, previous epoch i32, state i8, assigned and revoking as in type 7;
  *                                tag 0 of each topic: [assignment epoch i32], by default the member's epoch
+ *
+ * Our own type, which Kafka's tools skip. It is the *note* to the record before it, whose version has no tagged fields.
+ *
+ * 10002  group                   generation i32; the tags of type 2 below
  *
  * Our own tagged fields, which Kafka's tools skip. Numbers are i64, texts have no length of their own.
  *
@@ -44,6 +50,7 @@ enum stele_group_record_type {
     STELE_GROUP_RECORD_TARGET_EPOCH = 6,
     STELE_GROUP_RECORD_TARGET = 7,
     STELE_GROUP_RECORD_CURRENT = 8,
+    STELE_GROUP_RECORD_CLASSIC_NOTE = 30, /* a bit number; its key has 10002 */
 };
 
 /** As in the strings of Kafka's codec. */
@@ -75,7 +82,9 @@ struct stele_member_value {
     const char *const *topics;
     size_t topic_count;
     int32_t rebalance_timeout_ms;
-    int32_t session_timeout_ms; /* 0: the coordinator's default */
+    int32_t session_timeout_ms;                                 /* 0: the coordinator's default */
+    const struct kafka_join_group_request_protocols *protocols; /* after reading, the metadata points into the value */
+    size_t protocol_count;                                      /* 0: it is no classic member */
 };
 
 struct stele_current_value {
@@ -101,6 +110,7 @@ struct stele_classic_value {
     int64_t rebalance_time_ms;  /* 0: not recorded */
     const char *cause, *detail; /* NULL: not recorded */
     bool is_time_untrusted, is_unassigned;
+    bool has_note; /* the five fields above are not stored, but left to a note */
 };
 
 struct stele_group_record {
@@ -112,7 +122,7 @@ struct stele_group_record {
     bool is_tombstone;
     union {
         struct stele_offset_value offset;
-        struct stele_classic_value classic;
+        struct stele_classic_value classic; /* also of a note */
         struct stele_epoch_value epoch;
         struct stele_member_value member;
         int32_t target_epoch;

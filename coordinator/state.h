@@ -75,8 +75,30 @@ struct coord_connection {
     struct stele_list members;
 };
 
+/** A protocol, such as an assignor, that at least one classic member supports. */
+struct classic_protocol {
+    UT_hash_handle hh;
+    size_t supporters, votes;
+    uint64_t stamp; /* see stele_groups.stamp */
+    char name[];
+};
+
+struct classic_choice {
+    struct classic_protocol *protocol;
+    struct kafka_bytes metadata;
+};
+
+/** The protocols that a classic member supports, in a group of either type. */
+struct classic_choices {
+    struct classic_choice *items; /* the preferred one first; one block with their metadata */
+    size_t count;
+    size_t bytes; /* its share of STELE_CLASSIC_BYTES_MAX */
+};
+
 /** Which of its records a member or group has in the log, as far as it is replayed. */
 #define COORD_HAS(type) (1U << STELE_GROUP_RECORD_##type)
+
+enum { COORD_OWNED_MAX = 1000000 }; /* partitions that a member may report */
 
 struct coord_member {
     UT_hash_handle hh, instance_hh;
@@ -87,7 +109,8 @@ struct coord_member {
     struct coord_subscription *subscription;
     enum stele_assignor assignor;
     int32_t rebalance_timeout_ms;
-    int32_t session_timeout_ms; /* 0: the default */
+    int32_t session_timeout_ms;     /* 0: the default */
+    struct classic_choices choices; /* none, unless it uses the classic protocol */
 
     int32_t epoch;          /* STELE_EPOCH_STATIC_LEAVE: it has left for now */
     int32_t previous_epoch; /* the one that it last sent before `epoch` changed */
@@ -99,12 +122,14 @@ struct coord_member {
     bool is_settled;      /* it owns exactly its target */
     bool has_instance_entry;
     bool is_connected; /* a heartbeat has come over a connection that is still open */
+    bool is_unheard;   /* it was running before the load, and has sent no heartbeat since */
     struct coord_connection *connection;
     struct stele_list connection_link;
     bool has_reported; /* over that connection */
     struct stele_partition_set reported;
     struct stele_list waiters;
     int64_t session_end_ms, revoke_end_ms, grace_end_ms; /* INT64_MAX: none */
+    int64_t rejoin_end_ms; /* likewise; a classic member owes a JoinGroup or a SyncGroup */
     struct coord_timer timer;
     char id[];
 };
@@ -128,6 +153,9 @@ struct coord_offset {
     char *metadata;
 };
 
+/** The cause of the rebalance that follows an upgrade or a downgrade. */
+#define COORD_PROTOCOL_CHANGED "protocol changed"
+
 struct coord_rebalance {
     struct stele_list link;
     struct stele_group_rebalance entry;
@@ -142,6 +170,8 @@ struct coord_group {
     int32_t epoch, assignment_epoch;
     struct coord_member *members, *instances;
     struct coord_classic *classic; /* NULL, or the group has no members above, no epochs and no slots */
+    struct classic_protocol *protocols;
+    size_t classic_count, classic_bytes; /* of the members that have choices */
     struct coord_slot *slots;
     struct coord_offset *offsets;
     size_t unsettled_count;
@@ -166,6 +196,7 @@ struct stele_groups {
     struct stele_group_step *step; /* during one */
     enum stele_err failure;
     bool is_loaded;
+    bool has_notes; /* a step or a stored note has shown that there are no old nodes */
     int64_t end_offset;
     int64_t removal_end_offset; /* after the last record of a group that is gone */
     size_t step_work;           /* bytes emitted, and their equivalent in items visited */
@@ -202,6 +233,19 @@ static inline const char *coord_text(const char *text)
 static inline bool coord_text_equal(const char *a, const char *b)
 {
     return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+static inline bool coord_is_classic(const struct coord_member *member)
+{
+    return member->choices.count > 0;
+}
+
+/** Returns whether it differed. */
+static inline bool coord_set_number(int32_t *inout_number, int32_t number)
+{
+    bool differs = *inout_number != number;
+    *inout_number = number;
+    return differs;
 }
 
 static inline bool coord_has_failed(const struct stele_groups *groups)
@@ -310,6 +354,12 @@ struct coord_member *stele_coord_member_by_instance(const struct coord_group *gr
 struct coord_member *stele_coord_member_require(const struct coord_group *group, const char *group_id, const char *id,
                                                 const char *instance_id, struct stele_error *error);
 struct coord_member *stele_coord_member_add(struct stele_groups *groups, struct coord_group *group, const char *id);
+/** Adds a member that joins. A static one takes the place of its predecessor, without a rebalance. */
+struct coord_member *stele_coord_member_enter(struct stele_groups *groups, struct coord_group *group, const char *id,
+                                              const char *instance_id);
+/** Whether a consumer group has room for its members and one that joins. Otherwise sets `error`. */
+enum stele_err stele_coord_check_group_size(const struct stele_groups *groups, const struct coord_group *group,
+                                            bool is_replacement, struct stele_error *error);
 /** Makes a static member findable by its instance id. */
 void stele_coord_member_index(struct stele_groups *groups, struct coord_member *member);
 /** Takes over the caller's reference. */
@@ -324,6 +374,8 @@ enum { COORD_LABEL_BYTES = 4 * STELE_GROUP_ID_BYTES_MAX + 32 };
 void stele_coord_member_label(const struct coord_member *member, char out_label[COORD_LABEL_BYTES]);
 void stele_coord_label(const char *id, const char *instance_id, const char *client_id, const char *host,
                        char out_label[COORD_LABEL_BYTES]);
+/** Starts a rebalance because of the member. */
+void stele_coord_member_rebalance(struct stele_groups *groups, struct coord_member *member, const char *cause);
 /** Deletes it and starts a rebalance. */
 void stele_coord_member_remove(struct stele_groups *groups, struct coord_member *member, const char *cause);
 /** `type` is MEMBER, TARGET or CURRENT. */
@@ -341,6 +393,14 @@ void stele_coord_member_disconnect(struct stele_groups *groups, struct coord_mem
 
 /** Enters a replayed member's partitions. False: another member has one of them, and nothing was entered. */
 bool stele_coord_claim_stored(struct stele_groups *groups, struct coord_member *member);
+/** Adds those of `set` that have no owner to what the member owns. Emits nothing. */
+void stele_coord_take(struct stele_groups *groups, struct coord_member *member, const struct stele_partition_set *set);
+/** Whether the member may consume the partition now. */
+bool stele_coord_owns(const struct coord_member *member, const struct stele_set_item *item);
+/** Whether it has something to give up, or a partition of its target has become free. */
+bool stele_coord_can_progress(const struct coord_member *member);
+/** Whether it has partitions to give up, and has reported owning none of them. */
+bool stele_coord_reports_revoked(const struct coord_member *member);
 /** Gives up everything that it owns or is to own. Emits nothing. */
 void stele_coord_release_all(struct stele_groups *groups, struct coord_member *member);
 /** Replaces its target, and emits it. */
@@ -357,6 +417,7 @@ bool stele_coord_reconcile(struct stele_groups *groups, struct coord_member *mem
 
 /** The assignor that most members ask for. */
 enum stele_assignor stele_coord_assignor(const struct coord_group *group);
+void stele_coord_emit_assignment_epoch(struct stele_groups *groups, struct coord_group *group);
 /** Raises the group epoch and schedules the assignor. */
 void stele_coord_rebalance(struct stele_groups *groups, struct coord_group *group, const char *cause,
                            const char *detail);
@@ -393,8 +454,25 @@ struct stele_group_offset stele_coord_offset_entry(const struct coord_offset *of
 /** Deletes orphaned and expired offsets, and then the group if nothing is left of it. */
 void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *group);
 
+/* protocols.c */
+
+/** What a member with these protocols counts toward STELE_CLASSIC_BYTES_MAX, besides its ids. */
+size_t stele_classic_protocol_bytes(const struct kafka_join_group_request_protocols *protocols, size_t count);
+/** Replaces a member's protocols; a repeated name is skipped. Returns whether they differ. */
+bool stele_classic_set_choices(struct stele_groups *groups, struct coord_group *group, struct classic_choices *choices,
+                               const struct kafka_join_group_request_protocols *protocols, size_t count);
+void stele_classic_free_choices(struct stele_groups *groups, struct coord_group *group,
+                                struct classic_choices *choices);
+/** NULL: the member does not support that protocol. */
+const struct classic_choice *stele_classic_find_choice(const struct classic_choices *choices, const char *name);
+/** Whether every classic member supports one of the protocols. */
+bool stele_classic_is_compatible(const struct coord_group *group,
+                                 const struct kafka_join_group_request_protocols *protocols, size_t count);
+
 /* describe.c */
 
+/** "" if the topic was deleted. */
+const char *stele_coord_topic_name(const struct stele_groups *groups, const struct stele_uuid *id);
 /** Converts a set into the step's arena. */
 const struct stele_topic_partitions *stele_coord_response_set(struct stele_groups *groups,
                                                               const struct stele_partition_set *set, size_t *out_count);

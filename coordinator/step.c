@@ -144,6 +144,7 @@ bool stele_coord_begin(struct stele_groups *groups, struct stele_group_step *ste
     groups->step_work = groups->response_bytes = 0;
     groups->now_ms = step->now_ms;
     step->wait_offset = 0;
+    groups->has_notes |= !step->has_old_nodes;
     if (!coord_has_failed(groups) && step->topics.version != groups->topics_version)
         stele_coord_topics_update(groups);
     return !coord_has_failed(groups);

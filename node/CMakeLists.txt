@@ -7,6 +7,7 @@ stele_module(node
         api/dispatch.c
         api/failover_wait.c
         api/forward_call.c
+        api/group_policy.c
         api/handle_acls.c
         api/handle_admin.c
         api/handle_alter_partition.c

@@ -118,6 +118,22 @@ table='
 76  group_classic     1    quick
 76  group_sim         10   long
 77  group_offsets     1    quick
+80  group_migration   1    quick
+80  group_model       500  long
+81  group_migration   1    quick
+81  group_model       500  long
+82  group_migration   1    quick
+82  group_model       500  long
+83  group_migration   1    quick
+83  group_model       500  long
+84  group_migration   1    quick
+84  group_model       500  long
+85  group_migration   1    quick
+86  group_migration   1    quick
+86  group_model       500  long
+87  group_membership  1    quick
+88  group_migration   1    quick
+89  group_migration   1    quick
 100 membership        1    quick
 101 membership        1    quick
 102 membership        1    quick
@@ -161,7 +177,7 @@ off() {
         ;;
     group_model) "$bin/coordinator_model" "$guard" ;;
     group_offsets) "$bin/coordinator_offsets" "$guard" ;;
-    group_classic) "$bin/coordinator_classic" "$guard" ;;
+    group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
     membership_model) "$bin/replication_membership_model" "$guard" ;;
@@ -177,6 +193,7 @@ off() {
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
     membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
+    group_membership | group_migration) ! grep -q FAILED "$work/off" || echo 1 ;;
     node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | sed -n 1p ;;
     esac
@@ -190,7 +207,7 @@ on() {
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
     group_offsets) "$bin/coordinator_offsets" ;;
-    group_classic) "$bin/coordinator_classic" ;;
+    group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
     membership_model) "$bin/replication_membership_model" ;;
@@ -224,7 +241,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 77) $(seq 100 115); do
+    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 77) $(seq 80 89) $(seq 100 115); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

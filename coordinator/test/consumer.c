@@ -37,6 +37,7 @@ enum stele_err consumer_send(struct machine *machine, const struct consumer *con
     }
     struct stele_group_step *step = machine_step(machine);
     step->connection_id = consumer->connection_id;
+    step->is_kafka = consumer->is_kafka;
     if (waiter != NULL) {
         *waiter = (struct test_waiter){0};
         stele_list_init(&waiter->waiter.link);

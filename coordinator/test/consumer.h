@@ -5,17 +5,18 @@
 #include "coordinator/partition_set.h"
 #include "coordinator/test/machine.h"
 
-enum { CONSUMER_OWNED_MAX = 64 };
+enum { CONSUMER_OWNED_MAX = 64, CONSUMER_ID_BYTES = 64 };
 
 /** Can be copied, to send its heartbeat later. */
 struct consumer {
     const char *group_id;
-    char id[32];
+    char id[CONSUMER_ID_BYTES];
     const char *instance_id, *pattern, *assignor;
     const char *topics[4];
     size_t topic_count;
     int32_t epoch, session_timeout_ms;
     int64_t connection_id;
+    bool is_kafka;
     bool is_full;       /* the next heartbeat has every field; so has each with epoch 0 */
     bool has_new_owned; /* it has `owned` */
     struct stele_set_item owned[CONSUMER_OWNED_MAX], assigned[CONSUMER_OWNED_MAX];

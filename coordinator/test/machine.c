@@ -105,6 +105,8 @@ struct stele_group_step *machine_step(struct machine *machine)
         .is_wall_trusted = machine->is_wall_trusted,
         .topics = {find_topic, topic_at, machine->topic_count, machine->version, machine},
         .arena = &machine->arena,
+        .has_old_nodes = machine->has_old_nodes,
+        .policy = machine->policy,
         .client_id = "app",
         .client_host = "host",
     };
@@ -157,6 +159,7 @@ struct machine *machine_new(void)
                                                    .classic_session_min_ms = 1000,
                                                    .classic_session_max_ms = RETENTION_MS,
                                                    .classic_members_max = 10000};
+    machine->policy = (struct stele_migration_policy){true, true};
     machine->now_ms = 1000;
     machine->wall_ms = 1800000000000;
     machine->is_wall_trusted = true;

@@ -22,16 +22,18 @@ struct test_waiter {
 struct machine {
     struct stele_test_mem memory;
     struct stele_groups_config config; /* takes effect at the next load */
+    struct stele_migration_policy policy;
     struct stele_groups *groups;
     struct stele_arena arena; /* of the latest step */
     struct stele_group_step step;
     int64_t now_ms, wall_ms;
-    bool is_wall_trusted;
+    bool is_wall_trusted, has_old_nodes;
 
     struct stele_metadata_topic topics[MACHINE_TOPICS_MAX];
     char names[MACHINE_TOPICS_MAX][250];
     size_t topic_count;
     int64_t version;
+    int64_t nonces; /* of member ids */
 
     struct stored_record *log;
     size_t log_count, log_capacity;

@@ -428,10 +428,12 @@ static void test_members_vote_and_must_be_compatible(void **state)
     assert_ok(heartbeat(a));
 }
 
-static void test_only_an_empty_group_changes_protocol(void **state)
+static void test_below_level_6_only_an_empty_group_changes_protocol(void **state)
 {
     (void)state;
     struct consumer native = consumer_of("native", "t");
+    machine->has_old_nodes = true;
+    assert_ok(machine_load(machine));
     settle(1);
     assert_ok(commit(a, 1));
     assert_int_equal(consumer_heartbeat(machine, &native).err, STELE_GROUP_ID_NOT_FOUND);
@@ -446,6 +448,38 @@ static void test_only_an_empty_group_changes_protocol(void **state)
     settle(2);
     machine_reload(machine, NULL);
     assert_int_equal(machine_offset(machine, "g", "t", 0), 7);
+}
+
+/** The number of records from `from` on with that key type, and a value of that version. */
+static size_t count_stored(size_t from, int16_t type, int16_t version)
+{
+    size_t count = 0;
+    for (const struct stored_record *record = machine->log + from; record < machine->log + machine->log_count; record++)
+        count += stele_get_i16(record->key) == type && record->value != NULL && stele_get_i16(record->value) == version;
+    return count;
+}
+
+static void test_from_level_6_on_the_record_has_kafkas_version(void **state)
+{
+    (void)state;
+    machine->has_old_nodes = true;
+    assert_ok(machine_load(machine));
+    settle(2);
+    size_t from = machine->log_count;
+    assert_int_equal(count_stored(0, STELE_GROUP_RECORD_CLASSIC, 4), from);
+
+    machine->has_old_nodes = false;
+    settle(3);
+    machine->has_old_nodes = true; /* the next coordinator has not learned of the level yet */
+    assert_ok(machine_load(machine));
+    advance(SESSION_MS);
+    assert_int_equal(count_stored(from, STELE_GROUP_RECORD_CLASSIC, 3), 3);
+    assert_int_equal(count_stored(from, STELE_GROUP_RECORD_CLASSIC, 4), 0);
+    machine_reload(machine, NULL);
+    assert_string_equal(machine_describe(machine, "g").rebalances[0].cause, "session expired");
+    advance(2 * CHECK_MS);
+    machine_compact(machine, NULL);
+    assert_int_equal(machine->log_count, 0);
 }
 
 static struct stele_offset_delete_response delete_offset(const char *topic)
@@ -504,12 +538,14 @@ static void run_seed(uint64_t seed)
     struct stele_prng prng;
     stele_prng_init(&prng, seed, 0);
     machine->config.classic_initial_delay_ms = seed % 2 == 0 ? 0 : 1000;
+    machine->has_old_nodes = seed % 3 == 0;
     assert_ok(machine_load(machine));
     a->instance_id = "one";
     b->instance_id = "two";
     b->version = 5;
     c->version = 2;
     for (int i = 0; i < 400; i++) {
+        machine->has_old_nodes &= seed % 6 != 0 || i < 200;
         struct client *client = &clients[stele_prng_below(&prng, CLIENTS)];
         uint64_t choice = stele_prng_below(&prng, 100);
         if (choice < 70) {
@@ -598,7 +634,8 @@ int main(int argc, char **argv)
         TEST(test_the_first_rebalance_waits_for_more_members),
         TEST(test_a_static_member_returns_without_a_rebalance),
         TEST(test_members_vote_and_must_be_compatible),
-        TEST(test_only_an_empty_group_changes_protocol),
+        TEST(test_below_level_6_only_an_empty_group_changes_protocol),
+        TEST(test_from_level_6_on_the_record_has_kafkas_version),
         TEST(test_offsets_stay_while_there_are_members),
         cmocka_unit_test(test_seeds),
         TEST(test_a_generation_without_an_assignment_survives_a_load),

@@ -1,9 +1,12 @@
-/* Joining, leaving, handing over partitions, timeouts and waiters. */
+/* Joining, leaving, handing over partitions, timeouts and waiters. The argument switches a guard off. */
+#include "base/guard.h"
 #include "coordinator/test/consumer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+int stele_mutation;
 
 static void expect_cause(struct machine *machine, const char *cause, const char *detail)
 {
@@ -278,6 +281,31 @@ static void test_a_static_member_restarts_without_a_rebalance(void **state)
     machine_reload(machine, NULL);
 }
 
+static void test_a_static_member_keeps_its_place_after_a_load(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 4);
+    struct consumer holder = consumer_of("holder", "t"), native = consumer_of("native", "t");
+    holder.instance_id = native.instance_id = "static";
+    struct consumer kafka = native;
+    kafka.is_kafka = true;
+    consumers_settle(machine, &holder, 1);
+    machine_reload(machine, NULL);
+    expect_refusal(machine, kafka, STELE_UNRELEASED_INSTANCE_ID, "stop that consumer");
+    expect_refusal(machine, native, STELE_COORDINATOR_LOAD_IN_PROGRESS, "retry");
+    assert_ok(consumer_heartbeat(machine, &holder).err);
+    expect_refusal(machine, native, STELE_UNRELEASED_INSTANCE_ID, "stop that consumer");
+
+    machine_reload(machine, NULL); /* this time the holder has crashed */
+    machine_advance(machine, SESSION_MS / 2 - 1);
+    expect_refusal(machine, native, STELE_COORDINATOR_LOAD_IN_PROGRESS, "retry");
+    machine_advance(machine, 1);
+    expect_refusal(machine, kafka, STELE_UNRELEASED_INSTANCE_ID, "stop that consumer");
+    consumers_settle(machine, &native, 1);
+    assert_int_equal(native.owned_count, 4);
+    assert_int_equal(native.epoch, holder.epoch);
+}
+
 static void test_an_absent_static_member_holds_up_no_rebalance(void **state)
 {
     struct machine *machine = *state;
@@ -544,8 +572,9 @@ static void test_a_large_group_settles_with_few_records(void **state)
     test_free(all);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, machine_setup, machine_teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_a_partition_moves_only_after_its_owner_has_released_it),
@@ -557,6 +586,7 @@ int main(void)
         TEST(test_a_closed_connection_starts_the_grace_period),
         TEST(test_waiters),
         TEST(test_a_static_member_restarts_without_a_rebalance),
+        TEST(test_a_static_member_keeps_its_place_after_a_load),
         TEST(test_an_absent_static_member_holds_up_no_rebalance),
         TEST(test_a_pattern_can_name_an_internal_topic),
         TEST(test_topics_and_patterns_are_followed),

@@ -1,7 +1,8 @@
 /* Seeded runs of one group: consumers start, stop, crash, stall and commit, messages are lost and delayed, topics
- * change, and the coordinator reloads from a compacted log. With an argument, that guard is off. */
+ * change, and the coordinator reloads from a compacted log. In the later seeds, consumers also restart with the
+ * classic protocol, so that the group is upgraded and downgraded. With an argument, that guard is off. */
 #include "base/guard.h"
-#include "coordinator/test/consumer.h"
+#include "coordinator/test/classic_consumer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,21 +11,25 @@
 
 int stele_mutation;
 
-enum { SEEDS = 200, STEPS = 600, CLIENTS = 5, DELAYED = 4, TOPICS = 3, PARTITIONS = 8 };
+enum { NATIVE_SEEDS = 200, SEEDS = 500, STEPS = 600, CLIENTS = 5, DELAYED = 4, TOPICS = 3, PARTITIONS = 8 };
 
 static const char *const topic_names[TOPICS] = {"t0", "t1", "t2"};
 static const char *const instance_ids[CLIENTS] = {"s0", "s1"};
 
 struct client {
-    struct consumer consumer;
-    bool is_running;
+    union {
+        struct consumer consumer;
+        struct classic_consumer classic;
+    };
+    bool is_running, is_classic;
+    bool is_stale;   /* it has rejoined after its removal, and has not given up its former partitions yet */
     bool is_removed; /* by the coordinator, and the client may not know */
 };
 
 /** A request that is in the network. Its response will not arrive. */
 struct request {
     struct consumer sender;
-    bool is_used, is_commit;
+    bool is_used, is_commit, is_excused;
     struct stele_set_item item;
     int64_t sent_at;
 };
@@ -36,14 +41,17 @@ struct world {
     struct request delayed[DELAYED];
     int64_t sequence;
     int32_t group_epoch;
+    bool is_mixed, is_cooperative, was_classic;
+    size_t classic_percent; /* of the consumers that start now */
     struct {
-        char id[32];
+        char id[CONSUMER_ID_BYTES];
         int64_t taken_at, offset;
     } partitions[TOPICS][PARTITIONS]; /* of the current topics: the latest owner, and the committed offset */
 };
 
 static struct world world;
 static uint64_t seed;
+static int upgrades, downgrades;
 
 static size_t pick(size_t count)
 {
@@ -62,22 +70,25 @@ static size_t topic_of(const struct stele_set_item *item)
 static void on_rebalanced(struct machine *machine, const struct stele_group_rebalance *rebalance)
 {
     (void)machine;
-    assert_int_equal(rebalance->group_epoch, ++world.group_epoch);
+    assert_string_not_equal(rebalance->cause, "stored state was inconsistent"); /* G5 */
+    assert_true(world.is_mixed || rebalance->group_epoch == world.group_epoch + 1);
+    world.group_epoch = rebalance->group_epoch;
     if (strstr(rebalance->cause, "expired") == NULL && strstr(rebalance->cause, "closed") == NULL)
         return;
-    char id[32];
+    char id[CONSUMER_ID_BYTES];
     snprintf(id, sizeof id, "%.*s", (int)strcspn(rebalance->detail, ","), rebalance->detail);
     for (size_t i = 0; i < CLIENTS; i++)
         world.clients[i].is_removed |= strcmp(world.clients[i].consumer.id, id) == 0;
 }
 
-static void choose_subscription(struct consumer *consumer)
+static void choose_subscription(struct client *client)
 {
+    struct consumer *consumer = &client->consumer;
     consumer->topic_count = 0;
     for (size_t t = 0; t < TOPICS; t++)
         if (pick(3) > 0)
             consumer->topics[consumer->topic_count++] = topic_names[t];
-    consumer->pattern = pick(4) == 0 ? "t[12]" : NULL;
+    consumer->pattern = pick(4) == 0 && !client->is_classic ? "t[12]" : NULL;
     consumer->assignor = pick(3) == 0 ? "range" : "uniform";
     consumer->is_full = true;
 }
@@ -92,23 +103,35 @@ static void reconnect(struct consumer *consumer)
 
 static void start(struct client *client)
 {
-    char id[32];
+    char id[CONSUMER_ID_BYTES];
     snprintf(id, sizeof id, "m%" PRId64, ++world.sequence);
     *client = (struct client){.consumer = consumer_of(id, NULL), .is_running = true};
     client->consumer.instance_id = instance_ids[client - world.clients];
     client->consumer.connection_id = world.sequence;
-    choose_subscription(&client->consumer);
+    client->is_classic = world.is_mixed && pick(100) < world.classic_percent;
+    if (client->is_classic) {
+        classic_consumer_init(world.machine, &client->classic, NULL, world.is_cooperative);
+        client->consumer.instance_id = instance_ids[client - world.clients];
+        client->classic.join_version = client->consumer.instance_id == NULL && pick(4) == 0 ? 3 : 9;
+    }
+    choose_subscription(client);
 }
 
-static void apply(struct client *client)
+static bool owns(struct client *client, const struct stele_set_item *item)
 {
-    struct consumer *consumer = &client->consumer;
-    consumer_apply(consumer);
+    const struct stele_partition_set owned = {client->consumer.owned, client->consumer.owned_count};
+    if (client->is_classic && topic_of(item) == TOPICS) /* it cannot report a partition of a deleted topic */
+        return false;
+    return client->is_running && !client->is_removed && !client->is_stale && stele_partition_set_has(&owned, item);
+}
+
+static void check_owned(struct client *client)
+{
+    const struct consumer *consumer = &client->consumer;
     for (size_t i = 0; i < consumer->owned_count && !client->is_removed; i++) {
         const struct stele_set_item *item = &consumer->owned[i];
         for (struct client *other = world.clients; other < world.clients + CLIENTS; other++) {
-            struct stele_partition_set owned = {other->consumer.owned, other->consumer.owned_count};
-            if (other != client && other->is_running && !other->is_removed && stele_partition_set_has(&owned, item))
+            if (other != client && owns(other, item))
                 fail_msg("G3: %s and %s own the same partition", consumer->id, other->consumer.id);
         }
         size_t t = topic_of(item);
@@ -119,8 +142,54 @@ static void apply(struct client *client)
     }
 }
 
+static void end_process(struct client *client)
+{
+    if (client->is_running && client->is_classic)
+        classic_consumer_deinit(&client->classic);
+    client->is_running = false;
+}
+
+static void poll_classic(struct client *client, bool is_response_lost)
+{
+    struct classic_consumer *classic = &client->classic;
+    enum classic_phase phase = classic->phase;
+    assert_ok(classic_consumer_poll(world.machine, classic));
+    if (is_response_lost && phase != classic->phase)
+        classic_consumer_give_up(classic);
+    if (phase == CLASSIC_JOINING && classic->phase == CLASSIC_JOINED && client->is_removed) {
+        client->is_removed = false;
+        client->is_stale = true;
+    } else if (phase == CLASSIC_SYNCED) {
+        client->is_stale = false;
+        check_owned(client);
+    }
+    /* G10 */
+    assert_true(classic->err == STELE_OK || classic->err == STELE_REBALANCE_IN_PROGRESS ||
+                classic->err == STELE_MEMBER_ID_REQUIRED || classic->err == STELE_UNKNOWN_MEMBER_ID ||
+                classic->err == STELE_ILLEGAL_GENERATION || classic->err == STELE_NOT_COORDINATOR ||
+                (classic->err == STELE_FENCED_INSTANCE_ID && client->consumer.instance_id != NULL));
+    if (phase == CLASSIC_RUNNING && classic->err == STELE_ILLEGAL_GENERATION && !client->is_removed)
+        fail_msg("G11: %s loses its partitions although it was not removed", client->consumer.id);
+    if (classic->err == STELE_FENCED_INSTANCE_ID)
+        end_process(client);
+}
+
+static void apply(struct client *client)
+{
+    if (client->is_classic) {
+        poll_classic(client, false);
+        return;
+    }
+    consumer_apply(&client->consumer);
+    check_owned(client);
+}
+
 static void heartbeat(struct client *client, bool is_response_lost)
 {
+    if (client->is_classic) {
+        poll_classic(client, is_response_lost);
+        return;
+    }
     struct consumer *consumer = &client->consumer;
     struct stele_group_heartbeat_response response;
     assert_ok(consumer_send(world.machine, consumer, NULL, &response));
@@ -134,7 +203,7 @@ static void heartbeat(struct client *client, bool is_response_lost)
     } else if (response.err == STELE_UNKNOWN_MEMBER_ID || response.err == STELE_FENCED_MEMBER_EPOCH) {
         consumer->epoch = STELE_EPOCH_JOIN;
         consumer->owned_count = consumer->assigned_count = 0;
-    } else {
+    } else if (response.err != STELE_COORDINATOR_LOAD_IN_PROGRESS) {
         assert_true(response.err == STELE_UNRELEASED_INSTANCE_ID || response.err == STELE_FENCED_INSTANCE_ID);
         client->is_running = false;
     }
@@ -164,21 +233,38 @@ static void deliver(struct request *request)
         return;
     assert_ok(response.results[0].err);
     assert_int_equal(world.machine->step.wait_offset, world.machine->end_offset);
+    world.partitions[t][p].offset = request->sent_at;
+    if (request->is_excused)
+        return;
     if (strcmp(world.partitions[t][p].id, request->sender.id) != 0)
         fail_msg("G2: %s commits to %s-%d, which %s has taken", request->sender.id, topic_names[t], p,
                  world.partitions[t][p].id);
     if (world.partitions[t][p].taken_at > request->sent_at)
         fail_msg("G2: %s has lost and regained %s-%d since it sent the commit", request->sender.id, topic_names[t], p);
-    world.partitions[t][p].offset = request->sent_at;
+}
+
+/** A member that has rejoined after its removal can commit a former partition in a classic group, as in Kafka, and in
+ * any group if it has been granted that partition again. */
+static bool is_excused(const struct client *client, const struct stele_set_item *item)
+{
+    if (!client->is_stale && !(client->is_classic && client->is_removed))
+        return false;
+    if (machine_describe(world.machine, "g").protocol_type != NULL)
+        return true;
+    for (struct client *other = world.clients; other < world.clients + CLIENTS; other++)
+        if (owns(other, item))
+            return false;
+    return true;
 }
 
 static void send_request(struct client *client, bool is_commit, bool is_delayed)
 {
     struct request request = {client->consumer, true, is_commit, .sent_at = ++world.sequence};
-    if (is_commit && client->consumer.owned_count == 0)
+    if (is_commit ? client->consumer.owned_count == 0 : client->is_classic)
         return;
     if (is_commit)
         request.item = client->consumer.owned[pick(client->consumer.owned_count)];
+    request.is_excused = is_commit && is_excused(client, &request.item);
     if (!is_delayed) {
         deliver(&request);
         return;
@@ -189,7 +275,11 @@ static void send_request(struct client *client, bool is_commit, bool is_delayed)
 
 static void stop(struct client *client)
 {
-    client->is_running = false;
+    if (client->is_classic && client->consumer.instance_id == NULL && pick(4) > 0)
+        assert_ok(classic_consumer_leave(world.machine, &client->classic));
+    end_process(client);
+    if (client->is_classic)
+        return;
     if (pick(2) == 0) {
         reconnect(&client->consumer);
         return;
@@ -204,6 +294,10 @@ static void change_topic(size_t t)
     const struct stele_metadata_topic *topic = machine_step(machine)->topics.find(machine, topic_names[t]);
     size_t count = topic != NULL ? topic->partition_count : 0;
     if (count > 0 && pick(3) == 0) {
+        /* A classic assignment names its topics, so it must not be read after the next one has that name. */
+        for (struct client *client = world.clients; client < world.clients + CLIENTS; client++)
+            if (client->is_running && client->is_classic && client->classic.phase == CLASSIC_SYNCING)
+                poll_classic(client, false);
         machine_delete_topic(machine, topic_names[t]);
         memset(world.partitions[t], 0, sizeof world.partitions[t]);
     } else {
@@ -213,7 +307,13 @@ static void change_topic(size_t t)
 
 static void reload(void)
 {
-    machine_reload(world.machine, &world.prng);
+    struct stele_describe_group_response group = machine_describe(world.machine, "g");
+    if (world.is_mixed && group.protocol_type != NULL) { /* a classic group does not store that it is rebalancing */
+        machine_compact(world.machine, &world.prng);
+        assert_ok(machine_load(world.machine));
+    } else {
+        machine_reload(world.machine, &world.prng);
+    }
     for (size_t i = 0; i < CLIENTS; i++)
         reconnect(&world.clients[i].consumer);
     for (size_t t = 0; t < TOPICS; t++)
@@ -222,13 +322,48 @@ static void reload(void)
                              world.partitions[t][p].offset > 0 ? world.partitions[t][p].offset : -1);
 }
 
+/** Classic members are removed only by timers, and a static one that misses a rebalance stays without its partitions.
+ */
+static void check_classic_members(bool has_time_passed)
+{
+    struct stele_describe_group_response group = machine_describe(world.machine, "g");
+    bool is_classic = group.protocol_type != NULL;
+    size_t classic_count = 0;
+    for (size_t i = 0; i < group.member_count; i++)
+        classic_count += (size_t)group.members[i].is_classic;
+    upgrades += world.was_classic && !is_classic && classic_count > 0;
+    downgrades += !world.was_classic && is_classic && group.member_count > 1;
+    world.was_classic = is_classic;
+    for (struct client *client = world.clients; client < world.clients + CLIENTS; client++) {
+        const struct consumer *consumer = &client->consumer;
+        bool is_member = false;
+        for (size_t i = 0; i < group.member_count; i++)
+            is_member |= strcmp(group.members[i].member_id, consumer->id) == 0;
+        if (!client->is_running || !client->is_classic)
+            continue;
+        const struct kafka_join_group_response *joined = &client->classic.joined;
+        bool is_left_out = is_classic && consumer->instance_id != NULL &&
+                           group.group_epoch > stele_max_i64(consumer->epoch, joined->generation_id);
+        client->is_removed |= has_time_passed && (!is_member || is_left_out);
+        if (!is_member && consumer->owned_count > 0 && !client->is_removed && !client->is_stale)
+            fail_msg("G11: %s owns partitions and is no member any more", consumer->id);
+    }
+}
+
+static void advance(int64_t ms)
+{
+    machine_advance(world.machine, ms);
+    if (world.is_mixed)
+        check_classic_members(true);
+}
+
 static void act(void)
 {
     struct client *client = &world.clients[pick(CLIENTS)];
     struct request *delayed = &world.delayed[pick(DELAYED)];
     size_t action = pick(100);
     if (action < 10)
-        machine_advance(world.machine, (int64_t)pick(pick(8) == 0 ? SESSION_MS : 200));
+        advance((int64_t)pick(pick(8) == 0 ? SESSION_MS : 200));
     else if (action < 12)
         change_topic(pick(TOPICS));
     else if (action < 13)
@@ -246,7 +381,7 @@ static void act(void)
     else if (action < 96)
         send_request(client, false, true);
     else if (action < 98)
-        choose_subscription(&client->consumer);
+        choose_subscription(client);
     else
         stop(client);
 }
@@ -262,16 +397,21 @@ static bool is_subscribed(const struct consumer *consumer, const char *topic)
 static void heal(void)
 {
     struct machine *machine = world.machine;
-    for (int round = 0; round < 2 * SESSION_MS / 500 + 8; round++) {
+    for (int round = 0; round < (world.is_mixed ? 3 : 2) * SESSION_MS / 500 + 8; round++) {
         for (struct client *client = world.clients; client < world.clients + CLIENTS; client++) {
             if (!client->is_running)
                 start(client);
             client->consumer.is_full |= round == 0;
             heartbeat(client, false);
-            apply(client);
+            for (int i = 0; i < (client->is_classic ? 5 : 1) && client->is_running; i++)
+                apply(client);
         }
-        machine_advance(machine, 500);
+        advance(500);
     }
+    bool are_all_classic = true;
+    for (const struct client *client = world.clients; client < world.clients + CLIENTS; client++)
+        are_all_classic &= client->is_classic;
+    assert_int_equal(machine_describe(machine, "g").protocol_type != NULL, are_all_classic);
     assert_int_equal(machine_describe(machine, "g").state, STELE_GROUP_STABLE);
     assert_int_equal(stele_groups_count(machine->groups).members, CLIENTS);
     for (size_t t = 0; t < machine->topic_count; t++) {
@@ -295,7 +435,8 @@ static void test_seeds(void **state)
 {
     (void)state;
     for (seed = 1; seed <= SEEDS; seed++) {
-        world = (struct world){.machine = machine_new()};
+        world =
+            (struct world){.machine = machine_new(), .is_mixed = seed > NATIVE_SEEDS, .is_cooperative = seed % 3 > 0};
         stele_prng_init(&world.prng, seed, 0);
         world.machine->rebalanced = on_rebalanced;
         world.machine->config.assignment_interval_ms = (int32_t)pick(2) * 150;
@@ -303,11 +444,20 @@ static void test_seeds(void **state)
         assert_ok(machine_load(world.machine));
         change_topic(0);
         change_topic(1);
-        for (int step = 0; step < STEPS; step++)
+        for (int step = 0; step < (world.is_mixed ? 2 : 1) * STEPS; step++) {
+            if (world.is_mixed && step % 200 == 0)
+                world.classic_percent = pick(3) > 0 ? 90 + 10 * pick(2) : 30;
             act();
+            if (world.is_mixed)
+                check_classic_members(false);
+        }
         heal();
+        for (size_t i = 0; i < CLIENTS; i++)
+            end_process(&world.clients[i]);
         machine_free(world.machine);
     }
+    print_message("%d upgrades and %d downgrades\n", upgrades, downgrades);
+    assert_true(upgrades > (SEEDS - NATIVE_SEEDS) / 2 && downgrades > (SEEDS - NATIVE_SEEDS) / 4);
 }
 
 /** Runs one step of a fixed script. */

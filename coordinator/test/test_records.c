@@ -97,9 +97,8 @@ static void test_we_write_kafkas_bytes(void **state)
                 stele_group_record_read(&machine->arena, stored->key, stored->key_bytes, stored->value, cut, &record),
                 STELE_CORRUPT);
     }
-    /* Kafka writes classic groups in version 3. Of the other 23, offset 11 has an optional tag that we do not
-     * write, and 10 has its topics in another order. */
-    assert_int_equal(same_values, 21);
+    /* Of the 26, offset 11 has an optional tag that we do not write, and 10 has its topics in another order. */
+    assert_int_equal(same_values, 24);
 }
 
 static enum stele_err read_hex(struct machine *machine, const char *key_hex, const char *value_hex,

@@ -1,4 +1,5 @@
 /* Requests for one group. Each runs as one step of the group's coordinator, on the shard of its partition. */
+#include "node/api/group_policy.h"
 #include "node/api/services.h"
 #include "node/coordinator/group_service.h"
 
@@ -154,6 +155,7 @@ static enum stele_err run_heartbeat(struct stele_coordinator_request *request, s
     struct stele_group_step step = stele_group_step_now(coordinator, &call->arena);
     step.client_id = call->request.header.client_id != NULL ? call->request.header.client_id : "";
     step.client_host = group->client_host;
+    step.policy = stele_migration_policy_of(call->shard->node);
     step.connection_id = group->connection_id;
     struct stele_authorizer viewer;
     stele_access_limit_step(call, coordinator->all->shard, &viewer, &step);

@@ -1,6 +1,7 @@
 /* The requests of group members, and DescribeGroups. They have no native API with the same rules, so each runs directly
  * as a step of the group's coordinator. A closed connection does not remove a member. */
 #include "coordinator/classic.h"
+#include "node/api/group_policy.h"
 #include "node/coordinator/group_service.h"
 #include "node/kafka/kafka_groups.h"
 
@@ -42,6 +43,7 @@ static enum stele_err run(struct stele_coordinator_request *request, struct stel
     struct member_call *member = member_of(request);
     struct stele_group_step step = stele_group_step_now(coordinator, member->kafka->arena);
     step.is_kafka = true;
+    step.policy = stele_migration_policy_of(coordinator->all->shard->node);
     step.client_id = member->kafka->header.client_id;
     step.client_host = member->client_host;
     step.waiter = &member->group.waiter;

@@ -7,7 +7,8 @@
 
 #include <string.h>
 
-enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2, KEY_BATCH_VERSION = 4, MEMBER_TYPE_CONSUMER = 1 };
+enum { KEY_GROUP = 0, KEY_TRANSACTION = 1, KEY_SHARE = 2, KEY_BATCH_VERSION = 4 };
+enum { MEMBER_TYPE_CLASSIC = 0, MEMBER_TYPE_CONSUMER = 1 };
 enum { LIBRDKAFKA_VERSION = 2 };
 
 const char *stele_kafka_client_host(struct stele_arena *arena, const char *host)
@@ -201,6 +202,8 @@ static bool fill_member(struct stele_arena *arena, const struct stele_group_memb
                                                                    .subscribed_topic_names_count = in->topic_count,
                                                                    .subscribed_topic_regex = in->pattern,
                                                                    .member_type = MEMBER_TYPE_CONSUMER};
+    if (in->is_classic != 0)
+        out->member_type = MEMBER_TYPE_CLASSIC;
     if (out->client_host == NULL || !KAFKA_ARRAY(arena, out->assignment.topic_partitions, in->assignment_count) ||
         !KAFKA_ARRAY(arena, out->target_assignment.topic_partitions, in->target_count))
         return false;
