@@ -92,7 +92,7 @@ struct stele_shard_requests {
     struct stele_list waiting; /* sessions whose frame waits for memory, oldest first */
     bool is_retrying;
     struct stele_timer timer; /* armed only under pressure */
-    int64_t scan_due_ms, urgent_due_ms;
+    int64_t scan_due_ms, urgent_due_ms, urgent_used;
 };
 
 /** node/net/connection_budget.h. Both lists hold the sessions of clients, the longest idle first. */

@@ -155,8 +155,8 @@ static int size_class_of(int64_t bytes)
 }
 
 /* Closes the shard's largest holders until the use is down to MARK_RECLAIMED. A quarter of the budget is left to them,
- * so that ordinary long polls are not closed for memory that is held elsewhere. */
-static void reclaim(struct stele_shard *shard, struct pressure pressure, int64_t now_ms, int64_t age_ms)
+ * so that ordinary long polls are not closed for memory that is held elsewhere. False: it closed none. */
+static bool reclaim(struct stele_shard *shard, struct pressure pressure, int64_t now_ms, int64_t age_ms)
 {
     int64_t classes[SIZE_CLASSES] = {0}, total = 0;
     for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next) {
@@ -168,7 +168,7 @@ static void reclaim(struct stele_shard *shard, struct pressure pressure, int64_t
     const int64_t left = 2 * pressure.eighth / (shard->node->shard_count - STELE_SHARD_DATA);
     int64_t goal = stele_min_i64(pressure.used - pressure.eighth * MARK_RECLAIMED, total - left);
     if (goal <= 0)
-        return;
+        return false;
     int last = SIZE_CLASSES - 1; /* all of the classes above it are closed, and `goal` bytes of it */
     for (; classes[last] < goal; last--)
         goal -= classes[last];
@@ -184,6 +184,7 @@ static void reclaim(struct stele_shard *shard, struct pressure pressure, int64_t
         at = at->next;
         stele_session_unref(session);
     }
+    return true;
 }
 
 static void close_slow_large_frame(struct stele_shard *shard, int64_t now_ms)
@@ -203,7 +204,7 @@ static void scan(struct stele_shard *shard, int64_t now_ms)
     shard->requests.scan_due_ms = now_ms + SCAN_MS;
     if (!fits(pressure, 0, MARK_BUDGET) || is_recent(shard->node->requests.starved_ms, now_ms) ||
         is_recent(shard->node->requests.offender_starved_ms, now_ms))
-        reclaim(shard, pressure, now_ms, SLOW_MS);
+        (void)reclaim(shard, pressure, now_ms, SLOW_MS);
     if (is_recent(shard->node->requests.large_starved_ms, now_ms))
         close_slow_large_frame(shard, now_ms);
 }
@@ -257,11 +258,11 @@ void stele_request_budget_check(struct stele_session *session)
     if (pressure.eighth == 0 || (pressure.room >= 2 * pressure.eighth && fits(pressure, 0, MARK_URGENT)))
         return;
     const int64_t now_ms = stele_env_mono_ms(shard->env);
-    if (now_ms < shard->requests.urgent_due_ms)
+    /* A scan that found nothing is not repeated for every request. */
+    if (now_ms < shard->requests.urgent_due_ms && pressure.used < shard->requests.urgent_used + pressure.eighth / 2)
         return;
-    reclaim(shard, pressure, now_ms, 0);
-    if (pressure_of(shard->env->mem).used >= pressure.used) /* do not scan in vain for every request */
-        shard->requests.urgent_due_ms = now_ms + RETRY_MS;
+    shard->requests.urgent_due_ms = reclaim(shard, pressure, now_ms, 0) ? 0 : now_ms + RETRY_MS;
+    shard->requests.urgent_used = pressure.used;
 }
 
 bool stele_request_budget_may_linger(const struct stele_session *session)
