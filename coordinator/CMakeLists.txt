@@ -1,5 +1,6 @@
 stele_module(coordinator
     SOURCES
+        accounts.c
         admission.c
         assignor.c
         classic.c
@@ -14,8 +15,10 @@ stele_module(coordinator
         consumer_protocol.c
         consumer_store.c
         describe.c
+        footprint.c
         groups.c
         heartbeat.c
+        ledger.c
         members.c
         migration.c
         mixed_members.c
@@ -58,6 +61,7 @@ add_library(stele_group_guards OBJECT
     migration.c mixed_requests.c offsets.c ownership.c)
 target_compile_definitions(stele_group_guards PUBLIC STELE_MUTATIONS)
 target_link_libraries(stele_group_guards PRIVATE stele_flags stele::proto)
+stele_test(test/test_budgets.c DEPS stele_group_machine)
 stele_test(test/test_classic.c DEPS stele_group_guards stele_group_machine)
 stele_test(test/test_membership.c DEPS stele_group_guards stele_group_machine)
 stele_test(test/test_migration.c DEPS stele_group_guards stele_group_machine)

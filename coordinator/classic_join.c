@@ -1,5 +1,6 @@
 /* JoinGroup in a classic group. */
 #include "base/guard.h"
+#include "coordinator/admission.h"
 #include "coordinator/classic_state.h"
 
 enum { SKIP_ASSIGNMENT_VERSION = 9, PENDING_MAX = 10000 };
@@ -177,6 +178,9 @@ enum stele_err stele_classic_join(struct stele_groups *groups, struct coord_grou
                         .needs_member_id = given->needs_member_id,
                         .new_id = given->new_id};
     enum stele_err err = admit(&join);
+    if (err == STELE_OK)
+        err = stele_coord_admit_classic_join(groups, group, join.request,
+                                             join.member != NULL ? &join.member->choices : NULL, join.pending != NULL);
     if (err == STELE_OK)
         serve(&join);
     return err;

@@ -1,5 +1,6 @@
 /* What a member of a classic group sends once it has joined: SyncGroup, Heartbeat, LeaveGroup and commits. */
 #include "base/guard.h"
+#include "coordinator/admission.h"
 #include "coordinator/classic_state.h"
 
 static enum stele_err check_sync(const struct coord_group *group, const struct kafka_sync_group_request *request,
@@ -62,6 +63,8 @@ enum stele_err stele_classic_sync(struct stele_groups *groups, struct coord_grou
 {
     struct classic_member *member;
     enum stele_err err = check_sync(group, request, &member);
+    if (err == STELE_OK && member == group->classic->leader && group->classic->state != STELE_GROUP_STABLE)
+        err = stele_coord_admit_assignments(groups, group, request);
     if (err == STELE_OK)
         sync_member(groups, member, request, response);
     return err;

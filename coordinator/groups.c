@@ -1,5 +1,6 @@
 /* The machine, its table of groups, and its periodic work. */
 #include "base/utf8.h"
+#include "coordinator/admission.h"
 #include "coordinator/state.h"
 
 enum { TICK_WORK_MAX = 256 << 10, GROUP_VISIT_WORK = 16 };
@@ -127,6 +128,7 @@ struct coord_group *stele_coord_group_add(struct stele_groups *groups, const cha
     group->seen_seq = groups->seq;
     group->end_offset = group->membership_end_offset = groups->removal_end_offset;
     stele_coord_timer_init(groups, &group->assignment_timer, on_assignment_due);
+    stele_coord_accounts_open(groups, group);
     stele_list_init(&group->history);
     stele_list_init(&group->sweep_link);
     return group;
@@ -140,6 +142,7 @@ void stele_coord_group_free(struct stele_groups *groups, struct coord_group *gro
         stele_coord_offset_free(groups, group, group->offsets);
     stele_coord_history_trim(groups, group, 0);
     stele_coord_timer_set(&group->assignment_timer, INT64_MAX);
+    stele_coord_accounts_close(groups, group);
     stele_list_remove(&group->sweep_link);
     HASH_DELETE(hh, groups->groups, group);
     stele_mem_free(groups->mem, group);

@@ -14,6 +14,7 @@
 
 #include "base/arena.h"
 #include "base/list.h"
+#include "coordinator/ledger.h"
 #include "proto/api.h"
 
 struct stele_groups;
@@ -24,6 +25,14 @@ enum {
     STELE_GROUP_TOPICS_MAX = 10000,  /* that one subscription names */
     STELE_GROUP_OFFSETS_MAX = 50000, /* of one group, and of one request that commits or deletes */
     STELE_GROUP_HISTORY_MAX = 50,    /* rebalances that a group remembers */
+};
+
+/** How long a group keeps the memory of members that have left. */
+enum { STELE_GROUP_RESERVATION_MS = 60000 };
+
+/** Shared by the machines of a node. All zeros at first. */
+struct stele_group_ledgers {
+    struct stele_ledger groups, offsets;
 };
 
 /** Times are in milliseconds. node/core/settings.def documents the settings. */
@@ -37,6 +46,7 @@ struct stele_groups_config {
     int32_t metadata_bytes_max;     /* of one committed offset */
     int64_t retention_ms, retention_check_ms;
     int32_t classic_session_min_ms, classic_session_max_ms, classic_initial_delay_ms, classic_members_max;
+    struct stele_group_ledgers *ledgers; /* borrowed; NULL: the budgets GROUPS and OFFSETS are not checked */
 };
 
 /** Whether a group with members may change from the classic protocol to KIP-848, and back. */
@@ -64,6 +74,8 @@ struct stele_groups_sink {
     /** The arena of the step, or of a waiter that is about to be woken, is full. The step goes on, but that response
      * is invalid and must not be read or sent. NULL: the step fails instead. */
     void (*response_lost)(void *arg, const struct stele_arena *arena);
+    /** A budget has caused an action, because of `client`. For stele_budget_note; may be NULL. */
+    void (*pressure)(void *arg, enum stele_budget_kind kind, enum stele_budget_action action, const char *client);
     /** A group's epoch has grown. For logs and metrics; the arguments are borrowed. */
     void (*rebalanced)(void *arg, const char *group_id, const struct stele_group_rebalance *rebalance);
     void *arg;
@@ -95,8 +107,9 @@ struct stele_group_step {
     bool is_kafka;             /* the request came in Kafka's protocol, so Kafka's rules apply where they differ */
 
     /* Of a heartbeat or a join. */
-    struct stele_migration_policy policy; /* of every request of a member */
-    const char *client_id, *client_host;
+    struct stele_migration_policy policy;            /* of every request of a member */
+    const char *client_id, *client_host, *principal; /* also of a commit */
+    const char *client;                /* all three, for the log; NULL: no client is charged for what the step adds */
     int64_t connection_id;             /* unique on this node; 0: closing it is not reported */
     struct stele_group_waiter *waiter; /* linked if the response has nothing new; may be NULL */
     bool keeps_topics, keeps_pattern;  /* the request's subscription lacks that part, which is unchanged */
@@ -112,7 +125,7 @@ int32_t stele_group_partition(const char *group_id, int32_t partition_count);
 /** Errors: INVALID_GROUP_ID (empty, too long or not UTF-8), with the reason in `error`. */
 STELE_MUST_CHECK enum stele_err stele_group_id_check(const char *group_id, struct stele_error *error);
 
-/** Copies `config` and `sink`. Memory has the tag GROUPS. NULL: no memory. */
+/** Copies `config` and `sink`. Memory has the tags GROUPS, OFFSETS and COORDINATOR. NULL: no memory. */
 STELE_MUST_CHECK struct stele_groups *stele_groups_new(struct stele_mem *mem, const struct stele_groups_config *config,
                                                        const struct stele_groups_sink *sink);
 /** Unlinks the waiters without waking them. NULL is fine. */

@@ -1,5 +1,6 @@
 /* KIP-848's heartbeat: joining, leaving, and handing over partitions. */
 #include "base/guard.h"
+#include "coordinator/admission.h"
 #include "coordinator/migration.h"
 #include "coordinator/state.h"
 
@@ -205,6 +206,9 @@ static bool admit(struct heartbeat *heartbeat)
             stele_coord_subscription_resolve(groups, heartbeat->subscription,
                                              heartbeat->subscription->refs == 1 ? &heartbeat->error : NULL);
     }
+    if (heartbeat->error.err == STELE_OK && !coord_has_failed(groups))
+        stele_coord_admit_heartbeat(groups, heartbeat->group, request, heartbeat->subscription, &heartbeat->owned,
+                                    &heartbeat->error);
     return heartbeat->error.err == STELE_OK && !coord_has_failed(groups);
 }
 

@@ -31,6 +31,9 @@ bool stele_migration_downgrade(struct stele_groups *groups, struct coord_group *
 bool stele_mixed_read_subscription(struct kafka_bytes metadata, struct stele_classic_subscription *out_subscription);
 /** The partitions of the list that exist. The caller frees the items. */
 struct stele_partition_set stele_mixed_read_partitions(struct stele_groups *groups, struct stele_topic_list list);
+/** The caller releases it. */
+struct coord_subscription *stele_mixed_acquire_subscription(struct stele_groups *groups,
+                                                            struct stele_topic_list topics);
 /** Sets `reported` from the member's choices. */
 void stele_mixed_take_report(struct stele_groups *groups, struct coord_member *member);
 /** Sets `reported`, the subscription and the rack from the member's choices. Returns whether the topics differ. */

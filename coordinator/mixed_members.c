@@ -51,20 +51,25 @@ static void take_rack(struct stele_groups *groups, struct coord_member *member, 
     stele_coord_set_text(groups, &member->rack, rack[0] != 0 ? rack : NULL);
 }
 
-bool stele_mixed_take_subscription(struct stele_groups *groups, struct coord_member *member)
+struct coord_subscription *stele_mixed_acquire_subscription(struct stele_groups *groups, struct stele_topic_list topics)
 {
-    struct stele_classic_subscription given = subscription_of(member);
-    stele_mixed_take_report(groups, member);
-    take_rack(groups, member, given.rack);
-    const char **names = stele_coord_arena_alloc(groups, &groups->scratch, given.topics.topic_count, sizeof *names);
+    const char **names = stele_coord_arena_alloc(groups, &groups->scratch, topics.topic_count, sizeof *names);
     size_t count = 0;
-    for (struct stele_topic_entry entry; !coord_has_failed(groups) && stele_topic_list_next(&given.topics, &entry);) {
+    for (struct stele_topic_entry entry; !coord_has_failed(groups) && stele_topic_list_next(&topics, &entry);) {
         size_t bytes = strlen(entry.name) + 1;
         char *name = stele_coord_arena_alloc(groups, &groups->scratch, bytes, 1);
         if (name != NULL)
             names[count++] = memcpy(name, entry.name, bytes);
     }
-    struct coord_subscription *subscription = stele_coord_subscription_acquire(groups, names, count, NULL);
+    return stele_coord_subscription_acquire(groups, names, count, NULL);
+}
+
+bool stele_mixed_take_subscription(struct stele_groups *groups, struct coord_member *member)
+{
+    struct stele_classic_subscription given = subscription_of(member);
+    stele_mixed_take_report(groups, member);
+    take_rack(groups, member, given.rack);
+    struct coord_subscription *subscription = stele_mixed_acquire_subscription(groups, given.topics);
     if (subscription == NULL)
         return false;
     if (subscription == member->subscription) {

@@ -1,6 +1,7 @@
 /* What a classic member sends to a consumer group: JoinGroup, SyncGroup, Heartbeat and commits. No response is held,
  * because no member waits for another: it is told to rejoin whenever it can get closer to its target. */
 #include "base/guard.h"
+#include "coordinator/admission.h"
 #include "coordinator/classic.h"
 #include "coordinator/migration.h"
 
@@ -116,7 +117,9 @@ enum stele_err stele_mixed_join(struct stele_groups *groups, struct coord_group 
     enum stele_err err = find_joiner(group, request, &member);
     if (err == STELE_OK)
         err = admit(groups, group, request, member);
-    if (err != STELE_OK)
+    if (err == STELE_OK && !join->needs_member_id)
+        err = stele_coord_admit_mixed_join(groups, group, request, member);
+    if (err != STELE_OK || coord_has_failed(groups))
         return err;
     if (join->needs_member_id) {
         join->response->member_id = stele_coord_response_text(groups, join->new_id);

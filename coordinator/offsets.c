@@ -1,11 +1,30 @@
 /* Committed offsets: storing, committing, deleting and expiring them. */
 #include "base/guard.h"
+#include "coordinator/admission.h"
 #include "coordinator/state.h"
 
 #include <inttypes.h>
 
 /** At least what a commit's record takes in a batch, besides its strings. */
 enum { RECORD_OVERHEAD_BYTES = 96, COMMIT_BYTES_MAX = 30 << 20 };
+
+/** Metadata up to this size, such as the timestamp of Kafka Streams, is accepted for an existing offset at any time. */
+enum { FREE_METADATA_BYTES = 32 };
+enum { TABLE_BYTES = sizeof(UT_hash_table) + HASH_INITIAL_NUM_BUCKETS * sizeof(UT_hash_bucket) };
+
+#undef uthash_malloc
+#define uthash_malloc(bytes) stele_mem_raw(groups->mem, STELE_MEM_OFFSETS, (bytes))
+
+/** What an offset is charged besides its metadata. `other_count`: the other offsets of its group. */
+static int64_t entry_bytes(size_t other_count)
+{
+    return (int64_t)sizeof(struct coord_offset) + (other_count == 0 ? TABLE_BYTES : 0);
+}
+
+static int64_t metadata_bytes(const char *metadata)
+{
+    return (int64_t)strlen(coord_text(metadata));
+}
 
 static struct coord_offset *find_offset(const struct coord_group *group, const struct coord_topic *topic,
                                         int32_t partition)
@@ -33,19 +52,34 @@ static struct coord_offset *add_offset(struct stele_groups *groups, struct coord
     struct coord_topic *topic = stele_coord_topic_acquire(groups, name);
     if (topic == NULL)
         return NULL;
-    struct coord_offset *offset = stele_coord_alloc(groups, 1, sizeof *offset);
+    struct coord_offset *offset = stele_mem_alloc(groups->mem, STELE_MEM_OFFSETS, sizeof *offset);
     if (offset != NULL) {
         offset->topic = topic;
         offset->key = (struct coord_offset_key){topic->serial, partition};
         HASH_ADD(hh, group->offsets, key, sizeof offset->key, offset);
         if (offset->hh.tbl != NULL) {
             groups->offset_count++;
+            stele_coord_charge_offsets(groups, group, entry_bytes(HASH_COUNT(group->offsets) - 1));
             return offset;
         }
     }
+    groups->failure = STELE_NO_MEMORY;
     stele_mem_free(groups->mem, offset);
     stele_coord_topic_release(groups, topic);
     return NULL;
+}
+
+static void set_metadata(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset,
+                         const char *metadata)
+{
+    if (strcmp(coord_text(offset->metadata), metadata) == 0)
+        return;
+    int64_t old_bytes = metadata_bytes(offset->metadata);
+    stele_mem_free(groups->mem, offset->metadata);
+    offset->metadata = metadata[0] != 0 ? stele_mem_string(groups->mem, STELE_MEM_OFFSETS, metadata) : NULL;
+    if (metadata[0] != 0 && offset->metadata == NULL)
+        groups->failure = STELE_NO_MEMORY;
+    stele_coord_charge_offsets(groups, group, metadata_bytes(offset->metadata) - old_bytes);
 }
 
 void stele_coord_offset_put(struct stele_groups *groups, struct coord_group *group, const char *topic,
@@ -56,7 +90,7 @@ void stele_coord_offset_put(struct stele_groups *groups, struct coord_group *gro
         offset = add_offset(groups, group, topic, partition);
     if (offset == NULL)
         return;
-    stele_coord_set_text(groups, &offset->metadata, value->metadata[0] != 0 ? value->metadata : NULL);
+    set_metadata(groups, group, offset, value->metadata);
     offset->value = *value;
     offset->value.metadata = coord_text(offset->metadata);
 }
@@ -65,6 +99,8 @@ void stele_coord_offset_free(struct stele_groups *groups, struct coord_group *gr
 {
     HASH_DELETE(hh, group->offsets, offset);
     groups->offset_count--;
+    stele_coord_charge_offsets(groups, group,
+                               -entry_bytes(HASH_COUNT(group->offsets)) - metadata_bytes(offset->metadata));
     stele_coord_topic_release(groups, offset->topic);
     stele_mem_free(groups->mem, offset->metadata);
     stele_mem_free(groups->mem, offset);
@@ -222,8 +258,26 @@ static const struct stele_metadata_topic *require_partition(const struct stele_g
     return NULL;
 }
 
+/** `group` is NULL if the offset would be its first. */
+static enum stele_err check_room(struct stele_groups *groups, struct coord_group *group, bool is_new_group,
+                                 const struct stele_commit_partition *commit, struct stele_error *error)
+{
+    const struct coord_offset *old = stele_coord_offset_find(groups, group, commit->topic, commit->partition);
+    size_t count = group != NULL ? HASH_COUNT(group->offsets) : 0;
+    int64_t bytes = metadata_bytes(commit->metadata);
+    if (old == NULL && count >= STELE_GROUP_OFFSETS_MAX)
+        return stele_error_set(error, STELE_INVALID_COMMIT_OFFSET_SIZE,
+                               "group %s has reached the limit of %d committed offsets; delete unused offsets or use "
+                               "several groups",
+                               group->id, STELE_GROUP_OFFSETS_MAX);
+    if (old != NULL && bytes <= FREE_METADATA_BYTES)
+        return STELE_OK;
+    return stele_coord_admit_offset(groups, group, is_new_group,
+                                    bytes + (old != NULL ? -metadata_bytes(old->metadata) : entry_bytes(count)), error);
+}
+
 /** Creates the group with its first offset. */
-static enum stele_err commit_partition(struct stele_groups *groups, struct coord_group **inout_group,
+static enum stele_err commit_partition(struct stele_groups *groups, struct coord_group **inout_group, bool is_new_group,
                                        const char *group_id, const struct stele_commit_partition *commit,
                                        struct stele_error *error)
 {
@@ -245,15 +299,11 @@ static enum stele_err commit_partition(struct stele_groups *groups, struct coord
                                "the metadata for %s-%d has %zu bytes and the limit is %d; shorten it or raise "
                                "offset.metadata.max.bytes",
                                name, commit->partition, bytes, bytes_max);
+    if (check_room(groups, *inout_group, is_new_group, commit, error) != STELE_OK)
+        return error->err;
     if (*inout_group == NULL && (*inout_group = stele_coord_group_add(groups, group_id)) == NULL)
         return STELE_OK;
     struct coord_group *group = *inout_group;
-    if (HASH_COUNT(group->offsets) >= STELE_GROUP_OFFSETS_MAX &&
-        stele_coord_offset_find(groups, group, name, commit->partition) == NULL)
-        return stele_error_set(error, STELE_INVALID_COMMIT_OFFSET_SIZE,
-                               "group %s has reached the limit of %d committed offsets; delete unused offsets or use "
-                               "several groups",
-                               group->id, STELE_GROUP_OFFSETS_MAX);
     struct stele_group_record record = {.type = STELE_GROUP_RECORD_OFFSET,
                                         .topic = name,
                                         .partition = commit->partition,
@@ -287,12 +337,14 @@ enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_gro
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
     struct coord_group *group = stele_coord_group_find(groups, request->group_id);
+    const bool is_new_group = group == NULL;
+    groups->has_refused_offset = false;
     if (admit_commit(groups, group, request, &error) == STELE_OK) {
         struct stele_group_partition_result *results =
             stele_coord_arena_alloc(groups, step->arena, request->partition_count, sizeof *results);
         for (size_t i = 0; i < request->partition_count && !coord_has_failed(groups); i++) {
             const struct stele_commit_partition *commit = &request->partitions[i];
-            commit_partition(groups, &group, request->group_id, commit, &error);
+            commit_partition(groups, &group, is_new_group, request->group_id, commit, &error);
             set_result(groups, &results[i], commit->topic, commit->partition, &error);
         }
         out_response->results = results;
@@ -380,6 +432,7 @@ void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *
     const struct stele_group_step *step = groups->step;
     bool is_in_use = group->type->is_in_use(group);
     bool can_expire = step->is_wall_trusted && (!is_in_use || !STELE_GUARD(58));
+    stele_coord_reserve_loaded(groups, group);
     int64_t cutoff_ms = step->wall_ms - groups->config.retention_ms;
     if (can_expire)
         correct_time(&group->idle_since_ms, &group->is_time_untrusted, step->wall_ms);

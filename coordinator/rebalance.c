@@ -1,5 +1,6 @@
 /* Group epochs, their history, and the target assignment. */
 #include "base/sort.h"
+#include "coordinator/admission.h"
 #include "coordinator/state.h"
 
 enum stele_assignor stele_coord_assignor(const struct coord_group *group)

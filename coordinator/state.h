@@ -186,6 +186,9 @@ struct coord_group {
     int64_t end_offset, membership_end_offset; /* after its last record; after the last that is no offset */
     struct stele_list sweep_link;
     bool needs_offset_sweep;
+    bool is_reserved; /* coordinator/admission.h explains these */
+    struct stele_account reservation, offsets_account;
+    struct coord_timer reservation_timer;
     char id[];
 };
 
@@ -203,7 +206,9 @@ struct stele_groups {
     struct stele_arena scratch; /* emptied after each step */
     struct stele_arena lost;    /* likewise; takes the rest of a response whose own arena is full */
     const struct stele_arena *lost_arena;
-    size_t response_bytes; /* of this step */
+    struct stele_account admitted; /* for the group that the step creates */
+    bool has_refused_offset;       /* in this step */
+    size_t response_bytes;         /* of this step */
 
     struct coord_group *groups;
     int64_t member_count, offset_count;
@@ -317,15 +322,6 @@ bool stele_coord_subscription_is_current(const struct stele_groups *groups,
  * subscription. Otherwise such a topic does not match. */
 void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_subscription *subscription,
                                       struct stele_error *error);
-
-/* admission.c */
-
-/* A group that has to wait gets false from these, and its assignment timer brings it back. */
-
-/** Resolves its subscriptions. Returns whether all are current, and a rebalance may start. */
-bool stele_coord_may_follow(struct stele_groups *groups, struct coord_group *group);
-/** Whether its assignor may run now. */
-bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group, size_t partition_count);
 
 /* groups.c */
 

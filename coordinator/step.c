@@ -1,6 +1,7 @@
 /* What all steps share: memory, errors, records and timers. */
 #include "base/check.h"
 #include "base/utf8.h"
+#include "coordinator/admission.h"
 #include "coordinator/state.h"
 
 enum { WHEEL_SLOTS = 20 };
@@ -133,8 +134,10 @@ void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, st
     }
     stele_mem_free(groups->mem, large);
     group->end_offset = ++groups->end_offset;
-    if (record->type != STELE_GROUP_RECORD_OFFSET)
+    if (record->type != STELE_GROUP_RECORD_OFFSET) {
         group->membership_end_offset = group->end_offset;
+        stele_coord_renew_reservation(groups, group);
+    }
 }
 
 bool stele_coord_begin(struct stele_groups *groups, struct stele_group_step *step)

@@ -50,6 +50,13 @@ static void on_rebalanced(void *arg, const char *group_id, const struct stele_gr
         machine->rebalanced(machine, rebalance);
 }
 
+static void on_pressure(void *arg, enum stele_budget_kind kind, enum stele_budget_action action, const char *client)
+{
+    struct machine *machine = arg;
+    assert_non_null(client);
+    machine->actions[kind][action]++;
+}
+
 static size_t topic_index(const struct machine *machine, const char *name)
 {
     size_t i = 0;
@@ -107,8 +114,9 @@ struct stele_group_step *machine_step(struct machine *machine)
         .arena = &machine->arena,
         .has_old_nodes = machine->has_old_nodes,
         .policy = machine->policy,
-        .client_id = "app",
-        .client_host = "host",
+        .client_id = machine->client_id,
+        .client_host = machine->client_host,
+        .client = machine->client_id,
     };
     return &machine->step;
 }
@@ -120,7 +128,8 @@ void machine_advance(struct machine *machine, int64_t ms)
         int64_t next_ms = stele_max_i64(stele_min_i64(stele_groups_deadline(machine->groups), end_ms), machine->now_ms);
         machine->wall_ms += next_ms - machine->now_ms;
         machine->now_ms = next_ms;
-        assert_ok(stele_groups_tick(machine->groups, machine_step(machine)));
+        machine_step(machine)->client = NULL;
+        assert_ok(stele_groups_tick(machine->groups, &machine->step));
     } while (machine->now_ms < end_ms || stele_groups_deadline(machine->groups) <= end_ms);
 }
 
@@ -129,7 +138,8 @@ enum stele_err machine_load(struct machine *machine)
     stele_groups_free(machine->groups);
     machine->groups = stele_groups_new(
         &machine->memory.mem, &machine->config,
-        &(struct stele_groups_sink){.emit = on_emit, .wake = on_wake, .rebalanced = on_rebalanced, .arg = machine});
+        &(struct stele_groups_sink){
+            .emit = on_emit, .wake = on_wake, .pressure = on_pressure, .rebalanced = on_rebalanced, .arg = machine});
     enum stele_err err = machine->groups == NULL ? STELE_NO_MEMORY : STELE_OK;
     for (size_t i = 0; i < machine->log_count && err == STELE_OK; i++) {
         const struct stored_record *record = &machine->log[i];
@@ -160,6 +170,8 @@ struct machine *machine_new(void)
                                                    .classic_session_max_ms = RETENTION_MS,
                                                    .classic_members_max = 10000};
     machine->policy = (struct stele_migration_policy){true, true};
+    machine->client_id = "app";
+    machine->client_host = "host";
     machine->now_ms = 1000;
     machine->wall_ms = 1800000000000;
     machine->is_wall_trusted = true;

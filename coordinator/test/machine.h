@@ -39,6 +39,8 @@ struct machine {
     size_t log_count, log_capacity;
     int64_t end_offset;
     enum stele_err emit_error;
+    const char *client_id, *client_host; /* of the next steps */
+    int64_t actions[STELE_BUDGET_COUNT][STELE_BUDGET_ACTIONS];
     void (*rebalanced)(struct machine *machine, const struct stele_group_rebalance *rebalance);
 };
 

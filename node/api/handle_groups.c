@@ -1,7 +1,7 @@
 /* Requests for one group. Each runs as one step of the group's coordinator, on the shard of its partition. */
+#include "node/api/group_call.h"
 #include "node/api/group_policy.h"
 #include "node/api/services.h"
-#include "node/coordinator/group_service.h"
 
 #include <string.h>
 
@@ -16,7 +16,6 @@ struct group_call {
     struct stele_server_call *call;
     /* Resets the response to an error. */
     void (*set_error)(struct stele_response *response, enum stele_err err, const char *message);
-    const char *client_host;
     int64_t connection_id;
     struct stele_lag_query lag;
 };
@@ -24,6 +23,14 @@ struct group_call {
 static struct group_call *call_of(struct stele_coordinator_request *request)
 {
     return STELE_CONTAINER_OF(request, struct group_call, group.request);
+}
+
+void stele_group_request_identify(struct stele_group_request *request, struct stele_server_call *call, const char *host)
+{
+    request->client_id = call->request.header.client_id != NULL ? call->request.header.client_id : "";
+    request->client_host = host;
+    request->principal = stele_server_call_principal(call);
+    (void)stele_server_call_client(call, request->client);
 }
 
 static void finish(struct stele_coordinator_request *request)
@@ -41,10 +48,12 @@ static struct group_call *begin(struct stele_server_call *call, const char *grou
 {
     const struct stele_metadata_topic *topic = NULL;
     struct group_call *group = stele_arena_alloc(&call->arena, sizeof(*group));
-    if (group == NULL) {
+    const char *host = stele_server_call_host(call);
+    if (group == NULL || host == NULL) {
         stele_server_call_fail(call, "memory ran out");
         return NULL;
     }
+    stele_group_request_identify(&group->group, call, host);
     struct stele_coordinator_request *request = &group->group.request;
     group->call = call;
     group->set_error = set_error;
@@ -73,7 +82,7 @@ static struct group_call *begin(struct stele_server_call *call, const char *grou
     static enum stele_err run_##stem(struct stele_coordinator_request *request, struct stele_coordinator *coordinator) \
     {                                                                                                                  \
         struct stele_server_call *call = call_of(request)->call;                                                       \
-        struct stele_group_step step = stele_group_step_now(coordinator, &call->arena);                                \
+        struct stele_group_step step = stele_group_request_step(&call_of(request)->group, coordinator, &call->arena);  \
         step.is_kafka = call->parent != NULL;                                                                          \
         enum stele_err err =                                                                                           \
             step_function(coordinator->machine, &step, &call->request.body.stem, &call->response.body.stem);           \
@@ -152,10 +161,7 @@ static enum stele_err run_heartbeat(struct stele_coordinator_request *request, s
     struct stele_server_call *call = group->call;
     const struct stele_group_heartbeat_request *heartbeat = &call->request.body.group_heartbeat;
     struct stele_group_heartbeat_response *response = &call->response.body.group_heartbeat;
-    struct stele_group_step step = stele_group_step_now(coordinator, &call->arena);
-    step.client_id = call->request.header.client_id != NULL ? call->request.header.client_id : "";
-    step.client_host = group->client_host;
-    step.policy = stele_migration_policy_of(call->shard->node);
+    struct stele_group_step step = stele_group_request_step(&group->group, coordinator, &call->arena);
     step.connection_id = group->connection_id;
     struct stele_authorizer viewer;
     stele_access_limit_step(call, coordinator->all->shard, &viewer, &step);
@@ -197,11 +203,6 @@ void stele_handle_group_heartbeat(struct stele_server_call *call)
     struct group_call *group = begin(call, call->request.body.group_heartbeat.group_id, group_heartbeat_error);
     if (group == NULL)
         return;
-    group->client_host = stele_server_call_host(call);
-    if (group->client_host == NULL) {
-        stele_server_call_fail(call, "memory ran out");
-        return;
-    }
     call->session->has_group_members = true;
     call->hurry = hurry_heartbeat;
     group->connection_id = connection_id_of(call->session);

@@ -8,6 +8,12 @@
 
 enum { LOG_TEXT_BYTES = 200, FEATURE_RE2_PATTERNS = 6 };
 
+/* The service of the first data shard allocates it, and the one that is freed last frees it. */
+struct stele_shared_ledgers {
+    struct stele_group_ledgers ledgers;
+    int refs;
+};
+
 static struct stele_group_service *service_of(const struct stele_coordinator *coordinator)
 {
     return STELE_CONTAINER_OF(coordinator->all, struct stele_group_service, coordinators);
@@ -63,6 +69,17 @@ struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinat
                                      .arena = arena};
 }
 
+struct stele_group_step stele_group_request_step(const struct stele_group_request *request,
+                                                 struct stele_coordinator *coordinator, struct stele_arena *arena)
+{
+    struct stele_group_step step = stele_group_step_now(coordinator, arena);
+    step.client_id = request->client_id;
+    step.client_host = request->client_host;
+    step.principal = request->principal;
+    step.client = request->client;
+    return step;
+}
+
 /* What a machine calls. */
 
 static enum stele_err emit(void *arg, const uint8_t *key, size_t key_bytes, const uint8_t *value, size_t value_bytes)
@@ -91,6 +108,12 @@ static void response_lost(void *arg, const struct stele_arena *arena)
     stele_coordinator_void(request, "there is no memory for the response; retry, request less, or raise memory.limit");
 }
 
+static void pressure(void *arg, enum stele_budget_kind kind, enum stele_budget_action action, const char *client)
+{
+    const struct stele_coordinator *coordinator = arg;
+    stele_budget_note(coordinator->all->shard->env, kind, action, 1, client);
+}
+
 static void rebalanced(void *arg, const char *group_id, const struct stele_group_rebalance *rebalance)
 {
     const struct stele_coordinator *coordinator = arg;
@@ -107,8 +130,12 @@ static void rebalanced(void *arg, const char *group_id, const struct stele_group
 
 static void *create(struct stele_coordinator *coordinator)
 {
-    struct stele_groups_sink sink = {
-        .emit = emit, .wake = wake, .response_lost = response_lost, .rebalanced = rebalanced, .arg = coordinator};
+    struct stele_groups_sink sink = {.emit = emit,
+                                     .wake = wake,
+                                     .response_lost = response_lost,
+                                     .pressure = pressure,
+                                     .rebalanced = rebalanced,
+                                     .arg = coordinator};
     return stele_groups_new(coordinator->all->shard->env->mem, &service_of(coordinator)->config, &sink);
 }
 
@@ -214,10 +241,19 @@ static int32_t int_setting(const struct stele_shard *shard, const char *name)
 
 enum stele_err stele_group_service_new(struct stele_shard *shard)
 {
-    struct stele_group_service *service = stele_mem_alloc(shard->env->mem, STELE_MEM_GROUPS, sizeof(*service));
-    if (service == NULL)
+    struct stele_mem *mem = shard->env->mem;
+    const struct stele_group_service *first = shard->node->shards[STELE_SHARD_DATA].groups;
+    struct stele_group_service *service = stele_mem_alloc(mem, STELE_MEM_COORDINATOR, sizeof(*service));
+    if (service != NULL)
+        service->shared =
+            first != NULL ? first->shared : stele_mem_alloc(mem, STELE_MEM_COORDINATOR, sizeof(*service->shared));
+    if (service == NULL || service->shared == NULL) {
+        stele_mem_free(mem, service);
         return STELE_NO_MEMORY;
+    }
+    service->shared->refs++;
     service->config = (struct stele_groups_config){
+        .ledgers = &service->shared->ledgers,
         .session_timeout_ms = int_setting(shard, "group.consumer.session.timeout.ms"),
         .session_timeout_min_ms = int_setting(shard, "group.consumer.min.session.timeout.ms"),
         .session_timeout_max_ms = int_setting(shard, "group.consumer.max.session.timeout.ms"),
@@ -268,5 +304,7 @@ void stele_group_service_free(struct stele_shard *shard)
     stele_coordinators_free(&service->coordinators);
     stele_lag_client_deinit(&service->lag);
     stele_lag_monitor_deinit(&service->monitor);
+    if (--service->shared->refs == 0)
+        stele_mem_free(shard->env->mem, service->shared);
     stele_mem_free(shard->env->mem, service);
 }

@@ -14,6 +14,7 @@ struct stele_group_service {
 
     /* Private. */
     struct stele_groups_config config;
+    struct stele_shared_ledgers *shared;
     uint64_t topics_hash;
     int64_t topics_version;
     struct stele_task topics_task;
@@ -26,6 +27,10 @@ struct stele_group_request {
     struct stele_coordinator_request request;
     struct stele_group_waiter waiter;
     bool is_woken;
+
+    /* As in stele_group_step. */
+    const char *client_id, *client_host, *principal;
+    char client[STELE_BUDGET_CLIENT_BYTES];
 };
 
 /** Before any shard runs. Errors: NO_MEMORY. */
@@ -48,6 +53,9 @@ void stele_group_request_address(struct stele_coordinator_request *request, stru
 
 /** The clocks and topics for a step of `coordinator`'s machine that runs now. */
 struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinator, struct stele_arena *arena);
+/** The same for the step of a request, with its client. */
+struct stele_group_step stele_group_request_step(const struct stele_group_request *request,
+                                                 struct stele_coordinator *coordinator, struct stele_arena *arena);
 /** A connection that carried heartbeats has closed. */
 void stele_group_service_disconnected(struct stele_group_service *service, int64_t connection_id);
 

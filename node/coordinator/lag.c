@@ -81,7 +81,7 @@ static struct peer *peer_to(struct stele_lag_client *client, int32_t node_id)
         if (peer_at(at)->node_id == node_id)
             return peer_at(at);
     }
-    struct peer *peer = stele_mem_alloc(client->shard->env->mem, STELE_MEM_GROUPS, sizeof(*peer));
+    struct peer *peer = stele_mem_alloc(client->shard->env->mem, STELE_MEM_COORDINATOR, sizeof(*peer));
     if (peer == NULL)
         return NULL;
     peer->client = client;
@@ -222,7 +222,7 @@ void stele_lag_client_init(struct stele_lag_client *client, struct stele_shard *
     stele_list_init(&client->peers);
     stele_list_init(&client->parts);
     stele_timer_init(&client->timer, timer_fired);
-    stele_link_group_init(group, shard->env, shard->net, STELE_MEM_GROUPS);
+    stele_link_group_init(group, shard->env, shard->net, STELE_MEM_COORDINATOR);
     group->credentials = &shard->node->login.own;
     group->client_id = "coordinator";
     group->software_name = "steled";

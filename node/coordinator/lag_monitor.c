@@ -4,13 +4,18 @@
 
 #include <string.h>
 
-enum { OFFSETS_MAX = 200000 }; /* in one measurement */
+enum {
+    OFFSETS_MAX = 200000,   /* in one measurement */
+    SKIPS_MAX = 16,         /* groups that are too large, before a measurement takes no further ones */
+    BYTES_PER_OFFSET = 200, /* about, during a measurement */
+};
 
 struct collector {
     struct stele_lag_monitor *monitor;
     const struct stele_coordinator *coordinator;
-    size_t groups_max, offsets_max;
-    bool is_full; /* nothing more is taken */
+    size_t groups_max, offsets_max, skip_count;
+    bool is_full;        /* nothing more is taken */
+    const char *skipped; /* the id of the latest group whose offsets did not fit */
 };
 
 static void take_offset(void *arg, const char *group_id, const struct stele_group_offset *offset)
@@ -18,7 +23,7 @@ static void take_offset(void *arg, const char *group_id, const struct stele_grou
     struct collector *collector = arg;
     struct stele_lag_report *report = &collector->monitor->next;
     struct stele_lag_query *query = &collector->monitor->query;
-    if (collector->is_full)
+    if (collector->is_full || (collector->skipped != NULL && strcmp(collector->skipped, group_id) == 0))
         return;
     if (report->count == 0 || strcmp(report->groups[report->count - 1].group_id, group_id) != 0) {
         const char *copy = report->count < collector->groups_max
@@ -35,7 +40,9 @@ static void take_offset(void *arg, const char *group_id, const struct stele_grou
         topic = stele_arena_string(query->arena, offset->topic, strlen(offset->topic));
     if (topic == NULL || query->count == collector->offsets_max) { /* a partial sum would understate the lag */
         query->count -= report->groups[--report->count].offset_count;
-        collector->is_full = true;
+        collector->skipped = report->groups[report->count].group_id;
+        collector->is_full =
+            topic == NULL || query->count == collector->offsets_max || ++collector->skip_count > SKIPS_MAX;
         return;
     }
     query->offsets[query->count++] = (struct stele_group_offset){.topic = topic,
@@ -57,7 +64,7 @@ static void add_lag(struct stele_group_lag *group, const struct stele_group_offs
 
 static void init_arena(const struct stele_lag_monitor *monitor, struct stele_arena *arena)
 {
-    stele_arena_init(arena, monitor->client->shard->env->mem, STELE_MEM_GROUPS, 0);
+    stele_arena_init(arena, monitor->client->shard->env->mem, STELE_MEM_COORDINATOR, 0);
 }
 
 static void measured(struct stele_lag_query *query)
@@ -78,12 +85,20 @@ static void measured(struct stele_lag_query *query)
     stele_shard_check_stopped(monitor->client->shard);
 }
 
+/* The measurements of all shards together take no more memory than the budget for offsets. */
+static int64_t offsets_max(const struct stele_shard *shard)
+{
+    int64_t limit = stele_budget_limit(shard->env->mem, STELE_BUDGET_OFFSETS);
+    int64_t count = limit / (shard->node->shard_count - STELE_SHARD_DATA) / BYTES_PER_OFFSET;
+    return limit > 0 ? stele_min_i64(count, OFFSETS_MAX) : OFFSETS_MAX;
+}
+
 static void measure(struct stele_lag_monitor *monitor, const struct stele_groups_counts *counts)
 {
     struct collector collector = {
         .monitor = monitor,
         .groups_max = (size_t)stele_min_i64(counts->groups, monitor->client->shard->node->limits.metrics_groups_max),
-        .offsets_max = (size_t)stele_min_i64(counts->offsets, OFFSETS_MAX)};
+        .offsets_max = (size_t)stele_min_i64(counts->offsets, offsets_max(monitor->client->shard))};
     struct stele_lag_query *query = &monitor->query;
     *query = (struct stele_lag_query){.arena = &monitor->scratch, .done = measured};
     query->offsets = stele_arena_array(query->arena, collector.offsets_max, sizeof(*query->offsets));

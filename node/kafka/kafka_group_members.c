@@ -1,8 +1,8 @@
 /* The requests of group members, and DescribeGroups. They have no native API with the same rules, so each runs directly
  * as a step of the group's coordinator. A closed connection does not remove a member. */
 #include "coordinator/classic.h"
+#include "node/api/group_call.h"
 #include "node/api/group_policy.h"
-#include "node/coordinator/group_service.h"
 #include "node/kafka/kafka_groups.h"
 
 enum {
@@ -41,11 +41,9 @@ static struct member_call *member_of(struct stele_coordinator_request *request)
 static enum stele_err run(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
 {
     struct member_call *member = member_of(request);
-    struct stele_group_step step = stele_group_step_now(coordinator, member->kafka->arena);
+    struct stele_group_step step = stele_group_request_step(&member->group, coordinator, member->kafka->arena);
     step.is_kafka = true;
     step.policy = stele_migration_policy_of(coordinator->all->shard->node);
-    step.client_id = member->kafka->header.client_id;
-    step.client_host = member->client_host;
     step.waiter = &member->group.waiter;
     struct stele_authorizer viewer;
     stele_access_limit_step(member->kafka->call, coordinator->all->shard, &viewer, &step);
@@ -99,6 +97,7 @@ static void submit(struct member_call *member, enum stele_operation operation, c
     member->group = (struct stele_group_request){
         .request = {.writes = member->writes, .subject = group_id, .run = run, .released = released, .done = done}};
     stele_list_init(&member->group.waiter.link);
+    stele_group_request_identify(&member->group, call, member->client_host);
     if (authorize(member, operation, group_id, &request->error) != STELE_OK ||
         stele_group_id_check(group_id, &request->error) != STELE_OK ||
         stele_offsets_topic(call->shard, &topic, &request->error) != STELE_OK) {

@@ -464,6 +464,44 @@ static void test_a_batch_or_response_beyond_the_memory_limit_spares_other_groups
     end();
 }
 
+static void test_offsets_beyond_the_memory_limit_are_loaded_listed_and_deleted(void **state)
+{
+    (void)state;
+    enum { GROUPS = 80, LIMIT = 4 << 20 };
+    struct stele_budget_client clients[STELE_BUDGET_CLIENTS];
+    struct stele_uuid id;
+    char group_id[16];
+    begin(11);
+    assert_ok(node_conn_create_topic(conn, "wide", WIDE, &id));
+    assert_ok(commit("g", 5));
+    for (int i = 0; i < GROUPS; i++) {
+        (void)snprintf(group_id, sizeof(group_id), "old-%d", i);
+        assert_ok(commit_wide(group_id, WIDE, 4000).results[WIDE - 1].err);
+    }
+    assert_ok(node_world_stop(world));
+    node_world_set(world, "memory.limit", "4194304");
+    stele_node_limit_memory(world->settings, &world->mem.mem);
+    start();
+    assert_true(stele_budget_used(&world->mem.mem, STELE_BUDGET_OFFSETS) > (int64_t)3 * LIMIT);
+
+    assert_ok(commit("g", 6));
+    struct stele_group_partition_result refused = commit_wide("new", 1, 0).results[0];
+    assert_int_equal(refused.err, STELE_INVALID_COMMIT_OFFSET_SIZE);
+    assert_non_null(strstr(refused.message, "memory.budget.offsets"));
+    assert_int_equal(stele_budget_clients(&world->shards[0].env, STELE_BUDGET_OFFSETS, clients), 1);
+    assert_non_null(strstr(clients[0].text, "User:ANONYMOUS"));
+    assert_int_equal(call((struct stele_request){.header.api = STELE_API_LIST_GROUPS}).body.list_groups.group_count,
+                     GROUPS + 1);
+    for (int i = 0; i < GROUPS; i++) {
+        (void)snprintf(group_id, sizeof(group_id), "old-%d", i);
+        assert_ok(
+            call((struct stele_request){.header.api = STELE_API_DELETE_GROUP, .body.delete_group.group_id = group_id})
+                .body.delete_group.err);
+    }
+    assert_ok(commit("new", 1));
+    end();
+}
+
 static void keep_text(void *arg, struct stele_buf *text)
 {
     char **out = arg;
@@ -574,6 +612,7 @@ int main(void)
         cmocka_unit_test(test_a_full_disk_stops_only_the_requests_that_write),
         cmocka_unit_test(test_a_node_stops_with_records_that_wait_for_room),
         cmocka_unit_test(test_a_batch_or_response_beyond_the_memory_limit_spares_other_groups),
+        cmocka_unit_test(test_offsets_beyond_the_memory_limit_are_loaded_listed_and_deleted),
         cmocka_unit_test(test_lag_is_described_and_exported),
         cmocka_unit_test(test_stop_or_crash_at_any_step),
         cmocka_unit_test(test_every_allocation_may_fail),
