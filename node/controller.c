@@ -12,7 +12,9 @@ static void disk_went_back(struct stele_controller *control)
     (void)stele_error_set(
         &error, STELE_INVALID_VOTER_KEY,
         "this node's metadata log is shorter than it had acknowledged: an older copy was put back, or the disk lost "
-        "synced data. Empty the data directory, start the node again and readmit it: stele quorum readmit %d",
+        "synced data. If you have the directory that the node last ran on, put it back. Otherwise empty the data "
+        "directory, which loses every partition without another replica, start the node again and readmit it: stele "
+        "quorum readmit %d",
         (int)node->node_id);
     node->options.fatal(node->options.arg, STELE_EXIT_DIR, &error);
 }

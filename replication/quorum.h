@@ -26,7 +26,8 @@
  * 5. A voters record counts from its append on, and is undone with it. One change at a time, after the leader committed
  *    a record of its own epoch.
  * 6. A voter's disk that comes back with less than it acknowledged in the leader's epoch (an older copy, or it lost
- * what it had synced) is refused, and its node ends: its votes are as old. It comes again with an empty disk.
+ * what it had synced) is refused, and its node ends: its votes are as old. It comes again with an empty disk. A disk
+ *    with a later broker epoch than the one that acknowledged is no older copy of it, and is accepted.
  * 7. Suspicion is harmless: whoever hears the leader refuses a pre-vote, and a refused pre-vote changes no epoch. */
 #ifndef STELE_REPLICATION_QUORUM_H
 #define STELE_REPLICATION_QUORUM_H
@@ -81,6 +82,7 @@ struct stele_quorum_start {
 struct stele_quorum_progress {
     struct stele_replica_key key;
     int64_t synced_offset;  /* -1: not known in this epoch */
+    int64_t broker_epoch;   /* of the fetch that reported synced_offset */
     int64_t contact_ms;     /* last fetch or snapshot fetch */
     int64_t end_at_contact; /* the leader's end then */
     int64_t caught_up_ms;   /* when it last had all of the log; -1: never */

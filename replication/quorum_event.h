@@ -61,6 +61,8 @@ struct stele_quorum_request {
         struct {
             int64_t offset;
             int32_t last_epoch;
+            int64_t
+                broker_epoch; /* the latest that the sender's disk has had; at most 0: not known. The owner sets it */
         } fetch;
         struct {
             struct stele_snapshot_id id;

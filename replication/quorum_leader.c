@@ -208,8 +208,13 @@ static bool has_gone_back(struct stele_quorum *quorum, const struct stele_quorum
 {
     const struct stele_voters *voters = stele_quorum_voters(quorum);
     int32_t at = stele_voters_find_node(voters, request->from.node_id);
-    return at >= 0 && stele_replica_key_equal(&voters->keys[at], &request->from) &&
-           request->u.fetch.offset < quorum->voters[at].synced_offset;
+    if (at < 0 || !stele_replica_key_equal(&voters->keys[at], &request->from)) {
+        return false;
+    }
+    /* A backup can fetch until its registration is refused. The real disk does not answer for what it acknowledged. */
+    const struct stele_quorum_progress *progress = &quorum->voters[at];
+    const bool was_older_copy = progress->broker_epoch > 0 && progress->broker_epoch < request->u.fetch.broker_epoch;
+    return !was_older_copy && request->u.fetch.offset < progress->synced_offset;
 }
 
 /* A fetch at the end now, or one that had all there was at the time of the one before, is caught up. */
@@ -276,6 +281,7 @@ void stele_quorum__fetch_request(struct stele_quorum *quorum, struct stele_quoru
         }
         if (request->kind == STELE_QUORUM_FETCH && answer->u.fetch.result == STELE_QUORUM_FETCH_VALID) {
             note_progress(quorum, progress, request->u.fetch.offset);
+            progress->broker_epoch = request->u.fetch.broker_epoch;
         }
         progress->contact_ms = quorum->now_ms;
         stele_quorum__commit(quorum, update);

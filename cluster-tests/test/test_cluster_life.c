@@ -17,10 +17,15 @@ static struct sim_world world;
 static struct sim_server servers[NODES]; /* the last one is no member */
 static int64_t traces[NODES][STELE_TRACE_KIND_COUNT];
 
+/* Whether a node is also refused by its namesake depends on which peer responds first, so that is not counted. */
+static int double_warnings;
+
 static void traced(struct sim_server *server, const struct stele_trace_event *event)
 {
     char text[600];
     traces[server - servers][event->kind]++;
+    double_warnings += server == &servers[3] && event->kind == STELE_TRACE_PEER_REFUSES &&
+                       strstr(event->text, "follows a leader that has this node's id") != NULL;
     if (!world.is_verbose)
         return;
     (void)stele_trace_text(event, text, sizeof(text));
@@ -306,6 +311,7 @@ static void test_same_number(void **state)
 {
     (void)state;
     begin(1);
+    double_warnings = 0;
     (void)await(all_serve, "all serve");
     set(3, "node.id", other_than(leader()) == 0 ? "1" : "2");
     set(3, "broker.session.timeout.ms", "1000");
@@ -316,14 +322,14 @@ static void test_same_number(void **state)
     assert_true(traces[leader()][STELE_TRACE_NODE_REFUSED] == 1);
     assert_true(all_serve());
     /* With the leader's number it finds no leader that it could ask, and says what may be wrong. */
-    assert_int_equal(traces[3][STELE_TRACE_PEER_REFUSES], 0);
+    assert_int_equal(double_warnings, 0);
     char id[12];
     (void)snprintf(id, sizeof(id), "%d", leader() + 1);
     sim_server_wipe(&servers[3]);
     set(3, "node.id", id);
     sim_server_start(&servers[3]);
     run(20 * SECOND_US);
-    assert_int_equal(traces[3][STELE_TRACE_PEER_REFUSES], 1);
+    assert_int_equal(double_warnings, 1);
     assert_true(all_serve());
     end();
 }

@@ -272,7 +272,7 @@ static void test_level_of_others(void **state)
             member = member->next;
         member->level_max = STELE_METADATA_LEVEL - 1;
         assert_non_null(strstr(ask_level(leader, STELE_METADATA_LEVEL, STELE_FEATURE_UPDATE_FAILED),
-                               "supports feature levels 1 to 4"));
+                               "supports feature levels 1 to 5"));
         member->level_max = STELE_METADATA_LEVEL;
         member->node_id = 99;
         assert_non_null(
@@ -459,6 +459,48 @@ static void test_stale_disk(void **state)
     }
 }
 
+static bool has_another_leader(struct cluster_nodes *of)
+{
+    return cluster_nodes_leader(of) != 0;
+}
+
+/* The controller is started on a backup from before its last restart. The new leader lets that fetch until its
+ * registration is refused. The real disk then has less than the backup acknowledged, and is accepted. */
+static void test_real_disk_after_a_refused_backup(void **state)
+{
+    struct sim_disk *backups[CLUSTER_NODES];
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        begin(seed);
+        cluster_nodes_run(&nodes, SECOND_US);
+        for (int i = 0; i < CLUSTER_NODES; i++) {
+            backups[i] = sim_disk_copy(nodes.nodes[i].disk);
+            sim_server_die(&nodes.nodes[i], SIM_DEATH_KILL);
+        }
+        cluster_nodes_run(&nodes, 1000);
+        cluster_nodes_start(&nodes);
+        cluster_nodes_run(&nodes, SECOND_US);
+        const int32_t id = cluster_nodes_leader(&nodes);
+        struct sim_server *server = &nodes.nodes[id - 1];
+        sim_server_die(server, SIM_DEATH_KILL);
+        cluster_nodes_run(&nodes, 1000);
+        cluster_nodes_until(&nodes, has_another_leader, "another node leads");
+        struct sim_disk *real = sim_disk_copy(server->disk);
+        sim_server_restore(server, backups[id - 1]);
+        sim_server_start(server);
+        cluster_nodes_run(&nodes, 15 * SECOND_US);
+        assert_int_equal(server->state, SIM_SERVER_DOWN);
+        sim_server_restore(server, real);
+        sim_server_start(server);
+        cluster_nodes_run(&nodes, 15 * SECOND_US);
+        assert_int_equal(server->state, SIM_SERVER_SERVING);
+        assert_true(stele_quorum_is_voter(quorum_of(id)));
+        sim_disk_free(backups[other_than(id) - 1]);
+        sim_disk_free(backups[other_than(other_than(id)) - 1]);
+        cluster_nodes_deinit(&nodes);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -467,7 +509,7 @@ int main(void)
         cmocka_unit_test(test_describe),        cmocka_unit_test(test_level),
         cmocka_unit_test(test_level_of_others), cmocka_unit_test(test_hurry),
         cmocka_unit_test(test_wiped_majority),  cmocka_unit_test(test_crash_during_formation),
-        cmocka_unit_test(test_stale_disk),
+        cmocka_unit_test(test_stale_disk),      cmocka_unit_test(test_real_disk_after_a_refused_backup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

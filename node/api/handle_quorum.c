@@ -141,12 +141,14 @@ static bool take_end(const struct stele_end_quorum_epoch_request *from, struct s
 static bool take_fetch(const struct stele_fetch_request *from, struct stele_quorum_request *out)
 {
     const struct stele_fetch_partition *partition = &from->partitions[0];
-    *out = (struct stele_quorum_request){
-        .kind = STELE_QUORUM_FETCH,
-        .cluster_id = cluster_of(from->cluster_id),
-        .from = {.node_id = from->replica_id, .directory_id = from->replica_directory_id},
-        .epoch = partition->current_leader_epoch,
-        .u.fetch = {.offset = partition->fetch_offset, .last_epoch = partition->last_fetched_epoch}};
+    *out =
+        (struct stele_quorum_request){.kind = STELE_QUORUM_FETCH,
+                                      .cluster_id = cluster_of(from->cluster_id),
+                                      .from = {.node_id = from->replica_id, .directory_id = from->replica_directory_id},
+                                      .epoch = partition->current_leader_epoch,
+                                      .u.fetch = {.offset = partition->fetch_offset,
+                                                  .last_epoch = partition->last_fetched_epoch,
+                                                  .broker_epoch = from->replica_epoch}};
     return true;
 }
 

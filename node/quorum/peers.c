@@ -5,6 +5,7 @@
 #include "node/core/context.h"
 #include "node/quorum/peer_address.h"
 #include "proto/record_batch.h"
+#include "storage/dirs/log_dirs.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -294,6 +295,7 @@ static void call_done(struct stele_call *call, enum stele_err err, const struct 
 static void fill_fetch(const struct stele_peers *peers, const struct stele_quorum_request *from,
                        struct stele_fetch_partition *partition, struct stele_request *out)
 {
+    const int64_t broker_epoch = stele_max_i64(peers->served_epoch, peers->shard->node->node_epoch);
     *partition = (struct stele_fetch_partition){.topic_id = stele_metadata_topic_id(),
                                                 .fetch_offset = from->u.fetch.offset,
                                                 .max_bytes = FETCH_BYTES,
@@ -313,7 +315,7 @@ static void fill_fetch(const struct stele_peers *peers, const struct stele_quoru
                                                    .partition_count = 1,
                                                    .cluster_id = peers->cluster_id,
                                                    .replica_directory_id = from->from.directory_id,
-                                                   .replica_epoch = -1,
+                                                   .replica_epoch = broker_epoch,
                                                    .session_epoch = -1,
                                                    .rack = ""};
 }
@@ -618,6 +620,7 @@ void stele_peers_set_identity(struct stele_peers *peers, const char *cluster_id,
     peers->count = 0;
     (void)snprintf(peers->cluster_id, sizeof(peers->cluster_id), "%s", cluster_id);
     peers->directory_id = *directory_id;
+    peers->served_epoch = stele_log_dirs_served_epoch(peers->shard->node->log_dirs, 0);
     make_listed_peers(peers);
 }
 

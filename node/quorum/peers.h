@@ -41,6 +41,7 @@ struct stele_peers {
     const struct stele_peer_list *founders; /* the list that formed the cluster; borrowed */
     struct stele_link_group group;
     struct stele_uuid directory_id;
+    int64_t served_epoch;                   /* the broker epoch that this directory held at the start */
     char cluster_id[STELE_UUID_TEXT_BYTES]; /* "" until it is known */
     struct stele_peer items[STELE_VOTERS_MAX];
     int count;
