@@ -12,6 +12,7 @@ stele_module(base
         metrics.c
         prng.c
         properties.c
+        ratio.c
         settings.c
         settings_text.c
         sort.c

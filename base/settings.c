@@ -1,6 +1,7 @@
 #include "base/settings.h"
 
 #include "base/check.h"
+#include "base/ratio.h"
 #include "base/settings_scope.h"
 #include "base/units.h"
 
@@ -216,22 +217,6 @@ static bool parse_int(const char *text, int64_t *out_value)
     return true;
 }
 
-/* A ratio "0.5" as percent; at most two digits after the point. */
-static bool parse_ratio(const char *text, int64_t *out_percent)
-{
-    if ((text[0] != '0' && text[0] != '1') || (text[1] != 0 && text[1] != '.'))
-        return false;
-    int64_t value = (text[0] - '0') * 100;
-    const char *at = text[1] == 0 ? text + 1 : text + 2;
-    for (int64_t weight = 10; *at != 0; at++, weight /= 10) {
-        if (*at < '0' || *at > '9' || weight == 0)
-            return false;
-        value += (*at - '0') * weight;
-    }
-    *out_percent = value;
-    return value <= 100;
-}
-
 static bool is_choice(const char *choices, const char *word, size_t bytes)
 {
     const char *at = choices;
@@ -278,7 +263,7 @@ static bool value_number(const struct stele_setting_row *row, const char *text, 
         *out_number = INT64_MAX;
         return true;
     case STELE_SETTING_RATIO:
-        return parse_ratio(text, out_number);
+        return stele_ratio_percent(text, out_number);
     case STELE_SETTING_BOOL:
         *out_number = strcmp(text, "true") == 0;
         return *out_number == 1 || strcmp(text, "false") == 0;
@@ -318,16 +303,14 @@ static bool respell_int(const struct stele_setting_row *row, int64_t factor, con
     return is_good;
 }
 
-/* Ratios are kept in percent, so further decimals are dropped. */
+/* An exponent stays, because tools compare the text that they read back with the one that they set. */
 static bool respell_ratio(const char *text, char *out)
 {
-    size_t whole = strcspn(text, ".");
-    const char *decimals = text + whole + (text[whole] == '.');
-    if (whole > 1 || (whole == 0 && decimals[0] == 0) ||
-        decimals[strspn(decimals, text[0] == '1' ? "0" : "0123456789")] != 0)
+    _Static_assert((int)STELE_RATIO_BYTES <= (int)STELE_SETTING_CANONICAL_BYTES, "a ratio fits the buffer");
+    if (!stele_ratio_plain(text, STELE_RATIO_DECIMALS_MAX, out))
         return false;
-    (void)snprintf(out, STELE_SETTING_CANONICAL_BYTES, "%c%s%.2s", whole == 0 ? '0' : text[0],
-                   decimals[0] != 0 ? "." : "", decimals);
+    if (strpbrk(text, "eE") != NULL)
+        memcpy(out, text, strlen(text) + 1);
     return true;
 }
 

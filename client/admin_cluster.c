@@ -27,7 +27,8 @@ static void make_member(struct stele_answer_memory *memory, const struct stele_d
                                             .directory_count = from->directory_count,
                                             .directory_ids = ids,
                                             .full_directory_count = from->full_directory_count,
-                                            .is_disk_hung = from->is_disk_hung};
+                                            .is_disk_hung = from->is_disk_hung,
+                                            .is_cordoned = from->is_cordoned};
     for (size_t i = 0; i < from->directory_count && ids != NULL; i++)
         ids[i] = stele_answer_uuid(memory, &from->directories[i].directory_id);
     STELE_ANSWER_LIST(memory, to->listeners, from->listener_count, from->listeners, struct stele_listener_description,

@@ -463,6 +463,7 @@ struct stele_member_description {
     const char *const *directory_ids;
     int32_t full_directory_count; /* its log directories that are full; 0 also if the responding node does not know */
     bool is_disk_hung;            /* the reason why it is fenced */
+    bool is_cordoned;             /* it gets no new replicas: its cordoned.log.dirs is "*" */
 };
 
 struct stele_cluster_description {

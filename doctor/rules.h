@@ -134,6 +134,7 @@ void stele_check_disks(struct stele_survey *survey);
 /** Whether the node says so of itself. `node` may be NULL. */
 bool stele_disk_hangs(const struct stele_doctor_node *node);
 void stele_check_isr(struct stele_survey *survey);
+void stele_check_losses(struct stele_survey *survey);
 void stele_check_throttles(struct stele_survey *survey);
 void stele_check_limits(struct stele_survey *survey);
 void stele_check_clocks(struct stele_survey *survey);

@@ -160,6 +160,14 @@ static void check_http(struct stele_node_config *config)
                             "http.listener: '%.200s' is no address: write HOST:PORT", http);
 }
 
+/* Only the metadata log tells the controller of a cordon. */
+static void check_cordon(struct stele_node_config *config)
+{
+    if (stele_settings_text(config->settings, "cordoned.log.dirs")[0] != 0)
+        stele_config_report(config, STELE_LEVEL_ERROR, stele_config__origin(config, "cordoned.log.dirs"),
+                            "cordoned.log.dirs can only be empty at start: use stele node cordon");
+}
+
 static void warn_of_values(struct stele_node_config *config)
 {
     int count = 0;
@@ -188,6 +196,7 @@ void stele_config_finish(struct stele_node_config *config)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
     stele_config__check_dirs(config);
     check_http(config);
+    check_cordon(config);
     stele_config__check_tls(config);
     stele_config__check_sasl(config);
     warn_of_values(config);

@@ -37,6 +37,7 @@ static void add_member(struct stele_document *document, cJSON *list, const struc
                         : member->full_directory_count > 0 ? "full"
                                                            : "ok");
     stele_document_number(document, row, "full_directories", member->full_directory_count);
+    stele_document_flag(document, row, "cordoned", member->is_cordoned);
     stele_document_flag(document, row, "controller", member->node_id == cluster->controller_id);
     stele_document_text(document, row, "rack", member->rack[0] == 0 ? NULL : member->rack);
     stele_document_text(document, row, "version", member->software_version[0] == 0 ? NULL : member->software_version);

@@ -64,6 +64,7 @@ stele_module(node
         controller/active_recovery.c
         controller/active_scan.c
         controller/admission.c
+        controller/cordon.c
         controller/log_inquiry.c
         controller/node_watch.c
         controller/topic_make.c
@@ -77,6 +78,7 @@ stele_module(node
         coordinator/offset_lookup.c
         coordinator/runtime.c
         core/context.c
+        core/fixed_configs.c
         core/listeners.c
         core/login_config.c
         core/nodes.c

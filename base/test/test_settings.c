@@ -106,6 +106,11 @@ static const struct bad_case bad[] = {
     {"log.cleanup.policy", "purge", "list of words of delete,compact"},
     {"ratio", "1.01", "between 0 and 1"},
     {"ratio", "1.001", "between 0 and 1"},
+    {"ratio", "0.11E1", "between 0 and 1"},
+    {"ratio", "1e1", "between 0 and 1"},
+    {"ratio", "-0.1", "between 0 and 1"},
+    {"ratio", "1e", "between 0 and 1"},
+    {"ratio", "NaN", "between 0 and 1"},
     {"ratio", "0,5", "between 0 and 1"},
     {"log.retention.ms", "1M", "a duration such as"},
     {"log.retention.ms", "1GiB", "a duration such as"},
@@ -145,6 +150,10 @@ static void test_good_values(void **state)
     (void)state;
     assert_ok(stele_settings_set(settings, "ratio", "0.75", "test", NULL));
     assert_int_equal(stele_settings_int(settings, "ratio"), 75);
+    assert_ok(stele_settings_set(settings, "ratio", "12.9e-2", "test", NULL));
+    assert_int_equal(stele_settings_int(settings, "ratio"), 12);
+    assert_ok(stele_settings_set(settings, "ratio", "4.9E-324", "test", NULL));
+    assert_int_equal(stele_settings_int(settings, "ratio"), 0);
     assert_ok(stele_settings_set(settings, "ratio", "1", "test", NULL));
     assert_int_equal(stele_settings_int(settings, "ratio"), 100);
     assert_ok(stele_settings_set(settings, "log.cleanup.policy", "", "test", NULL));
@@ -173,8 +182,10 @@ static void test_spellings_are_stored_in_canonical_form(void **state)
                                             {"compression.type", "GZIP ", "gzip"},
                                             {"log.cleanup.policy", "compact , Delete", "compact,delete"},
                                             {"ratio", ".5", "0.5"},
-                                            {"ratio", "0.125", "0.12"},
-                                            {"ratio", "1.000", "1.00"},
+                                            {"ratio", "0.125", "0.125"},
+                                            {"ratio", " 1.0E-4", "1.0E-4"},
+                                            {"ratio", "+00.0010", "0.0010"},
+                                            {"ratio", "1.000", "1.000"},
                                             {"log.dirs", " 7d", " 7d"}};
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {

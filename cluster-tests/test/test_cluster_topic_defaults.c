@@ -1,6 +1,8 @@
-/* default.replication.factor and unclean.leader.election.enable on three nodes. */
+/* Topic defaults, stored configs and unclean elections on three nodes. */
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
+
+#include <string.h>
 
 #define UNCLEAN "unclean.leader.election.enable"
 
@@ -80,12 +82,83 @@ static void test_values_that_release_0_3_cannot_read(void **state)
     end();
 }
 
+static const char *stored(const char *name)
+{
+    const struct stele_image *image = &cluster_nodes_control(&cluster, controller)->mlog.image;
+    const struct stele_image_change *change = stele_image_setting(&stele_image_topic_named(image, "t")->settings, name);
+    return change != NULL ? change->value : NULL;
+}
+
+static void test_only_what_older_releases_can_read_is_stored(void **state)
+{
+    static const struct {
+        int32_t level;
+        const char *text;
+    } ratios[] = {{2, "0.01"}, {5, "0.0125"}, {6, "1.25E-2"}};
+    (void)state;
+    const int replicas[] = {1, 2};
+    begin(1, replicas, 2, "1");
+    for (size_t i = 0; i < STELE_ARRAY_LEN(ratios); i++) {
+        cluster_nodes_control(&cluster, controller)->mlog.image.level = ratios[i].level;
+        assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "min.cleanable.dirty.ratio", "1.25E-2"));
+        assert_string_equal(stored("min.cleanable.dirty.ratio"), ratios[i].text);
+    }
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "remote.copy.lag.ms", "0"));
+    assert_null(stored("remote.copy.lag.ms"));
+    assert_int_equal(alter(STELE_SUBJECT_TOPIC, "t", "remote.copy.lag.ms", "5"), STELE_INVALID_CONFIG);
+    end();
+}
+
+static int sole_elections;
+
+static void count_sole_elections(struct sim_server *server, const struct stele_trace_event *event)
+{
+    (void)server;
+    sole_elections +=
+        event->kind == STELE_TRACE_LEADER_SOLE && strcmp(event->subject, "t-0") == 0 && event->a == others[0];
+}
+
+static const struct stele_describe_cluster_response *describe_cluster(void)
+{
+    return &ask(&(struct stele_request){.header.api = STELE_API_DESCRIBE_CLUSTER})->body.describe_cluster;
+}
+
+static void test_the_loss_of_an_only_replica_is_reported(void **state)
+{
+    (void)state;
+    const int replicas[] = {1};
+    begin(1, replicas, 1, "1");
+    cluster.nodes[controller - 1].traced = count_sole_elections;
+    assert_ok(put(-1, 10));
+    for (int is_wiped = 0; is_wiped < 2; is_wiped++) {
+        kill_node(others[0], SIM_DEATH_KILL);
+        cluster_nodes_until(&cluster, is_leaderless, "nobody leads");
+        if (is_wiped)
+            sim_server_wipe(&cluster.nodes[others[0] - 1]);
+        cluster_nodes_start(&cluster);
+        cluster_nodes_until(&cluster, is_led, "the replica leads again");
+        assert_int_equal(sole_elections, is_wiped);
+        assert_int_equal(describe_cluster()->loss_count, is_wiped);
+    }
+    kill_node(controller, SIM_DEATH_KILL);
+    cluster_nodes_start(&cluster);
+    const struct stele_describe_cluster_response *described = describe_cluster();
+    assert_int_equal(described->loss_count, 1);
+    assert_true(stele_uuid_equal(&described->losses[0].topic_id, &topic_id));
+    assert_int_equal(described->losses[0].end_offset, -1);
+    cluster_nodes_control(&cluster, cluster_nodes_leader(&cluster))->mlog.image.lost[0].time_ms -= 24 * 3600 * 1000 + 1;
+    assert_int_equal(describe_cluster()->loss_count, 0);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_default_replication_factor),
         cmocka_unit_test(test_unclean_election),
         cmocka_unit_test(test_values_that_release_0_3_cannot_read),
+        cmocka_unit_test(test_only_what_older_releases_can_read_is_stored),
+        cmocka_unit_test(test_the_loss_of_an_only_replica_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -246,6 +246,29 @@ static void test_isr(void **state)
     assert_skipped(STELE_CHECK_GROUPS, "1 group");
 }
 
+static void test_recent_losses(void **state)
+{
+    const struct stele_uuid id = {.bytes = {7}};
+    const struct stele_recent_loss losses[] = {{.topic_id = {.bytes = {8}}, .end_offset = 5},
+                                               {.topic_id = id, .partition = 1, .first_offset = -1, .end_offset = -1},
+                                               {.topic_id = id, .partition = 1, .first_offset = -1, .end_offset = -1},
+                                               {.topic_id = id, .first_offset = 10, .end_offset = 17}};
+    (void)state;
+    sample.topics[SAMPLE_ORDERS].topic_id = id;
+    sample.cluster.losses = losses;
+    sample.cluster.loss_count = 1;
+    expect(""); /* that topic was deleted */
+    sample.cluster.loss_count = 3;
+    expect("w:isr.only_replica_lost");
+    assert_contains(report.findings[0]->summary, "1 partition with");
+    assert_contains(report.findings[0]->cause, "orders/1");
+    assert_fix(0, 0, "stele topic offsets orders");
+    sample.cluster.losses = &losses[3];
+    sample.cluster.loss_count = 1;
+    expect("w:isr.records_lost");
+    assert_contains(report.findings[0]->cause, "offsets 10 to 16 of orders/0");
+}
+
 static void test_hung_disk(void **state)
 {
     (void)state;
@@ -597,6 +620,7 @@ int main(void)
         TEST(test_a_running_node_behind_a_wrong_address_is_not_down),
         TEST(test_a_stale_bootstrap_address),
         TEST(test_isr),
+        TEST(test_recent_losses),
         TEST(test_hung_disk),
         TEST(test_full_and_offline_disks),
         TEST(test_time_until_full),

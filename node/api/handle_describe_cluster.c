@@ -1,7 +1,10 @@
 /* The nodes of the cluster, as this node's image has them or as the active controller knows them. */
 #include "node/api/services.h"
+#include "node/controller/cordon.h"
 
 #include <string.h>
+
+enum { RECENT_LOSS_MS = 24 * 3600 * 1000 };
 
 struct described {
     struct stele_task task;
@@ -64,7 +67,8 @@ static void fill_member(struct described *described, const struct stele_image_me
         .last_contact_ms = contact_ms < 0 ? -1 : stele_env_mono_ms(described->services->shard->env) - contact_ms,
         .software_version = copy(described, member->software_version),
         .full_directory_count = disks.full_directory_count,
-        .is_disk_hung = disks.is_hung};
+        .is_disk_hung = disks.is_hung,
+        .is_cordoned = stele_node_is_cordoned(&described->services->mlog->image, member->node_id)};
 }
 
 /* A node that is alone is not registered. */
@@ -105,6 +109,26 @@ static void fill_nodes(struct described *described, struct stele_describe_cluste
     response->node_count = count;
 }
 
+static void fill_losses(struct described *described, struct stele_describe_cluster_response *response)
+{
+    const struct stele_image *image = &described->services->mlog->image;
+    const int64_t now_ms = stele_env_wall_ms(described->services->shard->env);
+    size_t first = 0;
+    while (first < image->lost_count && image->lost[first].time_ms < now_ms - RECENT_LOSS_MS)
+        first++;
+    if (first == image->lost_count)
+        return;
+    struct stele_recent_loss *losses = array(described, image->lost_count - first, sizeof(*losses));
+    response->losses = losses;
+    for (const struct stele_image_lost *lost = image->lost + first;
+         losses != NULL && lost < image->lost + image->lost_count; lost++)
+        losses[response->loss_count++] = (struct stele_recent_loss){.topic_id = lost->topic_id,
+                                                                    .partition = lost->partition,
+                                                                    .first_offset = lost->first_offset,
+                                                                    .end_offset = lost->end_offset,
+                                                                    .age_ms = stele_max_i64(now_ms - lost->time_ms, 0)};
+}
+
 static void arrived(struct stele_task *task)
 {
     struct described *described = STELE_CONTAINER_OF(task, struct described, task);
@@ -122,6 +146,7 @@ static void arrived(struct stele_task *task)
         response->message = "this node is not the active controller; retry, or use --local for its own view";
     }
     fill_nodes(described, response);
+    fill_losses(described, response);
     described->task.run = home;
     stele_shard_send(services->shard, call->shard, &described->task);
 }

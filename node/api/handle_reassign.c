@@ -4,9 +4,10 @@
 #include "node/api/turn_call.h"
 #include "node/controller/active_partitions.h"
 #include "node/controller/admission.h"
+#include "node/controller/cordon.h"
 #include "replication/placement.h"
 
-#include <stdio.h>
+#include <string.h>
 
 struct reassign {
     struct stele_turn_call base;
@@ -56,7 +57,17 @@ static const char *why(enum stele_err err, const struct stele_reassigned_partiti
     }
 }
 
-static enum stele_err change_one(struct reassign *reassign, const struct stele_reassigned_partition *asked)
+/* Whether the partition has these replicas in this order, or is being reassigned to them. */
+static bool changes_nothing(const struct stele_partition_state *state, const struct stele_reassigned_partition *asked)
+{
+    const size_t count = (size_t)(state->replicas.count - state->removing.count); /* those that leave come last */
+    return count > 0 && asked->replica_count == count &&
+           memcmp(asked->replicas, state->replicas.ids, count * sizeof(int32_t)) == 0;
+}
+
+/* `error` is set only if there is more to say than `why` does. */
+static enum stele_err change_one(struct reassign *reassign, const struct stele_reassigned_partition *asked,
+                                 struct stele_error *error)
 {
     struct stele_active_turn *turn = &reassign->base.turn;
     const struct stele_image_topic *topic =
@@ -70,11 +81,16 @@ static enum stele_err change_one(struct reassign *reassign, const struct stele_r
         return STELE_UNKNOWN_TOPIC_OR_PARTITION;
     if (partition->is_in_turn)
         return STELE_INVALID_REQUEST;
+    if (!asked->is_cancelled && changes_nothing(&partition->state, asked))
+        return STELE_OK;
     if (!asked->is_cancelled && asked->replica_count > STELE_REPLICAS_MAX)
         return STELE_INVALID_REPLICA_ASSIGNMENT;
     if (!asked->is_cancelled)
         err = stele_placement_check(reassign->nodes, reassign->node_count, asked->replicas,
                                     (int32_t)asked->replica_count, &change.target);
+    if (err == STELE_OK)
+        err =
+            stele_cordon_check_replicas(&turn->active->mlog->image, &change.target, &partition->state.replicas, error);
     if (err == STELE_OK)
         err = stele_active_change(turn, topic, asked->partition, &change, NULL, &outcome);
     partition->is_in_turn = err == STELE_OK && outcome.changed != 0;
@@ -90,10 +106,14 @@ static void begin(struct stele_active_turn *turn)
     reassign->base.has_no_memory = (reassign->results == NULL && request->partition_count > 0) || !list_nodes(reassign);
     for (size_t i = 0; i < request->partition_count && !reassign->base.has_no_memory; i++) {
         const struct stele_reassigned_partition *asked = &request->partitions[i];
-        enum stele_err err = change_one(reassign, asked);
+        struct stele_error error = {.err = STELE_OK};
+        enum stele_err err = change_one(reassign, asked, &error);
+        const char *message = error.err == STELE_OK
+                                  ? why(err, asked)
+                                  : stele_arena_string(&reassign->base.call->arena, error.text, strlen(error.text));
         reassign->results[i] = (struct stele_reassign_result){
-            .err = err, .message = why(err, asked), .topic = asked->topic, .partition = asked->partition};
-        reassign->base.has_no_memory = err == STELE_NO_MEMORY;
+            .err = err, .message = message, .topic = asked->topic, .partition = asked->partition};
+        reassign->base.has_no_memory = err == STELE_NO_MEMORY || message == NULL;
     }
     stele_active_unmark(turn);
     if (reassign->base.has_no_memory || stele_admit_turn(turn, reassign->base.client, &reassign->refusal) != STELE_OK)

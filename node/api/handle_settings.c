@@ -4,6 +4,8 @@
 #include "node/broker/setting_shadows.h"
 #include "node/controller/active_partitions.h"
 #include "node/controller/admission.h"
+#include "node/controller/cordon.h"
+#include "node/core/fixed_configs.h"
 #include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
 #include "replication/min_isr.h"
@@ -284,13 +286,21 @@ static bool view_changes(struct view *view, struct stele_describe_settings_respo
     return true;
 }
 
+static bool is_known(const struct view *view, const char *name, struct stele_error *error)
+{
+    const bool of_topic = view->settings->kind == STELE_SUBJECT_TOPIC;
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    return (of_topic && stele_fixed_config(name) != NULL) ||
+           stele_settings_find(rows, count, name, of_topic, error) != NULL;
+}
+
 static enum stele_err check_names(const struct view *view, struct stele_error *error)
 {
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
     for (size_t i = 0; i < view->request->name_count; i++) {
-        if (stele_settings_find(rows, count, view->request->names[i], view->settings->kind == STELE_SUBJECT_TOPIC,
-                                error) == NULL)
+        if (!is_known(view, view->request->names[i], error))
             return STELE_INVALID_CONFIG;
     }
     for (size_t i = 0; i < view->request->altered_count; i++) {
@@ -299,6 +309,22 @@ static enum stele_err check_names(const struct view *view, struct stele_error *e
             return STELE_INVALID_CONFIG;
     }
     return STELE_OK;
+}
+
+/* A fixed config is shown only to a request that names it. */
+static void view_fixed_config(struct view *view, const struct stele_setting_row *row)
+{
+    size_t at = 0;
+    while (at < view->request->name_count && strcmp(view->request->names[at], row->name) != 0)
+        at++;
+    if (at < view->request->name_count)
+        view->out[view->count++] = (struct stele_described_setting){.name = row->name,
+                                                                    .value = row->default_text,
+                                                                    .origin = STELE_SETTING_OF_DEFAULT,
+                                                                    .origin_detail = "",
+                                                                    .default_value = row->default_text,
+                                                                    .doc = view->request->with_doc ? row->doc : "",
+                                                                    .warning = ""};
 }
 
 /* False: memory ran out. */
@@ -316,7 +342,9 @@ static bool view_all(struct view *view, struct stele_describe_settings_response 
     struct stele_log_config config;
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
-    view->out = stele_arena_array(&settings->call->arena, (size_t)count, sizeof(*view->out));
+    size_t fixed_count = 0;
+    const struct stele_setting_row *fixed = stele_fixed_config_rows(&fixed_count);
+    view->out = stele_arena_array(&settings->call->arena, (size_t)count + fixed_count, sizeof(*view->out));
     if (view->out == NULL)
         return false;
     enum stele_err err = STELE_OK;
@@ -328,6 +356,8 @@ static bool view_all(struct view *view, struct stele_describe_settings_response 
         if (is_wanted(view, &rows[i]))
             view_row(view, &rows[i], &config);
     }
+    for (size_t i = 0; i < fixed_count; i++)
+        view_fixed_config(view, &fixed[i]);
     response->settings = view->out;
     response->setting_count = view->count;
     return !view->request->with_history || view_changes(view, response);
@@ -401,7 +431,24 @@ static enum stele_err check_one(const struct settings_call *settings, size_t at,
         if (!is_removal && stele_settings_find(rows, count, earlier->name, of_topic, NULL) == row)
             return stele_error_set(error, STELE_INVALID_REQUEST, "%s is given twice", wanted->name);
     }
-    return STELE_OK;
+    return stele_cordon_check_setting(settings->services->active, settings->kind, wanted, error);
+}
+
+static enum stele_err drop_fixed_configs(const struct settings_call *settings, struct stele_error *error)
+{
+    struct stele_alter_settings_request *request = &settings->call->request.body.alter_settings;
+    struct stele_altered_setting *kept =
+        stele_arena_array(&settings->call->arena, request->setting_count, sizeof(*kept));
+    size_t count = 0;
+    if (kept == NULL)
+        return stele_error_set(error, STELE_NO_MEMORY, "memory ran out");
+    for (size_t i = 0; i < request->setting_count && error->err == STELE_OK; i++) {
+        if (!stele_is_fixed_config(request->settings[i].name, request->settings[i].value, error))
+            kept[count++] = request->settings[i];
+    }
+    request->settings = kept;
+    request->setting_count = count;
+    return error->err;
 }
 
 /* A topic's settings as they would be: its own that stay, then the new ones. */
@@ -603,6 +650,8 @@ static void turn_begins(struct stele_active_turn *turn)
         settings->services->node->phase == STELE_PHASE_SERVING
             ? find_subject(settings, request->subject, &error)
             : stele_error_set(&error, STELE_NOT_CONTROLLER, "the node is shutting down; retry when it is back");
+    if (err == STELE_OK && settings->topic != NULL)
+        err = drop_fixed_configs(settings, &error);
     if (err == STELE_OK)
         err = check_alter(settings, &error);
     if (err == STELE_OK)

@@ -5,6 +5,7 @@
 #include "node/core/context.h"
 #include "node/core/settings.h"
 #include "replication/guard.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -177,6 +178,25 @@ static void nothing_written(struct stele_task *task)
         tell(turn, STELE_OK);
 }
 
+/* Logs the elections that add_unknown_loss recorded. The image has them by now. */
+static void log_unknown_losses(const struct stele_active_turn *turn)
+{
+    for (int i = 0; i < turn->count; i++) {
+        const struct stele_lost_range_record *lost = &turn->records[i].u.lost_range;
+        char name[STELE_TOPIC_NAME_MAX + 16];
+        if (turn->records[i].kind != STELE_METADATA_LOST_RANGE || lost->end_offset >= 0)
+            continue;
+        const struct stele_image_topic *topic = stele_image_topic_of(&log_of(turn->active)->image, &lost->topic_id);
+        const struct stele_image_partition *partition = stele_image_partition_of(topic, lost->partition);
+        if (partition == NULL)
+            continue;
+        (void)snprintf(name, sizeof(name), "%s-%d", topic->name, (int)lost->partition);
+        stele_trace(turn->active->shard->env, STELE_TRACE_LEADER_SOLE, name,
+                    "if its disk was replaced, all its records are lost; after a crash, those that were not synced",
+                    partition->state.leader_id, lost->leader_epoch, 0);
+    }
+}
+
 static void written(struct stele_metadata_change *change, enum stele_err err)
 {
     struct stele_active_turn *turn = STELE_CONTAINER_OF(change, struct stele_active_turn, change);
@@ -184,6 +204,7 @@ static void written(struct stele_metadata_change *change, enum stele_err err)
     if (err == STELE_OK) {
         STELE_METRIC_ADD(metrics, elections, turn->elections);
         STELE_METRIC_ADD(metrics, elections_unclean, turn->unclean_elections);
+        log_unknown_losses(turn);
     }
     stele_active_look(turn->active); /* the registry has it before anybody is told */
     tell(turn, err);
@@ -313,6 +334,23 @@ static void count_election(struct stele_active_turn *turn, const struct stele_uu
     turn->unclean_elections += state->is_recovering && !known->state.is_recovering;
 }
 
+/* When a partition's only replica is elected uncleanly, no other log says which offsets it had. */
+static enum stele_err add_unknown_loss(struct stele_active_turn *turn, const struct stele_uuid *topic_id,
+                                       int32_t number, const struct stele_partition_state *state)
+{
+    const struct stele_image_topic *topic = stele_image_topic_of(&log_of(turn->active)->image, topic_id);
+    const struct stele_image_partition *known = stele_image_partition_of(topic, number);
+    if (known == NULL || state->unclean_epoch == known->state.unclean_epoch ||
+        state->replicas.count - state->adding.count > 1)
+        return STELE_OK;
+    return stele_active_add(turn, &(struct stele_metadata_record){.kind = STELE_METADATA_LOST_RANGE,
+                                                                  .u.lost_range = {.topic_id = *topic_id,
+                                                                                   .partition = number,
+                                                                                   .leader_epoch = state->leader_epoch,
+                                                                                   .first_offset = -1,
+                                                                                   .end_offset = -1}});
+}
+
 enum stele_err stele_active_add_partition(struct stele_active_turn *turn, const struct stele_uuid *topic_id,
                                           int32_t number, const struct stele_partition_state *state)
 {
@@ -323,7 +361,8 @@ enum stele_err stele_active_add_partition(struct stele_active_turn *turn, const 
     count_election(turn, topic_id, number, state);
     struct stele_metadata_record record =
         stele_partition_record(log_of(turn->active)->image.level, topic_id, number, copy);
-    return stele_active_add(turn, &record);
+    enum stele_err err = stele_active_add(turn, &record);
+    return err == STELE_OK ? add_unknown_loss(turn, topic_id, number, state) : err;
 }
 
 /* A registration and the arrays that its record points to. */

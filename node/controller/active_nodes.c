@@ -5,6 +5,7 @@
 #include "node/controller/active_nodes.h"
 
 #include "base/check.h"
+#include "node/controller/cordon.h"
 #include "node/core/context.h"
 
 #include <stdio.h>
@@ -85,7 +86,7 @@ static enum stele_err change_partitions(struct node_change *how)
     enum stele_err err = STELE_OK;
     for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
         for (int32_t number = 0; number < topic->partition_count && err == STELE_OK; number++) {
-            how->is_cut = how->turn->count == count_max;
+            how->is_cut = how->turn->count >= count_max;
             if (how->is_cut)
                 return STELE_OK;
             err = change_partition(how, topic, number);
@@ -246,8 +247,9 @@ static enum stele_err begin_registration(struct stele_active_nodes *nodes, struc
     /* The first one holds the metadata log: by what it does not know any more its node may have voted. */
     if (err == STELE_OK && (ask->registered.older_directories & 1) != 0) {
         refuse(nodes, ask, STELE_INVALID_REGISTRATION,
-               "an older copy of its first log directory was put back, which holds the metadata log: empty its log "
-               "directories, start it again and readmit it (stele quorum readmit)");
+               "an older copy of its first log directory was put back, which holds the metadata log: put back the "
+               "directory that the node last ran on; if that is gone, empty its log directories, which loses every "
+               "partition without another replica, start it again and readmit it (stele quorum readmit)");
         return STELE_OK;
     }
     if (err != STELE_OK) {
@@ -336,7 +338,9 @@ static enum stele_err begin_removal(struct stele_active_nodes *nodes, struct ste
     enum stele_err err =
         stele_active_add(&ask->turn, &(struct stele_metadata_record){.kind = STELE_METADATA_NODE_REMOVED,
                                                                      .u.node_removed = {.node_id = ask->node_id}});
-    return err == STELE_OK ? add_lost_partitions(&how, &ask->is_partial) : err;
+    if (err == STELE_OK)
+        err = add_lost_partitions(&how, &ask->is_partial);
+    return err == STELE_OK && !ask->is_partial ? stele_cordon_add_removal(&ask->turn, ask->node_id) : err;
 }
 
 /* What was too much for the batch of a node's record. A controller that takes over does not know what was left: it
@@ -362,7 +366,7 @@ static enum stele_err settle(struct stele_active_turn *turn, struct stele_active
          topic = topic->by_name.next) {
         for (int32_t number = 0; number < topic->partition_count && err == STELE_OK; number++) {
             struct stele_partition_outcome outcome;
-            nodes->wants_settling = turn->count == nodes->partitions_max;
+            nodes->wants_settling = turn->count >= nodes->partitions_max;
             if (nodes->wants_settling)
                 return STELE_OK;
             if (!is_settled(turn->active, &topic->partitions[number]))

@@ -3,6 +3,7 @@
 #include "node/controller/admission.h"
 #include "node/controller/topic_ops.h"
 #include "node/core/context.h"
+#include "node/core/fixed_configs.h"
 #include "node/core/settings.h"
 #include "replication/min_isr.h"
 #include "storage/files/checkpoint.h"
@@ -36,6 +37,21 @@ static enum stele_err check_one(struct stele_topic_make *make, size_t at)
             err = stele_error_set(&make->error, STELE_INVALID_REQUEST, "%s is given twice", setting->name);
     }
     return err;
+}
+
+static enum stele_err drop_fixed_configs(struct stele_topic_make *make)
+{
+    struct stele_setting_pair *kept = stele_arena_array(&make->turn.arena, make->setting_count, sizeof(*kept));
+    size_t count = 0;
+    if (kept == NULL)
+        return stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
+    for (size_t i = 0; i < make->setting_count && make->error.err == STELE_OK; i++) {
+        if (!stele_is_fixed_config(make->settings[i].name, make->settings[i].value, &make->error))
+            kept[count++] = make->settings[i];
+    }
+    make->settings = kept;
+    make->setting_count = count;
+    return make->error.err;
 }
 
 /* Each, and what of one another, or the node's, does not allow: as when they are changed (handle_settings.c). */
@@ -125,7 +141,8 @@ static enum stele_err check_new(struct stele_topic_make *make)
     if (make->partition_count < 1 || make->partition_count > STELE_PARTITIONS_MAX)
         return stele_error_set(error, STELE_INVALID_PARTITIONS, "a topic has 1 to %d partitions, not %d",
                                STELE_PARTITIONS_MAX, (int)make->partition_count);
-    return check_settings(make);
+    enum stele_err err = drop_fixed_configs(make);
+    return err == STELE_OK ? check_settings(make) : err;
 }
 
 static enum stele_err check_growth(struct stele_topic_make *make, const struct stele_image_topic *topic)

@@ -1,5 +1,6 @@
 /* Which nodes get the partitions of a topic: as the request says, or striped over those that are registered. On a node
  * that is alone: itself. */
+#include "node/controller/cordon.h"
 #include "node/controller/topic_ops.h"
 #include "node/core/context.h"
 #include "proto/api.h"
@@ -10,6 +11,7 @@
 struct candidates {
     struct stele_placement_node *nodes;
     int32_t count, active_count;
+    int32_t cordoned_count, cordoned_id; /* nodes that were left out for a cordon, and one of them */
 };
 
 static bool is_alone(const struct stele_topic_make *make)
@@ -31,14 +33,16 @@ static bool has_room(const struct stele_topic_make *make, const struct stele_ima
 /* A node whose log directories are all full is then a last resort, like a fenced one. */
 static bool is_any_with_room(const struct stele_topic_make *make)
 {
-    const struct stele_image_member *member = make->active->mlog->image.members;
-    while (member != NULL && (member->is_fenced || member->is_shutting_down || !has_room(make, member)))
+    const struct stele_image *image = &make->active->mlog->image;
+    const struct stele_image_member *member = image->members;
+    while (member != NULL && (member->is_fenced || member->is_shutting_down || !has_room(make, member) ||
+                              stele_node_is_cordoned(image, member->node_id)))
         member = member->next;
     return member != NULL;
 }
 
-/* Who is in controlled shutdown gets nothing, unless somebody wrote it down so. */
-static enum stele_err find_candidates(struct stele_topic_make *make, bool with_leaving, struct candidates *out)
+/* Nodes that are cordoned or in controlled shutdown are left out, except to check a given assignment. */
+static enum stele_err find_candidates(struct stele_topic_make *make, bool is_assigned, struct candidates *out)
 {
     const struct stele_image_member *member = make->active->mlog->image.members;
     *out = (struct candidates){
@@ -52,7 +56,12 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool with_l
     }
     const bool avoids_full = is_any_with_room(make);
     for (; member != NULL && out->count < STELE_NODES_MAX; member = member->next) {
-        if (member->is_shutting_down && !with_leaving)
+        if (!is_assigned && stele_node_is_cordoned(&make->active->mlog->image, member->node_id)) {
+            out->cordoned_count++;
+            out->cordoned_id = member->node_id;
+            continue;
+        }
+        if (member->is_shutting_down && !is_assigned)
             continue;
         out->nodes[out->count++] =
             (struct stele_placement_node){.node_id = member->node_id,
@@ -93,6 +102,10 @@ static enum stele_err take_assignment(struct stele_topic_make *make, const struc
         return stele_error_set(&make->error, err,
                                "partition %d: the replicas must be 1 to %d different registered nodes",
                                (int)assigned->partition, STELE_REPLICAS_MAX);
+    err = stele_cordon_check_replicas(&make->active->mlog->image, &replicas, &(struct stele_node_set){.count = 0},
+                                      &make->error);
+    if (err != STELE_OK)
+        return err;
     if (make->replication_factor < 0)
         make->replication_factor = replicas.count;
     if (make->replication_factor != replicas.count)
@@ -151,12 +164,19 @@ static int32_t factor_of(const struct stele_topic_make *make, const struct stele
 static enum stele_err check_factor(struct stele_topic_make *make, const struct candidates *candidates)
 {
     int32_t factor = make->replication_factor, voters = stele_quorum_voters(&make->active->mlog->quorum)->count;
-    int32_t count = is_alone(make) || voters < candidates->count ? candidates->count : voters;
+    const int32_t known = candidates->count + candidates->cordoned_count;
+    int32_t count = is_alone(make) || voters < known ? known : voters;
     if (factor < 1 || factor > count || factor > STELE_REPLICAS_MAX)
         return stele_error_set(&make->error, STELE_INVALID_REPLICATION_FACTOR,
                                count == 1 ? "the cluster has %d node: the replication factor cannot be %d"
                                           : "the cluster has %d nodes: the replication factor cannot be %d",
                                (int)count, (int)factor);
+    if (factor > count - candidates->cordoned_count)
+        return stele_error_set(&make->error, STELE_INVALID_REPLICATION_FACTOR,
+                               "replication factor %d needs node %d, which is cordoned; use at most %d replicas, add a "
+                               "node, or run stele node uncordon %d",
+                               (int)factor, (int)candidates->cordoned_id, (int)(count - candidates->cordoned_count),
+                               (int)candidates->cordoned_id);
     if (factor > candidates->count)
         return stele_error_set(&make->error, STELE_BROKER_NOT_AVAILABLE,
                                "only %d of %d nodes are online, too few for replication factor %d; retry when more are",

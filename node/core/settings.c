@@ -1,5 +1,6 @@
 #include "node/core/settings.h"
 
+#include "base/ratio.h"
 #include "replication/min_isr.h"
 
 #include <stddef.h>
@@ -187,6 +188,9 @@ enum stele_err stele_node_check_log_config(const struct stele_log_config *config
     return STELE_OK;
 }
 
+/* Release 0.4 reads no exponent in a ratio, and release 0.3 at most two decimals. */
+enum { FEATURE_RATIO_EXPONENT = 6, FEATURE_RATIO_DECIMALS = 3 };
+
 enum stele_err stele_node_setting_to_store(struct stele_arena *arena, int32_t level, bool of_topic, const char *name,
                                            const char **inout_value, struct stele_error *error)
 {
@@ -197,6 +201,11 @@ enum stele_err stele_node_setting_to_store(struct stele_arena *arena, int32_t le
     if (row == NULL)
         return STELE_INVALID_CONFIG;
     const char *value = stele_setting_canonical(row, name, *inout_value, buffer);
+    if (row->type == STELE_SETTING_RATIO && level < FEATURE_RATIO_EXPONENT) {
+        char plain[STELE_RATIO_BYTES];
+        if (stele_ratio_plain(value, level < FEATURE_RATIO_DECIMALS ? 2 : STELE_RATIO_DECIMALS_MAX, plain))
+            value = memcpy(buffer, plain, strlen(plain) + 1);
+    }
     bool is_new = strcmp(row->name, "unclean.leader.election.enable") == 0 ||
                   (strcmp(row->name, "log.flush.interval.ms") == 0 && strcmp(value, "0") == 0);
     if (is_new && level < STELE_FEATURE_KAFKA_SETTINGS)

@@ -1,5 +1,6 @@
 /* AlterConfigs and IncrementalAlterConfigs. Replacing all configs, and appending to or subtracting from a list, read
  * the current values first. A change that another client makes in between can be overwritten. */
+#include "node/core/fixed_configs.h"
 #include "node/core/settings.h"
 #include "node/kafka/kafka_configs.h"
 
@@ -105,7 +106,7 @@ static size_t add_changes(struct kafka_call *kafka, struct alteration *one, bool
                                   config->name);
         else if (config->config_operation >= OPERATION_APPEND)
             out[count++] = (struct stele_altered_setting){config->name, edit_list(kafka, one, config)};
-        else if (!stele_kafka_is_fixed_config(config->name, value, &one->error))
+        else if (!stele_is_fixed_config(config->name, value, &one->error)) /* an older controller would refuse it */
             out[count++] = (struct stele_altered_setting){config->name, value};
     }
     return count;

@@ -1,6 +1,7 @@
 /* DescribeConfigs and ListConfigResources. */
 #include "node/kafka/kafka_configs.h"
 
+#include "node/core/fixed_configs.h"
 #include "node/core/settings.h"
 #include "node/metadata/metadata_view.h"
 
@@ -9,31 +10,6 @@
 
 enum { SOURCE_TOPIC = 1, SOURCE_BROKER = 2, SOURCE_ALL_BROKERS = 3, SOURCE_STATIC = 4, SOURCE_DEFAULT = 5 };
 enum { TYPE_BOOLEAN = 1, TYPE_STRING = 2, TYPE_INT = 3, TYPE_LONG = 5, TYPE_DOUBLE = 6, TYPE_LIST = 7 };
-
-#define NO_TIERS "there is no tiered storage"
-static const struct fixed_config {
-    const char *name, *value, *why;
-    int8_t type;
-} fixed_configs[] = {
-    {"remote.storage.enable", "false", NO_TIERS, TYPE_BOOLEAN},
-    {"remote.log.copy.disable", "false", NO_TIERS, TYPE_BOOLEAN},
-    {"remote.log.delete.on.disable", "false", NO_TIERS, TYPE_BOOLEAN},
-    {"local.retention.ms", "-2", NO_TIERS, TYPE_LONG},
-    {"local.retention.bytes", "-2", NO_TIERS, TYPE_LONG},
-};
-
-bool stele_kafka_is_fixed_config(const char *name, const char *value, struct stele_error *error)
-{
-    for (size_t i = 0; i < STELE_ARRAY_LEN(fixed_configs); i++) {
-        const struct fixed_config *fixed = &fixed_configs[i];
-        if (strcmp(fixed->name, name) != 0)
-            continue;
-        if (value != NULL && strcmp(value, fixed->value) != 0)
-            (void)stele_error_set(error, STELE_INVALID_CONFIG, "%s can only be %s: %s", name, fixed->value, fixed->why);
-        return true;
-    }
-    return false;
-}
 
 int8_t stele_kafka_config_source(enum stele_setting_origin origin)
 {
@@ -117,21 +93,22 @@ static bool fill_configs(struct kafka_call *kafka, const struct kafka_describe_c
                          struct kafka_describe_configs_response_results *out)
 {
     bool is_of_topic = resource->resource_type == KAFKA_RESOURCE_TOPIC;
-    size_t count = 0;
-    if (!KAFKA_ARRAY(kafka->arena, out->configs, native->setting_count + STELE_ARRAY_LEN(fixed_configs)))
+    size_t count = 0, fixed_count = 0;
+    const struct stele_setting_row *fixed_rows = stele_fixed_config_rows(&fixed_count);
+    if (!KAFKA_ARRAY(kafka->arena, out->configs, native->setting_count + fixed_count))
         return false;
     for (size_t i = 0; i < native->setting_count; i++) {
         if (is_wanted(resource, native->settings[i].name) &&
             !fill_config(kafka, &native->settings[i], is_of_topic, &out->configs[count++]))
             return false;
     }
-    for (size_t i = 0; is_of_topic && i < STELE_ARRAY_LEN(fixed_configs); i++) {
-        const struct fixed_config *fixed = &fixed_configs[i];
+    for (size_t i = 0; is_of_topic && i < fixed_count; i++) {
+        const struct stele_setting_row *fixed = &fixed_rows[i];
         if (is_wanted(resource, fixed->name))
             out->configs[count++] = (struct kafka_describe_configs_response_configs){.name = fixed->name,
-                                                                                     .value = fixed->value,
+                                                                                     .value = fixed->default_text,
                                                                                      .config_source = SOURCE_DEFAULT,
-                                                                                     .config_type = fixed->type};
+                                                                                     .config_type = type_of(fixed)};
     }
     out->configs_count = count;
     return true;

@@ -8,10 +8,6 @@ enum { KAFKA_RESOURCE_TOPIC = 2, KAFKA_RESOURCE_BROKER = 4 };
 
 int8_t stele_kafka_config_source(enum stele_setting_origin origin);
 
-/** Whether `name` is one of Kafka's topic configs that can have only one value here. Such a config is accepted and not
- * stored. Any other `value` than that one or NULL sets `error`. */
-bool stele_kafka_is_fixed_config(const char *name, const char *value, struct stele_error *error);
-
 /** Adds a subcall to the item that describes every setting of a resource. False: no memory. */
 STELE_MUST_CHECK bool stele_kafka_describe_resource(struct kafka_call *kafka, struct kafka_item *item,
                                                     enum stele_subject_kind kind, const char *name);

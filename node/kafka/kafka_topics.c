@@ -1,4 +1,5 @@
 /* CreateTopics, DeleteTopics, CreatePartitions and DeleteRecords. */
+#include "node/core/fixed_configs.h"
 #include "node/kafka/kafka_configs.h"
 
 #include <string.h>
@@ -44,7 +45,8 @@ static bool add_creation(struct kafka_call *kafka, struct kafka_item *item,
     if (settings == NULL || assignments == NULL)
         return false;
     for (size_t i = 0; i < topic->configs_count && error.err == STELE_OK; i++) {
-        if (!stele_kafka_is_fixed_config(topic->configs[i].name, topic->configs[i].value, &error))
+        /* A controller of an older release would refuse a fixed config. */
+        if (!stele_is_fixed_config(topic->configs[i].name, topic->configs[i].value, &error))
             settings[setting_count++] = (struct stele_setting_pair){topic->configs[i].name, topic->configs[i].value};
     }
     if (topic->assignments_count > 0 && (topic->num_partitions != -1 || topic->replication_factor != -1))

@@ -165,6 +165,90 @@ static void test_api_versions_has_the_feature_level(void **state)
     assert_in_range(response.finalized_features->max_version_level, 4, response.supported_features->max_version);
 }
 
+/* Every public topic config of Kafka 4.4.0 with its default, from LogConfig.configKeys(). */
+static struct kafka_alter_configs_request_configs kafka_defaults[] = {
+    {"cleanup.policy", "delete"},
+    {"compression.gzip.level", "-1"},
+    {"compression.lz4.level", "9"},
+    {"compression.type", "producer"},
+    {"compression.zstd.level", "3"},
+    {"delete.retention.ms", "86400000"},
+    {"errors.deadletterqueue.group.enable", "false"},
+    {"file.delete.delay.ms", "60000"},
+    {"flush.messages", "9223372036854775807"},
+    {"flush.ms", "9223372036854775807"},
+    {"follower.replication.throttled.replicas", ""},
+    {"index.interval.bytes", "4096"},
+    {"leader.replication.throttled.replicas", ""},
+    {"local.retention.bytes", "-2"},
+    {"local.retention.ms", "-2"},
+    {"max.compaction.lag.ms", "9223372036854775807"},
+    {"max.decompressed.message.bytes", "2147483639"},
+    {"max.message.bytes", "1048588"},
+    {"message.timestamp.after.max.ms", "3600000"},
+    {"message.timestamp.before.max.ms", "9223372036854775807"},
+    {"message.timestamp.type", "CreateTime"},
+    {"min.cleanable.dirty.ratio", "0.5"},
+    {"min.compaction.lag.ms", "0"},
+    {"min.insync.replicas", "1"},
+    {"preallocate", "false"},
+    {"remote.copy.lag.bytes", "-1"},
+    {"remote.copy.lag.ms", "0"},
+    {"remote.log.copy.disable", "false"},
+    {"remote.log.delete.on.disable", "false"},
+    {"remote.storage.enable", "false"},
+    {"retention.bytes", "-1"},
+    {"retention.ms", "604800000"},
+    {"segment.bytes", "1073741824"},
+    {"segment.index.bytes", "10485760"},
+    {"segment.jitter.ms", "0"},
+    {"segment.ms", "604800000"},
+    {"unclean.leader.election.enable", "false"},
+};
+
+static void test_the_topic_configs_of_kafka_are_accepted_and_read_back(void **state)
+{
+    (void)state;
+    struct kafka_alter_configs_request_resources resource = {KAFKA_RESOURCE_TOPIC, "t", kafka_defaults,
+                                                             STELE_ARRAY_LEN(kafka_defaults)};
+    union kafka_request request = {.alter_configs = {.resources = &resource, .resources_count = 1}};
+    assert_ok(node_kafka_call(conn, KAFKA_ALTER_CONFIGS, 2, &request).alter_configs.responses[0].error_code);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(kafka_defaults); i++) {
+        const char *name = kafka_defaults[i].name, *value = kafka_defaults[i].value;
+        assert_string_equal(value_of(name), value);
+        assert_ok(create(name, 1, name, value).error_code);
+        assert_ok(alter(KAFKA_RESOURCE_TOPIC, name, name, SET, value));
+        assert_ok(alter(KAFKA_RESOURCE_TOPIC, name, name, DELETE, NULL));
+    }
+    assert_ok(alter(KAFKA_RESOURCE_TOPIC, "t", "remote.storage.enable", SET, " FALSE"));
+    assert_int_equal(create("u", 1, "max.decompressed.message.bytes", "1000").error_code, STELE_INVALID_CONFIG);
+    assert_int_equal(alter(KAFKA_RESOURCE_TOPIC, "t", "errors.deadletterqueue.group.enable", SET, "true"),
+                     STELE_INVALID_CONFIG);
+    static const char *const ratios[] = {"0.001", "1.0E-4", "0.999", "1.0", "0"};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(ratios); i++) {
+        assert_ok(alter(KAFKA_RESOURCE_TOPIC, "t", "min.cleanable.dirty.ratio", SET, ratios[i]));
+        assert_string_equal(value_of("min.cleanable.dirty.ratio"), ratios[i]);
+    }
+}
+
+static int16_t reassign(int32_t node_id)
+{
+    struct kafka_alter_partition_reassignments_request_partitions partition = {0, &node_id, 1};
+    struct kafka_alter_partition_reassignments_request_topics topic = {"t", &partition, 1};
+    union kafka_request request = {.alter_partition_reassignments = {.topics = &topic, .topics_count = 1}};
+    return node_kafka_call(conn, KAFKA_ALTER_PARTITION_REASSIGNMENTS, 0, &request)
+        .alter_partition_reassignments.responses[0]
+        .partitions[0]
+        .error_code;
+}
+
+static void test_a_single_node_reassigns_to_itself(void **state)
+{
+    (void)state;
+    assert_ok(reassign(1));
+    assert_int_equal(reassign(2), STELE_INVALID_REPLICA_ASSIGNMENT);
+}
+
 static void test_configs_are_edited_and_replaced(void **state)
 {
     (void)state;
@@ -309,6 +393,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_request_with_many_items, begin, end),
         cmocka_unit_test_setup_teardown(test_a_topic_that_is_named_twice_is_left_alone, begin, end),
         cmocka_unit_test_setup_teardown(test_api_versions_has_the_feature_level, begin, end),
+        cmocka_unit_test_setup_teardown(test_the_topic_configs_of_kafka_are_accepted_and_read_back, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_single_node_reassigns_to_itself, begin, end),
         cmocka_unit_test_setup_teardown(test_configs_are_edited_and_replaced, begin, end),
         cmocka_unit_test_setup_teardown(test_the_cluster_defaults_are_edited_and_replaced, begin, end),
         cmocka_unit_test_setup_teardown(test_pages_cover_every_partition_once, begin, end),

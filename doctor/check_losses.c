@@ -1,0 +1,75 @@
+/* Partitions that lost records in a recent unclean election. They are part of the isr check. */
+#include "doctor/rules.h"
+
+struct losses {
+    struct stele_subjects partitions;
+    const char *topic; /* of the latest */
+    const struct stele_recent_loss *latest;
+};
+
+/* NULL: the topic was deleted, or ACLs hide it. */
+static const char *topic_name(const struct stele_survey *survey, const struct stele_uuid *topic_id)
+{
+    for (size_t i = 0; i < survey->topic_count; i++) {
+        if (stele_uuid_equal(&survey->topics[i]->topic_id, topic_id))
+            return survey->topics[i]->name;
+    }
+    return NULL;
+}
+
+static bool has_later_of_its_kind(const struct stele_describe_cluster_response *cluster, size_t at)
+{
+    const struct stele_recent_loss *loss = &cluster->losses[at];
+    for (const struct stele_recent_loss *later = loss + 1; later < cluster->losses + cluster->loss_count; later++) {
+        if (later->partition == loss->partition && (later->end_offset < 0) == (loss->end_offset < 0) &&
+            stele_uuid_equal(&later->topic_id, &loss->topic_id))
+            return true;
+    }
+    return false;
+}
+
+static struct stele_finding *report(struct stele_survey *survey, const struct losses *losses, const char *rule,
+                                    const char *what)
+{
+    struct stele_finding *finding =
+        stele_rule_finding(survey, STELE_CHECK_ISR, rule, STELE_SEVERITY_WARNING, -1, "%s %s in the last 24 hours",
+                           stele_rule_count(survey, losses->partitions.count, "partition"), what);
+    stele_rule_subjects(survey, finding, &losses->partitions);
+    stele_rule_fix(survey, finding, STELE_FIX_STELE, "See what is left, and produce the missing records again.",
+                   "topic offsets %s", stele_rule_argument(survey, losses->topic));
+    return finding;
+}
+
+void stele_check_losses(struct stele_survey *survey)
+{
+    const struct stele_describe_cluster_response *cluster = survey->facts->cluster;
+    struct losses known = {.topic = NULL}, unknown = known;
+    for (size_t i = 0; cluster != NULL && i < cluster->loss_count; i++) {
+        const struct stele_recent_loss *loss = &cluster->losses[i];
+        const char *topic = topic_name(survey, &loss->topic_id);
+        if (topic == NULL || has_later_of_its_kind(cluster, i))
+            continue;
+        struct losses *losses = loss->end_offset >= 0 ? &known : &unknown;
+        losses->topic = topic;
+        losses->latest = loss;
+        stele_subjects_add(survey, &losses->partitions, topic, loss->partition);
+    }
+    if (known.topic != NULL)
+        stele_rule_cause(survey, report(survey, &known, "records_lost", "lost records"),
+                         "An unclean election %s ago dropped offsets %lld to %lld of %s/%d. The log of the controller "
+                         "names each range.",
+                         stele_rule_span(survey, known.latest->age_ms), (long long)known.latest->first_offset,
+                         (long long)known.latest->end_offset - 1, known.topic, (int)known.latest->partition);
+    if (unknown.topic == NULL)
+        return;
+    struct stele_finding *finding =
+        report(survey, &unknown, "only_replica_lost", "with one replica may have lost records");
+    stele_rule_cause(
+        survey, finding,
+        "The only replica of %s/%d was elected uncleanly %s ago. If its disk was replaced, all its records "
+        "are lost; after a crash, those that were not synced.",
+        unknown.topic, (int)unknown.latest->partition, stele_rule_span(survey, unknown.latest->age_ms));
+    stele_rule_fix(survey, finding, STELE_FIX_STELE,
+                   "To survive the next failure, give every partition a second replica.",
+                   "cluster rebalance --min-replicas 2");
+}

@@ -1,0 +1,26 @@
+/* Cordoned nodes keep their replicas and get no new ones. A cordon is the node's run-time setting cordoned.log.dirs=*,
+ * as in Kafka, so the metadata log holds it until it is removed or the node is unregistered. */
+#ifndef STELE_NODE_CONTROLLER_CORDON_H
+#define STELE_NODE_CONTROLLER_CORDON_H
+
+#include "node/controller/active.h"
+#include "proto/api.h"
+
+/** Below this feature level a controller of release 0.4 may take over, which would ignore the cordon. */
+enum { STELE_FEATURE_CORDON = 6 };
+
+bool stele_node_is_cordoned(const struct stele_image *image, int32_t node_id);
+/** Checks a change of any setting for what a cordon needs. Errors: INVALID_CONFIG. */
+STELE_MUST_CHECK enum stele_err stele_cordon_check_setting(const struct stele_active *active,
+                                                           enum stele_subject_kind kind,
+                                                           const struct stele_altered_setting *setting,
+                                                           struct stele_error *error);
+/** Checks that `replicas` add no cordoned node to `present`. Errors: INVALID_REPLICA_ASSIGNMENT. */
+STELE_MUST_CHECK enum stele_err stele_cordon_check_replicas(const struct stele_image *image,
+                                                            const struct stele_node_set *replicas,
+                                                            const struct stele_node_set *present,
+                                                            struct stele_error *error);
+/** Adds the record that removes the node's cordon, if it has one. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_cordon_add_removal(struct stele_active_turn *turn, int32_t node_id);
+
+#endif
