@@ -34,6 +34,7 @@ stele_module(cli
         consume.c
         consume_alone.c
         consume_group.c
+        cordon.c
         doctor_text.c
         document.c
         format.c
@@ -61,6 +62,7 @@ stele_module(cli
         sender.c
         setting_risks.c
         shadows.c
+        time_mistakes.c
         topic_limits.c
     DEPS stele::host stele::doctor stele::json)
 
@@ -79,6 +81,7 @@ stele_test(test/test_output.c DEPS stele::cli)
 stele_test(test/test_rates.c DEPS stele::cli)
 stele_test(test/test_record_parser.c DEPS stele::cli)
 stele_test(test/test_replica_plan.c DEPS stele::cli)
+stele_test(test/test_time_mistakes.c DEPS stele::cli)
 stele_test(test/test_profile.c DEPS stele::cli)
 stele_fuzz(test/fuzz_input.c DEPS stele::cli CORPUS test/corpus/input)
 stele_fuzz(test/fuzz_jaas.c DEPS stele::cli CORPUS test/corpus/jaas)

@@ -107,11 +107,11 @@ int stele_layout_read(const struct stele_cli *cli, struct stele_client *client, 
         return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
     for (size_t i = 0; i < layout->plan.node_count; i++) {
         const struct stele_member_description *member = layout->cluster->members[i];
-        layout->plan.nodes[i] =
-            (struct stele_plan_node){.id = member->node_id,
-                                     .rack = member->rack,
-                                     .takes_replicas = !member->is_fenced && !member->is_shutting_down,
-                                     .is_full = is_full(member)};
+        layout->plan.nodes[i] = (struct stele_plan_node){
+            .id = member->node_id,
+            .rack = member->rack,
+            .takes_replicas = !member->is_fenced && !member->is_shutting_down && !member->is_cordoned,
+            .is_full = is_full(member)};
     }
     (void)stele_topic_logs(client, NULL, -1, 0, &logs); /* sizes only break ties and show progress */
     for (size_t i = 0; i < layout->topics->topic_count && status == STELE_CLI_DONE; i++)

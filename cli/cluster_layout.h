@@ -20,8 +20,8 @@ struct stele_layout {
 
 /* The functions return an exit code, and have reported an error. */
 
-/** Describes the cluster. Unfenced nodes take replicas. Fails while a reassignment is in progress. Call
- * stele_layout_free in either case. */
+/** Describes the cluster. Online nodes take replicas unless they are cordoned. Fails while a reassignment is in
+ * progress. Call stele_layout_free in either case. */
 int stele_layout_read(const struct stele_cli *cli, struct stele_client *client, struct stele_layout *out_layout);
 void stele_layout_free(struct stele_layout *layout);
 /** Lists the partitions that the plan has changed, in `layout` and as "moves" in the document. Fails if one of them has

@@ -40,7 +40,8 @@ struct stele_cli_list {
 /** Where to begin or end: an offset, or a time or STELE_OFFSET_ value. */
 struct stele_cli_place {
     bool is_there, is_offset;
-    bool is_from_end; /* `value` counts offsets back from the end */
+    bool is_from_end;   /* `value` counts offsets back from the end */
+    bool is_epoch_time; /* it was written as @MILLISECONDS */
     int64_t value;
 };
 
@@ -97,7 +98,7 @@ struct stele_cli {
     struct stele_cli_list property_texts;                         /* of -X */
     const char *profile;                                          /* --profile, or NULL */
     struct stele_cli_property properties[2 * STELE_CLI_LIST_MAX]; /* the profile's, then those of -X */
-    size_t property_count;
+    size_t property_count, profile_property_count;
 };
 
 extern const struct stele_cli_command stele_cmd_acl_add;
@@ -124,10 +125,12 @@ extern const struct stele_cli_command stele_cmd_group_list;
 extern const struct stele_cli_command stele_cmd_group_reset_offsets;
 extern const struct stele_cli_command stele_cmd_log_explain;
 extern const struct stele_cli_command stele_cmd_log_stats;
+extern const struct stele_cli_command stele_cmd_node_cordon;
 extern const struct stele_cli_command stele_cmd_node_decommission;
 extern const struct stele_cli_command stele_cmd_node_replicas;
 extern const struct stele_cli_command stele_cmd_node_slowlog;
 extern const struct stele_cli_command stele_cmd_node_status;
+extern const struct stele_cli_command stele_cmd_node_uncordon;
 extern const struct stele_cli_command stele_cmd_node_unregister;
 extern const struct stele_cli_command stele_cmd_partition_elect;
 extern const struct stele_cli_command stele_cmd_partition_move;

@@ -1,6 +1,7 @@
 /* bench consume, and bench end-to-end: a process of its own consumes, so that neither half waits for the other. */
 #include "cli/bench.h"
 #include "cli/connection.h"
+#include "cli/time_mistakes.h"
 
 #include "host/clock.h"
 
@@ -169,7 +170,9 @@ static int run_consume(const struct stele_cli *cli, void *line)
     stele_bench_start();
     struct stele_client *client = result == NULL ? NULL : stele_bench_client(bench, &status);
     if (client != NULL) {
-        status = consume(bench, client, result);
+        status = stele_time_check_place(cli, client, bench->topic, "--from", &bench->from, false);
+        if (status == STELE_CLI_DONE)
+            status = consume(bench, client, result);
         if (status == STELE_CLI_DONE)
             stele_bench_print(bench, result, "from the request for a record until it arrived", &status);
     }

@@ -1,4 +1,5 @@
-/* cluster: its nodes and how its partitions are; node unregister. */
+/* cluster: its nodes and how its partitions are; node cordon, uncordon and unregister. */
+#include "cli/cordon.h"
 #include "cli/document.h"
 #include "cli/options.h"
 #include "json/cluster.h"
@@ -34,7 +35,17 @@ static void view_cluster(const struct stele_cli *cli, const cJSON *root)
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
     stele_view_fields(stdout, root, fields, cli->is_exact);
     puts("");
-    stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "nodes"), columns, cli->is_exact);
+    const cJSON *nodes = cJSON_GetObjectItemCaseSensitive(root, "nodes"), *node;
+    stele_view_table(stdout, nodes, columns, cli->is_exact);
+    const char *gap = "\n";
+    cJSON_ArrayForEach(node, nodes)
+    {
+        if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(node, "cordoned")))
+            continue;
+        (void)printf("%sNode %d is cordoned: it gets no new replicas.\n", gap,
+                     (int)stele_document_get(node, "node", -1));
+        gap = "";
+    }
 }
 
 static int run_status(const struct stele_cli *cli, void *line)
@@ -87,7 +98,7 @@ const struct stele_cli_command stele_cmd_cluster_status = {
     .run = run_status,
 };
 
-/* level, and node unregister: a number, and done */
+/* level, and the node commands: a number, and done */
 
 struct number_call {
     struct stele_result (*call)(struct stele_client *client, int32_t number);
@@ -127,6 +138,16 @@ static int run_unregister(const struct stele_cli *cli, void *line)
     return call(cli, line, &(struct number_call){stele_cluster_unregister, "node", "unregistered"});
 }
 
+static int run_cordon(const struct stele_cli *cli, void *line)
+{
+    return call(cli, line, &(struct number_call){stele_cli_cordon, "node", "cordoned"});
+}
+
+static int run_uncordon(const struct stele_cli *cli, void *line)
+{
+    return call(cli, line, &(struct number_call){stele_cli_uncordon, "node", "uncordoned"});
+}
+
 const struct stele_cli_command stele_cmd_cluster_level = {
     .name = "cluster level",
     .arguments = "LEVEL",
@@ -136,6 +157,31 @@ const struct stele_cli_command stele_cmd_cluster_level = {
     .details = "'stele cluster status' shows the level and the versions. The level cannot be lowered again.",
     .line_bytes = sizeof(struct stele_cli_words),
     .run = run_level,
+};
+
+const struct stele_cli_command stele_cmd_node_cordon = {
+    .name = "node cordon",
+    .arguments = "NODE",
+    .words_min = 1,
+    .words_max = 1,
+    .summary = "keep new replicas off a node",
+    .details =
+        "The node keeps its replicas and leaderships. New topics, added partitions, reassignments and rebalancing "
+        "leave it out. This sets the node's cordoned.log.dirs to *, and needs feature level 6.",
+    .line_bytes = sizeof(struct stele_cli_words),
+    .run = run_cordon,
+};
+
+const struct stele_cli_command stele_cmd_node_uncordon = {
+    .name = "node uncordon",
+    .arguments = "NODE",
+    .words_min = 1,
+    .words_max = 1,
+    .summary = "let a cordoned or decommissioned node take new replicas again",
+    .details = "After a decommission, 'stele quorum add' makes the node a voter again, and 'stele cluster rebalance' "
+               "moves replicas to it.",
+    .line_bytes = sizeof(struct stele_cli_words),
+    .run = run_uncordon,
 };
 
 const struct stele_cli_command stele_cmd_node_unregister = {

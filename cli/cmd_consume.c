@@ -2,6 +2,7 @@
 #include "cli/connection.h"
 #include "cli/consume.h"
 #include "cli/options.h"
+#include "cli/time_mistakes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -65,29 +66,48 @@ static int take_places(struct stele_consume *consume)
     return STELE_CLI_DONE;
 }
 
-/* The properties that the command itself acts on. The library validates their values. */
-static int take_properties(struct stele_consume *consume)
-{
-    const char *group = stele_cli_property(consume->cli, "group.id");
-    const char *session = stele_cli_property(consume->cli, "session.timeout.ms");
-    const char *interval = stele_cli_property(consume->cli, "auto.commit.interval.ms");
-    if (stele_cli_property(consume->cli, "enable.auto.commit") != NULL)
-        return stele_cli_fail(consume->cli, STELE_CLI_USAGE,
-                              "-X enable.auto.commit cannot be set: with --group, the printed records are committed");
-    consume->group = group != NULL ? group : consume->group;
-    if (consume->group != NULL && session != NULL && !stele_cli_span(session, &consume->session_timeout_ms))
-        (void)stele_cli_number(session, 1, INT32_MAX, &consume->session_timeout_ms);
-    if (consume->group != NULL && interval != NULL && !stele_cli_span(interval, &consume->commit_interval_ms))
-        (void)stele_cli_number(interval, 0, INT32_MAX, &consume->commit_interval_ms);
-    return STELE_CLI_DONE;
-}
-
 static bool names_partitions(const struct stele_consume *consume)
 {
     bool names = consume->partitions.count > 0;
     for (int i = 0; i < consume->words.count; i++)
         names = names || consume->word_partitions[i] != NULL;
     return names;
+}
+
+/* A profile is often an application's own file, so its group.id yields to the command line and is never used silently.
+ */
+static int take_group(struct stele_consume *consume)
+{
+    const char *group = stele_cli_property(consume->cli, "group.id");
+    const bool is_of_profile = stele_cli_is_of_profile(consume->cli, "group.id");
+    if (group != NULL && !is_of_profile)
+        consume->group = group;
+    if (consume->group != NULL && consume->has_no_group)
+        return stele_cli_fail(consume->cli, STELE_CLI_USAGE, "give only one of --group and --no-group");
+    if (!is_of_profile || consume->group != NULL || consume->has_no_group || names_partitions(consume))
+        return STELE_CLI_DONE;
+    consume->group = group;
+    return stele_cli_fail(
+        consume->cli, STELE_CLI_DONE,
+        "warning: joining group '%s', the profile's group.id: this resumes at the group's offsets and "
+        "commits new ones; use --no-group to only read, or --group to name a group",
+        group);
+}
+
+/* The properties that the command itself acts on. The library validates their values. */
+static int take_properties(struct stele_consume *consume)
+{
+    const char *session = stele_cli_property(consume->cli, "session.timeout.ms");
+    const char *interval = stele_cli_property(consume->cli, "auto.commit.interval.ms");
+    if (stele_cli_property(consume->cli, "enable.auto.commit") != NULL &&
+        (consume->group != NULL || !stele_cli_is_of_profile(consume->cli, "enable.auto.commit")))
+        return stele_cli_fail(consume->cli, STELE_CLI_USAGE,
+                              "-X enable.auto.commit cannot be set: with --group, the printed records are committed");
+    if (consume->group != NULL && session != NULL && !stele_cli_span(session, &consume->session_timeout_ms))
+        (void)stele_cli_number(session, 1, INT32_MAX, &consume->session_timeout_ms);
+    if (consume->group != NULL && interval != NULL && !stele_cli_span(interval, &consume->commit_interval_ms))
+        (void)stele_cli_number(interval, 0, INT32_MAX, &consume->commit_interval_ms);
+    return STELE_CLI_DONE;
 }
 
 static int check_options(const struct stele_consume *consume)
@@ -109,6 +129,19 @@ static int check_options(const struct stele_consume *consume)
     return STELE_CLI_DONE;
 }
 
+static int check_places(const struct stele_consume *consume)
+{
+    int status = STELE_CLI_DONE;
+    for (size_t i = 0; i < consume->topic_count && status == STELE_CLI_DONE; i++) {
+        const char *topic = consume->topics[i];
+        if (i == 0 || consume->from.is_offset) /* a time is the same for every topic */
+            status = stele_time_check_place(consume->cli, consume->client, topic, "--from", &consume->from, false);
+        if (status == STELE_CLI_DONE && (i == 0 || consume->to.is_offset))
+            status = stele_time_check_place(consume->cli, consume->client, topic, "--to", &consume->to, false);
+    }
+    return status;
+}
+
 static int print_records(struct stele_consume *consume)
 {
     int status = STELE_CLI_DONE;
@@ -120,7 +153,9 @@ static int print_records(struct stele_consume *consume)
         return status;
     if (!isatty(STDOUT_FILENO))
         stele_progress_init(&consume->progress);
-    status = consume->group != NULL ? stele_consume_in_group(consume) : stele_consume_alone(consume);
+    status = check_places(consume);
+    if (status == STELE_CLI_DONE)
+        status = consume->group != NULL ? stele_consume_in_group(consume) : stele_consume_alone(consume);
     stele_client_free(consume->client);
     return status;
 }
@@ -172,7 +207,8 @@ static int run(const struct stele_cli *cli, void *line)
     struct stele_consume *consume = line;
     consume->cli = cli;
     bool is_valid = take_topics(consume) == STELE_CLI_DONE && take_places(consume) == STELE_CLI_DONE &&
-                    take_properties(consume) == STELE_CLI_DONE && check_options(consume) == STELE_CLI_DONE;
+                    take_group(consume) == STELE_CLI_DONE && take_properties(consume) == STELE_CLI_DONE &&
+                    check_options(consume) == STELE_CLI_DONE;
     return is_valid ? format_and_print(consume) : STELE_CLI_USAGE;
 }
 
@@ -258,6 +294,10 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct stele_consume, group),
      .help = "share the partitions with the other members of this consumer group, and commit offsets"},
+    {.name = "--no-group",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct stele_consume, has_no_group),
+     .help = "ignore the profile's group.id, so that no offsets are committed"},
     {.name = "--instance-id",
      .value = "ID",
      .kind = STELE_CLI_TEXT,

@@ -3,6 +3,7 @@
 #include "cli/document.h"
 #include "cli/options.h"
 #include "cli/places.h"
+#include "cli/time_mistakes.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -267,6 +268,17 @@ static int show(const struct reset *reset)
     return stele_document_show(&document, reset->cli, STELE_CLI_DONE, view);
 }
 
+static int check_place(const struct reset *reset)
+{
+    int status = STELE_CLI_DONE;
+    for (size_t i = 0; i < reset->count && status == STELE_CLI_DONE; i++) {
+        const char *topic = reset->changes[i].topic;
+        if (i == 0 || strcmp(topic, reset->changes[i - 1].topic) != 0)
+            status = stele_time_check_place(reset->cli, reset->client, topic, "--to", &reset->to, true);
+    }
+    return status;
+}
+
 static int reset_offsets(struct reset *reset)
 {
     struct stele_result result = plan(reset);
@@ -275,11 +287,14 @@ static int reset_offsets(struct reset *reset)
     if (reset->count == 0)
         return stele_cli_fail(reset->cli, STELE_CLI_MISSING, "group '%s' has no committed offsets; name a topic",
                               reset->group_id);
+    int status = check_place(reset);
+    if (status != STELE_CLI_DONE)
+        return status;
     if (reset->is_dry_run && reset->group != NULL && reset->group->member_count > 0)
         (void)stele_cli_fail(reset->cli, STELE_CLI_DONE,
                              "warning: group '%s' has active members, so the reset itself would be refused",
                              reset->group_id);
-    const int status = reset->is_dry_run ? STELE_CLI_DONE : commit(reset);
+    status = reset->is_dry_run ? STELE_CLI_DONE : commit(reset);
     const int shown = reset->count > 0 ? show(reset) : STELE_CLI_DONE;
     return status != STELE_CLI_DONE ? status : shown;
 }

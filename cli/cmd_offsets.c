@@ -3,6 +3,7 @@
 #include "cli/document.h"
 #include "cli/format.h"
 #include "cli/options.h"
+#include "cli/time_mistakes.h"
 #include "host/clock.h"
 
 #include <stdlib.h>
@@ -51,7 +52,7 @@ static int take_moment(struct search *search, const char *text)
                               "'%s' is not a time: want a form such as -1h, 2024-05-01T12:00 or @MILLISECONDS", text);
     moment->text = text;
     search->count++;
-    return STELE_CLI_DONE;
+    return text[0] == '@' ? stele_time_check_unit(search->cli, "TIME", moment->time_ms, false) : STELE_CLI_DONE;
 }
 
 static int take_moments(struct search *search, const struct offsets *offsets)
@@ -329,16 +330,19 @@ static int run_trim(const struct stele_cli *cli, void *line)
     if (!stele_cli_partition(trim->words.items[0], &which))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want TOPIC or TOPIC/PARTITION", trim->words.items[0]);
     if (trim->before.is_offset && which.partition < 0)
-        return stele_cli_fail(cli, STELE_CLI_USAGE,
-                              "--before %lld is an offset, so it needs one partition: write %s/PARTITION",
-                              (long long)trim->before.value, which.topic);
+        return stele_cli_fail(
+            cli, STELE_CLI_USAGE,
+            "--before %lld is an offset, so it needs one partition: write %s/PARTITION, or @MILLISECONDS for a time",
+            (long long)trim->before.value, which.topic);
     struct stele_client *client = stele_cli_client(cli, &status);
     if (client == NULL)
         return status;
     stele_document_init(&document);
     stele_document_text(&document, document.root, "topic", which.topic);
     cJSON *list = stele_document_list(&document, document.root, "partitions");
-    status = trim_all(cli, client, trim, &which, &document);
+    status = stele_time_check_place(cli, client, which.topic, "--before", &trim->before, true);
+    if (status == STELE_CLI_DONE)
+        status = trim_all(cli, client, trim, &which, &document);
     stele_client_free(client);
     if (!stele_document_print(&document, cli, &status))
         stele_view_table(stdout, list, columns, cli->is_exact);

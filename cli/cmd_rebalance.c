@@ -1,5 +1,6 @@
 /* cluster rebalance and node decommission: plan reassignments and carry them out. */
 #include "cli/cluster_layout.h"
+#include "cli/cordon.h"
 #include "cli/replica_moves.h"
 
 struct line {
@@ -54,17 +55,23 @@ static int run(struct command *command, int (*body)(struct command *command))
 
 static int plan_rebalance(const struct command *command, struct stele_layout *layout)
 {
-    const struct stele_plan_node *full = NULL;
+    const struct stele_plan_node *full = NULL, *cordoned = NULL;
     for (size_t i = 0; i < layout->plan.node_count; i++) {
         const struct stele_plan_node *node = &layout->plan.nodes[i];
+        const struct stele_member_description *member = layout->cluster->members[i];
         full = node->is_full ? node : full;
-        if (!node->takes_replicas)
+        cordoned = member->is_cordoned ? node : cordoned;
+        if (member->is_fenced || member->is_shutting_down)
             return stele_cli_fail(command->cli, STELE_CLI_FAILED,
                                   "node %d is not online; start it, or remove it with 'stele node decommission %d'",
                                   (int)node->id, (int)node->id);
     }
     const int64_t min_replicas = command->line->min_replicas;
     if (stele_plan_grow(&layout->plan, (size_t)min_replicas) != NULL) {
+        if (cordoned != NULL && (size_t)min_replicas <= layout->plan.node_count)
+            return stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                                  "--min-replicas %lld needs node %d, which is cordoned; run 'stele node uncordon %d'",
+                                  (long long)min_replicas, (int)cordoned->id, (int)cordoned->id);
         if (full != NULL && (size_t)min_replicas <= layout->plan.node_count)
             return stele_cli_fail(command->cli, STELE_CLI_FAILED,
                                   "--min-replicas %lld needs node %d, whose disk is full; free space there first",
@@ -98,7 +105,7 @@ static int run_rebalance(const struct stele_cli *cli, void *line)
 
 /* What is known of the node, and of the voters without it. */
 struct standing {
-    bool is_registered, is_online, is_voter;
+    bool is_registered, is_online, is_voter, is_cordoned;
     int other_voters, other_voters_online;
 };
 
@@ -116,7 +123,9 @@ static int read_standing(const struct command *command, const struct stele_layou
     struct stele_quorum_description *quorum = NULL;
     const struct stele_member_description *member = find_member(layout, command->node_id);
     const struct stele_result result = stele_quorum_describe(command->client, false, &quorum);
-    *out = (struct standing){.is_registered = member != NULL, .is_online = member != NULL && !member->is_fenced};
+    *out = (struct standing){.is_registered = member != NULL,
+                             .is_online = member != NULL && !member->is_fenced,
+                             .is_cordoned = member != NULL && member->is_cordoned};
     for (size_t i = 0; result.code == 0 && i < quorum->member_count; i++) {
         const int32_t id = quorum->members[i]->node_id;
         if (!quorum->members[i]->is_voter)
@@ -146,13 +155,25 @@ static int plan_decommission(const struct command *command, struct stele_layout 
     if (stuck == NULL)
         return STELE_CLI_DONE;
     stele_layout_name(layout, stuck, name, sizeof(name));
-    return stele_cli_fail(command->cli, STELE_CLI_FAILED,
-                          "no online node with free disk space can take node %d's replica of %s; add a node first, or "
-                          "give the partition fewer replicas with 'stele partition reassign'",
-                          id, name);
+    return stele_cli_fail(
+        command->cli, STELE_CLI_FAILED,
+        "no online node with free disk space and no cordon can take node %d's replica of %s; add a node first, or "
+        "give the partition fewer replicas with 'stele partition reassign'",
+        id, name);
 }
 
-/* A running node gets replicas of new topics, so this plans again until nothing is left. */
+/* Below feature level 6, or without the right to change settings, the decommission goes on without a cordon. */
+static void cordon(const struct command *command)
+{
+    const struct stele_result result = stele_cli_cordon(command->client, command->node_id);
+    if (result.code != 0)
+        (void)stele_cli_fail(command->cli, STELE_CLI_DONE,
+                             "warning: node %d cannot be cordoned, so create no topics or partitions until it is "
+                             "unregistered: %s",
+                             (int)command->node_id, result.text);
+}
+
+/* The node may have got new replicas before it was cordoned, so this plans again until nothing is left. */
 static int drain(struct command *command, struct standing *out_standing)
 {
     int status = STELE_CLI_DONE;
@@ -166,9 +187,12 @@ static int drain(struct command *command, struct standing *out_standing)
             status =
                 stele_cli_fail(command->cli, STELE_CLI_MISSING,
                                "there is no node %d; 'stele cluster status' lists the nodes", (int)command->node_id);
+        if (status == STELE_CLI_DONE && is_first && !command->line->is_dry_run && out_standing->is_registered &&
+            !out_standing->is_cordoned)
+            cordon(command);
         if (status == STELE_CLI_DONE)
             status = execute(command, &layout, is_first);
-        goes_on = layout.move_count > 0 && !command->line->is_dry_run;
+        goes_on = (is_first || layout.move_count > 0) && !command->line->is_dry_run;
         stele_layout_free(&layout);
     }
     return status;
@@ -251,9 +275,10 @@ const struct stele_cli_command stele_cmd_cluster_rebalance = {
     .name = "cluster rebalance",
     .arguments = "",
     .summary = "spread replicas and leaders evenly over the nodes",
-    .details = "It evens out the number of replicas and of preferred leaders, not their size or load, and never puts "
-               "a partition into fewer racks. Every node must be online, and one with a full disk gets "
-               "nothing. " INTERRUPT_HELP,
+    .details =
+        "It evens out the number of replicas and of preferred leaders, not their size or load, and never puts "
+        "a partition into fewer racks. Every node must be online, and one that is cordoned or has a full disk gets "
+        "nothing. " INTERRUPT_HELP,
     .options = options,
     .line_bytes = sizeof(struct line),
     .initial = &initial,
@@ -266,7 +291,8 @@ const struct stele_cli_command stele_cmd_node_decommission = {
     .words_min = 1,
     .words_max = 1,
     .summary = "move a node's replicas to other nodes and remove it from the cluster",
-    .details = "It also removes the node from the voters. A node that is down is unregistered. If it is running, stop "
+    .details = "It cordons the node first, so that it gets no new replicas until 'stele node uncordon', and removes it "
+               "from the voters afterwards. A node that is down is unregistered. If it is running, stop "
                "it afterwards and repeat the command. " INTERRUPT_HELP,
     .options = options + 1,
     .line_bytes = sizeof(struct line),

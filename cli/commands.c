@@ -41,6 +41,8 @@ const struct stele_cli_command *const stele_cli_commands[] = {
     &stele_cmd_node_status,
     &stele_cmd_node_replicas,
     &stele_cmd_node_slowlog,
+    &stele_cmd_node_cordon,
+    &stele_cmd_node_uncordon,
     &stele_cmd_node_decommission,
     &stele_cmd_node_unregister,
     &stele_cmd_acl_add,

@@ -19,10 +19,10 @@ static struct {
 /* Properties */
 
 /* The library wants one source of the password, so the one that -X names replaces the profile's. */
-static void override_password(struct stele_cli *cli, size_t profile_count, const char *name)
+static void override_password(struct stele_cli *cli, const char *name)
 {
     static const char prefix[] = "sasl.password";
-    for (size_t i = 0; i < profile_count && strncmp(name, prefix, sizeof(prefix) - 1) == 0; i++) {
+    for (size_t i = 0; i < cli->profile_property_count && strncmp(name, prefix, sizeof(prefix) - 1) == 0; i++) {
         if (strncmp(cli->properties[i].name, prefix, sizeof(prefix) - 1) == 0)
             cli->properties[i].value = "";
     }
@@ -35,7 +35,7 @@ int stele_cli_take_properties(struct stele_cli *cli)
     const int status = stele_cli_read_profile(cli);
     if (status != STELE_CLI_DONE)
         return status;
-    const size_t profile_count = cli->property_count;
+    cli->profile_property_count = cli->property_count;
     for (size_t i = 0; i < cli->property_texts.count; i++) {
         const char *text = cli->property_texts.items[i], *equals = strchr(text, '=');
         struct stele_error error = {.text = ""};
@@ -51,7 +51,7 @@ int stele_cli_take_properties(struct stele_cli *cli)
         const struct stele_setting_row *row = stele_settings_find(rows, count, name, false, &error);
         if (row == NULL)
             return stele_cli_fail(cli, STELE_CLI_USAGE, "-X %s is not a client property; -X list shows them", name);
-        override_password(cli, profile_count, row->name);
+        override_password(cli, row->name);
         cli->properties[cli->property_count++] = (struct stele_cli_property){.name = row->name, .value = equals + 1};
     }
     return STELE_CLI_DONE;
@@ -64,6 +64,15 @@ const char *stele_cli_property(const struct stele_cli *cli, const char *name)
             return cli->properties[i - 1].value;
     }
     return NULL;
+}
+
+bool stele_cli_is_of_profile(const struct stele_cli *cli, const char *name)
+{
+    for (size_t i = cli->property_count; i > 0; i--) {
+        if (strcmp(cli->properties[i - 1].name, name) == 0)
+            return i <= cli->profile_property_count;
+    }
+    return false;
 }
 
 const struct stele_setting *stele_cli_properties(const struct stele_cli *cli, const struct stele_setting *defaults,

@@ -15,6 +15,8 @@ struct stele_cli_properties {
 int stele_cli_take_properties(struct stele_cli *cli);
 /** The value that -X gave last for `name`, or NULL. */
 const char *stele_cli_property(const struct stele_cli *cli, const char *name);
+/** Whether the profile sets the property, and no -X overrides it. */
+bool stele_cli_is_of_profile(const struct stele_cli *cli, const char *name);
 /** Returns `defaults` with the -X properties laid over them, stored in *out_properties. `defaults` has fewer than
  * 2 * STELE_CLI_LIST_MAX rows. */
 const struct stele_setting *stele_cli_properties(const struct stele_cli *cli, const struct stele_setting *defaults,

@@ -11,7 +11,7 @@ struct stele_consume {
     struct stele_cli_list partitions; /* of -p */
     int64_t limit, last;              /* of records; -1: none */
     struct stele_cli_place from, to;
-    bool shows_null, is_from_beginning, exits_at_end;
+    bool shows_null, is_from_beginning, exits_at_end, has_no_group;
     const char *group, *instance_id, *assignor;     /* NULL: not given */
     int64_t session_timeout_ms, commit_interval_ms; /* -1: not given */
 

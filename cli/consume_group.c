@@ -682,8 +682,12 @@ static bool join(struct member *member)
         {"session.timeout.ms", session_ms},
         {"enable.auto.commit", "false"},
         {NULL, NULL}};
-    member->consumer = stele_group_consumer_new(
-        consume->client, stele_cli_properties(consume->cli, settings, &properties), &member->failure);
+    (void)stele_cli_properties(consume->cli, settings, &properties);
+    for (struct stele_setting *row = properties.rows; row->name != NULL; row++) {
+        if (strcmp(row->name, "group.id") == 0) /* --group overrides the profile */
+            row->value = consume->group;
+    }
+    member->consumer = stele_group_consumer_new(consume->client, properties.rows, &member->failure);
     if (member->consumer == NULL)
         return false;
     stele_group_consumer_on_rebalance(member->consumer, on_rebalance, member);

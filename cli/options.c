@@ -302,7 +302,7 @@ bool stele_cli_time(const char *text, int64_t now_ms, int64_t *out_ms)
 
 bool stele_cli_place(const char *text, int64_t now_ms, struct stele_cli_place *out_place)
 {
-    struct stele_cli_place place = {.is_there = true};
+    struct stele_cli_place place = {.is_there = true, .is_epoch_time = text[0] == '@'};
     place.is_offset = stele_cli_number(text, 0, INT64_MAX, &place.value);
     if (!place.is_offset && !stele_cli_time(text, now_ms, &place.value))
         return false;

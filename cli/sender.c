@@ -3,6 +3,7 @@
 #include "cli/connection.h"
 #include "cli/format.h"
 #include "cli/options.h"
+#include "cli/time_mistakes.h"
 #include "client/producer_internal.h"
 #include "host/clock.h"
 
@@ -193,9 +194,32 @@ static void enqueue(struct stele_sender *sender, uint64_t number, int32_t partit
     }
 }
 
+/* Once for all records. Old records are legal, as in a copy of a topic, so they are sent all the same. */
+static void warn_of_timestamp(struct stele_sender *sender, uint64_t number, int64_t timestamp)
+{
+    char time[STELE_FORMAT_BYTES], hint[100] = "";
+    if (timestamp == sender->now_ms || timestamp < 0 || sender->has_warned_of_timestamp ||
+        sender->limits.is_append_time)
+        return;
+    const struct stele_time_guess guess = stele_time_guess(timestamp, sender->now_ms);
+    const bool has_expired = sender->now_ms - timestamp > sender->limits.retention_ms;
+    if (!has_expired && guess.time_ms == timestamp)
+        return;
+    if (guess.time_ms != timestamp)
+        (void)snprintf(hint, sizeof(hint), "; it looks like %s, but timestamps are in milliseconds", guess.unit);
+    sender->has_warned_of_timestamp = true;
+    stele_format_time(timestamp, time);
+    stele_progress_wipe(&sender->progress);
+    (void)stele_cli_fail(
+        sender->cli, STELE_CLI_DONE, "warning: %s %llu: timestamp %lld is %s%s%s", sender->outcomes.unit,
+        (unsigned long long)number, (long long)timestamp, time,
+        has_expired ? ", older than the topic's retention.ms, so the next retention check may delete it" : "", hint);
+}
+
 void stele_sender_send(struct stele_sender *sender, uint64_t number, int32_t partition,
                        const struct stele_record_in *record)
 {
+    warn_of_timestamp(sender, number, record->timestamp);
     if (!stele_topic_limits_may_refuse(&sender->limits, record, sender->now_ms)) {
         enqueue(sender, number, partition, record);
         return;

@@ -33,7 +33,7 @@ struct stele_sender {
     FILE *report;
     int64_t stalled_since_ms;
     uint64_t stalled_at;
-    bool has_warned, is_aborted;
+    bool has_warned, has_warned_of_timestamp, is_aborted;
     bool is_alone; /* the pending record is the only one */
 };
 

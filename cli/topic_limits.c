@@ -21,14 +21,16 @@ void stele_topic_limits_read(struct stele_topic_limits *limits, struct stele_cli
                                         "message.timestamp.after.max.ms",
                                         "cleanup.policy",
                                         "message.timestamp.type",
+                                        "retention.ms",
                                         NULL};
     int64_t *const numbers[] = {&limits->message_bytes, &limits->unpacked_bytes, &limits->segment_bytes,
                                 &limits->before_ms, &limits->after_ms};
     struct stele_config *config = NULL;
-    bool is_append_time = false;
+    bool deletes = false;
     limits->message_bytes = DEFAULT_MESSAGE_BYTES;
     limits->unpacked_bytes = limits->segment_bytes = limits->before_ms = limits->after_ms = INT64_MAX;
-    limits->needs_key = false;
+    limits->retention_ms = INT64_MAX;
+    limits->needs_key = limits->is_append_time = false;
     limits->is_known = stele_config_describe(client, STELE_CONFIG_TOPIC, topic, names, 0, &config).code == 0;
     for (size_t i = 0; limits->is_known && i < config->setting_count; i++) {
         const char *name = config->settings[i]->name, *value = config->settings[i]->value;
@@ -39,9 +41,14 @@ void stele_topic_limits_read(struct stele_topic_limits *limits, struct stele_cli
                 limits->is_known = false;
         }
         limits->needs_key |= strcmp(name, "cleanup.policy") == 0 && strstr(value, "compact") != NULL;
-        is_append_time |= strcmp(value, "LogAppendTime") == 0;
+        deletes |= strcmp(name, "cleanup.policy") == 0 && strstr(value, "delete") != NULL;
+        limits->is_append_time |= strcmp(value, "LogAppendTime") == 0;
+        if (strcmp(name, "retention.ms") == 0 && !stele_cli_number(value, 0, INT64_MAX, &limits->retention_ms))
+            limits->retention_ms = INT64_MAX;
     }
-    if (is_append_time)
+    if (!deletes)
+        limits->retention_ms = INT64_MAX;
+    if (limits->is_append_time)
         limits->before_ms = limits->after_ms = INT64_MAX;
     stele_config_free(config);
 }

@@ -10,6 +10,8 @@ struct stele_topic_limits {
     bool is_known;
     bool needs_key;
     int64_t message_bytes, unpacked_bytes, segment_bytes, before_ms, after_ms;
+    bool is_append_time;  /* the leader replaces the timestamps */
+    int64_t retention_ms; /* INT64_MAX: nothing is deleted for its timestamp */
 };
 
 /** Polls. If the settings cannot be read, it assumes Kafka's default size limit and nothing else. */

@@ -98,6 +98,14 @@ def rebalance(cluster):
 
 def decommission_running(cluster, node):
     assert cluster.json("node", "decommission", node.id)["unregistered"] is False
+    assert f"Node {node.id} is cordoned" in cluster.stele("cluster", "status").stdout
+    assert cluster.json("cluster", "rebalance", "--dry-run")["moves"] == []
+    cluster.stele("node", "uncordon", node.id)
+    assert cluster.json("cluster", "rebalance", "--dry-run")["moves"] != []
+    cluster.stele("node", "cordon", node.id)
+    cluster.stele("topic", "create", "late", "-p4", "-r1")
+    assert node.id not in replica_counts(cluster)
+    cluster.stele("topic", "delete", "late")
     node.stop()
     cluster.nodes.remove(node)
     assert node.id not in replica_counts(cluster)

@@ -7,6 +7,7 @@ import random
 import re
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import confluent_kafka as kafka
@@ -187,6 +188,58 @@ def start_positions(cluster):
     assert read(cluster, "three", "-Gearliest", "-Xauto.offset.reset=earliest", "--session-timeout=6s") == b"1\n2\n3\n"
 
 
+def group_of_a_profile(cluster):
+    def consume(*arguments):
+        return run(cluster, "-F", profile, "consume", *arguments, "-e")
+
+    profile = cluster.work / "app.properties"
+    profile.write_text("group.id=billing\n")
+    for arguments in ("three", "--no-group"), ("three/0",), ("three", "--group", "mine"):
+        done = consume(*arguments)
+        assert done.stdout == b"1\n2\n3\n" and b"billing" not in done.stderr, done
+        run(cluster, "group", "describe", "billing", code=MISSING)
+    assert b"joining group 'billing'" in consume("three").stderr
+    assert consume("three").stdout == b""
+
+
+def mistaken_times(cluster):
+    seconds = int(time.time()) - 60
+    hint = f"@{seconds}000".encode()
+    reset = ("group", "reset-offsets", "billing", "three", "--to")
+    run(cluster, *reset, 1)
+    for number in seconds, seconds * 1000:
+        for words in [
+            reset,
+            ("consume", "three", "-e", "--from"),
+            ("consume", "three", "--to"),
+            ("topic", "trim", "three/0", "--before"),
+            ("bench", "consume", "three", "--from"),
+        ]:
+            assert hint in run(cluster, *words, number, code=FAILED).stderr, words
+    for number in seconds, seconds * 10**6:
+        for words in reset, ("topic", "trim", "three", "--before"):
+            assert hint in run(cluster, *words, f"@{number}", code=USAGE).stderr, words
+        for words in ("consume", "three", "-e", "--from"), ("topic", "offsets", "three"):
+            assert hint in run(cluster, *words, f"@{number}").stderr, words
+    assert read(cluster, "three", "-Gbilling") == b"2\n3\n"
+
+    cluster.create_topic("old")
+    line = json.dumps({"value": "x", "timestamp": seconds}).encode() + b"\n"
+    assert run(cluster, "produce", "old", "--input=json", stdin=line * 2).stderr.count(b"looks like seconds") == 1
+    assert b"looks like seconds" in run(cluster, "produce", "old", "--timestamp", seconds, stdin=b"x").stderr
+    assert b"retention.ms" in run(cluster, "produce", "old", "--timestamp=-8d", stdin=b"x").stderr
+    assert b"warning" not in run(cluster, "produce", "old", "--timestamp=-6d", stdin=b"x").stderr
+
+
+def configs_of_kafka(cluster):
+    run(cluster, "topic", "create", "copied", "-c", "remote.copy.lag.ms=0", "-c", "min.cleanable.dirty.ratio=1.0E-4")
+    run(cluster, "config", "set", "--topic", "copied", "remote.storage.enable=false")
+    described = cluster.json("config", "describe", "--topic", "copied", "min.cleanable.dirty.ratio", "remote.copy.lag.ms")
+    assert [row["value"] for row in described["settings"]] == ["1.0E-4", "0"]
+    assert "no tiered storage" in cluster.stele("topic", "create", "tiered", "-c", "remote.storage.enable=true", check=False).stderr
+    run(cluster, "partition", "reassign", "--wait", "copied/0=1")
+
+
 def committed_beyond_the_end(cluster):
     for group in "ahead", "doctored":
         consumer = kafka.Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group})
@@ -258,6 +311,9 @@ def one_node(cluster: Cluster) -> None:
     signal_reports_the_lines(cluster)
     choosing_records(cluster)
     start_positions(cluster)
+    group_of_a_profile(cluster)
+    mistaken_times(cluster)
+    configs_of_kafka(cluster)
     committed_beyond_the_end(cluster)
     refusals_lose_and_reveal_nothing(cluster)
     units_and_synonyms(cluster)
