@@ -301,6 +301,11 @@ static struct stele_frame_grant decide(struct stele_session *session, int64_t no
     const int64_t bytes = (int64_t)session->frame_bytes, capacity = capacity_of(session), rest = bytes - capacity;
     if (pressure.eighth == 0 || session->is_of_node)
         return granted(bytes, STELE_MEM_REQUEST);
+    /* A request can take a hundred times its frame, and those of closed connections need a moment to end. */
+    if (rest == 0)
+        return bytes <= SMALL_FIRST_BYTES || fits(pressure, 0, MARK_URGENT)
+                   ? granted(bytes, STELE_MEM_REQUEST)
+                   : (struct stele_frame_grant){.verdict = STELE_FRAME_WAITS};
     if (capacity == 0 && is_large(session, pressure))
         return decide_large(session, pressure, now_ms);
     if (fits(pressure, rest, MARK_WHOLE))

@@ -2,7 +2,8 @@
  * exempt. docs/memory.md describes the rules for operators.
  *
  * Invariants
- *  1. A small frame on a connection that holds little never waits.
+ *  1. A small frame on a connection that holds little waits only while connections are being closed, and one
+ *     of up to 1 KiB never.
  *  2. Partly allocated frames stop growing below the mark up to which a frame may be allocated whole. Waiting
  * frames therefore never wait for each other.
  *  3. A connection is closed only for memory that does not drain by itself: a frame that arrives slowly, responses that
@@ -19,14 +20,14 @@ struct stele_frame_grant {
         STELE_FRAME_WAITS, /* the session is paused; stele_session_retry_frame is called until it is granted */
         STELE_FRAME_NEVER  /* the frame cannot fit below memory.limit */
     } verdict;
-    size_t capacity; /* above the frame's present capacity, and at most session->frame_bytes */
+    size_t capacity; /* above the frame's present capacity, unless that is session->frame_bytes */
     enum stele_mem_tag tag;
 };
 
-/** Call it when the header of a frame has arrived, and whenever the frame's buffer is full. */
+/** Call it when the header of a frame has arrived, and whenever the frame's buffer is full, also at its end. */
 struct stele_frame_grant stele_request_budget_grant(struct stele_session *session);
 
-/** Call it before a frame is read. If memory is about to run out, it closes connections at once, possibly this one; the
+/** Call it before each grant. If memory is about to run out, it closes connections at once, possibly this one; the
  * caller holds a reference. */
 void stele_request_budget_check(struct stele_session *session);
 

@@ -398,6 +398,8 @@ static void whole_frame(struct stele_session *session);
 static bool allocate_frame(struct stele_session *session, struct stele_frame_grant grant)
 {
     const bool is_new = session->frame == NULL;
+    if (!is_new && grant.capacity == session->frame->capacity)
+        return true;
     struct stele_buf *frame = is_new ? stele_buf_new(session->shard->env->mem, grant.tag, grant.capacity)
                                      : stele_buf_grow(session->frame, grant.tag, grant.capacity);
     if (frame == NULL)
@@ -412,10 +414,13 @@ static bool allocate_frame(struct stele_session *session, struct stele_frame_gra
     return true;
 }
 
-/* Makes room for the next bytes of the frame, or pauses or refuses the connection. */
+/* Makes room for the next bytes of the frame or dispatches it, or pauses or refuses the connection. */
 static void extend_frame(struct stele_session *session)
 {
     struct stele_shard *shard = session->shard;
+    stele_request_budget_check(session);
+    if (session->frame_bytes == 0) /* it was closed */
+        return;
     const struct stele_frame_grant grant = stele_request_budget_grant(session);
     if (grant.verdict == STELE_FRAME_WAITS) {
         session->paused |= STELE_PAUSE_MEMORY;
@@ -445,9 +450,6 @@ void stele_session_retry_frame(struct stele_session *session)
 
 static void expect_frame(struct stele_session *session, size_t bytes)
 {
-    stele_request_budget_check(session);
-    if (session->conn == NULL || session->is_cut)
-        return;
     session->frame_bytes = bytes;
     session->frame_began_ms = session->active_ms;
     extend_frame(session);
@@ -580,9 +582,7 @@ static void session_received(void *arg, size_t count)
             begin_frame(session);
     } else {
         STELE_ASSERT(session->got <= session->frame->capacity);
-        if (session->got == session->frame_bytes)
-            whole_frame(session);
-        else if (session->got == session->frame->capacity)
+        if (session->got == session->frame->capacity)
             extend_frame(session);
     }
     stele_session_unref(session);

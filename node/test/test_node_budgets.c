@@ -192,7 +192,7 @@ static void check_holders_are_closed(void (*hold)(struct node_conn *conn))
     }
     assert_true(
         actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_EVICTED) + actions(STELE_BUDGET_REQUESTS, STELE_BUDGET_PAUSED) > 0);
-    node_world_pass(world, 2000);
+    node_world_pass(world, 30000);
     assert_in_range(used(STELE_BUDGET_REQUESTS), 0, BUDGET);
     assert_in_range(produce_ms(normal, FRAME), 0, 1500);
     assert_false(consumer->is_closed);
@@ -216,6 +216,23 @@ static void test_long_polls_that_hold_much_are_closed(void **state)
 {
     (void)state;
     check_holders_are_closed(hold_by_waiting);
+}
+
+static void test_requests_that_end_at_the_same_moment_do_not_fill_the_limit(void **state)
+{
+    (void)state;
+    uint8_t last[GREEDY];
+    for (int i = 0; i < GREEDY; i++) {
+        greedy[i] = node_world_greet(world, STELE_SHARD_DATA + i % 2);
+        hold_by_waiting(greedy[i]);
+        last[i] = greedy[i]->in[greedy[i]->in_at + --greedy[i]->in_count];
+        node_world_run(world);
+    }
+    for (int i = 0; i < GREEDY; i++)
+        node_conn_bytes(greedy[i], &last[i], 1);
+    while (node_world_step(world))
+        assert_in_range(used(STELE_BUDGET_REQUESTS), 0, 3 * BUDGET);
+    assert_int_equal(produce_ms(normal, 100), 0);
 }
 
 static void test_clients_that_do_not_read_are_paused_or_closed(void **state)
@@ -293,6 +310,7 @@ int main(void)
         TEST(test_a_frame_that_stalls_has_a_deadline),
         TEST(test_large_frames_take_turns_and_one_that_cannot_fit_is_refused),
         TEST(test_long_polls_that_hold_much_are_closed),
+        TEST(test_requests_that_end_at_the_same_moment_do_not_fill_the_limit),
         TEST(test_clients_that_do_not_read_are_paused_or_closed),
         TEST(test_new_connections_replace_idle_ones_but_not_working_clients_or_nodes),
         TEST(test_consumers_beyond_the_budget_fetch_without_a_session),
