@@ -16,6 +16,7 @@ from subprocess import DEVNULL
 from typing import Any
 
 from harness import CLIENTS, Cluster, Failure, Feature, Node, wait_for
+from harness.greedy import KINDS, Greedy
 from workload import EVENTS, STATE, Workload
 
 DAY = 86400
@@ -310,6 +311,22 @@ def memory_limit(scene: Scene) -> Steps:
         reader = scene.cluster.spawn(scene.cluster.command("consume", EVENTS.name), stdout=DEVNULL, stderr=DEVNULL)
         yield
         reader.kill()
+
+
+@fault()
+def greedy_clients(scene: Scene) -> Steps:
+    """Unlike under other faults, the workload must make progress while this one is held."""
+    with Greedy(scene.cluster, scene.node) as greedy:
+        unnoticed = []
+        for kind in KINDS:
+            if not greedy.exceed(kind):
+                unnoticed.append(kind)
+            greedy.check_nodes()
+        scene.had_effect = not unnoticed
+        scene.detail = f"no action on {', '.join(unnoticed)}" if unnoticed else f"memory.limit {greedy.limit >> 20} MiB"
+        scene.workload.wait_for_progress(60)
+        yield
+        greedy.check_nodes()
 
 
 def wrong_clock(scene: Scene, seconds: int) -> Steps:
