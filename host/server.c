@@ -17,6 +17,7 @@
 #include "host/jobs.h"
 #include "host/log_sink.h"
 #include "host/loop.h"
+#include "host/notify.h"
 #include "host/process_stats.h"
 #include "host/spare_space.h"
 #include "host/tcp.h"
@@ -35,7 +36,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, DATA_SHARDS_MAX = 64, SHORTAGE_RETRY_MS = 50 };
+enum { DRAIN_MS = 2000, DRAIN_STEP_MS = 20, DATA_SHARDS_MAX = 64, SHORTAGE_RETRY_MS = 50, MAJORITY_WAIT_S = 10 };
 
 enum { SPARES_MAX = 16 }; /* as many log directories as a node can register */
 
@@ -336,9 +337,23 @@ static bool listen_all(struct server *server)
     return true;
 }
 
+static void majority_is_late(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    (void)arg;
+    stele_notify("READY=1");
+}
+
+/* A script that starts the nodes one after another must get to the second one, so the service manager does not wait for
+ * a majority for long. It ignores a second READY. */
 static void node_open(void *arg)
 {
-    (void)listen_all(arg);
+    struct server *server = arg;
+    const struct timeval wait = {.tv_sec = MAJORITY_WAIT_S};
+    if (listen_all(server))
+        (void)event_base_once(stele_loop_base(server->shards[STELE_SHARD_CONTROL].loop), -1, EV_TIMEOUT,
+                              majority_is_late, NULL, &wait);
 }
 
 static void node_ready(void *arg, enum stele_err err, const struct stele_error *error)

@@ -46,6 +46,19 @@ def the_service_manager_is_told_when_the_node_serves(cluster: Cluster) -> None:
             node.stop()
 
 
+def the_service_manager_does_not_wait_for_absent_peers(cluster: Cluster) -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, socket.socket() as absent:
+        manager.bind(str(cluster.work / "notify"))
+        manager.settimeout(60)
+        absent.bind(("127.0.0.1", 0))
+        own = cluster[1].address
+        peers = f"{own},127.0.0.1:{absent.getsockname()[1]}"
+        notified = ["env", f"NOTIFY_SOCKET={cluster.work / 'notify'}", cluster.programs / "steled"]
+        cluster.spawn([*notified, "--data", cluster.work / "first", "--listen", own, "--peers", peers, "--node", "1"])
+        assert manager.recv(200).startswith(b"STATUS=starting")
+        assert manager.recv(200) == b"READY=1"
+
+
 def a_failed_lookup_is_no_invalid_setting(cluster: Cluster) -> None:
     """The resolver refuses a label of more than 63 bytes without a query."""
     command = [cluster.steled, "--check", "--data", cluster.work / "unused", "--peers", f"{'a' * 70}.invalid:1"]
@@ -93,6 +106,7 @@ def client_errors_name_the_errno(cluster: Cluster) -> None:
 run_test(
     sighup_stops_cleanly,
     shards_follow_the_affinity,
+    the_service_manager_does_not_wait_for_absent_peers,
     the_service_manager_is_told_when_the_node_serves,
     a_failed_lookup_is_no_invalid_setting,
     unread_standard_error,
