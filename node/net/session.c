@@ -23,7 +23,6 @@ enum {
     CALLS_MAX = 64,                  /* without an answer, of one connection */
     CALL_BYTES_MAX = 32 << 20,       /* of their frames and memory; a larger one is taken alone */
     QUEUED_BYTES_MAX = 8 << 20,      /* that the peer has not taken, before no more is read */
-    TLS_LOG_MS = 10000,              /* between two log lines about TLS on a plaintext listener */
     STALL_MS = 60000,                /* without a byte of a frame that has begun, before the connection is closed */
     PIECE_BYTES = 256,               /* what a piece of a queued response takes beside its bytes */
     TLS_STAGED_BYTES = 128 << 10,    /* of file ranges that a TLS connection holds encrypted */
@@ -266,8 +265,9 @@ void stele_server_call_charge(struct stele_server_call *call, size_t more)
     session->call_bytes += bytes;
     if (session->call_bytes >= CALL_BYTES_MAX)
         session->paused |= STELE_PAUSE_CALLS;
-    if (session->client_id[0] == 0 && call->request.header.client_id != NULL)
-        strncpy(session->client_id, call->request.header.client_id, sizeof(session->client_id) - 1);
+    const char *client_id = call->request.header.client_id;
+    if (session->client_id[0] == 0 && client_id != NULL)
+        memcpy(session->client_id, client_id, stele_min_size(strlen(client_id), sizeof(session->client_id) - 1));
     stele_request_budget_watch(call->shard);
 }
 
@@ -350,15 +350,13 @@ static void refuse(struct stele_session *session, const char *what)
     cut(session, what);
 }
 
-/* A response that is not TLS tells the client at once that retrying is useless. Others retry all the same, so the log
- * has a rate limit. */
+/* A response that is not TLS tells the client at once that retrying is useless. */
 static void refuse_tls(struct stele_session *session)
 {
     static const char response[] = "This port is plaintext, not TLS.\n";
     static const char why[] =
         "a TLS hello came to a plaintext listener; the client needs another port, or security.protocol=PLAINTEXT";
     struct stele_shard *shard = session->shard;
-    struct stele_service *service = session->service;
     struct stele_buf *buf = stele_buf_new(shard->env->mem, STELE_MEM_CONNECTION, sizeof(response) - 1);
     if (buf != NULL) {
         buf->count = buf->capacity;
@@ -367,13 +365,8 @@ static void refuse_tls(struct stele_session *session)
         (void)shard->net->ops->send(session->conn, &piece, 1);
         stele_buf_unref(buf);
     }
-    int64_t now_ms = stele_env_mono_ms(shard->env), due_ms = service->tls_log_due_ms;
     STELE_METRIC_ADD(shard->env->metrics, connections_refused, 1);
-    if (now_ms >= due_ms && atomic_compare_exchange_strong(&service->tls_log_due_ms, &due_ms, now_ms + TLS_LOG_MS))
-        stele_trace(shard->env, STELE_TRACE_TLS_FAILED, shard->net->ops->peer(session->conn), why,
-                    atomic_exchange(&service->tls_unlogged, 0), 0, 0);
-    else
-        service->tls_unlogged++;
+    stele_trace(shard->env, STELE_TRACE_TLS_FAILED, shard->net->ops->peer(session->conn), why, 0, 0, 0);
     cut(session, why);
 }
 

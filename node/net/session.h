@@ -35,8 +35,7 @@ struct stele_service {
     void (*heartbeats_closed)(struct stele_session *session);
     /** A connection that carried group heartbeats has closed. */
     void (*members_closed)(struct stele_session *session);
-    const _Atomic int64_t *metadata_offset;       /* up to which this node has applied the metadata log */
-    _Atomic int64_t tls_log_due_ms, tls_unlogged; /* the rate limit of "TLS on a plaintext listener" */
+    const _Atomic int64_t *metadata_offset; /* up to which this node has applied the metadata log */
 };
 
 struct stele_session {

@@ -77,7 +77,7 @@ static void test_garbage(void **state)
     }
 }
 
-/* A TLS client gets bytes that are not TLS, so that it fails at once. The log has a rate limit. */
+/* A TLS client gets bytes that are not TLS, so that it fails at once. */
 static void test_tls_hello(void **state)
 {
     struct stele_uuid topic_id;
@@ -91,7 +91,7 @@ static void test_tls_hello(void **state)
         assert_true(conn->is_closed);
         assert_non_null(memmem(conn->out + conn->out_at, conn->out_count, "plaintext", strlen("plaintext")));
     }
-    assert_int_equal(world->traces[STELE_TRACE_TLS_FAILED], 1);
+    assert_int_equal(world->traces[STELE_TRACE_TLS_FAILED], 3);
     node_world_free(world);
 }
 
