@@ -37,7 +37,9 @@ stele_module(proto
         link_login.c
         link_scout.c
         metadata_record.c
+        packer.c
         record_batch.c
+        record_stream.c
         sasl.c
         sasl_client.c
         sasl_server.c
@@ -56,6 +58,7 @@ endif()
 
 stele_test(test/test_batch_builder.c DEPS stele::proto)
 stele_test(test/test_compress.c DEPS stele::proto)
+stele_test(test/test_record_stream.c DEPS stele::proto)
 stele_test(test/test_record_batch.c DEPS stele::proto)
 stele_test(test/test_codec.c DEPS stele::proto)
 stele_test(test/test_frame.c DEPS stele::proto)

@@ -13,12 +13,9 @@
 #include <zstd.h>
 
 enum {
-    SNAPPY_BLOCK_BYTES = 32768,
     GZIP_LEVEL_MAX = 9,
-    LZ4_BLOCK_BYTES = 65536,
     LZ4_LEVEL_FAST = 9, /* Kafka's default; every other level of Kafka's is the high compressor */
     LZ4_LEVEL_HIGH_MIN = 3,
-    ZSTD_LEVEL = 3,
 };
 
 static const char *const names[STELE_CODEC_COUNT] = {"none", "gzip", "snappy", "lz4", "zstd"};
@@ -52,10 +49,10 @@ struct pack {
 static enum stele_err pack_gzip(const struct pack *pack, size_t *out_count)
 {
     z_stream stream = {.zalloc = stele_codec_zlib_alloc, .zfree = stele_codec_free, .opaque = pack->mem};
-    enum { MEMORY_LEVEL = 8 };
     int level = pack->level < 0 ? Z_DEFAULT_COMPRESSION : pack->level;
     level = level > GZIP_LEVEL_MAX ? GZIP_LEVEL_MAX : level;
-    if (deflateInit2(&stream, level, Z_DEFLATED, STELE_GZIP_WINDOW_BITS, MEMORY_LEVEL, Z_DEFAULT_STRATEGY) != Z_OK)
+    if (deflateInit2(&stream, level, Z_DEFLATED, STELE_GZIP_WINDOW_BITS, STELE_GZIP_MEMORY_LEVEL, Z_DEFAULT_STRATEGY) !=
+        Z_OK)
         return STELE_NO_MEMORY;
     stream.next_in = (Bytef *)(uintptr_t)pack->bytes;
     stream.avail_in = (uInt)pack->count;
@@ -70,8 +67,17 @@ static enum stele_err pack_gzip(const struct pack *pack, size_t *out_count)
 
 static size_t snappy_bound(size_t count)
 {
-    size_t blocks = count / SNAPPY_BLOCK_BYTES + 1;
-    return sizeof(stele_snappy_header) + blocks * (4 + snappy_max_compressed_length(SNAPPY_BLOCK_BYTES));
+    size_t blocks = count / STELE_SNAPPY_BLOCK_BYTES + 1;
+    return sizeof(stele_snappy_header) + blocks * (4 + snappy_max_compressed_length(STELE_SNAPPY_BLOCK_BYTES));
+}
+
+uint8_t *stele_snappy_put_block(uint8_t *at, const uint8_t *bytes, size_t count)
+{
+    size_t packed = snappy_max_compressed_length(count);
+    const snappy_status status = snappy_compress((const char *)bytes, count, (char *)at + 4, &packed);
+    STELE_ASSERT(status == SNAPPY_OK); /* it fails only for lack of room */
+    stele_put_i32(at, (int32_t)packed);
+    return at + 4 + packed;
 }
 
 static enum stele_err pack_snappy(const struct pack *pack, size_t *out_count)
@@ -79,31 +85,35 @@ static enum stele_err pack_snappy(const struct pack *pack, size_t *out_count)
     uint8_t *at = pack->out;
     memcpy(at, stele_snappy_header, sizeof(stele_snappy_header));
     at += sizeof(stele_snappy_header);
-    for (size_t done = 0; done < pack->count;) {
-        size_t block = stele_min_size(pack->count - done, SNAPPY_BLOCK_BYTES);
-        size_t packed = (size_t)(pack->out + pack->capacity - at) - 4;
-        if (snappy_compress((const char *)pack->bytes + done, block, (char *)at + 4, &packed) != SNAPPY_OK)
-            return STELE_NO_MEMORY;
-        stele_put_i32(at, (int32_t)packed);
-        at += 4 + packed;
-        done += block;
-    }
+    for (size_t done = 0; done < pack->count; done += STELE_SNAPPY_BLOCK_BYTES)
+        at = stele_snappy_put_block(at, pack->bytes + done,
+                                    stele_min_size(pack->count - done, STELE_SNAPPY_BLOCK_BYTES));
     *out_count = (size_t)(at - pack->out);
     return STELE_OK;
 }
 
-/* Magic, version 1 with independent blocks, blocks of up to 64 KiB, header checksum. See unpack_lz4.c. */
-static const uint8_t lz4_header[] = {0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82};
-
 /* The header, a size for each block, the input uncompressed, and the end mark. */
 static size_t lz4_bound(size_t count)
 {
-    return sizeof(lz4_header) + (count / LZ4_BLOCK_BYTES + 1) * 4 + count + 4;
+    return sizeof(stele_lz4_header) + (count / STELE_LZ4_BLOCK_BYTES + 1) * 4 + count + 4;
 }
 
 static void put_le32(uint8_t *at, uint32_t value)
 {
     stele_put_i32(at, (int32_t)__builtin_bswap32(value));
+}
+
+uint8_t *stele_lz4_put_block(uint8_t *at, const uint8_t *bytes, size_t count, void *state, int level)
+{
+    const char *from = (const char *)bytes;
+    char *to = (char *)at + 4;
+    const int block = (int)count;
+    const int packed = level == 0 ? LZ4_compress_fast_extState(state, from, to, block, block - 1, 1)
+                                  : LZ4_compress_HC_extStateHC(state, from, to, block, block - 1, level);
+    if (packed == 0) /* the block does not shrink */
+        memcpy(to, from, count);
+    put_le32(at, packed == 0 ? (uint32_t)block | STELE_LZ4_BLOCK_IS_STORED : (uint32_t)packed);
+    return at + 4 + (packed == 0 ? block : packed);
 }
 
 /* Writes the frame around the block API: the frame API accepts an allocator only through a function that upstream's
@@ -116,19 +126,11 @@ static enum stele_err pack_lz4(const struct pack *pack, size_t *out_count)
     if (state == NULL)
         return STELE_NO_MEMORY;
     uint8_t *at = pack->out;
-    memcpy(at, lz4_header, sizeof(lz4_header));
-    at += sizeof(lz4_header);
-    for (size_t done = 0; done < pack->count; done += LZ4_BLOCK_BYTES) {
-        const char *from = (const char *)pack->bytes + done;
-        char *to = (char *)at + 4;
-        int block = (int)stele_min_size(pack->count - done, LZ4_BLOCK_BYTES);
-        int packed = is_fast ? LZ4_compress_fast_extState(state, from, to, block, block - 1, 1)
-                             : LZ4_compress_HC_extStateHC(state, from, to, block, block - 1, level);
-        if (packed == 0) /* the block does not shrink */
-            memcpy(to, from, (size_t)block);
-        put_le32(at, packed == 0 ? (uint32_t)block | STELE_LZ4_BLOCK_IS_STORED : (uint32_t)packed);
-        at += 4 + (packed == 0 ? block : packed);
-    }
+    memcpy(at, stele_lz4_header, sizeof(stele_lz4_header));
+    at += sizeof(stele_lz4_header);
+    for (size_t done = 0; done < pack->count; done += STELE_LZ4_BLOCK_BYTES)
+        at = stele_lz4_put_block(at, pack->bytes + done, stele_min_size(pack->count - done, STELE_LZ4_BLOCK_BYTES),
+                                 state, is_fast ? 0 : level);
     stele_codec_free(pack->mem, state);
     put_le32(at, 0);
     *out_count = (size_t)(at + 4 - pack->out);
@@ -141,7 +143,7 @@ static enum stele_err pack_zstd(const struct pack *pack, size_t *out_count)
         (ZSTD_customMem){.customAlloc = stele_codec_alloc, .customFree = stele_codec_free, .opaque = pack->mem});
     if (context == NULL)
         return STELE_NO_MEMORY;
-    int level = pack->level == STELE_CODEC_LEVEL_DEFAULT ? ZSTD_LEVEL : pack->level;
+    int level = pack->level == STELE_CODEC_LEVEL_DEFAULT ? STELE_ZSTD_LEVEL : pack->level;
     size_t packed = ZSTD_compressCCtx(context, pack->out, pack->capacity, pack->bytes, pack->count, level);
     (void)ZSTD_freeCCtx(context);
     *out_count = packed;

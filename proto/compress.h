@@ -30,6 +30,28 @@ STELE_MUST_CHECK enum stele_err stele_compress(struct stele_mem *mem, enum stele
                                                const void *bytes, size_t count, size_t prefix_bytes,
                                                struct stele_buf **out_buf);
 
+/** Compresses a stream piece by piece at the default level. It holds the output, the codec's state (zstd: up to 4 MiB)
+ * and one block of input. */
+struct stele_packer;
+
+struct stele_packer_options {
+    enum stele_codec codec;
+    size_t prefix_bytes;   /* left free before the output */
+    size_t input_bytes;    /* exactly so many will be written */
+    size_t expected_bytes; /* of output; a hint */
+};
+
+/** NULL without memory. */
+STELE_MUST_CHECK struct stele_packer *stele_packer_new(struct stele_mem *mem,
+                                                       const struct stele_packer_options *options);
+/** Errors: NO_MEMORY, TOO_LARGE (more than INT32_MAX bytes of output). After one, the packer can only be freed. */
+STELE_MUST_CHECK enum stele_err stele_packer_write(struct stele_packer *packer, const void *bytes, size_t count);
+/** Ends the stream. The output, which includes the prefix, stays the packer's. Errors: as write. */
+STELE_MUST_CHECK enum stele_err stele_packer_finish(struct stele_packer *packer, uint8_t **out_bytes,
+                                                    size_t *out_count);
+/** NULL is fine. */
+void stele_packer_free(struct stele_packer *packer);
+
 /** Unpacks into fresh memory of tag CODEC; the caller frees. The output never takes more than bytes_max, whatever a
  * stream states; beside it there is only the codec's own state (gzip 48 KiB, zstd 160 KiB, the others none).
  *
@@ -39,6 +61,9 @@ STELE_MUST_CHECK enum stele_err stele_compress(struct stele_mem *mem, enum stele
  * Errors: TOO_LARGE (more than bytes_max), CORRUPT (the stream does not decode or has bytes left over), NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_unpack(struct stele_mem *mem, enum stele_codec codec, const void *bytes,
                                              size_t count, size_t bytes_max, uint8_t **out_bytes, size_t *out_count);
+
+/** An upper bound on what this zstd stream expands to; 0 if it is invalid. */
+uint64_t stele_zstd_bytes_max(const uint8_t *bytes, size_t count);
 
 /** Whether a frame of this zstd stream declares a window above 128 MiB. stele_unpack reads such a frame, but streaming
  * decoders, Kafka's among them, refuse it. */

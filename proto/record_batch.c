@@ -163,13 +163,6 @@ static bool skip_headers(struct stele_reader *reader, int32_t header_count)
     return !reader->failed;
 }
 
-static int64_t effective_timestamp(const struct stele_batch_header *header, int64_t delta)
-{
-    if ((header->attributes & STELE_BATCH_LOG_APPEND_TIME) != 0)
-        return header->max_timestamp;
-    return (int64_t)((uint64_t)header->base_timestamp + (uint64_t)delta);
-}
-
 static int32_t sequence_of(const struct stele_batch_header *header, int32_t offset_delta)
 {
     if (header->base_sequence < 0 || offset_delta < 0)
@@ -221,7 +214,7 @@ static inline bool read_usual(struct stele_record_walker *walker, struct stele_r
     walker->reader.at = next; /* and not `at`: the next record can be begun before this one's fields are known */
     *out = (struct stele_record){
         .offset = (int64_t)((uint64_t)header->base_offset + (uint64_t)(int64_t)unzigzag(offset_delta)),
-        .timestamp = effective_timestamp(header, unzigzag(timestamp_delta)),
+        .timestamp = stele_record_timestamp(header, unzigzag(timestamp_delta)),
         .sequence = sequence_of(header, unzigzag(offset_delta)),
         .attributes = (int8_t)*start,
         .key = key,
@@ -254,7 +247,7 @@ static enum stele_err read_any(struct stele_record_walker *walker, struct stele_
         return STELE_INVALID_RECORD;
     record.headers_bytes = (size_t)(reader->at - record.headers);
     record.offset = (int64_t)((uint64_t)walker->header.base_offset + (uint64_t)(int64_t)offset_delta);
-    record.timestamp = effective_timestamp(&walker->header, timestamp_delta);
+    record.timestamp = stele_record_timestamp(&walker->header, timestamp_delta);
     record.sequence = sequence_of(&walker->header, offset_delta);
     *out = record;
     return STELE_OK;

@@ -125,6 +125,14 @@ struct stele_record {
     size_t headers_bytes;
 };
 
+/** The timestamp of a record that stores `delta`. */
+static inline int64_t stele_record_timestamp(const struct stele_batch_header *header, int64_t delta)
+{
+    if ((header->attributes & STELE_BATCH_LOG_APPEND_TIME) != 0)
+        return header->max_timestamp;
+    return (int64_t)((uint64_t)header->base_timestamp + (uint64_t)delta);
+}
+
 struct stele_record_header {
     const uint8_t *key;   /* not null */
     const uint8_t *value; /* NULL: null */

@@ -60,23 +60,28 @@ static enum stele_err inflate_some(struct stele_unpacked *out, z_stream *stream,
     return STELE_OK;
 }
 
-static enum stele_err unpack_gzip(struct stele_unpacked *out, const uint8_t *bytes, size_t count)
+static enum stele_err unpack_gzip(struct stele_unpacker *unpacker, struct stele_unpacked *out)
 {
-    z_stream stream = {.zalloc = stele_codec_zlib_alloc,
-                       .zfree = stele_codec_free,
-                       .opaque = out->mem,
-                       .next_in = (Bytef *)(uintptr_t)bytes,
-                       .avail_in = (uInt)count};
-    if (inflateInit2(&stream, STELE_GZIP_WINDOW_BITS) != Z_OK)
-        return STELE_NO_MEMORY;
-    enum stele_err err = STELE_OK;
-    int status = Z_OK;
-    while (err == STELE_OK && (status != Z_STREAM_END || stream.avail_in > 0)) {
-        if (status == Z_STREAM_END)
-            (void)inflateReset(&stream); /* another member follows */
-        err = inflate_some(out, &stream, &status);
+    z_stream *stream = unpacker->state;
+    if (stream == NULL) {
+        unpacker->state = stream = stele_codec_alloc(out->mem, sizeof(*stream));
+        if (stream == NULL)
+            return STELE_NO_MEMORY;
+        *stream = (z_stream){.zalloc = stele_codec_zlib_alloc,
+                             .zfree = stele_codec_free,
+                             .opaque = out->mem,
+                             .next_in = (Bytef *)(uintptr_t)unpacker->input.at,
+                             .avail_in = (uInt)stele_reader_left(&unpacker->input)};
+        if (inflateInit2(stream, STELE_GZIP_WINDOW_BITS) != Z_OK)
+            return STELE_NO_MEMORY;
+    } else if (!unpacker->is_in_frame) {
+        if (stream->avail_in == 0)
+            return STELE_END;
+        (void)inflateReset(stream); /* another member follows */
     }
-    (void)inflateEnd(&stream);
+    int status = Z_OK;
+    const enum stele_err err = inflate_some(out, stream, &status);
+    unpacker->is_in_frame = status != Z_STREAM_END;
     return err;
 }
 
@@ -104,26 +109,21 @@ static bool is_snappy_header(const uint8_t *bytes, size_t count)
     return count >= sizeof(stele_snappy_header) && memcmp(bytes, stele_snappy_header, STELE_SNAPPY_MAGIC_BYTES) == 0;
 }
 
-static enum stele_err unpack_snappy(struct stele_unpacked *out, const uint8_t *bytes, size_t count)
+static enum stele_err unpack_snappy(struct stele_unpacker *unpacker, struct stele_unpacked *out)
 {
-    if (!is_snappy_header(bytes, count))
-        return unpack_snappy_block(out, bytes, count);
-    struct stele_reader reader = stele_reader_of(bytes, count);
-    while (stele_reader_left(&reader) > 0) {
-        /* A stream may be several one after another, each with its header. */
-        if (is_snappy_header(reader.at, stele_reader_left(&reader))) {
-            (void)stele_read_bytes(&reader, sizeof(stele_snappy_header));
-            continue;
-        }
-        int32_t block_bytes = stele_read_i32(&reader);
-        const uint8_t *block = block_bytes < 0 ? NULL : stele_read_bytes(&reader, (size_t)block_bytes);
-        if (reader.failed || block == NULL)
-            return STELE_CORRUPT;
-        enum stele_err err = unpack_snappy_block(out, block, (size_t)block_bytes);
-        if (err != STELE_OK)
-            return err;
+    struct stele_reader *reader = &unpacker->input;
+    const size_t left = stele_reader_left(reader);
+    if (unpacker->has_begun && left == 0)
+        return STELE_END;
+    /* A stream may be several one after another, each with its header. */
+    if (is_snappy_header(reader->at, left)) {
+        (void)stele_read_bytes(reader, sizeof(stele_snappy_header));
+        unpacker->is_in_frame = true;
+        return STELE_OK;
     }
-    return STELE_OK;
+    const int32_t block_bytes = unpacker->is_in_frame ? stele_read_i32(reader) : (int32_t)left;
+    const uint8_t *block = block_bytes < 0 ? NULL : stele_read_bytes(reader, (size_t)block_bytes);
+    return reader->failed || block == NULL ? STELE_CORRUPT : unpack_snappy_block(out, block, (size_t)block_bytes);
 }
 
 /* Unpacks one frame in one call, which needs no window beside the output: a frame may claim one of 128 MiB and more. */
@@ -166,24 +166,59 @@ static bool is_zstd_frame(const uint8_t *bytes, size_t count)
     return magic == ZSTD_MAGICNUMBER || (magic & ZSTD_MAGIC_SKIPPABLE_MASK) == ZSTD_MAGIC_SKIPPABLE_START;
 }
 
-static enum stele_err unpack_zstd(struct stele_unpacked *out, const uint8_t *bytes, size_t count)
+/* Goes on in a frame, into what room there is. */
+static enum stele_err stream_zstd_frame(struct stele_unpacker *unpacker, struct stele_unpacked *out)
 {
-    ZSTD_DCtx *context = ZSTD_createDCtx_advanced(
-        (ZSTD_customMem){.customAlloc = stele_codec_alloc, .customFree = stele_codec_free, .opaque = out->mem});
-    if (context == NULL)
+    const enum stele_err err = stele_unpacked_reserve(out, 1);
+    if (err != STELE_OK)
+        return err;
+    ZSTD_inBuffer from = {.src = unpacker->input.at, .size = stele_reader_left(&unpacker->input)};
+    ZSTD_outBuffer to = {.dst = out->bytes + out->count, .size = stele_unpacked_room(out)};
+    const size_t status = ZSTD_decompressStream(unpacker->state, &to, &from);
+    if (ZSTD_isError(status))
+        return ZSTD_getErrorCode(status) == ZSTD_error_memory_allocation ? STELE_NO_MEMORY : STELE_CORRUPT;
+    unpacker->input.at += from.pos;
+    unpacker->is_in_frame = status != 0;
+    out->count += to.pos;
+    return from.pos == 0 && to.pos == 0 && status != 0 ? STELE_CORRUPT : STELE_OK;
+}
+
+/* Whether streaming the frame takes less memory than its content. */
+static bool is_worth_streaming(const uint8_t *bytes, size_t count)
+{
+    ZSTD_frameHeader header;
+    const uint64_t bound = stele_zstd_bytes_max(bytes, count);
+    return bound > STELE_STREAMED_BYTES && ZSTD_getFrameHeader(&header, bytes, count) == 0 &&
+           header.frameType == ZSTD_frame && header.windowSize <= 1ULL << ZSTD_WINDOWLOG_LIMIT_DEFAULT &&
+           bound > header.windowSize + 4ULL * ZSTD_BLOCKSIZE_MAX;
+}
+
+static enum stele_err unpack_zstd(struct stele_unpacker *unpacker, struct stele_unpacked *out)
+{
+    const uint8_t *bytes = unpacker->input.at;
+    const size_t left = stele_reader_left(&unpacker->input);
+    if (unpacker->is_in_frame)
+        return stream_zstd_frame(unpacker, out);
+    if (unpacker->has_begun && left == 0)
+        return STELE_END;
+    if (unpacker->state == NULL)
+        unpacker->state = ZSTD_createDCtx_advanced(
+            (ZSTD_customMem){.customAlloc = stele_codec_alloc, .customFree = stele_codec_free, .opaque = out->mem});
+    if (unpacker->state == NULL)
         return STELE_NO_MEMORY;
-    enum stele_err err = count == 0 ? STELE_CORRUPT : STELE_OK;
-    for (size_t at = 0; err == STELE_OK && at < count;) {
-        size_t frame_bytes =
-            is_zstd_frame(bytes + at, count - at) ? ZSTD_findFrameCompressedSize(bytes + at, count - at) : 0;
-        if (frame_bytes == 0 || ZSTD_isError(frame_bytes))
-            err = STELE_CORRUPT;
-        else
-            err = unpack_zstd_frame(out, context, bytes + at, frame_bytes);
-        at += frame_bytes;
-    }
-    (void)ZSTD_freeDCtx(context);
-    return err;
+    const size_t frame_bytes = is_zstd_frame(bytes, left) ? ZSTD_findFrameCompressedSize(bytes, left) : 0;
+    if (frame_bytes == 0 || ZSTD_isError(frame_bytes))
+        return STELE_CORRUPT;
+    if (unpacker->is_streaming && is_worth_streaming(bytes, frame_bytes))
+        return stream_zstd_frame(unpacker, out);
+    unpacker->input.at += frame_bytes;
+    return unpack_zstd_frame(out, unpacker->state, bytes, frame_bytes);
+}
+
+uint64_t stele_zstd_bytes_max(const uint8_t *bytes, size_t count)
+{
+    const unsigned long long bound = ZSTD_decompressBound(bytes, count);
+    return bound == ZSTD_CONTENTSIZE_ERROR ? 0 : bound;
 }
 
 bool stele_zstd_window_is_too_large(const uint8_t *bytes, size_t count)
@@ -211,23 +246,49 @@ static enum stele_err unpack_plain(struct stele_unpacked *out, const uint8_t *by
     return STELE_OK;
 }
 
-static enum stele_err unpack(struct stele_unpacked *out, enum stele_codec codec, const uint8_t *bytes, size_t count)
+static enum stele_err unpack(struct stele_unpacker *unpacker, struct stele_unpacked *out)
 {
-    switch (codec) {
+    switch (unpacker->codec) {
     case STELE_CODEC_NONE:
-        return unpack_plain(out, bytes, count);
+        return unpacker->has_begun ? STELE_END
+                                   : unpack_plain(out, unpacker->input.at, stele_reader_left(&unpacker->input));
     case STELE_CODEC_GZIP:
-        return unpack_gzip(out, bytes, count);
+        return unpack_gzip(unpacker, out);
     case STELE_CODEC_SNAPPY:
-        return unpack_snappy(out, bytes, count);
+        return unpack_snappy(unpacker, out);
     case STELE_CODEC_LZ4:
-        return stele_unpack_lz4(out, bytes, count);
+        return stele_unpack_lz4(unpacker, out);
     case STELE_CODEC_ZSTD:
-        return unpack_zstd(out, bytes, count);
+        return unpack_zstd(unpacker, out);
     case STELE_CODEC_COUNT:
         break;
     }
     return STELE_CORRUPT;
+}
+
+void stele_unpacker_init(struct stele_unpacker *unpacker, enum stele_codec codec, const uint8_t *bytes, size_t count,
+                         bool is_streaming)
+{
+    *unpacker =
+        (struct stele_unpacker){.codec = codec, .input = stele_reader_of(bytes, count), .is_streaming = is_streaming};
+}
+
+void stele_unpacker_deinit(struct stele_unpacker *unpacker, struct stele_mem *mem)
+{
+    if (unpacker->state != NULL && unpacker->codec == STELE_CODEC_GZIP) {
+        (void)inflateEnd(unpacker->state);
+        stele_codec_free(mem, unpacker->state);
+    } else if (unpacker->state != NULL) {
+        (void)ZSTD_freeDCtx(unpacker->state);
+    }
+    unpacker->state = NULL;
+}
+
+enum stele_err stele_unpacker_next(struct stele_unpacker *unpacker, struct stele_unpacked *out)
+{
+    const enum stele_err err = unpack(unpacker, out);
+    unpacker->has_begun = true;
+    return err;
 }
 
 enum stele_err stele_unpack(struct stele_mem *mem, enum stele_codec codec, const void *bytes, size_t count,
@@ -237,7 +298,14 @@ enum stele_err stele_unpack(struct stele_mem *mem, enum stele_codec codec, const
         return STELE_TOO_LARGE;
     size_t first_bytes = count * FIRST_EXPANSION < FIRST_BYTES_MIN ? FIRST_BYTES_MIN : count * FIRST_EXPANSION;
     struct stele_unpacked out = {.mem = mem, .bytes_max = bytes_max, .first_bytes = first_bytes};
-    enum stele_err err = unpack(&out, codec, bytes, count);
+    struct stele_unpacker unpacker;
+    enum stele_err err = STELE_OK;
+    stele_unpacker_init(&unpacker, codec, bytes, count, false);
+    while (err == STELE_OK)
+        err = stele_unpacker_next(&unpacker, &out);
+    stele_unpacker_deinit(&unpacker, mem);
+    if (err == STELE_END)
+        err = STELE_OK;
     if (err == STELE_OK && out.bytes == NULL) {
         out.bytes = stele_mem_raw(mem, STELE_MEM_CODEC, 1);
         err = out.bytes == NULL ? STELE_NO_MEMORY : STELE_OK;

@@ -40,37 +40,31 @@ enum {
     EXPANSION_MAX = 255,
 };
 
-struct frame {
-    struct stele_reader reader;
-    uint8_t flags;
-    size_t block_bytes_max;
-};
-
 static uint32_t read_le32(struct stele_reader *reader)
 {
     return __builtin_bswap32(stele_read_u32(reader));
 }
 
-static bool read_header(struct frame *frame)
+static bool read_header(struct stele_unpacker *frame)
 {
-    struct stele_reader *reader = &frame->reader;
+    struct stele_reader *reader = &frame->input;
     if (read_le32(reader) != LZ4_MAGIC)
         return false;
     const uint8_t *descriptor = reader->at;
-    frame->flags = stele_read_u8(reader);
+    frame->lz4_flags = stele_read_u8(reader);
     uint8_t block = stele_read_u8(reader);
-    if ((frame->flags & FLAG_CONTENT_SIZE) != 0)
+    if ((frame->lz4_flags & FLAG_CONTENT_SIZE) != 0)
         (void)stele_read_bytes(reader, CONTENT_SIZE_BYTES);
     size_t descriptor_bytes = (size_t)(reader->at - descriptor);
     uint8_t check = stele_read_u8(reader);
     if (reader->failed || check != (uint8_t)(XXH32(descriptor, descriptor_bytes, 0) >> 8))
         return false;
-    if ((frame->flags & FLAG_VERSION_MASK) != FLAG_VERSION || (frame->flags & FLAG_INDEPENDENT) == 0)
+    if ((frame->lz4_flags & FLAG_VERSION_MASK) != FLAG_VERSION || (frame->lz4_flags & FLAG_INDEPENDENT) == 0)
         return false;
-    if ((frame->flags & (FLAG_DICTIONARY | FLAG_RESERVED)) != 0 || (block & 0x8f) != 0)
+    if ((frame->lz4_flags & (FLAG_DICTIONARY | FLAG_RESERVED)) != 0 || (block & 0x8f) != 0)
         return false;
     int code = block >> 4;
-    frame->block_bytes_max = (size_t)1 << (8 + 2 * code);
+    frame->lz4_block_bytes_max = (size_t)1 << (8 + 2 * code);
     return code >= BLOCK_CODE_MIN && code <= BLOCK_CODE_MAX;
 }
 
@@ -84,10 +78,10 @@ static enum stele_err append_stored(struct stele_unpacked *out, const uint8_t *b
     return STELE_OK;
 }
 
-static enum stele_err append_packed(struct stele_unpacked *out, const struct frame *frame, const uint8_t *bytes,
-                                    size_t count)
+static enum stele_err append_packed(struct stele_unpacked *out, const struct stele_unpacker *frame,
+                                    const uint8_t *bytes, size_t count)
 {
-    size_t whole = stele_min_size(frame->block_bytes_max, count * EXPANSION_MAX);
+    size_t whole = stele_min_size(frame->lz4_block_bytes_max, count * EXPANSION_MAX);
     size_t room = stele_min_size(whole, stele_unpacked_left(out));
     enum stele_err err = stele_unpacked_reserve(out, room);
     if (err != STELE_OK)
@@ -106,14 +100,14 @@ static enum stele_err append_packed(struct stele_unpacked *out, const struct fra
     return STELE_OK;
 }
 
-static enum stele_err append_block(struct stele_unpacked *out, struct frame *frame, uint32_t size)
+static enum stele_err append_block(struct stele_unpacked *out, struct stele_unpacker *frame, uint32_t size)
 {
-    struct stele_reader *reader = &frame->reader;
+    struct stele_reader *reader = &frame->input;
     size_t count = size & ~STELE_LZ4_BLOCK_IS_STORED;
-    if (count > frame->block_bytes_max)
+    if (count > frame->lz4_block_bytes_max)
         return STELE_CORRUPT;
     const uint8_t *bytes = stele_read_bytes(reader, count);
-    bool has_checksum = (frame->flags & FLAG_BLOCK_CHECKSUM) != 0;
+    bool has_checksum = (frame->lz4_flags & FLAG_BLOCK_CHECKSUM) != 0;
     uint32_t checksum = has_checksum ? read_le32(reader) : 0;
     if (reader->failed || (has_checksum && checksum != XXH32(bytes, count, 0)))
         return STELE_CORRUPT;
@@ -121,18 +115,15 @@ static enum stele_err append_block(struct stele_unpacked *out, struct frame *fra
                                                    : append_packed(out, frame, bytes, count);
 }
 
-enum stele_err stele_unpack_lz4(struct stele_unpacked *out, const uint8_t *bytes, size_t count)
+enum stele_err stele_unpack_lz4(struct stele_unpacker *unpacker, struct stele_unpacked *out)
 {
-    struct frame frame = {.reader = stele_reader_of(bytes, count)};
-    struct stele_reader *reader = &frame.reader;
-    if (!read_header(&frame))
+    struct stele_reader *reader = &unpacker->input;
+    if (!unpacker->has_begun && !read_header(unpacker))
         return STELE_CORRUPT;
-    for (uint32_t size; (size = read_le32(reader)) != 0;) {
-        enum stele_err err = append_block(out, &frame, size);
-        if (err != STELE_OK)
-            return err;
-    }
-    if ((frame.flags & FLAG_CONTENT_CHECKSUM) != 0)
+    const uint32_t size = read_le32(reader);
+    if (size != 0)
+        return append_block(out, unpacker, size);
+    if ((unpacker->lz4_flags & FLAG_CONTENT_CHECKSUM) != 0)
         (void)stele_read_bytes(reader, CHECKSUM_BYTES);
-    return reader->failed || stele_reader_left(reader) > 0 ? STELE_CORRUPT : STELE_OK;
+    return reader->failed || stele_reader_left(reader) > 0 ? STELE_CORRUPT : STELE_END;
 }

@@ -426,15 +426,19 @@ static void end_piece(struct encoder *encoder)
     encoder->piece_pos = encoder->pos;
 }
 
-static void splice(struct encoder *encoder, const struct stele_piece *piece)
+static void splice(struct encoder *encoder, const struct kafka_records *records)
 {
-    put_length(encoder, false, piece->bytes, false);
-    encoder->spliced_bytes += piece->bytes;
-    encoder->splice_count++;
-    if (encoder->frame == NULL)
-        return;
-    end_piece(encoder);
-    encoder->frame->pieces[encoder->frame->piece_count++] = *piece;
+    const size_t bytes = records->count > records->piece->bytes ? records->count : records->piece->bytes;
+    const size_t end = encoder->spliced_bytes + bytes;
+    put_length(encoder, false, bytes, false);
+    if (encoder->frame != NULL && bytes > 0)
+        end_piece(encoder);
+    for (const struct stele_piece *piece = records->piece; encoder->spliced_bytes < end; piece++) {
+        encoder->spliced_bytes += piece->bytes;
+        encoder->splice_count++;
+        if (encoder->frame != NULL)
+            encoder->frame->pieces[encoder->frame->piece_count++] = *piece;
+    }
 }
 
 static void encode_item(struct encoder *encoder, const struct field *field, const void *at, bool may_be_null)
@@ -449,7 +453,7 @@ static void encode_item(struct encoder *encoder, const struct field *field, cons
     } else if (field->kind == KIND_STRUCT) {
         encode_struct(encoder, field->type, at);
     } else if (field->kind == KIND_RECORDS && ((const struct kafka_records *)at)->piece != NULL) {
-        splice(encoder, ((const struct kafka_records *)at)->piece);
+        splice(encoder, at);
     } else {
         put_length(encoder, bytes->at == NULL && may_be_null, bytes->count, false);
         put(encoder, bytes->at, bytes->count);

@@ -20,7 +20,8 @@ struct kafka_bytes {
 struct kafka_records {
     const uint8_t *at;
     size_t count;
-    const struct stele_piece *piece; /* when encoding: sent in place of `at` and `count`, if set */
+    const struct stele_piece
+        *piece; /* when encoding, if set: sent in place of `at`, with those after it up to `count` */
 };
 
 #include "kafka_messages.h"

@@ -1,8 +1,8 @@
 /* Any bytes as a batch: refused, or walked within bounded memory; what was walked builds a batch that yields the same
- * records. The checksum and length are mended first, or no input would get past them. */
+ * records, and the stream agrees. The checksum and length are mended first, or no input would get past them. */
 #include "base/check.h"
 #include "base/test/support.h"
-#include "proto/record_batch.h"
+#include "proto/record_stream.h"
 
 #include <string.h>
 
@@ -66,6 +66,30 @@ static void rebuild(struct stele_mem *mem, struct stele_record_walker *walker)
     stele_batch_builder_free(builder);
 }
 
+static void compare_stream(struct stele_mem *mem, const uint8_t *batch, struct stele_record_walker *walker)
+{
+    struct stele_record_stream stream;
+    struct stele_record_head head;
+    struct stele_record record;
+    enum stele_err err;
+    stele_record_walker_rewind(walker);
+    stele_record_stream_init(&stream, mem, batch, STELE_STREAM_UNLIMITED);
+    while ((err = stele_record_next(walker, &record)) == STELE_OK) {
+        /* zstd's two decoders do not refuse the same corrupt frames. */
+        const enum stele_err streamed = stele_record_stream_next(&stream, &head);
+        if (streamed == STELE_CORRUPT && (walker->header.attributes & STELE_BATCH_CODEC_MASK) == STELE_CODEC_ZSTD)
+            break;
+        STELE_ASSERT(streamed == STELE_OK);
+        STELE_ASSERT(head.offset == record.offset && head.timestamp == record.timestamp);
+        STELE_ASSERT(head.key_bytes == record.key_bytes && head.has_value == (record.value != NULL));
+    }
+    enum stele_err streamed = STELE_OK;
+    while (err != STELE_OK && streamed == STELE_OK)
+        streamed = stele_record_stream_next(&stream, &head);
+    STELE_ASSERT(streamed == err || streamed == STELE_CORRUPT);
+    stele_record_stream_deinit(&stream);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
 {
     struct stele_test_mem mem;
@@ -84,6 +108,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     if (stele_batch_check(batch, count, &header) == STELE_OK &&
         stele_record_walker_init(&walker, &mem.mem, batch, count, UNPACKED_BYTES_MAX) == STELE_OK) {
         rebuild(&mem.mem, &walker);
+        compare_stream(&mem.mem, batch, &walker);
         stele_record_walker_deinit(&walker);
     }
     stele_mem_free(&mem.mem, batch);
