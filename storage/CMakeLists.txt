@@ -38,6 +38,7 @@ stele_module(storage
         log/log_doubt.c
         log/log_extent.c
         log/log_flush.c
+        log/log_prune.c
         log/log_read.c
         log/log_scrub.c
         log/log_time.c

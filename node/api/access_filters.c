@@ -79,7 +79,9 @@ static void check_fetch_again(struct stele_server_call *call)
     call->piece_count = 0;
     call->piece_bytes = 0;
     for (size_t i = 0; i < response->result_count; i++) {
-        const struct stele_piece *records = results[i].records_bytes > 0 ? piece++ : NULL;
+        const struct stele_piece *records = piece;
+        for (size_t bytes = 0; bytes < results[i].records_bytes; piece++)
+            bytes += piece->bytes;
         enum stele_err err =
             results[i].err == STELE_OK ? stele_access_require_id(call, operation, &results[i].topic_id) : STELE_OK;
         if (err != STELE_OK) {
@@ -92,7 +94,9 @@ static void check_fetch_again(struct stele_server_call *call)
                                                      .log_start_offset = -1,
                                                      .current_leader_id = -1,
                                                      .current_leader_epoch = -1};
-        } else if (records != NULL) {
+            continue;
+        }
+        for (; records != piece; records++) {
             call->piece_bytes += records->bytes;
             call->pieces[call->piece_count++] = *records;
         }

@@ -36,12 +36,15 @@ static void revoked(struct stele_fetch_hold *hold)
     part->read.slice.bytes = 0;
 }
 
-static void free_aborted(struct fetch *all)
+static void free_lists(struct fetch *all)
 {
     for (size_t i = 0; i < all->count; i++) {
-        stele_mem_free(all->call->shard->env->mem, all->parts[i].read.aborted);
-        all->parts[i].read.aborted = NULL;
-        all->parts[i].read.aborted_count = 0;
+        struct stele_read_op *read = &all->parts[i].read;
+        stele_mem_free(all->call->shard->env->mem, read->aborted);
+        stele_mem_free(all->call->shard->env->mem, read->prune);
+        read->aborted = NULL;
+        read->aborted_count = 0;
+        read->prune = NULL;
     }
 }
 
@@ -49,7 +52,7 @@ static void release(struct stele_server_call *call)
 {
     struct fetch *all = call->state;
     stele_timer_cancel(call->shard->wheel, &all->timer);
-    free_aborted(all);
+    free_lists(all);
     for (size_t i = 0; i < all->count; i++) {
         stele_slice_release(&all->parts[i].read.slice); /* only when the node ends in the middle */
         if (all->parts[i].hold == NULL)
@@ -61,7 +64,8 @@ static void release(struct stele_server_call *call)
 
 /* The answer. */
 
-/* How much of each range fits: the first one that is not empty is sent whole, so that a large batch gets through. */
+/* How much of each range fits: the first one that is not empty is sent whole, so that a large batch gets through. Any
+ * other is sent only if its first batch fits: the Java consumer throws at records that begin with an incomplete one. */
 static void cut_to_budget(struct fetch *all)
 {
     const struct stele_fetch_request *request = &all->call->request.body.fetch;
@@ -76,9 +80,11 @@ static void cut_to_budget(struct fetch *all)
         int64_t bytes = (int64_t)read->slice.bytes;
         if (!is_first)
             bytes = stele_min_i64(bytes, stele_min_i64(left, request->partitions[i].max_bytes));
+        if (bytes < read->slice.first_bytes)
+            bytes = 0;
         is_first = false;
         left -= bytes;
-        read->slice.bytes = (size_t)stele_max_i64(bytes, 0);
+        read->slice.bytes = (size_t)bytes;
     }
 }
 
@@ -124,41 +130,62 @@ static bool fill(struct fetch *all, struct stele_fetch_result *result, const str
     result->diverging_epoch = read->diverging.epoch;
     result->diverging_end_offset = read->diverging.end_offset;
     result->preferred_read_replica = read->read_replica;
-    result->records_bytes = (uint32_t)read->slice.bytes;
     return read->aborted_count == 0 || fill_aborted(all, result, read);
 }
 
-/* Gives the range of a read to its hold, and a piece of it to the answer. */
-static void take_range(struct stele_server_call *call, struct fetch_part *part)
+static int hole_count(const struct stele_read_op *read)
+{
+    return read->prune != NULL ? read->prune->hole_count : 0;
+}
+
+/* Gives the range of a read to its hold, and the pieces between its holes to the response. Returns their bytes. */
+static uint32_t take_range(struct stele_server_call *call, struct fetch_part *part)
 {
     struct stele_read_op *read = &part->read;
     struct stele_fetch_hold *hold = part->hold;
     if (read->slice.file == NULL)
-        return;
+        return 0;
     hold->owner = read->op.shard;
     hold->slice = read->slice;
     hold->send.file = read->file;
     hold->pending = NULL;
     read->slice.file = NULL;
-    if (hold->slice.bytes == 0)
-        return;
-    call->pieces[call->piece_count++] =
-        (struct stele_piece){.file = &hold->send, .pos = hold->slice.pos, .bytes = hold->slice.bytes};
-    call->piece_bytes += hold->slice.bytes;
+    const size_t bytes_before = call->piece_bytes;
+    const int64_t end = hold->slice.pos + (int64_t)hold->slice.bytes;
+    int64_t pos = hold->slice.pos;
+    for (int i = 0; pos < end; i++) {
+        const struct stele_segment_range hole =
+            i < hole_count(read) ? read->prune->holes[i] : (struct stele_segment_range){.pos = end};
+        const size_t bytes = (size_t)(stele_min_i64(hole.pos, end) - pos);
+        call->pieces[call->piece_count++] = (struct stele_piece){.file = &hold->send, .pos = pos, .bytes = bytes};
+        call->piece_bytes += bytes;
+        pos = hole.pos + hole.bytes;
+    }
+    return (uint32_t)(call->piece_bytes - bytes_before);
+}
+
+static size_t pieces_max(const struct fetch *all)
+{
+    size_t count = all->count;
+    for (size_t i = 0; i < all->count; i++)
+        count += (size_t)hole_count(&all->parts[i].read);
+    return count;
 }
 
 static void answer(struct fetch *all)
 {
     struct stele_server_call *call = all->call;
     struct stele_fetch_result *results = stele_arena_array(&call->arena, all->count, sizeof(*results));
-    call->pieces = stele_arena_array(&call->arena, all->count, sizeof(*call->pieces));
+    call->pieces = stele_arena_array(&call->arena, pieces_max(all), sizeof(*call->pieces));
     bool is_good = results != NULL && call->pieces != NULL;
     cut_to_budget(all);
     for (size_t i = 0; i < all->count && is_good; i++)
         is_good = fill(all, &results[i], &all->parts[i].read);
     for (size_t i = 0; i < all->count; i++) {
         if (call->pieces != NULL) {
-            take_range(call, &all->parts[i]);
+            const uint32_t bytes = take_range(call, &all->parts[i]);
+            if (is_good)
+                results[i].records_bytes = bytes;
         } else { /* the hold alone gives it back */
             all->parts[i].hold->pending = NULL;
             all->parts[i].hold->owner = all->parts[i].read.op.shard;
@@ -192,6 +219,24 @@ static int64_t wanted_bytes(const struct fetch *all)
                          stele_min_i64(request->max_bytes, all->call->shard->node->limits.fetch_bytes_max));
 }
 
+/* A batch without records at the end of a log does not end the wait of a Kafka consumer. KafkaJS would fetch it again
+ * and again. kafka-go would rewind to offset 1, unless its own clock says that the wait is over. */
+static bool is_withheld(const struct fetch *all, const struct stele_read_op *read)
+{
+    return read->is_empty_tail && all->call->session->is_kafka;
+}
+
+/* Monotonic. */
+static int64_t deadline_of(const struct fetch *all)
+{
+    enum { ROUNDING_MS = 2 }; /* the client's wait and the node's clock are both rounded down */
+    for (size_t i = 0; i < all->count; i++) {
+        if (is_withheld(all, &all->parts[i].read))
+            return all->deadline_ms + ROUNDING_MS;
+    }
+    return all->deadline_ms;
+}
+
 static bool is_enough(const struct fetch *all, int64_t *out_bytes)
 {
     int64_t bytes = 0;
@@ -199,11 +244,15 @@ static bool is_enough(const struct fetch *all, int64_t *out_bytes)
         const struct stele_read_op *read = &all->parts[i].read;
         if (read->op.err != STELE_OK || read->diverging.epoch >= 0 || read->read_replica >= 0)
             return true;
-        bytes += (int64_t)all->parts[i].read.slice.bytes;
+        if (is_withheld(all, read))
+            continue;
+        if (read->slice.has_more)
+            return true;
+        bytes += (int64_t)read->slice.bytes;
     }
     *out_bytes = bytes;
     return bytes >= wanted_bytes(all) || all->call->is_hurried ||
-           stele_env_mono_ms(all->call->shard->env) >= all->deadline_ms;
+           stele_env_mono_ms(all->call->shard->env) >= deadline_of(all);
 }
 
 /* When the sum is to grow by `missing`, one of n must grow by an n-th of it. */
@@ -214,8 +263,8 @@ static void park(struct fetch *all, int64_t bytes)
     int64_t share = stele_max_i64((missing + (int64_t)all->count - 1) / (int64_t)all->count, 1);
     all->state = FETCH_PARKED;
     all->parked_us = stele_env_mono_us(shard->env);
-    free_aborted(all);
-    stele_shard_arm(shard, &all->timer, all->deadline_ms);
+    free_lists(all);
+    stele_shard_arm(shard, &all->timer, deadline_of(all));
     for (size_t i = 0; i < all->count; i++) {
         struct stele_read_op *read = &all->parts[i].read;
         all->parts[i].hold->pending = NULL; /* it goes back */
@@ -309,6 +358,7 @@ static void read_all(struct fetch *all)
         read->last_fetched_epoch = in->last_fetched_epoch;
         read->doubted_offset = in->doubted_offset;
         read->is_of_repair = request->replica_id == STELE_REPAIRING_NODE && call->session->is_of_node;
+        read->is_of_consumer = !read->is_of_repair;
         read->diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
         read->read_replica = STELE_NO_NODE;
         read->cancelled = part_cancelled;

@@ -3,10 +3,11 @@
 #include "node/kafka/kafka_fetch_session.h"
 #include "node/kafka/kafka_refetch.h"
 #include "node/metadata/metadata_view.h"
+#include "proto/record_batch.h"
 
 #include <string.h>
 
-enum { STORAGE_ERROR_VERSION = 6 };
+enum { EMPTY_BATCH_VERSION = 5, STORAGE_ERROR_VERSION = 6 };
 
 static bool is_by_id(const struct kafka_call *kafka)
 {
@@ -80,7 +81,20 @@ static bool fill_endpoints(struct kafka_call *kafka, const struct stele_hints *h
     return true;
 }
 
-/* The native response has one piece for each result with records. Neighbours of one topic share an entry. */
+/* Takes the result's pieces from `piece` on, and returns the next. kafka-python 2.0.2, which sends version 4,
+ * crashes at the empty batch that may end a compacted log. That version does without it, and so stays below the end. */
+static const struct stele_piece *take_records(const struct kafka_call *kafka, const struct stele_fetch_result *result,
+                                              const struct stele_piece *piece, struct kafka_records *out)
+{
+    *out = (struct kafka_records){.at = out->at, .piece = result->records_bytes > 0 ? piece : NULL};
+    for (; out->count < result->records_bytes; piece++)
+        out->count += piece->bytes;
+    if (out->count == STELE_BATCH_HEADER_BYTES && kafka->header.version < EMPTY_BATCH_VERSION)
+        *out = (struct kafka_records){.at = out->at};
+    return piece;
+}
+
+/* The native response has the pieces of its results in their order. Neighbours of one topic share an entry. */
 static bool fill_response(struct kafka_call *kafka, const struct stele_server_call *native)
 {
     const struct kafka_fetch_plan *plan = kafka->state;
@@ -99,7 +113,7 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_server_ca
         const struct kafka_fetch_target *target = &plan->targets[i];
         if (!fill_partition(kafka, target, &results[i], out))
             return false;
-        out->records.piece = results[i].records_bytes > 0 ? piece++ : NULL;
+        piece = take_records(kafka, &results[i], piece, &out->records);
         if (out->records.piece != NULL)
             stele_kafka_refetch_note(native->session, &native->request.body.fetch.partitions[i]);
         if (!stele_kafka_fetch_note(kafka, plan, target, out))

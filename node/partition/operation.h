@@ -6,7 +6,7 @@
 #include "node/core/stages.h"
 #include "proto/api.h"
 #include "storage/inspect/explain.h"
-#include "storage/log/log.h"
+#include "storage/log/log_prune.h"
 #include "storage/log/validate.h"
 
 /** What every operation has. It lives in its asker's memory and is handed over until `done` is called. */
@@ -108,6 +108,7 @@ struct stele_read_op {
     int32_t last_fetched_epoch; /* of the record before; -1: do not look whether it is there still */
     int64_t doubted_offset;     /* where bytes from here did not check; -1: nowhere */
     bool is_of_repair;          /* of a node: from the leader of the epoch it names it gets all that is in the log */
+    bool is_of_consumer;        /* batches without records are passed over, which raises `offset`, or listed as holes */
 
     struct stele_slice slice; /* to be released on the partition's shard */
     struct stele_file *file;  /* of the slice */
@@ -116,8 +117,10 @@ struct stele_read_op {
     int64_t gaps_below, tombstone_horizon; /* of the log when the slice was taken */
     struct stele_aborted_txn *aborted;     /* tag LOG, the asker frees */
     size_t aborted_count;
-    int64_t seen_bytes; /* what readers could see of the log, ever, when it was read */
+    struct stele_log_prune *prune; /* NULL, or it has holes of the slice that are not to be sent; the asker frees */
+    int64_t seen_bytes;            /* what readers could see of the log, ever, when it was read */
     bool was_following;
+    bool is_empty_tail;         /* the slice is the last readable batch, and has no record from `offset` on */
     int64_t damaged_end_offset; /* with DAMAGED_RANGE: the first offset after it; 0: not known */
     /* Instead of records: where both logs agree at most, (-1, -1) for none; who should be read from, -1 for nobody. */
     struct stele_epoch_end diverging;

@@ -165,6 +165,12 @@ static int64_t read_bound(const struct stele_partition *partition, const struct 
     return stele_min_i64(stele_log_end_offset(partition->log), stele_partition__cut_offset(partition));
 }
 
+static struct stele_read log_read_of(const struct stele_partition *partition, const struct stele_read_op *read)
+{
+    return (struct stele_read){
+        .offset = read->offset, .bound = read_bound(partition, read), .max_bytes = read->max_bytes, .min_one = true};
+}
+
 static enum stele_err read_log(struct stele_partition *partition, struct stele_read_op *read)
 {
     struct stele_log *log = partition->log;
@@ -172,8 +178,7 @@ static enum stele_err read_log(struct stele_partition *partition, struct stele_r
     /* After an unclean election a follower may have to discard its compacted log, and learns that from its leader. */
     if (read->is_of_repair && read->was_following && read->gaps_below > 0 && !partition->replica.is_agreed)
         return STELE_OFFSET_NOT_AVAILABLE;
-    struct stele_read in = {
-        .offset = read->offset, .bound = read_bound(partition, read), .max_bytes = read->max_bytes, .min_one = true};
+    const struct stele_read in = log_read_of(partition, read);
     enum stele_err err = stele_log_read(log, &in, &read->slice);
     /* What a follower does not have yet is not beyond the partition's end, and who asks may take it for the leader. */
     if (err == STELE_OFFSET_OUT_OF_RANGE && read->was_following && read->offset > stele_log_end_offset(log))
@@ -197,11 +202,33 @@ void stele_partition_unreadable(struct stele_partition *partition)
         stele_partition_fail(partition);
 }
 
+static void finish_read(struct stele_partition *partition, struct stele_read_op *read, enum stele_err err)
+{
+    if (err == STELE_OK && read->doubted_offset >= 0) { /* see is_doubt_deferred */
+        stele_partition_doubt(partition, stele_max_i64(read->offset, read->slice.base_offset));
+        err = stele_partition__state_error(partition);
+    }
+    read->doubted_offset = -1;
+    if (err != STELE_OK)
+        stele_slice_release(&read->slice);
+    stele_op__finish(&read->op, err);
+}
+
+static void start_pruning(struct stele_partition *partition, struct stele_read_op *read);
+
 static void read_hot(struct stele_partition *partition, struct stele_read_op *read)
 {
     struct lookups before = lookups_now(partition);
     enum stele_err err = read_log(partition, read);
     add_lookups(&read->op, &before);
+    if (err == STELE_OK && read->is_of_consumer && !read->is_empty_tail) {
+        const struct stele_read in = log_read_of(partition, read);
+        err = stele_log_prune_begin(partition->log, &in, &read->slice, &read->prune);
+        if (read->prune != NULL) {
+            start_pruning(partition, read);
+            return;
+        }
+    }
     if (err != STELE_OK)
         stele_slice_release(&read->slice);
     if (stele_log_is_failed(partition->log))
@@ -210,7 +237,7 @@ static void read_hot(struct stele_partition *partition, struct stele_read_op *re
         read->damaged_end_offset = stele_log_damage_end(partition->log, read->offset);
         stele_repair_look(partition);
     }
-    stele_op__finish(&read->op, err);
+    finish_read(partition, read, err);
 }
 
 /* What was so when the operation came may have changed while it waited. */
@@ -218,6 +245,14 @@ static enum stele_err still_serves(struct stele_op *op)
 {
     enum stele_err err = stele_partition__state_error(op->partition);
     return err == STELE_OK ? stele_replica__check_leads(op) : err;
+}
+
+/* The range would end the connection in the middle of a response, again and again. */
+static void fail_unreadable(struct stele_partition *partition, struct stele_read_op *read)
+{
+    stele_trace(partition->shard->env, STELE_TRACE_LOG_DAMAGED, partition->name, stele_err_text(STELE_IO), read->offset,
+                -1, 0);
+    finish_read(partition, read, STELE_KAFKA_STORAGE_ERROR);
 }
 
 static void load_work(struct stele_job *job)
@@ -237,10 +272,7 @@ static void load_done(struct stele_job *job)
     if (err != STELE_OK) {
         stele_op__finish(&read->op, err);
     } else if (read->load_err == STELE_IO) {
-        /* The range would end the connection in the middle of an answer, again and again. */
-        stele_trace(partition->shard->env, STELE_TRACE_LOG_DAMAGED, partition->name, stele_err_text(read->load_err),
-                    read->offset, -1, 0);
-        stele_op__finish(&read->op, STELE_KAFKA_STORAGE_ERROR);
+        fail_unreadable(partition, read);
     } else {
         read_hot(partition, read); /* whatever is still cold is read at the loop's cost */
     }
@@ -274,6 +306,98 @@ static bool lacks_descriptor(const struct stele_partition *partition, const stru
            !stele_log_could_hold(partition->log, read->offset, STELE_HOLD_CONSUMER);
 }
 
+static void read_from_offset(struct stele_partition *partition, struct stele_read_op *read)
+{
+    if (lacks_descriptor(partition, read)) {
+        stele_op__finish(&read->op, STELE_NO_MEMORY);
+    } else if (is_hot(partition, read)) {
+        read_hot(partition, read);
+    } else {
+        read->cold =
+            (struct stele_cold){.job = {.work = load_work, .done = load_done}, .bytes = (int64_t)read->slice.bytes};
+        stele_partition__run_cold(partition, &read->cold);
+    }
+}
+
+/* Pruning, for consumers of a compacted range. */
+
+static void drop_prune(struct stele_partition *partition, struct stele_read_op *read)
+{
+    stele_mem_free(partition->shard->env->mem, read->prune);
+    read->prune = NULL;
+}
+
+static bool is_end_of_reading(struct stele_partition *partition, const struct stele_read_op *read, int64_t offset)
+{
+    const struct stele_read in = {
+        .offset = offset, .bound = read_bound(partition, read), .max_bytes = 1, .min_one = true};
+    struct stele_slice slice = {.file = NULL};
+    const bool is_end = stele_log_read(partition->log, &in, &slice) == STELE_OK && slice.bytes == 0;
+    stele_slice_release(&slice);
+    return is_end;
+}
+
+/* If no record follows, the consumer gets the last batch after all: only that moves its position to the log's end. */
+static void read_after_skipped(struct stele_partition *partition, struct stele_read_op *read)
+{
+    stele_slice_release(&read->slice);
+    stele_mem_free(partition->shard->env->mem, read->aborted);
+    read->file = NULL;
+    read->aborted = NULL;
+    read->aborted_count = 0;
+    read->is_empty_tail = is_end_of_reading(partition, read, read->prune->next_offset);
+    read->offset =
+        stele_max_i64(read->offset, read->is_empty_tail ? read->prune->last_base_offset : read->prune->next_offset);
+    drop_prune(partition, read);
+    if (read->is_empty_tail)
+        read_hot(partition, read);
+    else
+        read_from_offset(partition, read);
+}
+
+static void prune_work(struct stele_job *job)
+{
+    stele_log_prune_work(STELE_CONTAINER_OF(job, struct stele_read_op, cold.job)->prune);
+}
+
+static void prune_done(struct stele_job *job)
+{
+    struct stele_read_op *read = STELE_CONTAINER_OF(job, struct stele_read_op, cold.job);
+    struct stele_partition *partition = read->op.partition;
+    enum stele_err err = still_serves(&read->op);
+    if (err == STELE_OK && read->generation != partition->generation) /* a truncation could not revoke this slice */
+        err = STELE_NOT_LEADER_OR_FOLLOWER;
+    if (err != STELE_OK) {
+        finish_read(partition, read, err);
+    } else if (read->prune->has_failed) {
+        fail_unreadable(partition, read);
+    } else if (read->prune->next_offset >= 0) {
+        read_after_skipped(partition, read);
+    } else {
+        stele_log_prune_end(partition->log, read->prune, &read->slice);
+        if (read->prune->hole_count == 0)
+            drop_prune(partition, read);
+        finish_read(partition, read, STELE_OK);
+    }
+    stele_partition__job_done(partition);
+}
+
+static void start_pruning(struct stele_partition *partition, struct stele_read_op *read)
+{
+    struct stele_env *env = partition->shard->env;
+    partition->job_count++;
+    read->cold.job = (struct stele_job){.work = prune_work, .done = prune_done};
+    env->ops->job(env, &read->cold.job);
+}
+
+/* A consumer that finds the first batch of a response corrupt names its fetch offset. In a compacted range, only the
+ * read tells which batch that was. */
+static bool is_doubt_deferred(const struct stele_partition *partition, const struct stele_read_op *read)
+{
+    return read->is_of_consumer && read->doubted_offset == read->offset &&
+           read->offset < stele_log_compaction(partition->log)->gaps_below;
+}
+
 static void read_now(struct stele_op *op)
 {
     struct stele_read_op *read = read_of(op);
@@ -281,10 +405,11 @@ static void read_now(struct stele_op *op)
     stele_op__begin(op);
     read->slice = (struct stele_slice){.file = NULL};
     read->file = NULL;
+    read->is_empty_tail = false;
     enum stele_err err = still_serves(op);
     if (err == STELE_OK && partition->replica.role == STELE_REPLICA_FOLLOWER)
         stele_replica__read_from(partition);
-    if (err == STELE_OK && read->doubted_offset >= 0) {
+    if (err == STELE_OK && read->doubted_offset >= 0 && !is_doubt_deferred(partition, read)) {
         stele_partition_doubt(partition, read->doubted_offset);
         read->doubted_offset = -1;
         err = stele_partition__state_error(partition);
@@ -296,14 +421,8 @@ static void read_now(struct stele_op *op)
     } else if (is_elsewhere(partition, read)) {
         note_log(partition, read);
         stele_op__finish(op, STELE_OK);
-    } else if (lacks_descriptor(partition, read)) {
-        stele_op__finish(op, STELE_NO_MEMORY);
-    } else if (is_hot(partition, read)) {
-        read_hot(partition, read);
     } else {
-        read->cold =
-            (struct stele_cold){.job = {.work = load_work, .done = load_done}, .bytes = (int64_t)read->slice.bytes};
-        stele_partition__run_cold(partition, &read->cold);
+        read_from_offset(partition, read);
     }
 }
 

@@ -298,6 +298,7 @@ static void test_budget(void **state)
             if (batches != rows[row].batches[i])
                 print_error("row %zu, partition %d\n", row, i);
             assert_int_equal(batches, rows[row].batches[i]);
+            assert_true(batches > 0 || result->records_bytes == 0); /* no incomplete first batch */
             at += result->records_bytes;
         }
         assert_int_equal(at, answer.records_bytes);

@@ -142,6 +142,9 @@ struct stele_slice {
     int64_t pos;
     size_t bytes;
     int64_t base_offset;     /* of the first batch in it; may be below the offset asked for */
+    int32_t first_bytes;     /* of that batch */
+    int32_t readable_end;    /* the position up to which the same read could go with any max_bytes */
+    bool has_more;           /* there are records after it that no slice from the same offset can hold */
     bool is_first_too_large; /* bytes is 0 although there is a batch: it does not fit and min_one was false */
 };
 

@@ -105,6 +105,9 @@ static enum stele_err make_slice(struct stele_log *log, int at, const struct ste
             return err;
         slice.file = seg->file;
         slice.bytes = (size_t)bytes;
+        slice.first_bytes = (int32_t)first;
+        slice.readable_end = (int32_t)end;
+        slice.has_more = at + 1 < log->segment_count && log->segments[at + 1]->base_offset < read->bound;
         STELE_METRIC_ADD(log->env->metrics, log_read_bytes, bytes);
     }
     *out = slice;

@@ -148,8 +148,7 @@ static void begin(struct stele_log *log, struct stele_time_query *query)
 {
     query->phase = STELE_TIME_CHOOSES;
     query->mem = log->env->mem;
-    query->search = (struct stele_time_search){.timestamp = stele_max_i64(query->timestamp, -1),
-                                               .unpacked_bytes_max = (size_t)log->config.max_unpacked_bytes};
+    query->search = (struct stele_time_search){.timestamp = stele_max_i64(query->timestamp, -1)};
     query->segment_base = query->largest_base = query->tried_base = -1;
     query->tried_timestamp = INT64_MAX;
     query->is_climbing = false;

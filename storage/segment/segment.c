@@ -518,6 +518,7 @@ enum stele_err stele_segment_truncate(struct stele_segment *seg, int64_t offset)
         return err;
     seg->is_unsynced = true;
     seg->bytes = pos;
+    seg->dense_pos = seg->dense_end = 0;
     memset(seg->recent, 0, sizeof(seg->recent));
     while (seg->joint_count > 0 && seg->joints[seg->joint_count - 1].pos >= pos)
         seg->joint_count--;

@@ -45,7 +45,8 @@ struct stele_segment {
     int joint_count;
     struct stele_segment_recent recent[STELE_RECENT_MAX]; /* the latest at recent_count - 1, modulo their number */
     uint32_t recent_count;
-    bool is_unsynced; /* since a flush last took its files: a roll changes them behind the recovery point */
+    int32_t dense_pos, dense_end; /* a range of the file that is known to have no empty batch (log_prune.h) */
+    bool is_unsynced;             /* since a flush last took its files: a roll changes them behind the recovery point */
 };
 
 enum { STELE_SEGMENT_NAME_BYTES = 48 };
@@ -168,7 +169,6 @@ STELE_MUST_CHECK enum stele_err stele_segment_range_of(struct stele_segment *seg
  * index, offset index and scan to a batch that may hold it, then in that batch, by a job where that may take long. */
 struct stele_time_search {
     int64_t timestamp, offset_min;
-    size_t unpacked_bytes_max; /* of one batch */
     bool wants_largest; /* of a batch, of its records that fit the one with the largest timestamp, not the first */
 };
 struct stele_time_found {

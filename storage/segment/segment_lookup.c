@@ -6,6 +6,7 @@
  * leads to a rebuild on the spot, unless the batches before lead to that very place: then the log is damaged.
  *  2. A wrong or missing index costs time, never an answer. */
 #include "base/check.h"
+#include "proto/record_stream.h"
 #include "storage/files/history.h"
 #include "storage/segment/scan.h"
 #include "storage/segment/segment.h"
@@ -530,9 +531,9 @@ enum stele_err stele_segment_time_in_batch(struct stele_mem *mem, struct stele_f
                                            const struct stele_segment_range *range,
                                            const struct stele_time_search *search, struct stele_time_found *out_found)
 {
-    struct stele_record_walker walker;
+    struct stele_record_stream stream;
     struct stele_batch_header header;
-    struct stele_record record;
+    struct stele_record_head record;
     struct stele_time_found found = {.offset = -1, .timestamp = search->timestamp - 1};
     size_t bytes = (size_t)range->bytes;
     uint8_t *batch = stele_mem_raw(mem, STELE_MEM_LOG, bytes);
@@ -543,15 +544,14 @@ enum stele_err stele_segment_time_in_batch(struct stele_mem *mem, struct stele_f
         err = STELE_CORRUPT; /* the file is shorter than it was */
     if (err == STELE_OK)
         err = as_stored(stele_batch_check(batch, bytes, &header));
-    if (err == STELE_OK)
-        err = as_stored(stele_record_walker_init(&walker, mem, batch, bytes, search->unpacked_bytes_max));
     if (err == STELE_OK) {
+        stele_record_stream_init(&stream, mem, batch, STELE_STREAM_UNLIMITED);
         while ((search->wants_largest || found.offset < 0) &&
-               (err = as_stored(stele_record_next(&walker, &record))) == STELE_OK) {
+               (err = as_stored(stele_record_stream_next(&stream, &record))) == STELE_OK) {
             if (record.timestamp > found.timestamp && record.offset >= search->offset_min)
                 found = (struct stele_time_found){.offset = record.offset, .timestamp = record.timestamp};
         }
-        stele_record_walker_deinit(&walker);
+        stele_record_stream_deinit(&stream);
     }
     stele_mem_free(mem, batch);
     if (err == STELE_END && found.offset >= 0)

@@ -170,8 +170,7 @@ enum stele_err segment_world_lookup_time(struct segment_world *world, const stru
 
 void segment_world_check_time(struct segment_world *world, int64_t timestamp, int64_t offset_min)
 {
-    struct stele_time_search search = {
-        .timestamp = timestamp, .offset_min = offset_min, .unpacked_bytes_max = SIZE_MAX};
+    struct stele_time_search search = {.timestamp = timestamp, .offset_min = offset_min};
     struct stele_time_found found;
     int64_t pos = -1;
     enum stele_err err = segment_world_lookup_time(world, &search, &found, &pos);
