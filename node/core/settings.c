@@ -158,6 +158,7 @@ void stele_node_log_config(const struct stele_settings *settings, struct stele_l
     }
     for (size_t i = 0; i < STELE_ARRAY_LEN(text_names); i++)
         put_text(out_config, text_names[i], stele_settings_text(settings, text_names[i]));
+    out_config->is_max_unpacked_set = stele_settings_is_set(settings, "max.unpacked.bytes");
 }
 
 enum stele_err stele_node_overlay_log_config(const char *const *names, const char *const *values, int count,
@@ -174,6 +175,8 @@ enum stele_err stele_node_overlay_log_config(const char *const *names, const cha
                 put_number(inout_config, k, number);
         }
         put_text(inout_config, names[i], values[i]);
+        if (strcmp(names[i], "max.unpacked.bytes") == 0)
+            inout_config->is_max_unpacked_set = true;
     }
     return STELE_OK;
 }

@@ -521,6 +521,8 @@ void stele_partition_produce(struct stele_op *op)
     stele_list_push(&partition->queue, &op->link);
     if (!produce->is_internal && stele_validate_is_long(produce->bytes, produce->count)) {
         produce->config = *stele_log_config(partition->log);
+        if (partition->shard->node->feature_level < STELE_FEATURE_LARGE_BATCHES)
+            produce->config.max_unpacked_bytes = stele_log_config_held_bytes(&produce->config);
         produce->timestamp_ms = stele_partition__clock(partition).timestamp_ms;
         produce->error.text[0] = 0;
         produce->is_validating = true;

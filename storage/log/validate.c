@@ -1,8 +1,9 @@
 #include "storage/log/validate.h"
 
 #include "base/check.h"
+#include "proto/record_stream.h"
 
-enum { LONG_BYTES = 16384 };
+enum { LONG_BYTES = 16384, WINDOW_BYTES_MIN = 16 << 20 };
 
 struct checking {
     struct stele_mem *mem;
@@ -12,17 +13,30 @@ struct checking {
     int64_t now_ms;
     struct stele_validated *out;
     struct stele_error *error;
-    struct stele_record_walker walker; /* over the records, once the header is sound */
+    struct stele_record_walker walker;  /* over the records, once the header is sound */
+    struct stele_record_stream *stream; /* if not NULL, it takes the walker's place */
     int64_t timestamp_min, timestamp_max;
     int64_t max_timestamp, bad_timestamp;
     bool is_reordered; /* the inner offsets are not 0..n-1 */
 };
 
+static enum stele_codec codec_of(const uint8_t *batch)
+{
+    return (enum stele_codec)(stele_get_i16(batch + STELE_BATCH_POS_ATTRIBUTES) & STELE_BATCH_CODEC_MASK);
+}
+
+static bool is_large_zstd(const uint8_t *batch, size_t count)
+{
+    return codec_of(batch) == STELE_CODEC_ZSTD &&
+           stele_zstd_bytes_max(batch + STELE_BATCH_HEADER_BYTES, count - STELE_BATCH_HEADER_BYTES) >
+               STELE_STREAMED_BYTES;
+}
+
 bool stele_validate_is_long(const uint8_t *batch, size_t count)
 {
-    if (count <= LONG_BYTES)
+    if (count <= STELE_BATCH_HEADER_BYTES)
         return false;
-    return (stele_get_i16(batch + STELE_BATCH_POS_ATTRIBUTES) & STELE_BATCH_CODEC_MASK) != STELE_CODEC_NONE;
+    return count > LONG_BYTES ? codec_of(batch) != STELE_CODEC_NONE : is_large_zstd(batch, count);
 }
 
 static enum stele_err refuse_size(struct checking *c, size_t bytes, const char *what)
@@ -121,7 +135,7 @@ static enum stele_err refuse_record(struct checking *c, enum stele_err err)
 
 static enum stele_err refuse_structure(struct checking *c)
 {
-    int32_t index = c->walker.done;
+    int32_t index = c->stream != NULL ? c->stream->walker.done : c->walker.done;
     bool is_whole = index == c->out->header.record_count;
     c->out->bad_record = is_whole ? -1 : index;
     if (is_whole)
@@ -132,13 +146,44 @@ static enum stele_err refuse_structure(struct checking *c)
                            c->out->header.record_count);
 }
 
+static enum stele_err refuse_unpacked_size(struct checking *c, int64_t limit)
+{
+    return stele_error_set(c->error, STELE_INVALID_RECORD,
+                           "a batch of %zu bytes decompresses to more than %lld; %s max.unpacked.bytes "
+                           "(message.max.unpacked.bytes)",
+                           c->count, (long long)limit,
+                           limit < c->config->max_unpacked_bytes ? "it has to be held in memory, so set" : "raise");
+}
+
+static enum stele_err refuse_stream(struct checking *c, enum stele_err err)
+{
+    return stele_error_set(
+        c->error, err == STELE_NO_MEMORY ? err : STELE_UNKNOWN_SERVER_ERROR,
+        "a batch of %zu bytes cannot be decompressed with %s: %s", c->count, stele_codec_name(source_codec(c)),
+        err == STELE_NO_MEMORY               ? stele_err_text(err)
+        : source_codec(c) == STELE_CODEC_LZ4 ? "the stream is not one valid frame of independent blocks"
+                                             : "the stream is invalid or has trailing bytes");
+}
+
+/* Of a streamed record, only the offset, the timestamp and the key are set. */
+static enum stele_err next_record(struct checking *c, struct stele_record *out)
+{
+    struct stele_record_head head;
+    if (c->stream == NULL)
+        return stele_record_next(&c->walker, out);
+    const enum stele_err err = stele_record_stream_next(c->stream, &head);
+    if (err == STELE_OK)
+        *out = (struct stele_record){.offset = head.offset, .timestamp = head.timestamp, .key = head.key};
+    return err;
+}
+
 /* All records are looked at: a wrong timestamp outweighs a missing key, a wrong structure both. */
 static enum stele_err check_records(struct checking *c)
 {
     struct stele_record record;
     enum stele_err worst = STELE_OK, err;
     c->max_timestamp = STELE_NO_TIMESTAMP;
-    for (int32_t i = 0; (err = stele_record_next(&c->walker, &record)) == STELE_OK; i++) {
+    for (int32_t i = 0; (err = next_record(c, &record)) == STELE_OK; i++) {
         if (record.offset != i)
             c->is_reordered = true;
         c->max_timestamp = stele_max_i64(c->max_timestamp, record.timestamp);
@@ -151,38 +196,49 @@ static enum stele_err check_records(struct checking *c)
         c->out->bad_record = i;
         c->bad_timestamp = record.timestamp;
     }
+    if (err == STELE_TOO_LARGE && c->stream != NULL)
+        return refuse_unpacked_size(c, c->stream->unpacked_bytes > c->config->max_unpacked_bytes
+                                           ? c->config->max_unpacked_bytes
+                                           : stele_log_config_held_bytes(c->config));
     if (err != STELE_END)
-        return refuse_structure(c);
+        return err == STELE_INVALID_RECORD ? refuse_structure(c) : refuse_stream(c, err);
     return worst == STELE_OK ? STELE_OK : refuse_record(c, worst);
 }
 
-static enum stele_err open_records(struct checking *c)
+/* A batch flagged as of append time is stored as one of create time where the topic is. Its records are then dated by
+ * their deltas, so those are what is checked and what the largest timestamp is taken from; Kafka's leader looks at the
+ * header's instead, and lets pass what contradicts it. */
+static void set_timestamp_type(const struct checking *c, struct stele_record_walker *walker)
 {
-    int64_t unpacked_bytes_max = c->config->max_unpacked_bytes;
-    if (source_codec(c) == STELE_CODEC_ZSTD &&
-        stele_zstd_window_is_too_large(c->batch + STELE_BATCH_HEADER_BYTES, c->count - STELE_BATCH_HEADER_BYTES))
-        return stele_error_set(c->error, STELE_INVALID_RECORD,
-                               "a zstd frame declares a window above 128 MiB, which Kafka consumers cannot "
-                               "decompress: use a window log of at most 27");
-    enum stele_err err = stele_record_walker_init(&c->walker, c->mem, c->batch, c->count, (size_t)unpacked_bytes_max);
-    if (err == STELE_INVALID_RECORD)
-        return stele_error_set(c->error, err,
-                               "a batch of %zu bytes decompresses to more than max.unpacked.bytes "
-                               "(message.max.unpacked.bytes), which is %lld",
-                               c->count, (long long)unpacked_bytes_max);
-    if (err != STELE_OK)
-        return stele_error_set(c->error, err, "a batch of %zu bytes cannot be decompressed with %s: %s", c->count,
-                               stele_codec_name(source_codec(c)),
-                               err == STELE_NO_MEMORY ? stele_err_text(err)
-                               : source_codec(c) == STELE_CODEC_LZ4
-                                   ? "the stream is not one valid frame of independent blocks"
-                                   : "the stream is invalid or has trailing bytes");
-    /* A batch flagged as of append time is stored as one of create time where the topic is. Its records are then dated
-     * by their deltas, so those are what is checked and what the largest timestamp is taken from; Kafka's leader looks
-     * at the header's instead, and lets pass what contradicts it. */
     if (!c->config->log_append_time)
-        c->walker.header.attributes &= (int16_t)~STELE_BATCH_LOG_APPEND_TIME;
+        walker->header.attributes &= (int16_t)~STELE_BATCH_LOG_APPEND_TIME;
+}
+
+/* Errors: TOO_LARGE, without a text; others with one. */
+static enum stele_err open_walker(struct checking *c, int64_t unpacked_bytes_max)
+{
+    const enum stele_err err =
+        stele_record_walker_init(&c->walker, c->mem, c->batch, c->count, (size_t)unpacked_bytes_max);
+    if (err != STELE_OK)
+        return err == STELE_INVALID_RECORD ? STELE_TOO_LARGE : refuse_stream(c, err);
+    set_timestamp_type(c, &c->walker);
     return STELE_OK;
+}
+
+static enum stele_err check_streamed(struct checking *c)
+{
+    struct stele_record_stream stream;
+    stele_record_stream_init(
+        &stream, c->mem, c->batch,
+        (struct stele_stream_limits){.unpacked_bytes = c->config->max_unpacked_bytes,
+                                     .window_bytes =
+                                         stele_max_i64(stele_log_config_held_bytes(c->config), WINDOW_BYTES_MIN)});
+    set_timestamp_type(c, &stream.walker);
+    c->stream = &stream;
+    const enum stele_err err = check_records(c);
+    c->stream = NULL;
+    stele_record_stream_deinit(&stream);
+    return err;
 }
 
 static int level_of(const struct stele_log_config *config, enum stele_codec codec)
@@ -285,16 +341,30 @@ static void restamp(struct checking *c)
 /* The records, and then the batch as it is to be stored. */
 static enum stele_err check_and_rewrite(struct checking *c)
 {
-    enum stele_codec source = source_codec(c);
-    enum stele_codec target = c->config->compression_producer ? source : c->config->compression;
-    enum stele_err err = check_records(c);
+    const enum stele_codec source = source_codec(c);
+    const enum stele_codec target = c->config->compression_producer ? source : c->config->compression;
+    const int64_t held_bytes = stele_log_config_held_bytes(c->config);
+    if (source == STELE_CODEC_ZSTD &&
+        stele_zstd_window_is_too_large(c->batch + STELE_BATCH_HEADER_BYTES, c->count - STELE_BATCH_HEADER_BYTES))
+        return stele_error_set(c->error, STELE_INVALID_RECORD,
+                               "a zstd frame declares a window above 128 MiB, which Kafka consumers cannot "
+                               "decompress: use a window log of at most 27");
+    enum stele_err err = is_large_zstd(c->batch, c->count)
+                             ? STELE_TOO_LARGE
+                             : open_walker(c, stele_min_i64(held_bytes, STELE_STREAMED_BYTES));
+    const bool is_streamed = err == STELE_TOO_LARGE;
+    if (err == STELE_OK || is_streamed)
+        err = is_streamed ? check_streamed(c) : check_records(c);
     if (err != STELE_OK)
         return err;
     /* Kafka's leader looks at the inner offsets of compressed batches only. */
-    if (source != target || (source != STELE_CODEC_NONE && c->is_reordered))
-        return rebuild(c, target);
-    restamp(c);
-    return STELE_OK;
+    if (source == target && (source == STELE_CODEC_NONE || !c->is_reordered)) {
+        restamp(c);
+        return STELE_OK;
+    }
+    if (is_streamed && (err = open_walker(c, held_bytes)) != STELE_OK)
+        return err == STELE_TOO_LARGE ? refuse_unpacked_size(c, held_bytes) : err;
+    return rebuild(c, target);
 }
 
 enum stele_err stele_validate(struct stele_mem *mem, const struct stele_log_config *config, uint8_t *batch,
@@ -306,16 +376,14 @@ enum stele_err stele_validate(struct stele_mem *mem, const struct stele_log_conf
                          .batch = batch,
                          .count = count,
                          .now_ms = now_ms,
+                         .walker.mem = mem,
                          .out = &validated,
                          .error = error};
     set_time_bounds(&c);
     enum stele_err err = check_header(&c);
     if (err == STELE_OK)
-        err = open_records(&c);
-    if (err == STELE_OK) {
         err = check_and_rewrite(&c);
-        stele_record_walker_deinit(&c.walker);
-    }
+    stele_record_walker_deinit(&c.walker);
     if (err == STELE_OK)
         *out = validated;
     else

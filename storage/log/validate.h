@@ -23,7 +23,12 @@ struct stele_validated {
     struct stele_refused_records refused; /* set also when stele_validate fails */
 };
 
-/** True when the batch must be unpacked and is larger than 16 KiB, so that validation belongs in a job. */
+/** Below this feature level, max.unpacked.bytes defaults to 64 MiB. A node of release 0.4 would take a larger batch for
+ * corrupt when it searches it by time. */
+enum { STELE_FEATURE_LARGE_BATCHES = 6 };
+
+/** True when validation belongs in a job: the batch is compressed and larger than 16 KiB, or may expand to more than
+ * 4 MiB with zstd. Any other batch expands to less than 17 MiB. */
 bool stele_validate_is_long(const uint8_t *batch, size_t count);
 
 /** Validates exactly one batch of a client and rewrites attributes, timestamps and checksum in place where facts 1.8

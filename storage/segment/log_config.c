@@ -16,7 +16,7 @@ void stele_log_config_default(struct stele_log_config *out_config)
         .retention_ms = 168 * hour_ms,
         .file_delete_delay_ms = 60000,
         .max_message_bytes = 1048588,
-        .max_unpacked_bytes = 67108864,
+        .max_unpacked_bytes = 268435456,
         .cleanup_delete = true,
         .cleanup_compact = false,
         .delete_retention_ms = 24 * hour_ms,
@@ -43,4 +43,10 @@ int64_t stele_log_config_roll_ms(const struct stele_log_config *config)
     const bool is_bounded_by_lag = config->cleanup_compact && config->max_compaction_lag_ms > 0 &&
                                    config->max_compaction_lag_ms < config->segment_ms;
     return is_bounded_by_lag ? config->max_compaction_lag_ms : config->segment_ms;
+}
+
+int64_t stele_log_config_held_bytes(const struct stele_log_config *config)
+{
+    return config->is_max_unpacked_set ? config->max_unpacked_bytes
+                                       : stele_min_i64(config->max_unpacked_bytes, 64 << 20);
 }

@@ -20,7 +20,8 @@ struct stele_log_config {
     int64_t retention_ms;                 /* retention.ms 168 h; -1 unlimited */
     int64_t file_delete_delay_ms;         /* file.delete.delay.ms 60000 */
     int64_t max_message_bytes;            /* max.message.bytes 1048588 */
-    int64_t max_unpacked_bytes;           /* message.max.unpacked.bytes 64 MiB (ours) */
+    int64_t max_unpacked_bytes;           /* message.max.unpacked.bytes 256 MiB (ours) */
+    bool is_max_unpacked_set;             /* it is not the default */
     bool cleanup_delete, cleanup_compact; /* cleanup.policy */
     int64_t delete_retention_ms;          /* delete.retention.ms */
     int64_t min_compaction_lag_ms, max_compaction_lag_ms;
@@ -40,5 +41,7 @@ struct stele_log_config {
 void stele_log_config_default(struct stele_log_config *out_config);
 /** The age at which the active segment rolls: segment.ms, or max.compaction.lag.ms of a compacted topic if lower. */
 int64_t stele_log_config_roll_ms(const struct stele_log_config *config);
+/** How much of a decompressed batch may be held in memory at once. That is also all that release 0.4 accepts. */
+int64_t stele_log_config_held_bytes(const struct stele_log_config *config);
 
 #endif
