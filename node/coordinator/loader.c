@@ -8,6 +8,7 @@ static void read_next(struct stele_loader *loader);
 
 static void end(struct stele_loader *loader, enum stele_err err)
 {
+    stele_internal_log_hold(loader->shard, &loader->key, false);
     loader->error.err = err;
     loader->done(loader);
 }
@@ -76,7 +77,8 @@ static void replay_work(struct stele_job *job)
     stele_mem_free(job->env->mem, bytes);
 }
 
-/* Between two reads, the cleaner could remove a tombstone whose older value was already replayed. */
+/* The cleaner waits for the load, but a truncation, a repair or a cancelled pass can still replace batches. A tombstone
+ * could then be gone whose older value was already replayed. */
 static bool is_overtaken(const struct stele_loader *loader, const struct stele_internal_log *log)
 {
     return loader->is_cancelled || log->leader_epoch != loader->leader_epoch || log->rewrites != loader->rewrites;
@@ -163,6 +165,7 @@ void stele_loader_begin(struct stele_loader *loader)
     loader->offset = log.start_offset;
     loader->rewrites = log.rewrites;
     loader->gaps_below = log.gaps_below;
+    stele_internal_log_hold(loader->shard, &loader->key, true);
     read_next(loader);
 }
 

@@ -1,6 +1,7 @@
 /* Replays a partition that this node leads, from its start to its log end. The high watermark of a new leader can be
  * behind records that the previous leader acknowledged, so the replay does not stop there. Reading and replaying run in
- * jobs of about a mebibyte each. Call these functions on the partition's shard. */
+ * jobs of about a mebibyte each, and the log's cleaning pauses meanwhile. Call these functions on the partition's
+ * shard. */
 #ifndef STELE_NODE_COORDINATOR_LOADER_H
 #define STELE_NODE_COORDINATOR_LOADER_H
 

@@ -24,7 +24,7 @@ void stele_clean_queue_configured(struct stele_partition *partition);
 void stele_clean_queue_leave(struct stele_partition *partition);
 /** A flush of its log has succeeded. */
 void stele_clean_queue_flushed(struct stele_partition *partition);
-/** Its pass has ended. `has_advanced`: it raised the cleaned offset, so that another one may follow at once. */
+/** Its pass has ended. `has_advanced`: it made progress, so that another one may follow at once. */
 void stele_clean_queue_ended(struct stele_partition *partition, bool has_advanced);
 /** Whether it waits for its turn. */
 bool stele_clean_queue_holds(const struct stele_partition *partition);

@@ -21,3 +21,10 @@ struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard,
                                            stele_log_dirs_is_full(shard->node->log_dirs, partition->dir) ||
                                            stele_leader_blocking_follower(&partition->replica.leader) != STELE_NO_NODE};
 }
+
+void stele_internal_log_hold(struct stele_shard *shard, const struct stele_partition_key *key, bool is_held)
+{
+    struct stele_partition *partition = stele_partition_find(shard, key);
+    if (partition != NULL)
+        stele_partition__hold_cleaning(partition, is_held);
+}

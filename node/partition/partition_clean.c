@@ -12,6 +12,8 @@
 enum {
     RETRY_MS_MIN = 100,
     RETRY_MS_MAX = 600000,
+    RESERVE_LEFT_DIVISOR = 8, /* a pass may use the rest of log.dir.reserve.bytes */
+    MAP_HALVINGS_MAX = 6,
     THROTTLE_SLICES_PER_S = 10 /* a long wait is served in slices, so that a new rate applies at once */
 };
 
@@ -92,6 +94,7 @@ static void note_finished(struct stele_partition *partition, const struct stele_
     cleaning->last_ms = stele_env_wall_ms(env);
     cleaning->last_duration_ms = duration_us / 1000;
     cleaning->failures = 0;
+    cleaning->lacked_memory = false;
     set_failure(partition, NULL);
     STELE_METRIC_ADD(env->metrics, cleaner_passes, 1);
     STELE_METRIC_ADD(env->metrics, cleaner_map_full, stats->is_map_full);
@@ -112,6 +115,7 @@ static void note_failed(struct stele_partition *partition, enum stele_err err, c
     const int64_t delay_ms = stele_min_i64(first_ms << stele_min_i64(cleaning->failures, 16), RETRY_MS_MAX);
     cleaning->failures += cleaning->failures < INT32_MAX;
     cleaning->retry_ms = stele_env_mono_ms(env) + delay_ms;
+    cleaning->lacked_memory = err == STELE_NO_MEMORY;
     set_failure(partition, text);
     STELE_METRIC_ADD(env->metrics, cleaner_failures, 1);
     stele_trace(env, STELE_TRACE_CLEANER_FAILED, partition->name, text, (delay_ms + 999) / 1000, 0, 0);
@@ -129,6 +133,15 @@ static void resume_others(struct stele_partition *partition)
         stele_partition_retain(partition);
 }
 
+/* On a full disk, another pass follows at once if this one has freed space, or has not seen the whole dirty range. */
+static bool plan_without_space(struct stele_cleaning *cleaning, const struct stele_clean_stats *stats)
+{
+    const bool has_freed = stats->bytes_after < stats->bytes_before;
+    if (!has_freed && stats->is_map_full)
+        cleaning->map_from = stats->end_offset;
+    return has_freed || cleaning->map_from > 0;
+}
+
 static void conclude(struct stele_partition *partition, enum stele_err err, const struct stele_clean_stats *stats,
                      const struct stele_error *error)
 {
@@ -136,14 +149,17 @@ static void conclude(struct stele_partition *partition, enum stele_err err, cons
     STELE_METRIC_ADD(metrics, cleaner_records, stats->records_removed);
     STELE_METRIC_ADD(metrics, cleaner_tombstones, stats->tombstones_removed);
     partition->shard->is_changed = true;
+    partition->cleaning.map_from = 0;
+    const bool goes_on = err == STELE_NO_SPACE ? plan_without_space(&partition->cleaning, stats)
+                                               : err == STELE_OK && stats->end_offset > stats->first_dirty_offset;
     if (err == STELE_OK)
         note_finished(partition, stats);
-    else if (err != STELE_CANCELLED && err != STELE_END)
+    else if (!goes_on && err != STELE_CANCELLED && err != STELE_END)
         note_failed(partition, err, error);
     if (err == STELE_CORRUPT && stats->corrupt_offset >= 0)
         stele_partition_doubt(partition, stats->corrupt_offset);
     resume_others(partition);
-    stele_clean_queue_ended(partition, err == STELE_OK && stats->end_offset > stats->first_dirty_offset);
+    stele_clean_queue_ended(partition, goes_on);
     stele_partition__job_done(partition);
 }
 
@@ -242,6 +258,9 @@ static void throttle_fired(struct stele_timer *timer)
 static void step(struct stele_partition *partition)
 {
     cancel_if_obstructed(partition);
+    partition->cleaning.is_step_due = partition->cleaning.is_held && !partition->cleaning.is_cancelled;
+    if (partition->cleaning.is_step_due)
+        return;
     const bool has_work = stele_cleaner_step(partition->cleaning.pass);
     count_io(partition);
     if (has_work)
@@ -250,12 +269,35 @@ static void step(struct stele_partition *partition)
         end(partition);
 }
 
-/* Clients are no longer read at 80 % of the limit, so the map takes half of what is free below that. */
-static int64_t map_budget(const struct stele_shard *shard)
+static void do_nothing(struct stele_job *job)
 {
-    const struct stele_mem *mem = shard->env->mem;
-    const int64_t limit = mem->limit_bytes, share = shard->node->limits.cleaner.map_bytes;
-    return limit > 0 ? stele_min_i64(share, stele_max_i64((limit / 5 * 4 - mem->total_bytes) / 2, 0)) : share;
+    (void)job;
+}
+
+static void resume_held(struct stele_partition *partition)
+{
+    struct stele_cleaning *cleaning = &partition->cleaning;
+    struct stele_env *env = partition->shard->env;
+    if (!cleaning->is_step_due)
+        return;
+    cleaning->is_step_due = false;
+    cleaning->job = (struct stele_job){.work = do_nothing, .done = work_done};
+    env->ops->job(env, &cleaning->job);
+}
+
+void stele_partition__hold_cleaning(struct stele_partition *partition, bool is_held)
+{
+    partition->cleaning.is_held = is_held;
+    if (!is_held)
+        resume_held(partition);
+}
+
+/* The maps of all passes share half of the spare room. After a pass has run out of memory, its batches get more. */
+static int32_t room_divisor(const struct stele_partition *partition)
+{
+    const struct stele_cleaning *cleaning = &partition->cleaning;
+    const int64_t halvings = cleaning->lacked_memory ? stele_min_i64(cleaning->failures, MAP_HALVINGS_MAX) : 0;
+    return (int32_t)(2 * stele_max_i64(partition->shard->node->limits.cleaner.threads, 1) << halvings);
 }
 
 void stele_partition__clean(struct stele_partition *partition)
@@ -263,11 +305,13 @@ void stele_partition__clean(struct stele_partition *partition)
     struct stele_cleaning *cleaning = &partition->cleaning;
     const struct stele_cleaner_limits *limits = &partition->shard->node->limits.cleaner;
     const struct stele_clean_input input = stele_partition__clean_input(partition);
-    const struct stele_clean_options options = {.map_bytes_max = map_budget(partition->shard),
-                                                .step_bytes = limits->step_bytes,
-                                                .load_percent = limits->load_percent > 0 ? limits->load_percent : 1,
-                                                .reserve_bytes =
-                                                    stele_log_dirs_reserve(partition->shard->node->log_dirs) / 2};
+    const struct stele_clean_options options = {
+        .map_bytes_max = limits->map_bytes,
+        .step_bytes = limits->step_bytes,
+        .load_percent = limits->load_percent > 0 ? limits->load_percent : 1,
+        .reserve_bytes = stele_log_dirs_reserve(partition->shard->node->log_dirs) / RESERVE_LEFT_DIVISOR,
+        .room_divisor = room_divisor(partition),
+        .map_from = cleaning->map_from};
     struct stele_error error = {.err = STELE_OK};
     STELE_ASSERT(cleaning->pass == NULL);
     cleaning->is_cancelled = false;
@@ -293,6 +337,7 @@ void stele_partition__cancel_cleaning(struct stele_partition *partition)
         return;
     cleaning->is_cancelled = true;
     stele_cleaner_cancel(cleaning->pass);
+    resume_held(partition);
     if (stele_timer_is_armed(&cleaning->throttle_timer)) {
         stele_timer_cancel(partition->shard->wheel, &cleaning->throttle_timer);
         start_work(partition);
@@ -316,5 +361,6 @@ void stele_partition__free_cleaning(struct stele_partition *partition)
         (void)err; /* recovery deals with its files */
     }
     cleaning->pass = NULL;
+    cleaning->is_step_due = false;
     set_failure(partition, NULL);
 }

@@ -5,7 +5,8 @@
  *  1. Cleaning yields to all other maintenance. A pass starts only while the partition is open, undamaged, and neither
  *     being moved nor truncated. Whoever starts one of these cancels the pass, and waits for its end.
  *  2. A pass counts as a job of its partition from its start to its end, so a stop, a removal and a reopening wait too.
- *  3. Retention deletes nothing during a swap, so a check that comes during a pass is repeated after it. */
+ *  3. Retention deletes nothing during a swap, so a check that comes during a pass is repeated after it.
+ *  4. While a coordinator loads the log, a pass takes no step unless it is cancelled, so no segment is replaced. */
 #ifndef STELE_NODE_PARTITION_PARTITION_CLEAN_H
 #define STELE_NODE_PARTITION_PARTITION_CLEAN_H
 
@@ -29,6 +30,7 @@ struct stele_cleaning {
     struct stele_job job;
     struct stele_timer throttle_timer;
     bool is_cancelled;
+    bool is_held, is_step_due; /* invariant 4; the step waits for that */
     int64_t began_us;
     int64_t counted_read, counted_written; /* bytes that are in the metrics */
     int64_t unpaid_bytes;                  /* for which the throttle has not made it wait yet */
@@ -39,6 +41,8 @@ struct stele_cleaning {
     int32_t failures;                  /* in a row */
     int64_t retry_ms;                  /* monotonic; no pass starts before it */
     char *failure;                     /* the text of the last one; may be NULL */
+    bool lacked_memory;                /* that was its cause */
+    int64_t map_from;                  /* for the next pass (struct stele_clean_options) */
 };
 
 /** Why the node does not clean a log, whatever is in it. Both texts are constants. */
@@ -62,6 +66,9 @@ void stele_partition__clean(struct stele_partition *partition);
 bool stele_partition__is_cleaning(const struct stele_partition *partition);
 /** Makes a running pass end soon, always in a later turn of the loop. Does nothing if none runs. */
 void stele_partition__cancel_cleaning(struct stele_partition *partition);
+
+/** Begins or ends the hold of invariant 4. The pass goes on in a later turn of the loop. */
+void stele_partition__hold_cleaning(struct stele_partition *partition, bool is_held);
 
 /** Adds the compaction state of an open partition to its description. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_partition__describe_cleaning(const struct stele_partition *partition,

@@ -1,4 +1,5 @@
 /* The cleaner on a single node: when it runs, in which order, how fast, and what stops it. */
+#include "node/coordinator/loader.h"
 #include "node/node_struct.h"
 #include "node/partition/partition_struct.h"
 #include "node/test/keyed_log.h"
@@ -255,19 +256,124 @@ static void test_small_map_takes_several_passes(void **unused)
 
 static void test_map_shrinks_to_the_memory_limit(void **unused)
 {
-    enum { BALLAST_BYTES = 64 << 20, FREE_BYTES = 2048 };
+    enum { BALLAST_BYTES = 64 << 20, FREE_BYTES = 24 << 10 };
     (void)unused;
-    set_up(1, NULL, NULL);
+    set_up(1, "log.cleaner.io.buffer.size", "300");
     struct stele_mem *mem = &world->mem.mem;
     write_records(0, 2 * KEYED_KEYS, KEYED_KEYS);
     resume();
     void *ballast = stele_mem_raw(mem, STELE_MEM_TOOL, BALLAST_BYTES);
     assert_non_null(ballast);
-    mem->limit_bytes = (mem->total_bytes + FREE_BYTES) / 4 * 5;
+    mem->limit_bytes = mem->total_bytes + FREE_BYTES;
+    stele_budget_set(mem, STELE_BUDGET_REQUESTS, 0, mem->limit_bytes);
     node_world_pass(world, SETTLE_MS);
     stele_mem_free(mem, ballast);
     assert_int_equal(records_in(0), KEYED_KEYS);
     assert_true(METRIC(cleaner_map_full) > 1);
+    tear_down();
+}
+
+/* The live records of the first segment do not fit on the disk. With the small map, a pass does not get beyond it. */
+static void test_full_disk_is_freed(void **unused)
+{
+    enum { FIRST_KEYS = 200, FREE_BYTES = 16 << 10 };
+    (void)unused;
+    for (int has_small_map = 0; has_small_map <= 1; has_small_map++) {
+        set_up(1, has_small_map != 0 ? "log.cleaner.dedupe.buffer.size" : NULL, "4096");
+        alter(STELE_SUBJECT_TOPIC, "segment.bytes", "30000");
+        write_records(0, 2, 1);
+        write_records(0, FIRST_KEYS, FIRST_KEYS);
+        write_records(0, 4 * FIRST_KEYS, 1);
+        node_world_pass(world, SETTLE_MS);
+        sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk) + FREE_BYTES);
+        resume();
+        node_world_pass(world, SETTLE_MS);
+        assert_int_equal(records_in(0), FIRST_KEYS);
+        assert_int_equal(world->traces[STELE_TRACE_CLEANER_FAILED], 0);
+        tear_down();
+    }
+}
+
+static enum stele_err count_record(void *count, const struct stele_record *record)
+{
+    (void)record;
+    ++*(int *)count;
+    return STELE_OK;
+}
+
+static void load_done(struct stele_loader *loader)
+{
+    loader->done = NULL;
+}
+
+/* A coordinator's load begins at any step of a pass. It never has to start again, and the pass ends after it. */
+static void test_pass_waits_for_a_load(void **unused)
+{
+    (void)unused;
+    for (int steps = 0; steps < 200; steps += 7) {
+        int count = 0;
+        set_up((uint64_t)steps, NULL, NULL);
+        write_records(0, RECORDS, KEYS);
+        node_world_pass(world, SETTLE_MS);
+        resume();
+        struct stele_partition *partition = partition_of(0);
+        for (int i = 0; !stele_partition__is_cleaning(partition); i++) {
+            assert_true(i < 10000);
+            if (!node_world_step(world))
+                node_world_jump(world, 10);
+        }
+        for (int i = 0; i < steps; i++)
+            (void)node_world_step(world);
+        struct stele_loader loader = {.shard = partition->shard,
+                                      .key = partition->key,
+                                      .leader_epoch = partition->replica.leader_epoch,
+                                      .machine = &count,
+                                      .replay = count_record,
+                                      .done = load_done};
+        world->poster = partition->shard->index;
+        stele_loader_begin(&loader);
+        node_world_run(world);
+        assert_true(loader.done == NULL);
+        assert_ok(loader.error.err);
+        assert_in_range(count, KEYS, RECORDS);
+        assert_int_equal(records_in(0), KEYS);
+        tear_down();
+    }
+}
+
+static struct stele_produce_result send_large_batch(void)
+{
+    const struct stele_batch_options options = {
+        .codec = STELE_CODEC_ZSTD, .codec_level = 1, .producer_id = -1, .producer_epoch = -1, .base_sequence = -1};
+    const struct stele_record_in record = {.timestamp = world->wall_ms,
+                                           .key = "k",
+                                           .key_bytes = 1,
+                                           .value = stele_mem_alloc(&world->own.mem, STELE_MEM_TOOL, 65 << 20),
+                                           .value_bytes = 65 << 20};
+    struct stele_batch_builder *builder = stele_batch_builder_new(&world->own.mem, &options);
+    struct stele_buf *batch = NULL;
+    assert_ok(stele_batch_builder_add(builder, &record));
+    assert_ok(stele_batch_builder_finish(builder, &batch));
+    stele_batch_builder_free(builder);
+    stele_mem_free(&world->own.mem, (void *)(uintptr_t)record.value);
+    return send_batch(0, batch);
+}
+
+static void test_batch_above_64_mib_needs_the_feature_level_and_little_memory(void **unused)
+{
+    (void)unused;
+    set_up(1, NULL, NULL);
+    alter(STELE_SUBJECT_TOPIC, "segment.bytes", "1000000");
+    node_world_pass(world, 100);
+    world->mem.mem.limit_bytes = world->mem.mem.total_bytes + (8 << 20);
+    assert_ok(send_large_batch().err);
+    world->node->context.feature_level = STELE_FEATURE_LARGE_BATCHES - 1;
+    const struct stele_produce_result refused = send_large_batch();
+    assert_int_equal(refused.err, STELE_INVALID_RECORD);
+    assert_non_null(strstr(refused.message, "more than 67108864; raise max.unpacked.bytes"));
+    alter(STELE_SUBJECT_TOPIC, "max.unpacked.bytes", "268435456");
+    world->node->context.feature_level = STELE_FEATURE_LARGE_BATCHES - 1;
+    assert_ok(send_large_batch().err);
     tear_down();
 }
 
@@ -382,6 +488,9 @@ int main(void)
         cmocka_unit_test(test_threads_share_the_rate),
         cmocka_unit_test(test_small_map_takes_several_passes),
         cmocka_unit_test(test_map_shrinks_to_the_memory_limit),
+        cmocka_unit_test(test_full_disk_is_freed),
+        cmocka_unit_test(test_pass_waits_for_a_load),
+        cmocka_unit_test(test_batch_above_64_mib_needs_the_feature_level_and_little_memory),
         cmocka_unit_test(test_failing_log_backs_off_and_stops_no_other),
         cmocka_unit_test(test_throttled_pass_yields_at_once),
     };

@@ -2,11 +2,13 @@
  *
  * A rewritten batch keeps its offsets, leader epoch, producer, sequence, flags and codec, and each remaining record
  * keeps its offset, timestamp, key, value and headers. The first pass that keeps a tombstone stores a delete horizon in
- * the batch's base timestamp (KIP-534); the horizon never moves, and only a later pass removes the tombstone. */
+ * the batch's base timestamp (KIP-534); the horizon never moves, and only a later pass removes the tombstone.
+ *
+ * Records are streamed, so the filter holds the rewritten batch, a bit for each record, and the codec's state. */
 #ifndef STELE_STORAGE_BATCH_FILTER_H
 #define STELE_STORAGE_BATCH_FILTER_H
 
-#include "proto/record_batch.h"
+#include "proto/record_stream.h"
 #include "storage/cleaner/offset_map.h"
 
 /** The same for every batch of a pass. */
@@ -16,17 +18,18 @@ struct stele_filter_rules {
     int64_t tombstones_below;           /* only tombstones below this offset may be removed */
     int64_t markers_below;              /* the same for transaction markers */
     bool is_clock_trusted;              /* false: no delete horizon is set, and none has passed */
+    bool is_incomplete; /* the pass leaves older records that it could remove, so it sets no delete horizon */
     int64_t wall_ms, delete_retention_ms;
-    int64_t unpacked_bytes_max; /* that readers accept; no delete horizon is set in a batch that it could push beyond */
+    int64_t unpacked_bytes_max; /* that readers accept; no delete horizon pushes a compressed batch beyond it */
 };
 
 struct stele_filter {
     struct stele_filter_rules rules;
     struct stele_mem *mem;
-    uint8_t *kept; /* a flag for each record of the batch */
-    uint8_t *out;
-    size_t kept_capacity, out_capacity;
-    struct stele_buf *packed;
+    uint8_t *kept; /* a bit for each record of the batch */
+    size_t kept_capacity;
+    struct stele_packer *packer;             /* has the rewritten batch */
+    uint8_t empty[STELE_BATCH_HEADER_BYTES]; /* or this has */
 };
 
 struct stele_filter_batch {
@@ -57,29 +60,26 @@ void stele_filter_deinit(struct stele_filter *filter);
 STELE_MUST_CHECK enum stele_err stele_filter_batch(struct stele_filter *filter, const struct stele_filter_batch *batch,
                                                    struct stele_filtered *out);
 
-/** A record walker for stored batches, which also checks the offsets of the records. */
+/** A record stream for stored batches, which also checks the offsets of the records. It has no limit on their size: the
+ * limits may have been lowered since the batch was accepted. */
 struct stele_stored_walker {
-    struct stele_record_walker records;
+    struct stele_record_stream records;
     int64_t next_offset;
 };
-/** Accepts more than `unpacked_bytes_max`, which may have been lowered since the batch was written. Errors: CORRUPT,
- * TOO_LARGE, NO_MEMORY. After OK, stele_record_walker_deinit of `records` is due. */
-STELE_MUST_CHECK enum stele_err stele_stored_walker_init(struct stele_stored_walker *walker, struct stele_mem *mem,
-                                                         const uint8_t *batch, int64_t unpacked_bytes_max);
-/** Errors: END, CORRUPT. */
+/** stele_record_stream_deinit of `records` is due. */
+void stele_stored_walker_init(struct stele_stored_walker *walker, struct stele_mem *mem, const uint8_t *batch);
+/** Errors: END, CORRUPT, TOO_LARGE (a key of 2 GiB), NO_MEMORY. */
 STELE_MUST_CHECK static inline enum stele_err stele_stored_next(struct stele_stored_walker *walker,
-                                                                struct stele_record *out_record)
+                                                                struct stele_record_head *out_record)
 {
-    enum stele_err err = stele_record_next(&walker->records, out_record);
+    enum stele_err err = stele_record_stream_next(&walker->records, out_record);
     if (err != STELE_OK)
-        return err == STELE_END ? STELE_END : STELE_CORRUPT;
+        return err == STELE_INVALID_RECORD ? STELE_CORRUPT : err;
     if (out_record->offset < walker->next_offset ||
-        out_record->offset > stele_batch_last_offset(&walker->records.header))
+        out_record->offset > stele_batch_last_offset(&walker->records.walker.header))
         return STELE_CORRUPT;
     walker->next_offset = out_record->offset + 1;
     return STELE_OK;
 }
-/** How many bytes init has decompressed. */
-int64_t stele_stored_unpacked_bytes(const struct stele_stored_walker *walker);
 
 #endif

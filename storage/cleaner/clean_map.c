@@ -1,13 +1,14 @@
 /* The first half of a pass: puts the keys of the dirty range into the offset map. */
 #include "storage/cleaner/clean_struct.h"
 
-/* Puts the oldest queued keys until `left` remain. When the map is full, the pass ends before the key it refused. */
+/* Puts the oldest queued keys until `left` remain. When the map cannot grow, the pass ends before the key it refused.
+ */
 static enum stele_err put_keys(struct stele_clean_pass *pass, uint64_t left)
 {
     while (pass->keys_queued - pass->keys_put > left) {
         const struct stele_clean_key *key = &pass->keys[pass->keys_put++ % STELE_CLEAN_KEYS_AHEAD];
         enum stele_err err = stele_offset_map_put(pass->map, &key->hash, key->ordinal);
-        if (err == STELE_TOO_LARGE) {
+        if (err == STELE_TOO_LARGE || (err == STELE_NO_MEMORY && stele_offset_map_keys(pass->map) > 0)) {
             pass->rules.end_offset = key->offset;
             pass->stats.is_map_full = true;
             return STELE_END;
@@ -22,13 +23,11 @@ static enum stele_err map_records(struct stele_clean_pass *pass, struct stele_cl
                                   const uint8_t *batch, int64_t ordinal)
 {
     struct stele_stored_walker walker;
-    struct stele_record record;
-    enum stele_err err = stele_stored_walker_init(&walker, pass->env->mem, batch, pass->rules.unpacked_bytes_max);
-    if (err != STELE_OK)
-        return err;
-    pass->step_bytes += stele_stored_unpacked_bytes(&walker);
+    struct stele_record_head record;
+    enum stele_err err;
+    stele_stored_walker_init(&walker, pass->env->mem, batch);
     for (; (err = stele_stored_next(&walker, &record)) == STELE_OK; ordinal++) {
-        source->is_plain &= record.key != NULL && record.value != NULL;
+        source->is_plain &= record.key != NULL && record.has_value;
         if (record.key == NULL || record.offset < pass->rules.dirty_offset)
             continue;
         pass->keys[pass->keys_queued++ % STELE_CLEAN_KEYS_AHEAD] = (struct stele_clean_key){
@@ -37,7 +36,8 @@ static enum stele_err map_records(struct stele_clean_pass *pass, struct stele_cl
         if (err != STELE_OK)
             break;
     }
-    stele_record_walker_deinit(&walker.records);
+    pass->step_bytes += walker.records.unpacked_bytes;
+    stele_record_stream_deinit(&walker.records);
     return err == STELE_END && !pass->stats.is_map_full ? STELE_OK : err;
 }
 

@@ -6,21 +6,23 @@
 /* --- begin and end --- */
 
 static struct stele_filter_rules rules_of(const struct stele_log *log, const struct stele_clean_input *input,
-                                          const struct stele_clean_choice *choice)
+                                          const struct stele_clean_choice *choice, int64_t map_from)
 {
+    const bool is_incomplete = map_from > choice->first_dirty_offset && map_from < choice->first_uncleanable_offset;
     const struct stele_compaction *state = stele_log_compaction(log);
     int64_t tombstones_below = stele_min_i64(input->tombstone_horizon, state->cleaned_offset);
     /* A marker is unused here because later records superseded its data. Another replica needs it until that replica
      * has cleaned through those records too. */
     bool have_all_caught_up = input->tombstone_horizon >= stele_max_i64(state->cleaned_offset, state->gaps_below);
-    return (struct stele_filter_rules){.dirty_offset = choice->first_dirty_offset,
+    return (struct stele_filter_rules){.dirty_offset = is_incomplete ? map_from : choice->first_dirty_offset,
                                        .end_offset = choice->first_uncleanable_offset,
                                        .tombstones_below = tombstones_below,
                                        .markers_below = have_all_caught_up ? tombstones_below : 0,
                                        .is_clock_trusted = input->is_clock_trusted,
+                                       .is_incomplete = is_incomplete,
                                        .wall_ms = input->wall_ms,
                                        .delete_retention_ms = stele_log_config(log)->delete_retention_ms,
-                                       .unpacked_bytes_max = stele_log_config(log)->max_unpacked_bytes};
+                                       .unpacked_bytes_max = stele_log_config_held_bytes(stele_log_config(log))};
 }
 
 static bool list_sources(struct stele_clean_pass *pass)
@@ -48,13 +50,20 @@ static bool list_epochs(struct stele_clean_pass *pass)
     return pass->epoch_starts != NULL;
 }
 
+/* The map leaves requests the rest of their budget. If that is all the room, it still gets enough to make progress. */
+static int64_t map_budget(const struct stele_mem *mem, const struct stele_clean_options *options)
+{
+    const int64_t room = stele_mem_room(mem);
+    const int64_t for_requests = stele_max_i64(
+        stele_budget_limit(mem, STELE_BUDGET_REQUESTS) - stele_budget_used(mem, STELE_BUDGET_REQUESTS), 0);
+    const int64_t spare = stele_max_i64(room - for_requests, room / 8);
+    return stele_min_i64(options->map_bytes_max, spare / stele_max_i64(options->room_divisor, 2));
+}
+
 static bool create_map(struct stele_clean_pass *pass)
 {
     struct stele_mem *mem = pass->env->mem;
-    int64_t budget = pass->options.map_bytes_max, limit = mem->limit_bytes;
-    /* Near memory.limit a smaller map still makes progress, where a failed allocation would not. */
-    if (limit > 0)
-        budget = stele_min_i64(budget, (limit - mem->total_bytes) / 2);
+    const int64_t budget = map_budget(mem, &pass->options);
     pass->map = stele_offset_map_new(mem, budget, pass->rules.end_offset - pass->rules.dirty_offset,
                                      pass->options.load_percent, pass->env->ops->random(pass->env));
     pass->rules.map = pass->map;
@@ -99,10 +108,11 @@ enum stele_err stele_cleaner_begin(struct stele_log *log, const struct stele_cle
         .env = env,
         .dir = stele_log_dir(log),
         .options = *options,
-        .rules = rules_of(log, input, &choice),
+        .rules = rules_of(log, input, &choice, options->map_from),
         .stats = {.first_dirty_offset = choice.first_dirty_offset, .corrupt_offset = -1},
         .last_epoch = INT64_MIN,
         .changed_pos = -1,
+        .unfit_base = -1,
         .result = STELE_COMPACTION_NONE,
     };
     pass->published = pass->stats;
@@ -137,13 +147,11 @@ static enum stele_err describe_result(const struct stele_clean_pass *pass, struc
                                "cannot clean %s: %s/%s has a corrupt batch at position %lld, offset %lld; check it "
                                "with stele dump --verify",
                                log, pass->dir, name, (long long)pass->reader.pos, (long long)pass->reader.offset);
-    if (pass->err == STELE_TOO_LARGE)
-        return stele_error_set(error, pass->err,
-                               "cannot clean %s: the batch at offset %lld of %s/%s is too large once decompressed; "
-                               "raise message.max.unpacked.bytes",
-                               log, (long long)pass->reader.offset, pass->dir, name);
-    return stele_error_set(error, pass->err, "cannot clean %s: cannot %s %s/%s: %s", log, pass->failed_action,
-                           pass->dir, name, stele_err_text(pass->err));
+    const char *advice = pass->err == STELE_NO_MEMORY  ? "; raise memory.limit"
+                         : pass->err == STELE_NO_SPACE ? "; free as much space as its live records take"
+                                                       : "";
+    return stele_error_set(error, pass->err, "cannot clean %s: cannot %s %s/%s: %s%s", log, pass->failed_action,
+                           pass->dir, name, stele_err_text(pass->err), advice);
 }
 
 enum stele_err stele_cleaner_end(struct stele_clean_pass *pass, struct stele_error *error)
@@ -245,7 +253,7 @@ static void choose_group(struct stele_clean_pass *pass)
     struct group_size size = {0};
     pass->group_first = pass->at;
     pass->group_end = pass->at + 1;
-    if (!add_size(pass, pass->at, &size))
+    if (pass->is_short_of_space || !add_size(pass, pass->at, &size))
         return;
     const int end_max = (int)stele_min_i64(pass->source_count, pass->at + STELE_SWAP_SOURCES_MAX);
     while (pass->group_end < end_max && add_size(pass, pass->group_end, &size) && size.log <= config->segment_bytes &&
@@ -298,6 +306,8 @@ static void begin_swap(struct stele_clean_pass *pass)
                                      .end_offset = pass->sources[pass->group_end - 1].segment.next_offset};
     release_source(pass);
     pass->group_bytes = 0;
+    pass->group_reserve = pass->options.reserve_bytes;
+    pass->before_group = pass->stats;
     pass->phase = STELE_CLEAN_WRITING;
     (void)stele_clean__fail(pass, stele_swap_begin(pass->log, &range, &pass->swap), "replace", range.base_offset);
 }
@@ -307,6 +317,9 @@ static void begin_swap(struct stele_clean_pass *pass)
 static bool step_probing(struct stele_clean_pass *pass)
 {
     if (pass->at == pass->source_count) {
+        if (pass->filter.rules.is_incomplete)
+            (void)stele_clean__fail(pass, STELE_NO_SPACE, pass->unfit_base < 0 ? "finish" : "write the replacement of",
+                                    pass->unfit_base);
         pass->phase = STELE_CLEAN_SAVING;
         return false;
     }
@@ -356,6 +369,28 @@ static bool step_writing(struct stele_clean_pass *pass)
     return false;
 }
 
+/* After a swap that did not fit on the disk: its sources are tried one by one, and one that does not fit is left. */
+static void go_on_without_space(struct stele_clean_pass *pass)
+{
+    const struct stele_clean_stats now = pass->stats;
+    pass->stats = pass->before_group;
+    pass->stats.bytes_read = now.bytes_read;
+    pass->stats.bytes_written = now.bytes_written;
+    pass->err = STELE_OK;
+    pass->is_short_of_space = true;
+    pass->at = pass->group_first;
+    pass->changed_pos = -1;
+    pass->output_bytes = 0;
+    pass->epoch_at = 0;
+    pass->last_epoch = INT64_MIN;
+    if (pass->group_end > pass->group_first + 1)
+        return;
+    if (pass->unfit_base < 0)
+        pass->unfit_base = base_of(pass, pass->at);
+    pass->filter.rules.is_incomplete = true;
+    skip_source(pass);
+}
+
 static bool step_swapping(struct stele_clean_pass *pass)
 {
     enum stele_swap_next next = stele_swap_step(pass->swap);
@@ -365,8 +400,11 @@ static bool step_swapping(struct stele_clean_pass *pass)
     enum stele_err err = stele_swap_end(pass->swap);
     pass->swap = NULL;
     pass->phase = STELE_CLEAN_PROBING;
-    if (stele_clean__fail(pass, err, "replace", base_of(pass, pass->group_first)) != STELE_OK)
+    if (stele_clean__fail(pass, err, "replace", base_of(pass, pass->group_first)) != STELE_OK) {
+        if (pass->err == STELE_NO_SPACE && !pass->is_cancelled && !stele_log_is_failed(pass->log))
+            go_on_without_space(pass);
         return false;
+    }
     for (int i = pass->group_first; i < pass->group_end; i++)
         pass->stats.bytes_before += pass->sources[i].segment.bytes;
     pass->stats.bytes_after += pass->group_bytes;

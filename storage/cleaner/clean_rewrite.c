@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-enum { OUTPUT_BYTES_MIN = 4 << 10, OUTPUT_BYTES_MAX = 1 << 20 };
+enum { OUTPUT_BYTES_MIN = 4 << 10, OUTPUT_BYTES_MAX = 1 << 20, CONTROL_BYTES_MAX = 1 << 20 };
 
 /* --- output --- */
 
@@ -16,14 +16,23 @@ static enum stele_err fail_to_write(struct stele_clean_pass *pass, enum stele_er
                              pass->sources[pass->group_first].segment.base_offset);
 }
 
-static enum stele_err write_out(struct stele_clean_pass *pass, const uint8_t *bytes, size_t count)
+/* A segment may always take half of the space that was free when it began, since it is what frees more. */
+static bool has_space(struct stele_clean_pass *pass, size_t count)
 {
     struct stele_vfs *vfs = pass->env->vfs;
     int64_t free_bytes = 0;
+    if (pass->group_reserve == 0 || vfs->ops->free_bytes(vfs, pass->dir, &free_bytes, NULL) != STELE_OK)
+        return true;
+    if (pass->stats.bytes_written == pass->before_group.bytes_written)
+        pass->group_reserve = stele_min_i64(pass->group_reserve, free_bytes / 2);
+    return free_bytes - (int64_t)count >= pass->group_reserve;
+}
+
+static enum stele_err write_out(struct stele_clean_pass *pass, const uint8_t *bytes, size_t count)
+{
     if (count == 0)
         return STELE_OK;
-    if (pass->options.reserve_bytes > 0 && vfs->ops->free_bytes(vfs, pass->dir, &free_bytes, NULL) == STELE_OK &&
-        free_bytes - (int64_t)count < pass->options.reserve_bytes)
+    if (!has_space(pass, count))
         return fail_to_write(pass, STELE_NO_SPACE);
     pass->stats.bytes_written += (int64_t)count;
     return fail_to_write(pass, stele_swap_append(pass->swap, bytes, count));
@@ -83,17 +92,17 @@ static bool bounds_epoch(struct stele_clean_pass *pass, const struct stele_batch
 /* Whether a control batch is a commit or abort marker. The cleaner keeps every other kind. */
 static enum stele_err read_marker(struct stele_clean_pass *pass, const struct stele_scanned *batch, bool *out_is_marker)
 {
-    struct stele_stored_walker walker;
+    struct stele_record_walker walker;
     struct stele_record record;
     struct stele_control control;
     enum stele_err err =
-        stele_stored_walker_init(&walker, pass->env->mem, batch->batch, pass->rules.unpacked_bytes_max);
+        stele_record_walker_init(&walker, pass->env->mem, batch->batch, (size_t)batch->bytes, CONTROL_BYTES_MAX);
     if (err != STELE_OK)
-        return err;
-    *out_is_marker = stele_stored_next(&walker, &record) == STELE_OK &&
+        return err == STELE_NO_MEMORY ? err : STELE_CORRUPT;
+    *out_is_marker = stele_record_next(&walker, &record) == STELE_OK &&
                      stele_control_read(&record, &control) == STELE_OK &&
                      (control.type == STELE_CONTROL_ABORT || control.type == STELE_CONTROL_COMMIT);
-    stele_record_walker_deinit(&walker.records);
+    stele_record_walker_deinit(&walker);
     return STELE_OK;
 }
 
@@ -146,7 +155,8 @@ static enum stele_err clean_batch(struct stele_clean_pass *pass, const struct st
         .first_ordinal = ordinal,
         .is_plain = source->is_plain,
         .is_aborted = !is_control && stele_clean_producers_aborted(&pass->producers, header) != NULL,
-        .is_marker_unused = is_marker && !stele_clean_producers_is_open(&pass->producers, header->producer_id),
+        .is_marker_unused = is_marker && !pass->is_short_of_space &&
+                            !stele_clean_producers_is_open(&pass->producers, header->producer_id),
         .must_stay = is_last || bounds_epoch(pass, header) || stele_clean_producers_is_last(&pass->producers, header),
     };
     struct stele_filtered filtered;

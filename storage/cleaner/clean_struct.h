@@ -78,6 +78,12 @@ struct stele_clean_pass {
     int64_t group_bytes;   /* of the new segment */
     int64_t removed_below; /* the tombstones and markers that expired so far are below this offset */
 
+    int64_t group_reserve;                 /* bytes that the new segment has to leave free */
+    struct stele_clean_stats before_group; /* as they were when the swap began */
+    /* A swap did not fit on the disk. The pass then merges no segments, and has lost track of open transactions. */
+    bool is_short_of_space;
+    int64_t unfit_base; /* of the first segment that is left as it was for that reason; -1: none */
+
     struct stele_compaction result; /* the fields about tombstones */
     struct stele_compaction_update *update;
 };

@@ -10,7 +10,10 @@
  *     older values of its key are durably gone by then, so no crash between two swaps brings the key back.
  *  3. These batches stay, empty if need be: the last of each known producer, the first and last of each leader epoch,
  *     and the last of each segment that the cleaner writes.
- *  4. A pass that fails or is cancelled leaves a valid log. Segments that it has already replaced stay replaced. */
+ *  4. If the replacement of a segment does not fit on the disk, the pass goes on with the later segments, which may
+ *     free the space. Such a pass is incomplete: it sets no delete horizon and does not raise the cleaned-through
+ * offset.
+ *  5. A pass that fails or is cancelled leaves a valid log. Segments that it has already replaced stay replaced. */
 #ifndef STELE_STORAGE_CLEANER_H
 #define STELE_STORAGE_CLEANER_H
 
@@ -73,7 +76,12 @@ struct stele_clean_options {
     int64_t map_bytes_max; /* budget of the offset map; a smaller one than a few keys need counts as that much */
     int64_t step_bytes;    /* a job ends after the batch with which it has read or unpacked this much */
     int32_t load_percent;  /* how full the map's tables get: clamped to 25..87; 0 means 87 */
-    int64_t reserve_bytes; /* the pass fails with NO_SPACE rather than leave less free on the disk; 0: no check */
+    int64_t
+        reserve_bytes;    /* a new segment leaves so much free, or half of what was free if that is less; 0: no check */
+    int32_t room_divisor; /* under a memory limit, the map takes at most this fraction of the spare room; at least 2 */
+    /* If it is inside the dirty range, the keys below it are not mapped, and the pass is incomplete. On a full disk,
+     * this reaches the segments beyond a full map. */
+    int64_t map_from;
 };
 
 /** Totals of a pass so far. */
@@ -114,8 +122,9 @@ const struct stele_clean_stats *stele_cleaner_stats(const struct stele_clean_pas
 /** Frees the pass and returns its result, with a text in `error` (may be NULL) that names the file and the cause.
  * Called before step has returned false (never during work), it abandons the pass as a crash would; the log must then
  * be opened again before the next pass.
- * Errors: CANCELLED; NO_SPACE, NO_MEMORY (try again later); CORRUPT (see corrupt_offset); DAMAGED_RANGE (a reader found
- * damage meanwhile); TOO_LARGE (a batch unpacks beyond the limit); IO, OFFLINE (see stele_log_is_failed). */
+ * Errors: CANCELLED; NO_SPACE (also: the pass was incomplete), NO_MEMORY (try again later); CORRUPT (see
+ * corrupt_offset); DAMAGED_RANGE (a reader found damage meanwhile); TOO_LARGE (a batch would exceed 2 GiB); IO, OFFLINE
+ * (see stele_log_is_failed). */
 STELE_MUST_CHECK enum stele_err stele_cleaner_end(struct stele_clean_pass *pass, struct stele_error *error);
 
 #endif

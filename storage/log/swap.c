@@ -31,7 +31,7 @@ struct stele_swap {
     struct stele_compaction_file first_state; /* to be written before; generation 0: the log has a file */
     struct stele_compaction_file state;       /* the commit */
     bool has_first_state, is_committed;
-    enum stele_err sync_err; /* of the cleanup */
+    enum stele_err sync_err; /* of the cleanup or the discarding */
 };
 
 static bool has_damage(const struct stele_log *log, const struct stele_swap_range *range)
@@ -319,6 +319,14 @@ static enum stele_err clean_up(const struct stele_swap *swap)
     return vfs->ops->sync_dir(vfs, swap->writer.dir);
 }
 
+/* A file system may not hand out the space of a deleted file before the deletion is durable. */
+static enum stele_err discard(struct stele_swap *swap)
+{
+    struct stele_vfs *vfs = swap->writer.env->vfs;
+    stele_swap_writer_discard(&swap->writer);
+    return swap->writer.count > 0 ? vfs->ops->sync_dir(vfs, swap->writer.dir) : STELE_OK;
+}
+
 void stele_swap_work(struct stele_swap *swap)
 {
     STELE_ASSERT(!swap->has_worked);
@@ -329,7 +337,7 @@ void stele_swap_work(struct stele_swap *swap)
     else if (swap->phase == CLEANING_UP)
         swap->sync_err = clean_up(swap);
     else if (swap->phase == DISCARDING)
-        stele_swap_writer_discard(&swap->writer);
+        swap->sync_err = discard(swap);
     swap->has_worked = true;
 }
 

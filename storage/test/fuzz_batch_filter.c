@@ -22,7 +22,7 @@ static void check_rewritten(struct stele_mem *mem, const struct stele_filter_bat
                             const struct stele_filtered *out)
 {
     struct stele_batch_header header;
-    struct stele_stored_walker before, after;
+    struct stele_record_walker before, after;
     struct stele_record old, kept;
     STELE_ASSERT(stele_batch_check(out->bytes, (size_t)stele_batch_size(out->bytes), &header) == STELE_OK);
     STELE_ASSERT(header.last_offset_delta == in->header.last_offset_delta && header.base_offset == 0);
@@ -30,12 +30,14 @@ static void check_rewritten(struct stele_mem *mem, const struct stele_filter_bat
     STELE_ASSERT(header.record_count == in->header.record_count - out->records_removed);
     if (header.record_count == 0)
         return;
-    STELE_ASSERT(stele_stored_walker_init(&before, mem, in->bytes, UNPACKED_BYTES_MAX) == STELE_OK);
-    STELE_ASSERT(stele_stored_walker_init(&after, mem, out->bytes, UNPACKED_BYTES_MAX) == STELE_OK);
+    STELE_ASSERT(stele_record_walker_init(&before, mem, in->bytes, (size_t)stele_batch_size(in->bytes), INT32_MAX) ==
+                 STELE_OK);
+    STELE_ASSERT(stele_record_walker_init(&after, mem, out->bytes, (size_t)stele_batch_size(out->bytes), INT32_MAX) ==
+                 STELE_OK);
     enum stele_err err;
-    while ((err = stele_stored_next(&after, &kept)) == STELE_OK) {
+    while ((err = stele_record_next(&after, &kept)) == STELE_OK) {
         do
-            STELE_ASSERT(stele_stored_next(&before, &old) == STELE_OK);
+            STELE_ASSERT(stele_record_next(&before, &old) == STELE_OK);
         while (old.offset < kept.offset);
         STELE_ASSERT(old.offset == kept.offset && old.timestamp == kept.timestamp && old.attributes == kept.attributes);
         STELE_ASSERT(is_same_field(old.key, (size_t)old.key_bytes, kept.key, (size_t)kept.key_bytes));
@@ -43,8 +45,8 @@ static void check_rewritten(struct stele_mem *mem, const struct stele_filter_bat
         STELE_ASSERT(is_same_field(old.headers, old.headers_bytes, kept.headers, kept.headers_bytes));
     }
     STELE_ASSERT(err == STELE_END);
-    stele_record_walker_deinit(&before.records);
-    stele_record_walker_deinit(&after.records);
+    stele_record_walker_deinit(&before);
+    stele_record_walker_deinit(&after);
 }
 
 /* Of the first 64 ordinals, those whose bit is set; their keys are single bytes. */

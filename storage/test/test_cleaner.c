@@ -259,11 +259,23 @@ static void a_tombstone_that_can_never_go_causes_no_pass(void **state)
     clean_write(c, "A |");
     clean_to(c, "0A");
     assert_int_equal(clean_choose(c).next_ms, INT64_MAX);
-    c->w.open.config.delete_retention_ms = 0;
-    c->w.open.config.max_unpacked_bytes = 20; /* a horizon could make the batch too large for readers */
+    assert_ok(keyed_append(&c->model, c->w.log, &(struct keyed_spec){.records = "BCD", .codec = STELE_CODEC_LZ4}));
+    clean_seal(c);
+    struct stele_record_walker walker;
+    uint8_t batch[1024];
+    const struct stele_segment *seg = stele_log_segment(c->w.log, 1);
+    struct stele_file *file = NULL;
+    assert_ok(stele_cached_file_pin(seg->file, &file));
+    assert_ok(stele_file_read(file, batch, (size_t)seg->bytes, 0));
+    stele_cached_file_unpin(seg->file);
+    assert_ok(stele_record_walker_init(&walker, c->w.test.env.mem, batch, (size_t)seg->bytes, SIZE_MAX));
+    /* A horizon would make the batch too large for readers. */
+    c->w.open.config.max_unpacked_bytes = (int64_t)stele_reader_left(&walker.reader);
+    c->w.open.config.delete_retention_ms = INT32_MAX;
+    stele_record_walker_deinit(&walker);
     clean_configure(c);
-    clean_write(c, "BCD |");
     clean_to(c, "0A 1B 2C 3D");
+    c->w.test.wall_ms += 2 * (int64_t)INT32_MAX;
     assert_false(clean_choose(c).should_clean);
 }
 

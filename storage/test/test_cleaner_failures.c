@@ -120,11 +120,84 @@ static void a_full_disk_fails_the_pass_but_not_the_log(void **state)
     assert_ok(world_vfs(&c->w)->ops->sync_dir(world_vfs(&c->w), WORLD_DIR));
     assert_int_equal(sim_disk_used_bytes(c->w.disk), used);
     sim_disk_set_quota(c->w.disk, used + 100000);
-    c->options.reserve_bytes = 100000;
-    assert_int_equal(clean_run(c), STELE_NO_SPACE);
-    clean_check_files(c);
-    c->options.reserve_bytes = 50000;
+    c->options.reserve_bytes = 200000; /* half of what is free may always be used */
     finish_cleaning(c);
+}
+
+/* The first segment has more live records than fit; the later ones have none. */
+static void frees_the_later_segments_of_a_full_disk_first(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 4; round++) {
+        struct clean_world world, *c = &world;
+        clean_world_init(c, 1);
+        c->model.value_bytes_max = 2000;
+        clean_write(c, "a b c d e f g h i j k l m n o p q r s t u v w x y |");
+        const int64_t first_bytes = stele_log_bytes(c->w.log), free_bytes = first_bytes / 2;
+        for (int i = 0; i < 4; i++)
+            clean_write(c, "z z z z z z z z z z z z z z z z z z z z z z z z z |");
+        clean_write(c, "A |");
+        c->w.open.config.segment_bytes = round % 2 == 0 ? first_bytes : 1 << 20; /* the latter merges them */
+        clean_configure(c);
+        sim_disk_set_quota(c->w.disk, sim_disk_used_bytes(c->w.disk) + free_bytes);
+        c->options.reserve_bytes = round < 2 ? 0 : free_bytes / 8;
+        assert_int_equal(clean_run(c), STELE_NO_SPACE);
+        assert_non_null(strstr(c->w.error.text, "00000000000000000000.log: the disk is full"));
+        assert_int_equal(stele_log_compaction(c->w.log)->cleaned_offset, 0);
+        assert_int_equal(c->stats.records_removed, 99);
+        clean_check(c);
+        clean_check_files(c);
+
+        /* The tombstone's retention begins only now that its value goes. */
+        c->w.test.wall_ms += CLEAN_RETENTION_MS;
+        assert_ok(clean_run(c));
+        assert_ok(clean_run(c));
+        clean_check(c);
+        assert_int_equal(keyed_count(&c->model, "a"), 0);
+        assert_int_equal(keyed_count(&c->model, "A"), 1);
+        clean_world_deinit(c);
+    }
+}
+
+/* Both limits were lowered after the batches were accepted. */
+static void cleans_batches_that_are_larger_than_its_memory(void **state)
+{
+    enum { VALUE_BYTES = 12 << 20 };
+    (void)state;
+    struct stele_test_mem own;
+    stele_test_mem_init(&own);
+    void *value = stele_mem_alloc(&own.mem, STELE_MEM_TOOL, VALUE_BYTES);
+    for (int codec = STELE_CODEC_GZIP; codec < STELE_CODEC_COUNT; codec++) {
+        struct clean_world world, *c = &world;
+        struct stele_buf *batch = NULL;
+        struct stele_appended appended;
+        struct stele_time_offset found;
+        const struct stele_batch_options options = {
+            .codec = (enum stele_codec)codec, .codec_level = 1, .producer_id = -1, .base_sequence = -1};
+        struct stele_batch_builder *builder = stele_batch_builder_new(&own.mem, &options);
+        for (int i = 0; i < 2; i++) {
+            const struct stele_record_in record = {
+                .timestamp = WORLD_TIME, .key = "k", .key_bytes = 1, .value = value, .value_bytes = i * VALUE_BYTES};
+            assert_ok(stele_batch_builder_add(builder, &record));
+        }
+        assert_ok(stele_batch_builder_finish(builder, &batch));
+        clean_world_init(c, 1);
+        const struct stele_append append = {
+            .bytes = batch->bytes, .count = batch->count, .origin = STELE_ORIGIN_REPLICATION};
+        assert_ok(stele_log_append(c->w.log, &append, &appended));
+        clean_seal(c);
+        c->w.open.config.max_unpacked_bytes = 1024;
+        clean_configure(c);
+        c->w.test.env.mem->limit_bytes = c->w.test.env.mem->total_bytes + (10 << 20);
+        assert_ok(clean_run(c));
+        assert_int_equal(c->stats.records_removed, 1);
+        assert_ok(stele_log_offset_at(c->w.log, WORLD_TIME, &found));
+        assert_int_equal(found.offset, 1);
+        clean_world_deinit(c);
+        stele_buf_unref(batch);
+        stele_batch_builder_free(builder);
+    }
+    stele_mem_free(&own.mem, value);
 }
 
 static void waits_for_another_write_of_the_state(void **state)
@@ -217,6 +290,31 @@ static void fits_its_map_under_the_memory_limit(void **state)
     assert_true(c->stats.is_map_full);
 }
 
+/* Stored state beyond the limit does not starve the map, and it gets something even if requests could take all. */
+static void leaves_requests_their_budget(void **state)
+{
+    static const struct {
+        int64_t stored_bytes, budget_bytes;
+        bool is_map_full;
+    } rows[] = {{0, 2 << 20, false}, {64 << 20, 2 << 20, false}, {0, 8 << 20, true}};
+    (void)state;
+    for (size_t row = 0; row < STELE_ARRAY_LEN(rows); row++) {
+        struct clean_world world, *c = &world;
+        clean_world_init(c, 1);
+        struct stele_mem *mem = c->w.test.env.mem;
+        clean_write(c, "abcdefghijklmnopqrstuvwxyz |");
+        void *stored = stele_mem_raw(mem, STELE_MEM_OFFSETS, (size_t)rows[row].stored_bytes);
+        mem->limit_bytes = 8 << 20;
+        stele_budget_set(mem, STELE_BUDGET_REQUESTS, rows[row].budget_bytes, 0);
+        c->options.room_divisor = 900; /* so that 26 keys make a difference */
+        assert_ok(clean_run(c));
+        assert_int_equal(c->stats.is_map_full, rows[row].is_map_full);
+        assert_true(c->stats.end_offset > 0);
+        stele_mem_free(mem, stored);
+        clean_world_deinit(c);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, clean_set_up, clean_tear_down)
@@ -225,10 +323,13 @@ int main(void)
         cmocka_unit_test(survives_a_crash_at_every_call),
         cmocka_unit_test(can_be_cancelled_or_abandoned_after_every_job),
         TEST(a_full_disk_fails_the_pass_but_not_the_log),
+        cmocka_unit_test(frees_the_later_segments_of_a_full_disk_first),
+        cmocka_unit_test(cleans_batches_that_are_larger_than_its_memory),
         TEST(waits_for_another_write_of_the_state),
         TEST(reports_a_corrupt_batch_and_changes_nothing),
         TEST(passes_over_corrupt_batches_below_the_log_start),
         TEST(fits_its_map_under_the_memory_limit),
+        cmocka_unit_test(leaves_requests_their_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
