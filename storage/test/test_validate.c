@@ -196,6 +196,49 @@ static void test_sizes(void **state)
     expect(build(&options, 9, "k", NOW_MS), STELE_MESSAGE_TOO_LARGE, "recompressed");
 }
 
+static void expect_large(enum stele_codec codec, int32_t key_bytes, int32_t value_bytes, const char *refusal)
+{
+    struct stele_batch_options options = plain_options();
+    struct stele_validated out;
+    struct stele_error error = {.text = ""};
+    struct stele_buf *batch = NULL;
+    options.codec = codec;
+    options.codec_level = codec == STELE_CODEC_LZ4 ? STELE_CODEC_LEVEL_DEFAULT : 1;
+    void *zeros = stele_mem_alloc(&memory.mem, STELE_MEM_TOOL, (size_t)key_bytes + (size_t)value_bytes);
+    const struct stele_record_in in = {
+        .timestamp = NOW_MS, .key = zeros, .key_bytes = key_bytes, .value = zeros, .value_bytes = value_bytes};
+    struct stele_batch_builder *builder = stele_batch_builder_new(&memory.mem, &options);
+    assert_ok(stele_batch_builder_add(builder, &in));
+    assert_ok(stele_batch_builder_finish(builder, &batch));
+    stele_batch_builder_free(builder);
+    stele_mem_free(&memory.mem, zeros);
+    assert_true(stele_validate_is_long(batch->bytes, batch->count));
+    const enum stele_err err = stele_validate(&memory.mem, &config, batch->bytes, batch->count, NOW_MS, &out, &error);
+    assert_int_equal(err, refusal == NULL ? STELE_OK : STELE_INVALID_RECORD);
+    if (refusal == NULL)
+        stele_buf_unref(out.rebuilt);
+    else if (strstr(error.text, refusal) == NULL)
+        fail_msg("'%s' does not say '%s'", error.text, refusal);
+    stele_buf_unref(batch);
+}
+
+static void test_streamed_batches(void **state)
+{
+    enum { MIB = 1 << 20 };
+    (void)state;
+    config.max_unpacked_bytes = (int64_t)6 * MIB;
+    for (int codec = STELE_CODEC_GZIP; codec < STELE_CODEC_COUNT; codec++) {
+        expect_large((enum stele_codec)codec, 1, 5 * MIB, NULL);
+        expect_large((enum stele_codec)codec, 1, 6 * MIB, "raise max.unpacked.bytes");
+    }
+    stele_log_config_default(&config);
+    expect_large(STELE_CODEC_ZSTD, 65 * MIB, 1, "held in memory, so set max.unpacked.bytes");
+    config.compression_producer = false;
+    config.compression = STELE_CODEC_LZ4;
+    expect_large(STELE_CODEC_ZSTD, 1, 5 * MIB, NULL);
+    expect_large(STELE_CODEC_ZSTD, 1, 65 * MIB, "held in memory, so set max.unpacked.bytes");
+}
+
 /* Both bounds are held, to the millisecond and at the ends of 64 bits. */
 static void test_timestamps(void **state)
 {
@@ -526,6 +569,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_faults, setup, teardown),
         cmocka_unit_test_setup_teardown(test_sizes, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_streamed_batches, setup, teardown),
         cmocka_unit_test_setup_teardown(test_timestamps, setup, teardown),
         cmocka_unit_test_setup_teardown(test_compacted, setup, teardown),
         cmocka_unit_test_setup_teardown(test_restamps, setup, teardown),
