@@ -5,6 +5,7 @@ again, and the same consumer has to get every record.
 """
 
 import asyncio
+import contextlib
 import os
 import signal
 import sys
@@ -109,7 +110,10 @@ class Aiokafka:
 
     async def stop(self) -> None:
         await self.consumer.commit()
-        await self.consumer.stop()
+        # After it has left the group, stop() cancels its fetches. One that is backing off from the killed node lets
+        # the CancelledError escape.
+        with contextlib.suppress(asyncio.CancelledError):
+            await self.consumer.stop()
         admin = self.lib.admin.AIOKafkaAdminClient(bootstrap_servers=SERVERS)
         await admin.start()
         assert sum(entry.offset for entry in (await admin.list_consumer_group_offsets(NAME)).values()) == 2 * HALF
