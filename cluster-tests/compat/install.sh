@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Installs a pinned client or suite from its registry into build/compat/NAME, unless it is there.
-#   install.sh franz-go|franz-secure|go|librdkafka|kafkajs|kafka-python|python|java-VERSION|rsyslog|streams
+#   install.sh franz-go|franz-secure|go|go-readers|librdkafka|kafkajs|kafka-python|python|java-VERSION|rsyslog|streams
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
 clients=$(realpath -m "$here/../../build/compat")
 home=$clients/$name
 FRANZ_GO=v1.22.3
+GO_CLIENTS=(github.com/IBM/sarama@v1.62.0 github.com/segmentio/kafka-go@v0.4.51)
 export GOPATH=$clients/gopath GOMODCACHE=$clients/gopath/mod GOCACHE=$clients/gopath/cache GOFLAGS=-modcacherw
 
 install_franz-go() {
@@ -25,8 +26,15 @@ install_franz-secure() {
 install_go() {
     cp "$here/go_clients.go" .
     go mod init clients
-    go get github.com/IBM/sarama@v1.62.0 github.com/segmentio/kafka-go@v0.4.51
+    go get "${GO_CLIENTS[@]}"
     go build -o go_clients go_clients.go
+}
+
+install_go-readers() {
+    cp "$here/go_readers.go" .
+    go mod init readers
+    go get "${GO_CLIENTS[@]}" "github.com/twmb/franz-go/pkg/kgo@$FRANZ_GO"
+    go build -o go_readers go_readers.go
 }
 
 install_python() {
@@ -77,7 +85,8 @@ librdkafka) version=1.10.1 ;;
 kafkajs) version=2.2.4 ;;
 streams) version=4.4.0 ;;
 java-*) version=${name#java-} name=java ;;
-go) version=$({ declare -f install_go && cat "$here/go_clients.go"; } | cksum | tr ' ' -) ;;
+go) version=$({ echo "${GO_CLIENTS[@]}" && cat "$here/go_clients.go"; } | cksum | tr ' ' -) ;;
+go-readers) version=$({ echo "${GO_CLIENTS[@]}" $FRANZ_GO && cat "$here/go_readers.go"; } | cksum | tr ' ' -) ;;
 python) version=$(declare -f install_python | cksum | tr ' ' -) ;;
 kafka-python | rsyslog) version=debian ;;
 *) echo "install.sh: there is no client '$name'" >&2 && exit 2 ;;
