@@ -1,20 +1,23 @@
 /* Lists the groups of all nodes. A round asks every node. It counts only if each partition of __consumer_offsets was
- * covered by exactly one node: a gap would hide groups, and of two nodes one is a deposed coordinator. */
+ * covered by exactly one node: a gap would hide groups, and of two nodes one is a deposed coordinator. A node
+ * with many groups lists them in slices, and must cover the same partitions in each. */
 #include "client/admin_internal.h"
 
 #include "base/sort.h"
 
 #include <string.h>
 
-enum { ATTEMPT_MS = 2000, PARTITIONS_MAX = 1 << 20 };
+enum { ATTEMPT_MS = 2000, PARTITIONS_MAX = 1 << 20, SLICES_MAX = 1 << 16 };
 
 struct round {
     struct stele_client *client;
     struct stele_group_listings *listings; /* the memory of everything here */
     int32_t node_id;                       /* that is being asked */
     struct stele_group_listing **groups;
-    size_t group_count;
-    int32_t *owners; /* for each partition, how many nodes cover it; NULL: the topic does not exist */
+    size_t group_count, group_capacity;
+    int32_t slice, slice_count; /* of that node; the slice that is being asked for */
+    uint64_t covered_hash;      /* of the partitions in its first slice */
+    int32_t *owners;            /* for each partition, how many nodes cover it; NULL: the topic does not exist */
     int32_t partition_count;
     bool has_response;
     struct stele_error trouble; /* of the last node that failed */
@@ -43,11 +46,15 @@ static enum stele_err note_partitions(struct round *round, const struct stele_li
 static enum stele_err note_groups(struct round *round, const struct stele_list_groups_response *listed)
 {
     struct stele_answer_memory *memory = stele_answer_of(round->listings);
-    struct stele_group_listing **groups = stele_answer_list(memory, round->group_count + listed->group_count);
+    struct stele_group_listing **groups = round->groups;
+    if (groups == NULL || round->group_count + listed->group_count > round->group_capacity) {
+        round->group_capacity = 2 * round->group_count + listed->group_count;
+        groups = stele_answer_list(memory, round->group_capacity);
+    }
     struct stele_group_listing *added = stele_answer_alloc(memory, (listed->group_count + 1) * sizeof(*added));
     if (groups == NULL || added == NULL)
         return STELE_NO_MEMORY;
-    for (size_t i = 0; i < round->group_count; i++)
+    for (size_t i = 0; groups != round->groups && i < round->group_count; i++)
         groups[i] = round->groups[i];
     for (size_t i = 0; i < listed->group_count; i++) {
         const struct stele_listed_group *from = &listed->groups[i];
@@ -62,17 +69,37 @@ static enum stele_err note_groups(struct round *round, const struct stele_list_g
     return memory->is_out_of_memory ? STELE_NO_MEMORY : STELE_OK;
 }
 
+static uint64_t hash_covered(const struct stele_list_groups_response *listed)
+{
+    uint64_t hash = listed->partition_count;
+    for (size_t i = 0; i < listed->partition_count; i++)
+        hash = hash * UINT64_C(1099511628211) + (uint32_t)listed->partitions[i];
+    return hash;
+}
+
+static enum stele_err take_slice(struct round *round, const struct stele_list_groups_response *listed)
+{
+    if (listed->needed_slice_count > SLICES_MAX)
+        return STELE_MALFORMED;
+    if (round->slice == 0 && listed->needed_slice_count > round->slice_count) {
+        round->slice_count = listed->needed_slice_count;
+        return STELE_OK;
+    }
+    if (listed->needed_slice_count != 0 || (round->slice > 0 && hash_covered(listed) != round->covered_hash))
+        return STELE_COORDINATOR_NOT_AVAILABLE;
+    round->covered_hash = hash_covered(listed);
+    enum stele_err err = note_groups(round, listed);
+    if (err != STELE_OK || ++round->slice < round->slice_count)
+        return err;
+    round->has_response = true;
+    return note_partitions(round, listed);
+}
+
 static void take_groups(struct stele_waited *waited, const struct stele_response *response)
 {
     const struct stele_list_groups_response *listed = &response->body.list_groups;
     struct round *round = waited->arg;
-    enum stele_err err = listed->err;
-    if (err == STELE_OK)
-        err = note_partitions(round, listed);
-    if (err == STELE_OK)
-        err = note_groups(round, listed);
-    round->has_response = round->has_response || err == STELE_OK;
-    stele_waited_end(waited, err, listed->message);
+    stele_waited_end(waited, listed->err != STELE_OK ? listed->err : take_slice(round, listed), listed->message);
 }
 
 /* Errors: those that another round cannot fix. A node that is down may coordinate nothing. */
@@ -80,12 +107,21 @@ static enum stele_err ask_node(struct round *round, struct stele_client_node *no
 {
     struct stele_client *client = round->client;
     struct stele_error error = {.text = ""};
-    struct stele_waited waited = {.node = node, .take = take_groups, .error = &error, .arg = round};
-    struct stele_request request = {.header.api = STELE_API_LIST_GROUPS};
+    struct stele_waited waited;
+    const size_t group_count = round->group_count;
     round->node_id = node_id;
-    if (stele_client__wait_once(client, &waited, &request,
-                                stele_min_i64(until, stele_client__now_ms(client) + ATTEMPT_MS)) == STELE_OK)
-        return STELE_OK;
+    round->slice = 0;
+    round->slice_count = 1;
+    for (bool is_ok = true; is_ok;) {
+        struct stele_request request = {.header.api = STELE_API_LIST_GROUPS,
+                                        .body.list_groups = {.slice_count = round->slice_count, .slice = round->slice}};
+        waited = (struct stele_waited){.node = node, .take = take_groups, .error = &error, .arg = round};
+        is_ok = stele_client__wait_once(client, &waited, &request,
+                                        stele_min_i64(until, stele_client__now_ms(client) + ATTEMPT_MS)) == STELE_OK;
+        if (is_ok && round->slice == round->slice_count)
+            return STELE_OK;
+    }
+    round->group_count = group_count;
     enum stele_err err = stele_client__explain_groups(client, &waited);
     round->trouble = error;
     if (stele_answer_of(round->listings)->is_out_of_memory)

@@ -308,21 +308,32 @@ enum stele_err stele_groups_describe(struct stele_groups *groups, struct stele_g
     return stele_coord_end(groups, stele_coord_group_end(groups, group));
 }
 
+static bool is_listed(const struct stele_group_step *step, const struct coord_group *group)
+{
+    return step->slice_count == 0 || group->hh.hashv % step->slice_count == step->slice;
+}
+
 enum stele_err stele_groups_list(struct stele_groups *groups, struct stele_group_step *step,
                                  struct stele_list_groups_response *out_response)
 {
     if (!stele_coord_begin(groups, step))
         return stele_coord_end(groups, 0);
-    struct stele_listed_group *entries = response_array(groups, HASH_COUNT(groups->groups), sizeof *entries);
+    size_t count = 0;
+    for (const struct coord_group *group = groups->groups; group != NULL; group = group->hh.next)
+        count += is_listed(step, group);
+    struct stele_listed_group *entries = response_array(groups, count, sizeof *entries);
     out_response->groups = entries;
     out_response->group_count = 0;
-    for (const struct coord_group *group = groups->groups; entries != NULL && group != NULL; group = group->hh.next)
+    for (const struct coord_group *group = groups->groups; entries != NULL && group != NULL; group = group->hh.next) {
+        if (!is_listed(step, group))
+            continue;
         entries[out_response->group_count++] = (struct stele_listed_group){
             .group_id = stele_coord_response_text(groups, group->id),
             .state = group->type->state(group),
             .member_count = (int32_t)stele_coord_member_count(group),
             .offset_count = (int32_t)HASH_COUNT(group->offsets),
             .protocol_type = stele_coord_response_text(groups, group->type->protocol_type(group))};
+    }
     return stele_coord_end(groups, groups->end_offset);
 }
 

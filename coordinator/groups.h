@@ -117,6 +117,9 @@ struct stele_group_step {
     bool (*may_see)(const void *viewer, const char *topic);
     const void *viewer;
 
+    /* Of a listing: only the groups whose hash leaves the remainder `slice`. A count of 0 means all. */
+    uint32_t slice, slice_count;
+
     int64_t wait_offset; /* out: the end of the last record that the response depends on; 0: none */
 };
 

@@ -19,6 +19,28 @@ static void list_groups(int32_t node_id, struct stele_list_groups_response *resp
     response->group_count = response->partition_count = 1;
 }
 
+static int slices_left; /* that node 2 serves before it loses its partitions for one response */
+
+/* Node 2 has "pears" in the second of three slices, and "apples" in the third. */
+static void list_slices(struct peer *peer, const struct stele_request *request, struct stele_response *response)
+{
+    static const int32_t partitions[] = {0, 1};
+    static const struct stele_listed_group groups[] = {{"pears", STELE_GROUP_STABLE, 2, 4, NULL},
+                                                       {"apples", STELE_GROUP_EMPTY, 0, 1, ""}};
+    const struct stele_list_groups_request *wanted = &request->body.list_groups;
+    struct stele_list_groups_response *listed = &response->body.list_groups;
+    *listed = (struct stele_list_groups_response){.total_partitions = 2};
+    if (peer->last_admin_node != 2)
+        return;
+    listed->needed_slice_count = wanted->slice_count == 3 ? 0 : 3;
+    if (listed->needed_slice_count != 0 || slices_left-- == 0)
+        return;
+    listed->partitions = partitions;
+    listed->partition_count = 2;
+    listed->groups = &groups[wanted->slice / 2];
+    listed->group_count = wanted->slice > 0;
+}
+
 static void describe_group(const struct stele_describe_group_request *request,
                            struct stele_describe_group_response *response)
 {
@@ -95,6 +117,16 @@ static struct stele_result check_list(struct stele_client *client)
     assert_int_equal(list->groups[1]->member_count, 2);
     stele_group_listings_free(list);
     return result;
+}
+
+static void test_a_list_in_slices_is_whole(void **state)
+{
+    struct peer_group *group = begin(state);
+    group->peer.admin = list_slices;
+    for (int served = 0; served <= 3; served++) {
+        slices_left = served;
+        assert_int_equal(check_list(group->client).code, 0);
+    }
 }
 
 static struct stele_result check_describe(struct stele_client *client)
@@ -208,6 +240,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(test_the_list_is_complete_or_an_error),
+        GROUP_TEST(test_a_list_in_slices_is_whole),
         GROUP_TEST(test_errors),
         GROUP_TEST(test_every_call_with_memory_failures),
     };

@@ -3,11 +3,15 @@
 #include "node/api/services.h"
 #include "node/coordinator/group_service.h"
 
+enum { SLICE_GROUPS = 5000 }; /* about, in one slice */
+
 struct list_part {
     struct stele_coordinator_request request;
     struct listing *listing;
     struct stele_arena arena; /* used on the coordinator's shard */
     struct stele_list_groups_response response;
+    int64_t group_count; /* of the partition */
+    bool needs_slices;
 };
 
 struct listing {
@@ -31,8 +35,18 @@ static void respond(struct listing *listing)
     struct stele_server_call *call = listing->call;
     struct stele_list_groups_response *response = &call->response.body.list_groups;
     size_t count = 0;
-    for (size_t i = 0; i < listing->count; i++)
+    int64_t total = 0;
+    bool needs_slices = false;
+    for (size_t i = 0; i < listing->count; i++) {
         count += listing->parts[i].response.group_count;
+        total += listing->parts[i].group_count;
+        needs_slices |= listing->parts[i].needs_slices;
+    }
+    if (needs_slices) {
+        response->needed_slice_count = (int32_t)(total / SLICE_GROUPS + 2);
+        stele_server_call_done(call);
+        return;
+    }
     struct stele_listed_group *groups = stele_arena_array(&call->arena, count, sizeof(*groups));
     int32_t *partitions = stele_arena_array(&call->arena, listing->count, sizeof(*partitions));
     if (groups == NULL || partitions == NULL) {
@@ -57,7 +71,15 @@ static void respond(struct listing *listing)
 static enum stele_err run(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
 {
     struct list_part *part = STELE_CONTAINER_OF(request, struct list_part, request);
+    const struct stele_list_groups_request *wanted = &part->listing->call->request.body.list_groups;
+    /* The partitions are listed at the same time, so each takes the others to be as large as itself. */
+    part->group_count = stele_groups_count(coordinator->machine).groups;
+    part->needs_slices = wanted->slice_count == 1 && part->group_count * (int64_t)part->listing->count > SLICE_GROUPS;
+    if (part->needs_slices)
+        return STELE_OK;
     struct stele_group_step step = stele_group_step_now(coordinator, &part->arena);
+    step.slice = (uint32_t)wanted->slice;
+    step.slice_count = (uint32_t)stele_max_i64(wanted->slice_count, 0);
     enum stele_err err = stele_groups_list(coordinator->machine, &step, &part->response);
     request->wait_offset = step.wait_offset;
     return err;

@@ -502,6 +502,45 @@ static void test_offsets_beyond_the_memory_limit_are_loaded_listed_and_deleted(v
     end();
 }
 
+static struct stele_list_groups_response list_slice(int32_t slice, int32_t slice_count)
+{
+    return call((struct stele_request){.header.api = STELE_API_LIST_GROUPS,
+                                       .body.list_groups = {.slice = slice, .slice_count = slice_count}})
+        .body.list_groups;
+}
+
+static void test_many_groups_are_listed_in_slices(void **state)
+{
+    (void)state;
+    enum { GROUPS = 250, PARTITIONS = 50 };
+    char group_id[16];
+    begin_without_groups(12);
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "offsets.topic.num.partitions", "50"));
+    assert_ok(find("g").err);
+    node_world_pass(world, 100);
+    /* A node judges the size of its list by its largest partition. */
+    for (int i = 0, count = 0; count < GROUPS; i++) {
+        (void)snprintf(group_id, sizeof(group_id), "%d", i);
+        if (stele_group_partition(group_id, PARTITIONS) != 0)
+            continue;
+        assert_ok(commit(group_id, 1));
+        count++;
+    }
+    assert_int_equal(list_slice(0, 0).group_count, GROUPS);
+    struct stele_list_groups_response whole = list_slice(0, 1);
+    assert_int_equal(whole.needed_slice_count, 2);
+    assert_int_equal(whole.group_count + whole.partition_count, 0);
+    size_t total = 0;
+    for (int32_t i = 0; i < whole.needed_slice_count; i++) {
+        struct stele_list_groups_response slice = list_slice(i, whole.needed_slice_count);
+        assert_int_equal(slice.partition_count, PARTITIONS);
+        assert_in_range(slice.group_count, GROUPS / 3, 2 * GROUPS / 3);
+        total += slice.group_count;
+    }
+    assert_int_equal(total, GROUPS);
+    end();
+}
+
 static void keep_text(void *arg, struct stele_buf *text)
 {
     char **out = arg;
@@ -613,6 +652,7 @@ int main(void)
         cmocka_unit_test(test_a_node_stops_with_records_that_wait_for_room),
         cmocka_unit_test(test_a_batch_or_response_beyond_the_memory_limit_spares_other_groups),
         cmocka_unit_test(test_offsets_beyond_the_memory_limit_are_loaded_listed_and_deleted),
+        cmocka_unit_test(test_many_groups_are_listed_in_slices),
         cmocka_unit_test(test_lag_is_described_and_exported),
         cmocka_unit_test(test_stop_or_crash_at_any_step),
         cmocka_unit_test(test_every_allocation_may_fail),
