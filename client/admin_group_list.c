@@ -47,7 +47,7 @@ static enum stele_err note_groups(struct round *round, const struct stele_list_g
 {
     struct stele_answer_memory *memory = stele_answer_of(round->listings);
     struct stele_group_listing **groups = round->groups;
-    if (groups == NULL || round->group_count + listed->group_count > round->group_capacity) {
+    if (round->group_capacity == 0 || round->group_count + listed->group_count > round->group_capacity) {
         round->group_capacity = 2 * round->group_count + listed->group_count;
         groups = stele_answer_list(memory, round->group_capacity);
     }

@@ -3,6 +3,8 @@
 #include "coordinator/classic_state.h"
 #include "coordinator/migration.h"
 
+#include <stdio.h>
+
 enum { RETRY_SOON_MS = 1, RETRY_FOR_MEMORY_MS = 5000, OVERDRAFT_BYTES = 32 << 10 };
 
 int64_t stele_groups_membership_end(const struct stele_groups *groups, const char *group_id)
@@ -31,11 +33,14 @@ static bool may_grow(const struct stele_groups *groups, enum stele_budget_kind k
 static enum stele_err refuse(const struct stele_groups *groups, const struct coord_group *group,
                              enum stele_budget_kind kind, enum stele_err err, struct stele_error *error)
 {
-    char text[STELE_BUDGET_ERROR_BYTES];
+    char text[STELE_BUDGET_ERROR_BYTES], reserved[64] = "";
+    if (kind == STELE_BUDGET_GROUPS)
+        (void)snprintf(reserved, sizeof reserved, " Groups have reserved %lld bytes.",
+                       (long long)groups->config.ledgers->groups.total_bytes);
     stele_coord_note_pressure(groups, group, kind, STELE_BUDGET_REFUSED);
     return stele_error_set(error, err,
-                           "%s. Above %d %% of the budget, only groups and clients that hold little may grow",
-                           stele_budget_error(groups->mem, kind, text), STELE_LEDGER_COMMON_PERCENT);
+                           "%s.%s Above %d %% of the budget, only groups and clients that hold little may grow",
+                           stele_budget_error(groups->mem, kind, text), reserved, STELE_LEDGER_COMMON_PERCENT);
 }
 
 /** How far a group may exceed its reservation: not at all for a member that takes no other's place. */
