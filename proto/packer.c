@@ -44,6 +44,7 @@ static enum stele_err append(struct stele_packer *packer, const void *bytes, siz
     const enum stele_err err = reserve(packer, count);
     if (err != STELE_OK)
         return err;
+    STELE_ASSERT(packer->out != NULL);
     memcpy(packer->out + packer->out_count, bytes, count);
     packer->out_count += count;
     return STELE_OK;

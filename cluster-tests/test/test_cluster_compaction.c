@@ -490,6 +490,36 @@ static void test_corrupt_base_offset_is_not_copied_as_a_gap(void **unused)
     }
 }
 
+static void set_threads(int32_t node_id, const char *count)
+{
+    const char subject[] = {(char)('0' + node_id), 0};
+    assert_ok(alter(STELE_SUBJECT_NODE, subject, "log.cleaner.threads", count));
+}
+
+/* Its own old values fill the disk before it has copied the leader's compacted range. */
+static void test_filling_replica_frees_its_full_disk(void **unused)
+{
+    enum { RESERVE_BYTES = 100000, ROOM_BYTES = 12000 };
+    (void)unused;
+    set_up(3);
+    const int32_t full = others[1];
+    set_threads(full, "0");
+    for (int i = 0; i < 500; i++)
+        write_key(HOT);
+    take_out(full);
+    write_many(FIRST_COLD, 4 * COLD_KEYS);
+    cluster_nodes_run(&cluster, SETTLE_US);
+    cluster_nodes_set(&cluster, "log.dir.reserve.bytes", "100000");
+    sim_disk_commit_names(server(full)->disk);
+    sim_disk_set_quota(server(full)->disk, sim_disk_used_bytes(server(full)->disk) + RESERVE_BYTES + ROOM_BYTES);
+    cluster_nodes_start(&cluster);
+    cluster_nodes_run(&cluster, SETTLE_US);
+    assert_in_range(end_of(full), 501, state_of(full)->gaps_below - 1);
+    set_threads(full, "1");
+    expect_compacted();
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -506,6 +536,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_half_filled_replica_is_elected),
         cmocka_unit_test(test_filled_leader_truncates_an_uncommitted_tail),
         cmocka_unit_test(test_follower_reaches_the_end_of_a_log_that_ends_in_a_gap),
+        cmocka_unit_test(test_filling_replica_frees_its_full_disk),
         cmocka_unit_test(test_corrupt_base_offset_is_not_copied_as_a_gap),
     };
 #ifdef STELE_MUTATIONS

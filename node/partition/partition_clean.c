@@ -60,7 +60,9 @@ struct stele_clean_obstacle stele_partition__clean_obstacle(const struct stele_p
         return obstacle("truncating", "the replica is adjusting its log to the leader's");
     if (!partition->is_named)
         return obstacle_of(STELE_CLEAN_UNFLUSHED);
-    if (is_filling(partition))
+    /* On a full disk, only cleaning lets the copy go on. Such a pass does not raise the cleaned offset: the log lacks
+     * records that supersede some of its own. */
+    if (is_filling(partition) && !stele_log_dirs_is_full(node->log_dirs, partition->dir))
         return obstacle("filling", "the replica is still copying the leader's compacted range");
     return obstacle(NULL, NULL);
 }
@@ -311,7 +313,8 @@ void stele_partition__clean(struct stele_partition *partition)
         .load_percent = limits->load_percent > 0 ? limits->load_percent : 1,
         .reserve_bytes = stele_log_dirs_reserve(partition->shard->node->log_dirs) / RESERVE_LEFT_DIVISOR,
         .room_divisor = room_divisor(partition),
-        .map_from = cleaning->map_from};
+        .map_from = cleaning->map_from,
+        .is_incomplete = is_filling(partition)};
     struct stele_error error = {.err = STELE_OK};
     STELE_ASSERT(cleaning->pass == NULL);
     cleaning->is_cancelled = false;

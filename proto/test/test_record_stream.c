@@ -85,7 +85,8 @@ static void expect_heads(struct stele_record_stream *stream, struct stele_record
         assert_int_equal(head.has_value, record.value != NULL);
         assert_int_equal(head.key != NULL, record.key != NULL);
         assert_int_equal(head.key_bytes, record.key_bytes);
-        assert_true(head.key == NULL || memcmp(head.key, record.key, (size_t)head.key_bytes) == 0);
+        assert_true(head.key == NULL || record.key == NULL ||
+                    memcmp(head.key, record.key, (size_t)head.key_bytes) == 0);
         assert_int_equal(stele_record_head_bytes(&head, head.timestamp - walker->header.base_timestamp),
                          walker->reader.at - start);
     }

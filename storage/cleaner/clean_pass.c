@@ -6,20 +6,22 @@
 /* --- begin and end --- */
 
 static struct stele_filter_rules rules_of(const struct stele_log *log, const struct stele_clean_input *input,
-                                          const struct stele_clean_choice *choice, int64_t map_from)
+                                          const struct stele_clean_choice *choice,
+                                          const struct stele_clean_options *options)
 {
-    const bool is_incomplete = map_from > choice->first_dirty_offset && map_from < choice->first_uncleanable_offset;
+    const int64_t map_from = options->map_from;
+    const bool skips_keys = map_from > choice->first_dirty_offset && map_from < choice->first_uncleanable_offset;
     const struct stele_compaction *state = stele_log_compaction(log);
     int64_t tombstones_below = stele_min_i64(input->tombstone_horizon, state->cleaned_offset);
     /* A marker is unused here because later records superseded its data. Another replica needs it until that replica
      * has cleaned through those records too. */
     bool have_all_caught_up = input->tombstone_horizon >= stele_max_i64(state->cleaned_offset, state->gaps_below);
-    return (struct stele_filter_rules){.dirty_offset = is_incomplete ? map_from : choice->first_dirty_offset,
+    return (struct stele_filter_rules){.dirty_offset = skips_keys ? map_from : choice->first_dirty_offset,
                                        .end_offset = choice->first_uncleanable_offset,
                                        .tombstones_below = tombstones_below,
                                        .markers_below = have_all_caught_up ? tombstones_below : 0,
                                        .is_clock_trusted = input->is_clock_trusted,
-                                       .is_incomplete = is_incomplete,
+                                       .is_incomplete = skips_keys || options->is_incomplete,
                                        .wall_ms = input->wall_ms,
                                        .delete_retention_ms = stele_log_config(log)->delete_retention_ms,
                                        .unpacked_bytes_max = stele_log_config_held_bytes(stele_log_config(log))};
@@ -108,7 +110,7 @@ enum stele_err stele_cleaner_begin(struct stele_log *log, const struct stele_cle
         .env = env,
         .dir = stele_log_dir(log),
         .options = *options,
-        .rules = rules_of(log, input, &choice, options->map_from),
+        .rules = rules_of(log, input, &choice, options),
         .stats = {.first_dirty_offset = choice.first_dirty_offset, .corrupt_offset = -1},
         .last_epoch = INT64_MIN,
         .changed_pos = -1,

@@ -82,6 +82,7 @@ struct stele_clean_options {
     /* If it is inside the dirty range, the keys below it are not mapped, and the pass is incomplete. On a full disk,
      * this reaches the segments beyond a full map. */
     int64_t map_from;
+    bool is_incomplete; /* the pass is only to free space, whatever it achieves */
 };
 
 /** Totals of a pass so far. */
