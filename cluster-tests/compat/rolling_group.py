@@ -1,0 +1,114 @@
+"""RollingGroup.java with librdkafka: rolling_group.py SERVERS TOPIC eager|cooperative static|dynamic COORDINATOR_PID"""
+
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Callable
+
+from confluent_kafka import Consumer, ConsumerGroupState, ConsumerGroupType, KafkaError, KafkaException, Producer
+from confluent_kafka.admin import AdminClient
+
+SERVERS, TOPIC, ASSIGNOR, MEMBERSHIP, COORDINATOR_PID = sys.argv[1:]
+MEMBERS, PARTITIONS = 3, 6
+owners: dict[int, "Member"] = {}
+read: set[bytes] = set()
+
+
+def fail(why: object) -> None:
+    print(f"failed: {why}", file=sys.stderr, flush=True)
+    os._exit(1)
+
+
+class Member(threading.Thread):
+    def __init__(self, number: int, protocol: str) -> None:
+        super().__init__(daemon=True)
+        config = {"bootstrap.servers": SERVERS, "group.id": TOPIC, "group.protocol": protocol}
+        config |= {"auto.offset.reset": "earliest", "enable.auto.commit": "false"}
+        if MEMBERSHIP == "static":
+            config["group.instance.id"] = f"member-{number}"
+        if protocol == "classic":
+            config["heartbeat.interval.ms"] = "500"
+            config["partition.assignment.strategy"] = "range" if ASSIGNOR == "eager" else "cooperative-sticky"
+        self.consumer = Consumer(config)
+        self.is_stopping = False
+        self.start()
+
+    def run(self) -> None:
+        self.consumer.subscribe([TOPIC], self.on_assign, self.on_revoke, lambda _, lost: fail(f"{lost} were lost"))
+        while not self.is_stopping:
+            if (record := self.consumer.poll(0.1)) is None:
+                continue
+            if record.error() or record.value() in read:
+                fail(record.error() or f"record {record.value()} was read twice")
+            read.add(record.value())
+        self.commit()
+        self.consumer.close()
+
+    def commit(self) -> None:
+        try:
+            self.consumer.commit(asynchronous=False)
+        except KafkaException as thrown:
+            if thrown.args[0].code() != KafkaError._NO_OFFSET:
+                raise
+
+    def on_assign(self, _: Consumer, partitions: list) -> None:
+        for it in partitions:
+            if it.partition in owners:
+                fail(f"partition {it.partition} has two owners")
+            owners[it.partition] = self
+
+    def on_revoke(self, _: Consumer, partitions: list) -> None:
+        if not self.is_stopping:
+            self.commit()
+        for it in partitions:
+            del owners[it.partition]
+
+
+threading.excepthook = lambda thrown: fail(repr(thrown.exc_value))
+admin = AdminClient({"bootstrap.servers": SERVERS})
+producer = Producer({"bootstrap.servers": SERVERS, "enable.idempotence": True})
+members = [Member(number, "classic") for number in range(MEMBERS)]
+sent = 0
+
+
+def wait_for(what: str, condition: Callable[[], bool], per_round: int = PARTITIONS) -> None:
+    global sent
+    end = time.monotonic() + 120
+    while not condition():
+        if time.monotonic() > end:
+            fail(f"timed out: {what}")
+        for partition in range(per_round):
+            producer.produce(TOPIC, b"%d" % sent, partition=partition)
+            sent += 1
+        producer.poll(0)
+        time.sleep(0.1)
+
+
+def is_settled(kind: ConsumerGroupType) -> bool:
+    if any(list(owners.values()).count(member) != PARTITIONS // MEMBERS for member in members):
+        return False
+    try:
+        group = admin.describe_consumer_groups([TOPIC], request_timeout=3)[TOPIC].result()
+    except KafkaException as thrown:
+        # The type can change between the client's two requests, and it may still wait for the killed coordinator.
+        if thrown.args[0].code() in (KafkaError.GROUP_ID_NOT_FOUND, KafkaError._TIMED_OUT, KafkaError._TRANSPORT):
+            return False
+        raise
+    return group.state == ConsumerGroupState.STABLE and group.type == kind
+
+
+wait_for("the first assignment", lambda: is_settled(ConsumerGroupType.CLASSIC))
+for restart in range(2 * MEMBERS):
+    number = restart % MEMBERS
+    members[number].is_stopping = True
+    members[number].join()
+    members[number] = Member(number, "consumer" if restart < MEMBERS else "classic")
+    kind = ConsumerGroupType.CONSUMER if restart < 2 * MEMBERS - 1 else ConsumerGroupType.CLASSIC
+    wait_for(f"restart {restart}", lambda kind=kind: is_settled(kind))
+    if restart == 0:
+        os.kill(int(COORDINATOR_PID), signal.SIGKILL)
+wait_for("all records", lambda: len(read) == sent, 0)
+print(f"{TOPIC}: {sent} records, each read once", flush=True)
+os._exit(0)
