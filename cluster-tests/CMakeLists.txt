@@ -49,6 +49,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_file_loss.c
     sim/cluster/cluster_groups.c
     sim/cluster/cluster_groups_check.c
+    sim/cluster/cluster_mixed.c
     sim/cluster/cluster_kafka.c
     sim/cluster/cluster_keys.c
     sim/cluster/cluster_operator.c
@@ -163,6 +164,9 @@ foreach(scenario
         set_tests_properties(sim_scenario_${name}_off PROPERTIES LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION ${failure})
     endif()
 endforeach()
+
+add_test(NAME sim_migration COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/migration.conf --seeds 8)
+set_tests_properties(sim_migration PROPERTIES LABELS sim TIMEOUT 600)
 
 # A coordinator acknowledges a commit after its node's metadata log has failed, which oracle G1 must accept.
 add_test(NAME sim_commit_after_metadata_failure COMMAND sim_cluster --seed 25000274)

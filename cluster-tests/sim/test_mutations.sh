@@ -120,10 +120,12 @@ table='
 77  group_offsets     1    quick
 80  group_migration   1    quick
 80  group_model       500  long
+80  migration_sim     10   long
 81  group_migration   1    quick
 81  group_model       500  long
 82  group_migration   1    quick
 82  group_model       500  long
+82  migration_sim     10   long
 83  group_migration   1    quick
 83  group_model       500  long
 84  group_migration   1    quick
@@ -175,6 +177,10 @@ off() {
         "$bin/stele-sim-mutations" --mutation "$guard" --config cluster-tests/sim/groups.conf --seed 1 \
             --seeds "$seeds" --jobs 1 --failures 1
         ;;
+    migration_sim)
+        "$bin/stele-sim-mutations" --mutation "$guard" --config cluster-tests/sim/migration.conf --seed 1 \
+            --seeds "$seeds" --jobs 1 --failures 1
+        ;;
     group_model) "$bin/coordinator_model" "$guard" ;;
     group_offsets) "$bin/coordinator_offsets" "$guard" ;;
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
@@ -205,6 +211,7 @@ on() {
     case $program in
     stele-sim) "$bin/stele-sim-mutations" --seed "$seed" ;;
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
+    migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
     group_offsets) "$bin/coordinator_offsets" ;;
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;

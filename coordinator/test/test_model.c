@@ -41,7 +41,7 @@ struct world {
     struct request delayed[DELAYED];
     int64_t sequence;
     int32_t group_epoch;
-    bool is_mixed, is_cooperative, was_classic;
+    bool is_mixed, is_cooperative, was_classic, was_empty;
     size_t classic_percent; /* of the consumers that start now */
     struct {
         char id[CONSUMER_ID_BYTES];
@@ -333,7 +333,10 @@ static void check_classic_members(bool has_time_passed)
         classic_count += (size_t)group.members[i].is_classic;
     upgrades += world.was_classic && !is_classic && classic_count > 0;
     downgrades += !world.was_classic && is_classic && group.member_count > 1;
+    if (is_classic != world.was_classic && world.was_empty) /* its epochs begin again, as after a deletion */
+        memset(world.delayed, 0, sizeof world.delayed);
     world.was_classic = is_classic;
+    world.was_empty = group.member_count == 0;
     for (struct client *client = world.clients; client < world.clients + CLIENTS; client++) {
         const struct consumer *consumer = &client->consumer;
         bool is_member = false;

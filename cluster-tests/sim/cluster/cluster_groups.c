@@ -3,6 +3,7 @@
 #include "cluster-tests/sim/cluster/cluster_groups.h"
 
 #include "cluster-tests/sim/cluster/cluster_classic.h"
+#include "cluster-tests/sim/cluster/cluster_mixed.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 
 #include <stdio.h>
@@ -301,6 +302,12 @@ static void script(struct sim_client *sim)
     struct cluster_member *self = sim->arg;
     struct cluster *run = self->run;
     while (!run->is_over) {
+        if (cluster_mixed_is_classic_time(run)) {
+            if (self->consumer != NULL)
+                stop(self, chance(self, 3, 4));
+            sim_client_pause(&self->sim, draw(self, 1, 5000000));
+            continue;
+        }
         if (self->consumer == NULL)
             start(self);
         act(self);
@@ -339,6 +346,7 @@ void cluster_groups_start(struct cluster *run)
         member->sim.net.host = run->clients[i % run->client_count].sim.net.host; /* to share its network faults */
     }
     cluster_classic_start(run);
+    cluster_mixed_start(run);
 }
 
 bool cluster_groups_have_stopped(const struct cluster *run)
@@ -347,7 +355,7 @@ bool cluster_groups_have_stopped(const struct cluster *run)
         if (!run->groups->members[i].sim.is_done)
             return false;
     }
-    return cluster_classic_has_stopped(run);
+    return cluster_classic_has_stopped(run) && cluster_mixed_has_stopped(run);
 }
 
 void cluster_groups_free(struct cluster *run)
@@ -360,6 +368,7 @@ void cluster_groups_free(struct cluster *run)
     for (int i = 0; i < CLUSTER_LIVES_MAX * CLUSTER_PARTITIONS_MAX; i++)
         free(groups->offsets[CLUSTER_NATIVE][i / CLUSTER_PARTITIONS_MAX][i % CLUSTER_PARTITIONS_MAX].processed);
     cluster_classic_free(run);
+    cluster_mixed_free(run);
     free(groups->commits);
     free(groups->appended_at);
     free(groups);

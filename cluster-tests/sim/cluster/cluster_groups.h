@@ -48,6 +48,7 @@ struct cluster_group_offset {
 struct cluster_groups {
     struct cluster_member members[CLUSTER_MEMBERS];
     struct cluster_classic *classic;
+    struct cluster_mixed *mixed; /* NULL: the group has only the members above */
     bool auto_commits, flushes_before_ack, is_topic_tuned, is_done;
 
     struct cluster_group_commit *commits; /* from 1 on */

@@ -3,6 +3,7 @@
 #include "cluster-tests/sim/cluster/cluster_groups.h"
 
 #include "cluster-tests/sim/cluster/cluster_classic.h"
+#include "cluster-tests/sim/cluster/cluster_mixed.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "node/coordinator/group_service.h"
 #include "node/partition/internal_log.h"
@@ -12,7 +13,7 @@
 #undef uthash_malloc
 #undef uthash_free
 #undef uthash_nonfatal_oom
-#include "coordinator/state.h"
+#include "coordinator/classic_state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -115,6 +116,27 @@ void cluster_groups_check_member(const struct cluster_member *member)
     check_holder(newest_group(member->run), member);
 }
 
+/** The same for a classic member of a consumer group. It knows topics by name, so only their first lives count. */
+static void check_classic_holder(const struct coord_group *group, struct cluster_mixed_member *holder)
+{
+    struct cluster *run = holder->run;
+    const struct coord_member *member = stele_coord_member_find(group, holder->id);
+    holder->was_removed |= member == NULL && stele_classic_find(group, holder->id) == NULL;
+    if (member == NULL || holder->was_removed || holder->has_stray_join ||
+        holder->assigned_us < run->groups->confused_until_us)
+        return;
+    for (int t = 0; t < run->book.topic_count; t++) {
+        const struct cluster_topic *topic = &run->book.topics[t];
+        if (topic->is_gone || stele_coord_topic_by_id(cluster_groups_newest_machine(run), &topic->id) == NULL)
+            continue;
+        for (int32_t p = 0; p < CLUSTER_PARTITIONS_MAX; p++) {
+            if ((holder->holds >> (t * CLUSTER_PARTITIONS_MAX + p) & 1) != 0 && !owns(member, topic, p))
+                sim_world_fail(&run->world, "G3: %s consumes %s-%d, which the coordinator has released",
+                               holder->sim.process.name, topic->name, p);
+        }
+    }
+}
+
 static void check_owners(struct cluster *run, const struct coord_group *group)
 {
     for (const struct coord_member *a = group->members; a != NULL; a = a->hh.next) {
@@ -128,6 +150,8 @@ static void check_owners(struct cluster *run, const struct coord_group *group)
     }
     for (int i = 0; i < CLUSTER_MEMBERS; i++)
         check_holder(group, &run->groups->members[i]);
+    for (int i = 0; run->groups->mixed != NULL && i < CLUSTER_MIXED_MEMBERS; i++)
+        check_classic_holder(group, &run->groups->mixed->members[i]);
 }
 
 /* Commits. */
