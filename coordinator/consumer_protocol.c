@@ -96,7 +96,7 @@ bool stele_topic_list_next(struct stele_topic_list *list, struct stele_topic_ent
         struct kafka_bytes name = read_topic(&list->reader, list->has_partitions, out_entry);
         list->topic_count--;
         list->partition_count -= out_entry->partition_count;
-        if (is_topic_name(name)) {
+        if (name.at != NULL && is_topic_name(name)) {
             memcpy(out_entry->name, name.at, name.count);
             out_entry->name[name.count] = 0;
             return true;
@@ -107,7 +107,7 @@ bool stele_topic_list_next(struct stele_topic_list *list, struct stele_topic_ent
 
 void stele_classic_assignment_begin(struct stele_writer *writer, int16_t version, size_t topic_count)
 {
-    stele_write_i16(writer, version < STELE_CONSUMER_PROTOCOL_VERSION ? version : STELE_CONSUMER_PROTOCOL_VERSION);
+    stele_write_i16(writer, (int16_t)stele_min_i64(version, STELE_CONSUMER_PROTOCOL_VERSION));
     stele_write_i32(writer, (int32_t)topic_count);
 }
 

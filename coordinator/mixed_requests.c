@@ -12,7 +12,7 @@ static enum stele_err require(const struct coord_group *group, const char *id, c
     struct stele_error error;
     *out_member = stele_coord_member_require(group, group->id, id, instance_id, &error);
     if (*out_member == NULL)
-        return error.err;
+        return error.err == STELE_FENCED_INSTANCE_ID ? STELE_FENCED_INSTANCE_ID : STELE_UNKNOWN_MEMBER_ID;
     return coord_is_classic(*out_member) ? STELE_OK : STELE_UNKNOWN_MEMBER_ID;
 }
 

@@ -7,7 +7,14 @@ import threading
 import time
 from collections.abc import Callable
 
-from confluent_kafka import Consumer, ConsumerGroupState, ConsumerGroupType, KafkaError, KafkaException, Producer
+from confluent_kafka import (
+    Consumer,
+    ConsumerGroupState,
+    ConsumerGroupType,
+    KafkaError,
+    KafkaException,
+    Producer,
+)
 from confluent_kafka.admin import AdminClient
 
 SERVERS, TOPIC, ASSIGNOR, MEMBERSHIP, COORDINATOR_PID = sys.argv[1:]
@@ -24,19 +31,30 @@ def fail(why: object) -> None:
 class Member(threading.Thread):
     def __init__(self, number: int, protocol: str) -> None:
         super().__init__(daemon=True)
-        config = {"bootstrap.servers": SERVERS, "group.id": TOPIC, "group.protocol": protocol}
+        config = {
+            "bootstrap.servers": SERVERS,
+            "group.id": TOPIC,
+            "group.protocol": protocol,
+        }
         config |= {"auto.offset.reset": "earliest", "enable.auto.commit": "false"}
         if MEMBERSHIP == "static":
             config["group.instance.id"] = f"member-{number}"
         if protocol == "classic":
             config["heartbeat.interval.ms"] = "500"
-            config["partition.assignment.strategy"] = "range" if ASSIGNOR == "eager" else "cooperative-sticky"
+            config["partition.assignment.strategy"] = (
+                "range" if ASSIGNOR == "eager" else "cooperative-sticky"
+            )
         self.consumer = Consumer(config)
         self.is_stopping = False
         self.start()
 
     def run(self) -> None:
-        self.consumer.subscribe([TOPIC], self.on_assign, self.on_revoke, lambda _, lost: fail(f"{lost} were lost"))
+        self.consumer.subscribe(
+            [TOPIC],
+            self.on_assign,
+            self.on_revoke,
+            lambda _, lost: fail(f"{lost} were lost"),
+        )
         while not self.is_stopping:
             if (record := self.consumer.poll(0.1)) is None:
                 continue
@@ -73,7 +91,9 @@ members = [Member(number, "classic") for number in range(MEMBERS)]
 sent = 0
 
 
-def wait_for(what: str, condition: Callable[[], bool], per_round: int = PARTITIONS) -> None:
+def wait_for(
+    what: str, condition: Callable[[], bool], per_round: int = PARTITIONS
+) -> None:
     global sent
     end = time.monotonic() + 120
     while not condition():
@@ -87,13 +107,22 @@ def wait_for(what: str, condition: Callable[[], bool], per_round: int = PARTITIO
 
 
 def is_settled(kind: ConsumerGroupType) -> bool:
-    if any(list(owners.values()).count(member) != PARTITIONS // MEMBERS for member in members):
+    if any(
+        list(owners.values()).count(member) != PARTITIONS // MEMBERS
+        for member in members
+    ):
         return False
     try:
-        group = admin.describe_consumer_groups([TOPIC], request_timeout=3)[TOPIC].result()
+        group = admin.describe_consumer_groups([TOPIC], request_timeout=3)[
+            TOPIC
+        ].result()
     except KafkaException as thrown:
         # The type can change between the client's two requests, and it may still wait for the killed coordinator.
-        if thrown.args[0].code() in (KafkaError.GROUP_ID_NOT_FOUND, KafkaError._TIMED_OUT, KafkaError._TRANSPORT):
+        if thrown.args[0].code() in (
+            KafkaError.GROUP_ID_NOT_FOUND,
+            KafkaError._TIMED_OUT,
+            KafkaError._TRANSPORT,
+        ):
             return False
         raise
     return group.state == ConsumerGroupState.STABLE and group.type == kind
@@ -105,7 +134,11 @@ for restart in range(2 * MEMBERS):
     members[number].is_stopping = True
     members[number].join()
     members[number] = Member(number, "consumer" if restart < MEMBERS else "classic")
-    kind = ConsumerGroupType.CONSUMER if restart < 2 * MEMBERS - 1 else ConsumerGroupType.CLASSIC
+    kind = (
+        ConsumerGroupType.CONSUMER
+        if restart < 2 * MEMBERS - 1
+        else ConsumerGroupType.CLASSIC
+    )
     wait_for(f"restart {restart}", lambda kind=kind: is_settled(kind))
     if restart == 0:
         os.kill(int(COORDINATOR_PID), signal.SIGKILL)

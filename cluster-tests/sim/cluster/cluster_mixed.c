@@ -170,7 +170,8 @@ static void rebalance(struct cluster_mixed_member *self)
     if (!join_group(self, &response))
         return;
     self->generation = response.join_group.generation_id;
-    union kafka_request request = {.sync_group = {CLUSTER_GROUP_ID, self->generation, self->id}};
+    union kafka_request request = {
+        .sync_group = {.group_id = CLUSTER_GROUP_ID, .generation_id = self->generation, .member_id = self->id}};
     assign(self, &response.join_group, &request.sync_group);
     int64_t asked_us = run->world.now_us;
     self->was_removed = self->was_removed && self->holds != 0;
