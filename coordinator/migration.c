@@ -92,8 +92,9 @@ static void upgrade_member(struct stele_groups *groups, struct classic_member *o
     if (member == NULL)
         return;
     member->epoch = member->previous_epoch = old->group->epoch;
-    member->session_timeout_ms = old->session_timeout_ms;
-    member->rebalance_timeout_ms = old->rebalance_timeout_ms > 0 ? old->rebalance_timeout_ms : old->session_timeout_ms;
+    member->session_timeout_ms = (int32_t)stele_max_i64(old->session_timeout_ms, 1); /* a record may hold anything */
+    member->rebalance_timeout_ms =
+        old->rebalance_timeout_ms > 0 ? old->rebalance_timeout_ms : member->session_timeout_ms;
     MOVE(member, old, client_id);
     MOVE(member, old, client_host);
     MOVE(member, old, choices);
