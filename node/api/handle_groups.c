@@ -163,6 +163,7 @@ static enum stele_err run_heartbeat(struct stele_coordinator_request *request, s
     struct stele_group_heartbeat_response *response = &call->response.body.group_heartbeat;
     struct stele_group_step step = stele_group_request_step(&group->group, coordinator, &call->arena);
     step.connection_id = group->connection_id;
+    step.policy = stele_migration_policy_of(call->shard->node);
     struct stele_authorizer viewer;
     stele_access_limit_step(call, coordinator->all->shard, &viewer, &step);
     step.waiter = heartbeat->max_wait_ms > 0 ? &group->group.waiter : NULL;

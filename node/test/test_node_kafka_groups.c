@@ -10,6 +10,7 @@ enum { SESSION_MS = 10000, ID_BYTES = 256 };
 static struct node_world *world;
 static struct node_conn *conn;
 static struct stele_uuid topic_id;
+static const char *policy = "bidirectional";
 
 #define CALL(stem, key, version, ...)                                                                                  \
     node_kafka_call(conn, KAFKA_##key, (version), &(union kafka_request){.stem = {__VA_ARGS__}}).stem
@@ -20,6 +21,7 @@ static void begin(uint64_t seed)
     node_world_set(world, "offsets.topic.num.partitions", "3");
     node_world_set(world, "group.initial.rebalance.delay.ms", "0");
     node_world_set(world, "group.consumer.assignment.interval.ms", "0");
+    node_world_set(world, "group.consumer.migration.policy", policy);
     node_world_set(world, "log.flush.before.ack", "true");
     node_world_start(world);
     assert_ok(node_conn_create_topic(node_world_greet(world, STELE_SHARD_DATA), "t", 2, &topic_id));
@@ -310,6 +312,56 @@ static void test_a_consumer_group_member_outlives_its_connection(void **state)
     end();
 }
 
+static enum stele_err native_heartbeat(struct node_conn *native, int32_t epoch)
+{
+    static const char *const topics[] = {"t"};
+    struct stele_request request = {.header.api = STELE_API_GROUP_HEARTBEAT};
+    request.body.group_heartbeat = (struct stele_group_heartbeat_request){.group_id = "g",
+                                                                          .member_id = "native",
+                                                                          .member_epoch = epoch,
+                                                                          .rebalance_timeout_ms = 1000,
+                                                                          .has_subscription = true,
+                                                                          .topics = topics,
+                                                                          .topic_count = 1,
+                                                                          .pattern = ""};
+    struct node_answer answer;
+    (void)node_conn_send(native, &request, NULL, 0);
+    node_conn_take(native, &answer);
+    return answer.response.body.group_heartbeat.err;
+}
+
+static void test_the_policy_decides_whether_a_live_group_changes_its_protocol(void **state)
+{
+    (void)state;
+    static const char *const policies[] = {"disabled", "Downgrade", "upgrade", "bidirectional"}, *const groups[] = {
+                                                                                                     "g"};
+    static const uint8_t subscription[] = {0, 0, 0, 0, 0, 1, 0, 1, 't', 0, 0, 0, 0};
+    struct kafka_join_group_request_protocols protocol = {"range", {subscription, sizeof(subscription)}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(policies); i++) {
+        bool may_upgrade = i >= 2, may_downgrade = i % 2 == 1;
+        policy = policies[i];
+        begin(9);
+        struct node_conn *native = node_world_greet(world, STELE_SHARD_DATA);
+        assert_ok(
+            CALL(join_group, JOIN_GROUP, 5, "g", SESSION_MS, SESSION_MS, "", "one", "consumer", &protocol, 1, NULL)
+                .error_code);
+        assert_int_equal(native_heartbeat(native, STELE_EPOCH_JOIN), may_upgrade ? STELE_OK : STELE_GROUP_ID_NOT_FOUND);
+        if (may_upgrade) {
+            const struct kafka_consumer_group_describe_response_members *members =
+                CALL(consumer_group_describe, CONSUMER_GROUP_DESCRIBE, 1, groups, 1, false).groups[0].members;
+            assert_int_equal(members[0].member_type, 1);
+            assert_int_equal(members[1].member_type, 0);
+            assert_ok(
+                CALL(join_group, JOIN_GROUP, 5, "g", SESSION_MS, SESSION_MS, "", "one", "consumer", &protocol, 1, NULL)
+                    .error_code);
+            assert_ok(native_heartbeat(native, STELE_EPOCH_LEAVE));
+            assert_string_equal(CALL(list_groups, LIST_GROUPS, 5, 0).groups[0].group_type,
+                                may_downgrade ? "classic" : "consumer");
+        }
+        end();
+    }
+}
+
 static void test_groups_beyond_one_response_are_described_by_the_next(void **state)
 {
     static const uint8_t metadata[7 << 20];
@@ -359,6 +411,7 @@ int main(void)
         cmocka_unit_test(test_the_empty_group_id_has_offsets_and_no_members),
         cmocka_unit_test(test_an_oversized_fetch_leaves_the_coordinator_loaded),
         cmocka_unit_test(test_a_consumer_group_member_outlives_its_connection),
+        cmocka_unit_test(test_the_policy_decides_whether_a_live_group_changes_its_protocol),
         cmocka_unit_test(test_groups_beyond_one_response_are_described_by_the_next),
         cmocka_unit_test(test_only_groups_have_coordinators),
     };

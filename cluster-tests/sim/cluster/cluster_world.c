@@ -326,7 +326,7 @@ static void shape_topic(const struct cluster_frame *frame, struct cluster_topic 
         if (strcmp(frame->topics[i].name, "retention.bytes") == 0)
             topic->retention_bytes = strtoll(frame->topics[i].value, NULL, 10);
         if (strcmp(frame->topics[i].name, "segment.bytes") == 0)
-            (void)snprintf(topic->segment_bytes, sizeof(topic->segment_bytes), "%.15s", frame->topics[i].value);
+            (void)snprintf(topic->segment_bytes, sizeof(topic->segment_bytes), "%s", frame->topics[i].value);
     }
 }
 
