@@ -38,8 +38,13 @@ target_link_libraries(sim_log_crash PRIVATE stele_flags stele_keyed_model stele:
 add_test(NAME sim_log_crash COMMAND sim_log_crash)
 set_tests_properties(sim_log_crash PROPERTIES LABELS sim TIMEOUT 600)
 
+add_library(sim_strict_checker STATIC sim/cluster/cluster_strict.c sim/cluster/cluster_strict_end.c)
+target_link_libraries(sim_strict_checker PRIVATE stele_flags PUBLIC stele::sim_world)
+stele_test(sim/cluster/test_strict_checker.c DEPS sim_strict_checker)
+
 add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_book.c
+    sim/cluster/cluster_budget.c
     sim/cluster/cluster_classic.c
     sim/cluster/cluster_classic_check.c
     sim/cluster/cluster_client.c
@@ -71,15 +76,15 @@ add_library(sim_cluster_objects OBJECT
     sim/node/node_script.c
     sim/node/node_synced.c
     sim/node/sim_node.c)
-target_link_libraries(sim_cluster_objects PRIVATE stele_flags PUBLIC stele::sim_world stele::storage)
+target_link_libraries(sim_cluster_objects PRIVATE stele_flags PUBLIC sim_strict_checker stele::sim_world stele::storage)
 add_executable(sim_cluster sim/cluster/sim_cluster.c)
 target_link_libraries(sim_cluster PRIVATE stele_flags sim_cluster_objects)
 set_target_properties(sim_cluster PROPERTIES OUTPUT_NAME stele-sim)
 add_test(NAME sim_node COMMAND sim_cluster --one-node)
 add_test(NAME sim_cluster COMMAND sim_cluster --seeds 40)
 set_tests_properties(sim_node sim_cluster PROPERTIES LABELS sim TIMEOUT 600)
-# A thousand seeds on all cores; and runs that must fail, for what they do not reach and for what is not acknowledged.
-add_test(NAME cluster_seeds COMMAND sim_cluster)
+# 250 seeds on all cores, each without and with --strict; and runs that must fail, for what they do not reach and for what is not acknowledged.
+add_test(NAME cluster_seeds COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/ci.conf)
 set_tests_properties(cluster_seeds PROPERTIES LABELS sim TIMEOUT 3000 PROCESSORS 2)
 set(must_fail [[said=$("$0" --seeds 2 $1 2>&1 >/dev/null) && exit 1 || grep "$2" <<<"$said"]])
 add_test(NAME cluster_seeds_reach COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> --reach-all "never reached")
@@ -93,9 +98,11 @@ set(replays [=[run=$("$0" --seed 3 --config <(echo "$1") --script-out "$1.script
 foreach(shape clients partitions)
     add_test(NAME sim_config_${shape} COMMAND bash -c ${replays} $<TARGET_FILE:sim_cluster> sim.${shape}=1)
 endforeach()
+add_test(NAME sim_config_strict COMMAND bash -c ${replays} $<TARGET_FILE:sim_cluster> sim.budget=strict)
 add_test(NAME sim_config_piped COMMAND bash -c [[exec "$0" --seeds 2 --jobs 1 --config <(echo sim.seconds=20)]]
                                        $<TARGET_FILE:sim_cluster>)
-set_tests_properties(sim_config sim_config_piped sim_config_clients sim_config_partitions PROPERTIES LABELS sim TIMEOUT 600)
+set_tests_properties(sim_config sim_config_piped sim_config_clients sim_config_partitions sim_config_strict
+                     PROPERTIES LABELS sim TIMEOUT 600)
 
 # The same with guards that can be switched off (replication/guard.h), and what test_mutations.sh finds with each.
 if(TARGET stele_guarded)

@@ -26,7 +26,10 @@ check_floors() { tools/floors.sh build/release; }
 check_dev-build() { build dev unit_programs sim_cluster sim_log_crash; } # docs/test_readme.sh runs the last
 check_lint() { tools/lint.sh; }
 check_lint-changed() { tools/lint.sh --changed; }
-check_few-seeds() { build/dev/bin/stele-sim --seeds 8 && build/dev/bin/stele-sim --one-node --seeds 40; }
+check_few-seeds() {
+    build/dev/bin/stele-sim --half-strict --config cluster-tests/sim/ci.conf --seeds 8 &&
+        build/dev/bin/stele-sim --one-node --seeds 40
+}
 
 unit_labels=(-LE 'sim|long|bench')
 unit_stamp=build/dev/unit-passed

@@ -148,6 +148,8 @@ void cluster_book_read(struct cluster *run, const struct cluster_topic *it, cons
     struct cluster_book *book = &run->book;
     const struct cluster_partition *partition = &it->partitions[record->partition];
     int64_t tag = tag_of_view(book, record);
+    const struct cluster_strict_topic named = cluster_strict_topic_of(it->name, it->id);
+    cluster_strict_read(run->strict, &named, record);
     cluster_reach(run, CLUSTER_POINT_READ);
     if (tag < 0)
         sim_world_fail(&run->world, "offset %lld of %s-%d reads as what nobody sent", (long long)record->offset,
@@ -245,12 +247,21 @@ struct cluster_epoch *cluster_epoch_at(struct cluster_partition *partition, int3
 /* What was deleted, a log may know nothing of any more: who sends it again, for want of an answer, writes it again. */
 static bool is_forgotten(const struct cluster_partition *partition, const struct cluster_record *record)
 {
-    return record->offset >= 0 && (record->offset < partition->start_offset ||
-                                   (record->offset >= partition->unseen_from && record->offset < partition->unseen_to));
+    return record->offset >= 0 && record->offset < partition->start_offset;
 }
 
-static void place(struct cluster *run, struct cluster_topic *topic, int partition, int64_t offset, int64_t tag)
+/* Nor does a forced leader know the batches of its damaged range. `epoch` is that of the batch with the retry. */
+static bool is_unseen(struct cluster_partition *partition, const struct cluster_record *record, int32_t epoch)
 {
+    return record->offset >= partition->unseen_from && record->offset < partition->unseen_to &&
+           cluster_epoch_at(partition, epoch)->leader == partition->unseen_by;
+}
+
+static void place(struct cluster *run, const struct cluster_commit *commit, int64_t offset, int64_t tag)
+{
+    struct cluster_topic *topic = commit->topic;
+    const int partition = commit->partition;
+    const int32_t epoch = commit->header.partition_leader_epoch;
     struct cluster_book *book = &run->book;
     struct cluster_partition *it = &topic->partitions[partition];
     struct cluster_record *record = &book->records[tag];
@@ -265,11 +276,15 @@ static void place(struct cluster *run, struct cluster_topic *topic, int partitio
         record->places = 0;
     }
     int64_t *last = &book->orders[record->producer].last[number][partition];
-    if (*last >= 0 && book->records[*last].life == number && is_forgotten(it, &book->records[*last])) {
+    const bool is_repeated = record->is_once && (record->places > 0 || *last >= tag);
+    if (*last >= 0 && book->records[*last].life == number &&
+        (is_forgotten(it, &book->records[*last]) ||
+         cluster_excuse(run, CLUSTER_EXCUSE_DUPLICATE, is_repeated && is_unseen(it, &book->records[*last], epoch)))) {
         record->places = 0;
         *last = -1;
     }
-    if (record->places > 0 && is_forgotten(it, record))
+    if (record->places > 0 && (is_forgotten(it, record) || cluster_excuse(run, CLUSTER_EXCUSE_DUPLICATE,
+                                                                          is_repeated && is_unseen(it, record, epoch))))
         record->places = 0;
     if (record->is_once && record->places > 0)
         sim_world_fail(&run->world,
@@ -294,11 +309,12 @@ static void place_keyed(struct cluster *run, struct cluster_partition *it, const
         return;
     it->keyed = sim_grow(it->keyed, &it->keyed_capacity, record->offset + 1, sizeof(*it->keyed));
     it->latest = sim_grow(it->latest, &it->latest_capacity, key + 1, sizeof(*it->latest));
-    it->keyed[record->offset] = (struct cluster_keyed){.key = key,
-                                                       .is_tombstone = record->value == NULL,
-                                                       .previous = it->latest[key] - 1,
-                                                       .timestamp = record->timestamp,
-                                                       .committed_us = it->was_forced ? 0 : run->world.now_us};
+    it->keyed[record->offset] =
+        (struct cluster_keyed){.key = key,
+                               .is_tombstone = record->value == NULL,
+                               .previous = it->latest[key] - 1,
+                               .timestamp = record->timestamp,
+                               .committed_us = cluster_book_was_lost(it, record->offset) ? 0 : run->world.now_us};
     if (it->latest[key] > 0)
         it->keyed[it->latest[key] - 1].is_superseded = true;
     it->latest[key] = record->offset + 1;
@@ -328,7 +344,7 @@ static void take_records(struct cluster *run, const struct cluster_commit *commi
             run->book.records[tag].is_lost = true;
             continue;
         }
-        place(run, topic, partition, offset, tag);
+        place(run, commit, offset, tag);
         place_keyed(run, &topic->partitions[partition], &record);
     }
     stele_record_walker_deinit(&walker);
@@ -363,6 +379,8 @@ void cluster_book_commit(struct cluster *run, const struct cluster_commit *commi
 void cluster_book_deposed(struct cluster *run, const struct cluster_commit *commit)
 {
     take_records(run, commit, true);
+    cluster_book_note_loss(&commit->topic->partitions[commit->partition], commit->header.base_offset,
+                           stele_batch_last_offset(&commit->header) + 1);
 }
 
 const struct cluster_batch *cluster_book_batch(const struct cluster_partition *partition, int64_t offset)
@@ -430,13 +448,21 @@ void cluster_book_start(struct cluster *run, struct cluster_topic *topic, int pa
     cluster_reach(run, is_asked ? CLUSTER_POINT_DELETED : CLUSTER_POINT_RETAINED);
 }
 
+void cluster_book_note_loss(struct cluster_partition *partition, int64_t from, int64_t to)
+{
+    partition->lost_from = partition->was_forced ? stele_min_i64(partition->lost_from, from) : from;
+    partition->lost_to = stele_max_i64(partition->lost_to, to);
+    partition->loss_count++;
+    partition->was_forced = true;
+}
+
 /* A batch that begins below is lost as a whole, as logs are cut. */
 void cluster_book_lose(struct cluster *run, struct cluster_topic *topic, int partition, int64_t from_offset,
                        bool is_excused)
 {
     struct cluster_book *book = &run->book;
     struct cluster_partition *it = &topic->partitions[partition];
-    it->was_forced = true;
+    const int64_t end_offset = it->end_offset;
     while (it->count > 0 && it->batches[it->count - 1].end_offset > from_offset) {
         const struct cluster_batch *batch = &it->batches[--it->count];
         for (int64_t offset = batch->end_offset - 1; offset >= batch->base_offset; offset--) {
@@ -458,6 +484,7 @@ void cluster_book_lose(struct cluster *run, struct cluster_topic *topic, int par
         }
         it->end_offset = batch->base_offset;
     }
+    cluster_book_note_loss(it, stele_min_i64(from_offset, it->end_offset), end_offset);
     for (int64_t i = 0; i < book->producer_count; i++) /* a retry may bring it again */
         book->orders[i].last[topic - book->topics][partition] = -1;
 }

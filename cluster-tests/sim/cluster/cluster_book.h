@@ -92,13 +92,16 @@ struct cluster_partition {
     struct cluster_epoch *epochs;
     int64_t epoch_capacity;
     int32_t epoch_max;
-    bool was_forced;                       /* lost something to a forced election, */
-    int32_t forced_epoch;                  /* the last time in this leader epoch */
-    int64_t start_offset;                  /* the largest of any replica */
-    int64_t start_asked;                   /* below it somebody asked for deletion; INT64_MAX: of all there is */
-    int32_t out_epochs[CLUSTER_NODES_MAX]; /* + 1: the last partition epoch in which a node was no replica; 0: none */
-    int32_t least_min_isr;                 /* the lowest min.insync.replicas of any leader so far; 0: there was none */
-    bool was_overruled;                    /* a client may have forced an election while a replica was absent */
+    bool was_forced;                        /* lost something to a forced election, */
+    int32_t forced_epoch;                   /* the last time in this leader epoch */
+    int64_t lost_from, lost_to, loss_count; /* all its losses are within [lost_from, lost_to) */
+    int64_t start_offset;                   /* the largest of any replica */
+    int64_t start_asked;                    /* below it somebody asked for deletion; INT64_MAX: of all there is */
+    int32_t out_epochs[CLUSTER_NODES_MAX];  /* + 1: the last partition epoch in which a node was no replica; 0: none */
+    int32_t least_min_isr;                  /* the lowest min.insync.replicas of any leader so far; 0: there was none */
+    bool was_overruled;                     /* a client may have forced an election while a replica was absent */
+    int64_t overruled_below;                /* what was committed before that election ends here at the latest */
+    int unseen_by;                          /* node + 1 */
     int64_t unseen_from, unseen_to; /* the last damaged range of a forced leader, which may take its batches again */
     int64_t given_up_to;     /* the end of a damaged log that a client made the leader while a replica was absent */
     int64_t lost_gaps_below; /* the highest gaps_below of a replica at the time that it lost files */
@@ -109,7 +112,7 @@ struct cluster_partition {
 /** A topic that was deleted and made anew is another one: a new life of its name. The first lives of all names come
  * first; what is asked of the name is noted there. */
 struct cluster_topic {
-    char name[16];
+    char name[24];
     int first; /* the first life of its name */
     struct stele_uuid id;
     bool is_made, is_seen;    /* somebody was told so; its id is known */
@@ -195,6 +198,12 @@ void cluster_book_start(struct cluster *run, struct cluster_topic *topic, int pa
 /** What was committed from there on is lost. Not excused: nothing that was synced may be. */
 void cluster_book_lose(struct cluster *run, struct cluster_topic *topic, int partition, int64_t from_offset,
                        bool is_excused);
+/** Notes that committed offsets [from, to) were given up, and may be assigned again. */
+void cluster_book_note_loss(struct cluster_partition *partition, int64_t from, int64_t to);
+static inline bool cluster_book_was_lost(const struct cluster_partition *partition, int64_t offset)
+{
+    return partition->was_forced && offset >= partition->lost_from && offset < partition->lost_to;
+}
 /** When all is over. */
 void cluster_book_end(struct cluster *run);
 void cluster_book_free(struct cluster_book *book);

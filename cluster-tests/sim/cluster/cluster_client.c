@@ -8,6 +8,7 @@
 #include <string.h>
 
 enum { STEP_MS = 200, VALUE_BYTES_MAX = 1500 };
+enum { LATE_REQUEST_US = 60000000 }; /* longer than any generated fault holds a request back */
 
 static int64_t draw(struct cluster_client *self, int64_t low, int64_t high)
 {
@@ -143,6 +144,8 @@ static void set_topic(const struct cluster_setting *wanted, int count, struct st
 static int32_t replicas_of(const struct cluster *run)
 {
     int32_t there = 0;
+    if (run->strict != NULL)
+        return 3;
     for (int i = 0; i < run->node_count; i++)
         there += !run->nodes[i].is_gone;
     return there >= cluster_plan_founders(&run->plan) ? -1 : (int32_t)stele_min_i64(there, 3);
@@ -151,7 +154,8 @@ static int32_t replicas_of(const struct cluster *run)
 bool cluster_topic_make(struct cluster *run, struct sim_client *sim, int number)
 {
     struct cluster_topic *topic = &run->book.topics[number];
-    bool has_default_min_isr = replicas_of(run) < 0 && (run->plan.seed + (uint64_t)number) % 2 == 0;
+    const bool has_all = run->strict != NULL || replicas_of(run) < 0;
+    bool has_default_min_isr = has_all && (run->plan.seed + (uint64_t)number) % 2 == 0;
     char retention_ms[24], retention_bytes[24];
     (void)snprintf(retention_ms, sizeof(retention_ms), "%lld", (long long)topic->retention_ms);
     (void)snprintf(retention_bytes, sizeof(retention_bytes), "%lld", (long long)topic->retention_bytes);
@@ -161,7 +165,7 @@ bool cluster_topic_make(struct cluster *run, struct sim_client *sim, int number)
         {"retention.ms", retention_ms},
         {"retention.bytes", retention_bytes},
         /* one of fewer replicas may be of a node that is gone, and nobody knows it yet */
-        {has_default_min_isr ? NULL : "min.insync.replicas", run->node_count >= 3 && replicas_of(run) < 0 ? "2" : "1"}};
+        {has_default_min_isr ? NULL : "min.insync.replicas", run->node_count >= 3 && has_all ? "2" : "1"}};
     set_topic(topic->keys.settings, topic->keys.setting_count, settings);
     set_topic(run->plan.frame.topics, run->plan.frame.topic_setting_count, settings);
     if (topic->is_made)
@@ -198,7 +202,9 @@ static void force_elections(struct cluster_client *self)
     struct stele_partition_results *results = NULL;
     self->run->forcing_count++;
     struct stele_result result = stele_partitions_elect(self->sim.client, true, NULL, 0, &results);
-    self->run->forcing_count -= result.code == 0;
+    self->run->forcing_count--;
+    if (result.code != 0)
+        self->run->forcing_until_us = sim_world_now_us(&self->run->world) + LATE_REQUEST_US;
     if (!is_done(self, &result, "elect"))
         return;
     for (size_t i = 0; i < results->outcome_count; i++) {
@@ -213,13 +219,22 @@ static void force_elections(struct cluster_client *self)
 
 /* Producing. */
 
+static struct cluster_strict_topic topic_of(const struct cluster_producer *producer)
+{
+    return cluster_strict_topic_of(producer->client->run->book.topics[producer->topic].name,
+                                   sim_client_writes(producer->producer));
+}
+
 static void delivered(void *arg, const struct stele_delivery *delivery)
 {
-    struct cluster_client *self = arg;
+    const struct cluster_producer *producer = arg;
+    struct cluster_client *self = producer->client;
+    const struct cluster_strict_topic topic = topic_of(producer);
     sim_world_log(&self->run->world, "%s: record %llu in partition %d: %s, offset %lld, durability %d", name_of(self),
                   (unsigned long long)delivery->tag, delivery->partition,
                   delivery->result.code == 0 ? "acknowledged" : delivery->result.text, (long long)delivery->offset,
                   delivery->durability);
+    cluster_strict_delivered(self->run->strict, &topic, delivery);
     cluster_book_delivered(self->run, delivery);
     if (delivery->result.code == 0 && self->run->book.records[delivery->tag].acks == -1)
         cluster_watch_acknowledged(self->run, (int64_t)delivery->tag);
@@ -255,11 +270,12 @@ static struct cluster_producer *get_producer(struct cluster_client *self, int nu
     struct stele_result result;
     if (!cluster_topic_make(self->run, &self->sim, topic))
         return NULL;
-    producer->producer =
-        stele_producer_new(self->sim.client, self->run->book.topics[topic].name, settings, delivered, self, &result);
+    producer->producer = stele_producer_new(self->sim.client, self->run->book.topics[topic].name, settings, delivered,
+                                            producer, &result);
     if (!is_done_with(self, topic, &result, "producer"))
         return NULL;
     producer->number = cluster_book_producer(self->run);
+    producer->client = self;
     producer->topic = topic;
     producer->acks = ack[0] == '0' ? 0 : ack[0] == '1' ? 1 : -1;
     producer->is_once = is_once;
@@ -294,11 +310,18 @@ static bool send_one(struct cluster_client *self, struct cluster_producer *produ
         message.headers = &header;
         message.header_count = 1;
     }
+    const struct cluster_strict_topic topic = topic_of(producer);
     struct stele_result result = stele_producer_send(producer->producer, &message, (uint64_t)tag);
     if (result.code == (int)STELE_NO_MEMORY)
         return false;
     if (result.code != 0)
         sim_world_fail(&run->world, "record %lld is not taken: %d, %s", (long long)tag, result.code, result.text);
+    const struct cluster_strict_send send = {.tag = tag,
+                                             .producer = record.producer,
+                                             .key = record.key,
+                                             .is_acks_all = record.acks == -1,
+                                             .is_idempotent = record.is_once};
+    cluster_strict_sent(run->strict, &topic, &send, &message);
     (void)cluster_book_send(run, &record);
     return true;
 }
@@ -343,6 +366,9 @@ static void on_reset(void *arg, const struct stele_reset *reset)
     struct cluster *run = self->run;
     const struct cluster_topic *topic = self->life;
     sim_world_log(&run->world, "%s: %s", name_of(self), reset->text);
+    const struct cluster_strict_topic named = cluster_strict_topic_of(topic->name, topic->id);
+    if (self->has_read[reset->partition])
+        cluster_strict_reset(run->strict, &named, reset);
     cluster_compaction_check_skipped(self, reset->partition, reset->old_offset);
     if (reset->old_offset != self->expected[reset->partition])
         sim_world_fail(&run->world, "a reset tells of offset %lld, and the reader was at %lld",
@@ -360,7 +386,7 @@ static void on_reset(void *arg, const struct stele_reset *reset)
         cluster_reach(run, CLUSTER_POINT_BELOW_START);
     else if (!self->has_read[reset->partition])
         cluster_reach(run, CLUSTER_POINT_RESET_AT_FIRST);
-    else if (!partition->was_forced)
+    else if (!cluster_excuse(run, CLUSTER_EXCUSE_RESET, cluster_book_was_lost(partition, reset->old_offset - 1)))
         sim_world_fail(&run->world, "D21: %s is sent from offset %lld of %s-%d to %lld: %s", name_of(self),
                        (long long)reset->old_offset, topic->name, reset->partition, (long long)reset->new_offset,
                        reset->text);
@@ -483,7 +509,7 @@ static void act(struct cluster_client *self)
         (void)change_setting(self);
     else if (what < 29)
         begin_anew(self);
-    else if (what < 30 && chance(self, 1, 4) && !frame->forces_nothing)
+    else if (what < 30 && chance(self, 1, 4) && !frame->forces_nothing && !frame->is_strict)
         force_elections(self);
     else if (what < 55)
         (void)stele_client_poll(self->sim.client, (int)draw(self, 0, 1000));
@@ -560,7 +586,8 @@ static void script(struct sim_client *sim)
         act(self);
     self->step = "elections";
     while (!cluster_states_are_led(run)) {
-        force_elections(self);
+        if (run->strict == NULL)
+            force_elections(self);
         sim_client_pause(&self->sim, 1000000);
     }
     self->step = "topics";

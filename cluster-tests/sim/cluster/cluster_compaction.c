@@ -123,7 +123,8 @@ static bool read_replica(struct audit *audit, struct cluster_node *node, const s
                             .from = stele_log_start_offset(log),
                             .to = to,
                             .holds = sim_alloc((size_t)to + 1),
-                            .may_be_damaged = node->rots > 0 || sim_disk_stats(node->server.disk)->rotten > 0};
+                            .may_be_damaged = cluster_past_of(node, known->topic, known->number)->rot.to > 0 ||
+                                              sim_disk_stats(node->server.disk)->rotten > 0};
     cluster_log_each(node->server.disk, stele_log_dir(log), take_batch, audit);
     return !audit->may_be_damaged || !audit->is_damaged;
 }
@@ -211,9 +212,11 @@ void cluster_compaction_check_skipped(struct cluster_client *client, int32_t num
     if (topic->keys.count == 0 || to <= client->expected[number])
         return;
     cluster_reach(run, CLUSTER_POINT_GAP_READ);
-    for (int64_t offset = client->expected[number]; offset < to && !partition->was_forced; offset++) {
+    for (int64_t offset = client->expected[number]; offset < to; offset++) {
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
         if (offset < partition->start_offset || (keyed != NULL && keyed->is_superseded))
+            continue;
+        if (cluster_excuse(run, CLUSTER_EXCUSE_SKIPPED, cluster_book_was_lost(partition, offset)))
             continue;
         if (keyed == NULL || !keyed->is_tombstone || !may_have_expired(run, topic, keyed))
             sim_world_fail(&run->world, "C5: %s skips offset %lld of %s-%d, which compaction may not remove",
@@ -221,8 +224,8 @@ void cluster_compaction_check_skipped(struct cluster_client *client, int32_t num
         /* A consumer that is slower than delete.retention.ms may miss a tombstone, but not one that was gone before. */
         const int64_t read = client->last_read[number][keyed->key] - 1;
         const struct cluster_keyed *value = cluster_book_keyed(partition, read);
-        if (value != NULL && !value->is_tombstone && read < offset && keyed->removed_us > 0 &&
-            keyed->removed_us < client->assigned_us[number])
+        if (value != NULL && !value->is_tombstone && !cluster_book_was_lost(partition, read) && read < offset &&
+            keyed->removed_us > 0 && keyed->removed_us < client->assigned_us[number])
             sim_world_fail(&run->world, "C3: %s read k%d at offset %lld of %s-%d, and not its tombstone at %lld",
                            client->sim.process.name, (int)keyed->key, (long long)read, topic->name, number,
                            (long long)offset);

@@ -90,6 +90,9 @@ static bool take_of_run(struct cluster_config *config, const char *name, const c
         frame->has_racks = strcmp(value, "true") == 0;
         frame->names_racks = true;
         is_fine = frame->has_racks || strcmp(value, "false") == 0;
+    } else if (strcmp(name, "budget") == 0) {
+        frame->is_strict = true;
+        is_fine = strcmp(value, "strict") == 0;
     } else if (strcmp(name, "sends.percent") == 0) {
         is_fine = take_count(value, 100, &count);
         frame->sends_percent = (int)count;
@@ -152,6 +155,10 @@ void cluster_config_plan(const struct cluster_config *config, struct cluster_pla
     cluster_plan_of(plan, seed, node_count > 0 ? node_count : config->node_count);
     plan->frame = config->frame;
     plan->no_classes = config->no_classes;
+    if (plan->frame.is_strict)
+        cluster_plan_make_strict(plan);
+    if (plan->frame.is_strict && node_count == 0 && config->node_count == 0 && plan->node_count < 3)
+        plan->node_count = 3;
     if (node_count == 0 && config->node_count == 0)
         cluster_plan_draw_spares(plan);
     cluster_plan_fill(plan);

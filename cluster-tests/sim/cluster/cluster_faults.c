@@ -353,7 +353,11 @@ static void strike(struct cluster *run, const struct cluster_fault *fault)
         die(node, SIM_DEATH_KILL, fault->for_us);
         break;
     case CLUSTER_BIT_ROT:
-        cluster_rot(node, (uint64_t)fault->arg);
+    case CLUSTER_HEADER_ROT:
+        if (run->plan.frame.is_strict)
+            cluster_rot_any(node, (uint64_t)fault->arg, fault->kind == CLUSTER_HEADER_ROT);
+        else if (fault->kind == CLUSTER_BIT_ROT)
+            cluster_rot(node, (uint64_t)fault->arg);
         break;
     case CLUSTER_ROT:
         rot(node, fault);
@@ -439,6 +443,7 @@ void cluster_faults_begin(struct cluster *run)
 {
     sim_event_init(&run->fault, "fault", NULL, run_fault);
     cluster_watch_begin(run);
+    cluster_budget_begin(run);
     for (int i = 0; i < run->node_count; i++)
         cluster_disk_quiet(&run->nodes[i]);
     if (run->plan.count > 0)
@@ -449,6 +454,7 @@ void cluster_faults_end(struct cluster *run)
 {
     sim_event_cancel(&run->world, &run->fault);
     cluster_watch_end(run);
+    cluster_budget_end(run);
     for (int64_t i = 0; i < run->plan.count; i++) {
         struct cluster_line *line = &run->plan.lines[i];
         sim_event_cancel(&run->world, &line->end);

@@ -18,6 +18,17 @@ void cluster_note_data_loss(struct cluster_node *node)
     node->sent_at_loss = node->run->book.record_count;
 }
 
+void cluster_note_replica_loss(struct cluster_node *node, const struct cluster_topic *topic, int number)
+{
+    if (topic != &node->run->budget.offsets)
+        cluster_past_of(node, topic, number)->sent_at_loss = node->run->book.record_count;
+}
+
+bool cluster_disk_has_failed(const struct cluster_node *node)
+{
+    return node->has_disk_trouble && sim_disk_stats(node->server.disk)->faults > node->failed_calls;
+}
+
 void cluster_check_loss(struct cluster *run, const struct cluster_topic *topic, int number, int64_t offset)
 {
     const struct cluster_partition *partition = &topic->partitions[number];
@@ -26,12 +37,15 @@ void cluster_check_loss(struct cluster *run, const struct cluster_topic *topic, 
     if (batch == NULL)
         return;
     for (int i = 0; i < run->node_count; i++) {
-        const struct cluster_node *node = &run->nodes[i];
-        losses += node->sent_at_loss > partition->tags[batch->base_offset] || node->has_disk_trouble;
+        struct cluster_node *node = &run->nodes[i];
+        const struct cluster_past *past = cluster_past_of(node, topic, number);
+        const int64_t tag = partition->tags[batch->base_offset];
+        losses += past->sent_as_replica > tag &&
+                  (node->sent_at_loss > tag || past->sent_at_loss > tag || cluster_disk_has_failed(node));
     }
-    if (losses < partition->least_min_isr)
+    if (!cluster_excuse(run, CLUSTER_EXCUSE_LOSS, losses >= partition->least_min_isr))
         sim_world_fail(&run->world,
-                       "D32: %s-%d loses committed offset %lld, though min.insync.replicas is %d and only %d nodes "
+                       "D32: %s-%d loses committed offset %lld, though min.insync.replicas is %d and only %d replicas "
                        "lost data since",
                        topic->name, number, (long long)batch->base_offset, (int)partition->least_min_isr, losses);
 }
@@ -109,18 +123,25 @@ static bool has_file(struct sim_disk *disk, const char *dir, const char *name)
     return search.is_found;
 }
 
-/* After a crash, a node cannot tell that it lost only records appended since its last checkpoint (docs/durability.md).
- * Other faults may remove the replicas that would tell, so drawn plans leave such losses to scripts. */
-static bool leaves_evidence(struct cluster_node *node, const struct cluster_topic *topic, int number, const char *dir,
-                            enum sim_file_loss loss)
+struct stele_log_extent cluster_checkpointed(const struct cluster_node *node, const struct cluster_topic *topic,
+                                             int number)
 {
     struct stele_replica_checkpoint checkpoint = {.mem = &node->run->mem};
     uint8_t bytes[8192];
     size_t count = sim_disk_peek(node->server.disk, "a/" STELE_REPLICA_CHECKPOINT_FILE, bytes, sizeof(bytes), 0);
     if (stele_replica_checkpoint_parse(&checkpoint, bytes, count) != STELE_OK)
-        return false;
+        return (struct stele_log_extent){.is_known = false};
     const struct stele_log_extent extent = stele_replica_checkpoint_find(&checkpoint, &topic->id, number);
     stele_mem_free(checkpoint.mem, checkpoint.entries);
+    return extent;
+}
+
+/* After a crash, a node cannot tell that it lost only records appended since its last checkpoint (docs/durability.md).
+ * Other faults may remove the replicas that would tell, so drawn plans leave such losses to scripts. */
+static bool leaves_evidence(struct cluster_node *node, const struct cluster_topic *topic, int number, const char *dir,
+                            enum sim_file_loss loss)
+{
+    const struct stele_log_extent extent = cluster_checkpointed(node, topic, number);
     if (!extent.is_known || loss <= SIM_LOSS_OTHER_FILES)
         return extent.is_known;
     if (loss <= SIM_LOSS_LAST_SEGMENT && has_file(node->server.disk, dir, STELE_HISTORY_GAP_FILE))
@@ -160,18 +181,61 @@ static void remember_disk(struct cluster_node *node, struct sim_disk *disk)
         sim_disk_free(disk);
 }
 
+/* Two limits in docs/durability.md: a first segment that looks like retention, and the marker of a failed sync. */
+static bool is_beyond_limits(struct sim_disk *disk, const char *dir, enum sim_file_loss loss)
+{
+    if (loss >= SIM_LOSS_FIRST_SEGMENT && loss <= SIM_LOSS_LAST_SEGMENT)
+        return has_file(disk, dir, STELE_HISTORY_GAP_FILE);
+    return loss == SIM_LOSS_OTHER_FILES && has_file(disk, dir, STELE_SYNC_FAILED_FILE);
+}
+
+struct history {
+    const struct cluster_partition *partition;
+    bool is_other;
+};
+
+static void compare_history(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
+{
+    struct history *history = arg;
+    (void)bytes;
+    (void)count;
+    if (header == NULL || stele_batch_last_offset(header) < history->partition->lost_from)
+        return;
+    const struct cluster_batch *known = cluster_book_batch(history->partition, header->base_offset);
+    history->is_other = history->is_other || known == NULL || known->epoch != header->partition_leader_epoch;
+}
+
+/* Whether the node's backup of the partition has batches that an unclean election gave up. */
+static bool has_lost_history(const struct cluster_node *node, const struct cluster_topic *topic, int number)
+{
+    struct history history = {.partition = &topic->partitions[number]};
+    for (int i = 0; i < node->dir_count && node->backup != NULL && history.partition->was_forced; i++) {
+        char dir[64];
+        (void)snprintf(dir, sizeof(dir), "%c/%s-%d", 'a' + i, topic->name, number);
+        cluster_log_each(node->backup, dir, compare_history, &history);
+    }
+    return history.is_other;
+}
+
 static void lose_files(struct cluster_node *node, struct cluster_topic *topic, int number, enum sim_file_loss loss)
 {
     struct cluster *run = node->run;
-    struct cluster_replica *replica = &node->replicas[topic - run->book.topics][number];
+    const struct cluster_rot anywhere = {.to = INT64_MAX, .is_latent = true};
     const bool is_open = cluster_node_lives(node) && has_open_log(node, topic, number);
     if ((loss == SIM_LOSS_OLDER_FILES || (loss == SIM_LOSS_OLDER_COPY && is_open)) &&
-        topic->partitions[number].was_forced)
+        cluster_excuse(run, CLUSTER_EXCUSE_NO_RESTORE, has_lost_history(node, topic, number)))
         return; /* It would mix two histories in one log: a limit in docs/durability.md. */
     for (int i = 0; i < node->dir_count; i++) {
         char dir[64];
         (void)snprintf(dir, sizeof(dir), "%c/%s-%d", 'a' + i, topic->name, number);
-        if (!run->plan.frame.forces_nothing && !leaves_evidence(node, topic, number, dir, loss))
+        const bool is_checked = run->strict != NULL || !run->plan.frame.forces_nothing;
+        const bool is_hidden = is_checked && !leaves_evidence(node, topic, number, dir, loss);
+        if (is_hidden && (run->strict == NULL || !cluster_budget_allows_hidden_loss(node))) {
+            (void)cluster_excuse(run, CLUSTER_EXCUSE_NO_HIDDEN_LOSS,
+                                 has_file(node->server.disk, dir, "partition.metadata"));
+            continue;
+        }
+        if (run->strict != NULL && is_beyond_limits(node->server.disk, dir, loss))
             continue;
         struct sim_disk *before = sim_disk_copy(node->server.disk);
         if (!sim_lose_files(node->server.disk, dir, loss, node->backup)) {
@@ -180,15 +244,19 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
         }
         /* Without the marker, nothing rewrites the pages that only the cache has. They are corruption from now on. */
         if (has_file(before, dir, STELE_SYNC_FAILED_FILE) && !has_file(node->server.disk, dir, STELE_SYNC_FAILED_FILE))
-            node->rots++;
+            cluster_note_rot(node, topic, number, anywhere);
         /* So is the torn tail of a crash, once it is restored below the recovery point. */
         if (loss >= SIM_LOSS_OLDER_COPY && node->may_backup_be_torn)
-            node->rots++;
+            cluster_note_rot(node, topic, number, anywhere);
         remember_disk(node, before);
-        replica->files = is_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;
-        struct cluster_partition *partition = &topic->partitions[number];
-        partition->lost_gaps_below = stele_max_i64(partition->lost_gaps_below, replica->gaps_below);
-        cluster_note_data_loss(node);
+        cluster_budget_note_damage(node, topic, number, is_hidden);
+        if (topic != &run->budget.offsets) {
+            struct cluster_replica *replica = &node->replicas[topic - run->book.topics][number];
+            struct cluster_partition *partition = &topic->partitions[number];
+            replica->files = is_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;
+            partition->lost_gaps_below = stele_max_i64(partition->lost_gaps_below, replica->gaps_below);
+        }
+        cluster_note_replica_loss(node, topic, number);
         cluster_reach(run, is_open ? CLUSTER_POINT_LOST_WHILE_OPEN : CLUSTER_POINT_LOST_WHILE_CLOSED);
         sim_world_log(&run->world, "%s: %s suffers file loss %d", node->server.process.name, dir, (int)loss);
         return;
@@ -198,8 +266,8 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
 void cluster_lose_files(struct cluster_node *node, int64_t arg)
 {
     struct cluster *run = node->run;
-    struct cluster_topic *topic = cluster_book_last(run, (int)(arg / 1000 % run->book.topic_count));
+    struct cluster_topic *topic = cluster_target(run, (int)(arg / 1000));
     const int number = (int)(arg / 100 % 10 % topic->partition_count);
-    if (topic->is_seen && !topic->is_gone && topic->partitions[number].least_min_isr >= 2)
+    if (topic->is_seen && !topic->is_gone && (run->strict != NULL || topic->partitions[number].least_min_isr >= 2))
         lose_files(node, topic, number, (enum sim_file_loss)(arg % 100 % SIM_LOSS_COUNT));
 }

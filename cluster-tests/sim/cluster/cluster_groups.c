@@ -331,7 +331,8 @@ void cluster_groups_start(struct cluster *run)
     struct stele_prng prng;
     stele_prng_init(&prng, run->plan.seed, STREAM_SHAPE);
     groups->auto_commits = stele_prng_chance(&prng, 1, 4);
-    groups->flushes_before_ack = stele_prng_chance(&prng, 1, 2);
+    groups->flushes_before_ack =
+        stele_prng_chance(&prng, 1, 2) || (run->strict != NULL && cluster_frame_flushes(&run->plan.frame));
     groups->leader_epoch = -1;
     for (int i = 0; i < CLUSTER_MEMBERS; i++) {
         struct cluster_member *member = &groups->members[i];

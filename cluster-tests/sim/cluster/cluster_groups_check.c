@@ -279,7 +279,8 @@ static void note_loss(struct cluster *run, int64_t offset, int64_t end_offset, b
     int losses = 0;
     for (int i = 0; i < run->node_count; i++) {
         const struct cluster_node *node = &run->nodes[i];
-        losses += (node->has_lost_data && node->sent_at_loss >= groups->appended_at[offset]) || node->has_disk_trouble;
+        losses +=
+            (node->has_lost_data && node->sent_at_loss >= groups->appended_at[offset]) || cluster_disk_has_failed(node);
     }
     /* A deposed coordinator shows the same loss again, when other records have been appended at those offsets. */
     const bool is_known = is_deposed && offset >= groups->lost_from && end_offset <= groups->lost_to;
@@ -349,7 +350,7 @@ static void note_load(struct cluster_node *node, const struct stele_coordinator 
 
 static void note_forced_elections(struct cluster_node *node)
 {
-    const struct stele_metadata_log *mlog = node->run->forcing_count > 0 ? cluster_metadata_of(node) : NULL;
+    const struct stele_metadata_log *mlog = cluster_is_forcing(node->run) ? cluster_metadata_of(node) : NULL;
     if (mlog == NULL || mlog->applied_offset <= node->run->groups->metadata_offset)
         return;
     node->run->groups->metadata_offset = mlog->applied_offset;
@@ -414,14 +415,15 @@ void cluster_groups_note_processed(struct cluster *run, int life, int32_t partit
 }
 
 /** -1: none. Deleted and compacted records need not be read, and an unclean election reuses offsets. */
-static int64_t first_unprocessed(const struct cluster *run, int life, int32_t number)
+static int64_t first_unprocessed(struct cluster *run, int life, int32_t number)
 {
     const struct cluster_partition *partition = &run->book.topics[life].partitions[number];
     const struct cluster_group_offset *it = &run->groups->offsets[CLUSTER_NATIVE][life][number];
-    for (int64_t offset = partition->start_offset; offset < partition->end_offset && !partition->was_forced; offset++) {
+    for (int64_t offset = partition->start_offset; offset < partition->end_offset; offset++) {
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
         if ((offset >= it->capacity || !it->processed[offset]) &&
-            (keyed == NULL || (!keyed->is_superseded && !keyed->is_tombstone)))
+            (keyed == NULL || (!keyed->is_superseded && !keyed->is_tombstone)) &&
+            !cluster_excuse(run, CLUSTER_EXCUSE_UNREAD, cluster_book_was_lost(partition, offset)))
             return offset;
     }
     return -1;

@@ -34,6 +34,7 @@ static void delete_topic(struct cluster_operator *self, const struct cluster_fau
     for (int i = 0; i < lives; i++)
         was_seen[i] = run->book.topics[i].is_seen;
     first->deletes++;
+    cluster_strict_allow_topic_deletion(run->strict, first->name);
     struct stele_result result = stele_topic_delete(self->sim.client, first->name);
     first->is_made = false;
     sim_world_log(&run->world, "%s: delete %s: %s", name_of(self), first->name,
@@ -60,6 +61,7 @@ static void delete_below(struct cluster_operator *self, struct cluster_topic *to
     struct cluster_replica *leader = cluster_replicas_leader(run, topic, partition);
     int32_t epoch = leader == NULL ? -1 : leader->leader_epoch;
     int64_t starts = run->world.reached[SIM_POINT_START];
+    cluster_strict_allow_deletion(run->strict, topic->name, partition, wanted < 0 ? INT64_MAX : wanted);
     cluster_book_ask(run, &(struct cluster_deletion){
                               .name = name, .partition = partition, .below = wanted < 0 ? INT64_MAX : wanted});
     struct stele_result result = stele_records_delete(self->sim.client, topic->name, partition, wanted, &start);
@@ -155,6 +157,7 @@ static void lower_min_isr_if_stuck(struct cluster_operator *self, struct cluster
     const struct cluster_replica *leader = cluster_replicas_leader(self->run, topic, partition);
     if (stele_log_high_watermark(leader->of->log) >= end || state->isr.count >= cluster_min_isr(topic, state))
         return;
+    (void)cluster_excuse(self->run, CLUSTER_EXCUSE_MIN_ISR, true);
     struct stele_setting settings[] = {{"min.insync.replicas", "1"}, {NULL, NULL}};
     struct stele_result result = stele_config_alter(self->sim.client, STELE_CONFIG_TOPIC, topic->name, settings, false);
     sim_world_log(&self->run->world, "%s: min.insync.replicas=1 for %s: %s", name_of(self), topic->name,
@@ -166,14 +169,15 @@ static void lower_min_isr_if_stuck(struct cluster_operator *self, struct cluster
 static void delete_what_rotted(struct cluster_operator *self)
 {
     struct cluster *run = self->run;
-    for (int i = 0; i < run->book.topic_count; i++) {
+    for (int i = 0; i < run->book.topic_count && run->strict == NULL; i++) {
         struct cluster_topic *topic = cluster_book_last(run, i);
         for (int32_t partition = 0; partition < topic->partition_count && !topic->is_gone; partition++) {
             struct stele_damaged_range range;
             if (!first_lost_range(run, topic, partition, &range))
                 continue;
             const int64_t end = range.last_offset + 1;
-            if (!topic->partitions[partition].was_overruled)
+            (void)cluster_excuse(run, CLUSTER_EXCUSE_TRIM, true);
+            if (range.first_offset >= topic->partitions[partition].overruled_below)
                 cluster_check_loss(run, topic, partition, range.first_offset);
             lower_min_isr_if_stuck(self, topic, partition, end);
             cluster_keys_set_policy(self, &(struct cluster_fault){.a = i, .arg = CLUSTER_POLICY_BOTH});
@@ -381,7 +385,7 @@ static void end_moves(struct cluster_operator *self)
     for (int i = 0; i < run->book.life_count * CLUSTER_PARTITIONS_MAX; i++) {
         const struct cluster_topic *topic = &run->book.topics[i / CLUSTER_PARTITIONS_MAX];
         const struct cluster_partition *it = &topic->partitions[i % CLUSTER_PARTITIONS_MAX];
-        if (!run->is_replacing && topic->is_seen && !topic->is_gone && it->has_state &&
+        if (run->strict == NULL && !run->is_replacing && topic->is_seen && !topic->is_gone && it->has_state &&
             (it->state.adding.count > 0 || it->state.removing.count > 0))
             (void)cluster_operator_reassign(self, topic->name, i % CLUSTER_PARTITIONS_MAX, NULL, 0);
     }

@@ -8,7 +8,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SECOND_US = 1000000, STREAM_SPARES = 990, STREAM_REPLACEMENT, STREAM_COMPACTS, STREAM_PLAN = 1000 };
+enum {
+    SECOND_US = 1000000,
+    STREAM_SPARES = 990,
+    STREAM_REPLACEMENT,
+    STREAM_COMPACTS,
+    STREAM_FLUSH,
+    STREAM_PLAN = 1000
+};
 
 static const struct {
     const char *text;
@@ -59,7 +66,8 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "clock errors",
                                                            "lost files",
                                                            "remounts",
-                                                           "policies"};
+                                                           "policies",
+                                                           "rotten headers"};
     return names[class];
 }
 
@@ -178,7 +186,7 @@ static int64_t draw_replicas(struct maker *maker)
 {
     int64_t digits = 0;
     int count = maker->plan->node_count, left = count;
-    int least = count < 3 || maker->has_gone ? (count < 3 ? count : 3) : 2;
+    int least = count < 3 || maker->has_gone || maker->plan->frame.is_strict ? (count < 3 ? count : 3) : 2;
     int taken = (int)draw(maker, least, count);
     bool is_taken[16] = {false};
     for (; taken > 0; taken--) {
@@ -227,7 +235,7 @@ static void draw_file_loss(struct maker *maker, struct cluster_fault *fault)
     fault->kind = draw(maker, 0, 3) == 0 ? CLUSTER_BACK_UP : CLUSTER_LOSE_FILES;
     if (fault->kind == CLUSTER_BACK_UP)
         return;
-    fault->arg = 1000 * draw(maker, 0, CLUSTER_TOPICS_MAX - 1);
+    fault->arg = 1000 * draw(maker, 0, CLUSTER_TOPICS_MAX - (maker->plan->frame.is_strict ? 0 : 1));
     fault->arg += 100 * draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1);
     fault->arg += draw(maker, 0, SIM_LOSS_COUNT - 1);
     fault->for_us = draw(maker, 0, 2) == 0 ? draw_log(maker, SECOND_US / 100, 10 * SECOND_US) : 0;
@@ -270,8 +278,8 @@ static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cl
     } else if (class == CLUSTER_CLASS_CACHE_LOSS) {
         fault->kind = CLUSTER_REMOUNT;
         fault->for_us = draw_log(maker, SECOND_US / 100, 30 * SECOND_US);
-    } else if (class == CLUSTER_CLASS_ROT) {
-        fault->kind = CLUSTER_BIT_ROT;
+    } else if (class == CLUSTER_CLASS_ROT || class == CLUSTER_CLASS_HEADER_ROT) {
+        fault->kind = class == CLUSTER_CLASS_ROT ? CLUSTER_BIT_ROT : CLUSTER_HEADER_ROT;
         fault->arg = draw(maker, 0, INT32_MAX);
     } else if (class >= CLUSTER_CLASS_DELAY) {
         draw_link(maker, fault, class);
@@ -283,6 +291,8 @@ static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cl
         if (class == CLUSTER_CLASS_CRASH)
             fault->arg = draw_log(maker, 1, 400) * 3 + draw(maker, 0, 2);
         bool is_all = (class == CLUSTER_CLASS_KILL || class == CLUSTER_CLASS_POWER) && draw(maker, 0, 11) == 0;
+        if (class == CLUSTER_CLASS_POWER && maker->plan->frame.is_strict)
+            is_all = cluster_frame_flushes(&maker->plan->frame) && (is_all || draw(maker, 0, 3) == 0);
         if (is_all)
             fault->kind = class == CLUSTER_CLASS_KILL ? CLUSTER_KILL_ALL : CLUSTER_POWER_ALL;
     }
@@ -346,6 +356,23 @@ const char *cluster_frame_topic_setting(const struct cluster_frame *frame, const
     return value;
 }
 
+bool cluster_frame_flushes(const struct cluster_frame *frame)
+{
+    const char *value = cluster_frame_topic_setting(frame, "flush.before.ack");
+    return value != NULL && strcmp(value, "true") == 0;
+}
+
+void cluster_plan_make_strict(struct cluster_plan *plan)
+{
+    struct cluster_frame *frame = &plan->frame;
+    struct stele_prng prng;
+    stele_prng_init(&prng, plan->seed, STREAM_FLUSH);
+    frame->is_strict = true;
+    if (sim_chance(&prng, 1, 3) && cluster_frame_topic_setting(frame, "flush.before.ack") == NULL &&
+        frame->topic_setting_count < CLUSTER_SETTINGS_MAX)
+        frame->topics[frame->topic_setting_count++] = (struct cluster_setting){"flush.before.ack", "true"};
+}
+
 bool cluster_plan_compacts(const struct cluster_plan *plan)
 {
     const char *policy = cluster_frame_topic_setting(&plan->frame, "cleanup.policy");
@@ -388,6 +415,8 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
     bool is_calm = sim_chance(&setup, 1, 16); /* nothing ever happens, but much at the same time */
     int wiped = (int)stele_prng_below(&setup, (uint64_t)plan->node_count);
     bool has_gone = sim_chance(&setup, 1, 6) && plan->node_count >= 3 && plan->frame.spare_count == 0;
+    const bool is_strict = plan->frame.is_strict;
+    has_gone = has_gone && !is_strict;
     if (plan->frame.spare_count > 0)
         make_replacement(plan, frame);
     for (int class = 0; class < CLUSTER_CLASS_COUNT; class ++) {
@@ -395,6 +424,7 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
         int64_t mean_us = draw_mean_us(&setup, (enum cluster_class) class);
         is_on = is_on && ((plan->no_classes >> class) & 1) == 0 && class != CLUSTER_CLASS_REPLACEMENT;
         is_on = is_on && (class != CLUSTER_CLASS_POLICY || cluster_plan_compacts(plan));
+        is_on = is_on && (class != CLUSTER_CLASS_HEADER_ROT || is_strict);
         /* Made anew while a node is away, a topic has too few replicas to lose another for good. */
         has_gone = has_gone && !(class == CLUSTER_CLASS_TOPICS && is_on);
         for (int node = 0; node < plan->node_count && is_on && !is_calm; node++) {
@@ -407,8 +437,8 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
             /* Who goes for good must not be missed by those that are left: a majority that it was of. */
             if (class == CLUSTER_CLASS_VOTERS && (plan->node_count < 3 || has_gone))
                 continue;
-            bool is_of_one = class == CLUSTER_CLASS_FILE_LOSS || class == CLUSTER_CLASS_CLOCK_ERROR ||
-                             class == CLUSTER_CLASS_WIPE || class == CLUSTER_CLASS_ROT;
+            bool is_of_one = class == CLUSTER_CLASS_CLOCK_ERROR || class == CLUSTER_CLASS_WIPE ||
+                             (!is_strict && (class == CLUSTER_CLASS_FILE_LOSS || class == CLUSTER_CLASS_ROT));
             if (is_of_one && (node != wiped || plan->node_count < 3))
                 continue;
             make_class(&maker, (enum cluster_class) class, mean_us);

@@ -64,8 +64,9 @@
     F(BACK_UP, "back-up", FILE_LOSS)   /* a copy of a's disk is taken */                                               \
     /* arg: 1000 * topic + 100 * partition + enum sim_file_loss. With a duration, a is stopped for it first. */        \
     F(LOSE_FILES, "lose-files", FILE_LOSS)                                                                             \
-    F(REMOUNT, "remount", CACHE_LOSS) /* killed, and its page cache is lost within the same boot */                    \
-    F(BIT_ROT, "bit-rot", ROT)        /* of a batch that a has synced, and another in sync too; arg: seed */
+    F(REMOUNT, "remount", CACHE_LOSS)       /* killed, and its page cache is lost within the same boot */              \
+    F(BIT_ROT, "bit-rot", ROT)              /* of a batch that a has synced, and another in sync too; arg: seed */     \
+    F(HEADER_ROT, "header-rot", HEADER_ROT) /* strict runs: of its base offset or leader epoch, which no CRC covers */
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -104,6 +105,7 @@ enum cluster_class {
     CLUSTER_CLASS_FILE_LOSS,
     CLUSTER_CLASS_CACHE_LOSS,
     CLUSTER_CLASS_POLICY,
+    CLUSTER_CLASS_HEADER_ROT,
     CLUSTER_CLASS_COUNT
 };
 
@@ -148,9 +150,13 @@ struct cluster_plan_frame {
 void cluster_plan_draw_spares(struct cluster_plan *plan);
 /** The value that a script or configuration gives every topic; NULL: none. */
 const char *cluster_frame_topic_setting(const struct cluster_frame *frame, const char *name);
+/** Whether a script or configuration gives every topic flush.before.ack. */
+bool cluster_frame_flushes(const struct cluster_frame *frame);
 /** Whether the run has compacted topics: as cleanup.policy says, or in a third of the seeds that choose their topics.
  */
 bool cluster_plan_compacts(const struct cluster_plan *plan);
+/** Makes an empty plan strict. A third of the seeds then have flush.before.ack everywhere. */
+void cluster_plan_make_strict(struct cluster_plan *plan);
 /** What happens in the run of its seed. */
 void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_frame *frame);
 void cluster_plan_add(struct cluster_plan *plan, const struct cluster_fault *fault);

@@ -122,11 +122,16 @@ static void restart_all(struct cluster *run, const struct cluster_fault *fault)
     }
     const char *lists[] = {run->peers, "", current};
     uint64_t arg = (uint64_t)fault->arg;
+    enum cluster_fault_kind kind = kinds[arg % 3];
+    if (kind == CLUSTER_POWER && !cluster_budget_allows(run, NULL, CLUSTER_HARM_CACHE))
+        kind = CLUSTER_KILL;
     for (int i = founders; i < run->node_count; i++) {
         struct stele_error error = {.text = ""};
         if (stele_settings_set(run->nodes[i].server.settings, "peers", lists[arg / 3 % 3], "run", &error) != STELE_OK)
             sim_world_fail(&run->world, "%s", error.text);
-        strike(run, kinds[arg % 3], i, fault->for_us);
+        if (kind == CLUSTER_POWER)
+            cluster_budget_spend(&run->nodes[i], CLUSTER_HARM_CACHE);
+        strike(run, kind, i, fault->for_us);
     }
     cluster_reach(run, CLUSTER_POINT_REPLACED);
 }

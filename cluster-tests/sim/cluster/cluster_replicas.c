@@ -26,6 +26,11 @@ static struct cluster_replica *replica_of(struct cluster_node *node, const struc
     return &node->replicas[topic - node->run->book.topics][number];
 }
 
+static struct cluster_past *past_of(const struct look *look)
+{
+    return cluster_past_of(look->node, look->topic, look->of->key.number);
+}
+
 /* Rot that nobody has read yet: it is no other batch that lies there. What its checksum does not cover may have rotted
  * too. `place` is of the header; NULL: nothing was found. */
 static bool is_rotten(const struct look *look, const struct cluster_log_place *place,
@@ -37,28 +42,33 @@ static bool is_rotten(const struct look *look, const struct cluster_log_place *p
     if (look->replica->files == CLUSTER_FILES_UNNOTICED ||
         (look->replica->files == CLUSTER_FILES_REFILLING &&
          (stele_log_damaged_count(look->of->log) > 0 || look->of->replica.role != STELE_REPLICA_LEADER)))
-        return true; /* check_refilled compares the whole log when it rejoins the ISR */
+        return cluster_excuse(look->run, CLUSTER_EXCUSE_REFILLING,
+                              true); /* check_refilled compares the whole log when it rejoins the ISR */
     if (known->end_offset <= look->partition->start_offset && stele_log_damaged_count(look->of->log) > 0)
         return true; /* it was deleted, and the replica takes that for a loss */
     if (known->end_offset <= look->partition->start_offset && place != NULL && header->base_offset >= known->end_offset)
         return true; /* a repair left out deleted records, and a crash lowered the log start offset again */
-    if (!is_anywhere && look->node->rots == 0)
+    const struct cluster_rot *rot = &past_of(look)->rot;
+    /* Recovery may also give up what follows the corrupt batch. */
+    const bool is_given_up =
+        rot->to > 0 && known->base_offset >= rot->from && stele_log_damage_end(look->of->log, known->base_offset) > 0;
+    if (!is_anywhere && !is_given_up && (known->end_offset <= rot->from || known->base_offset >= rot->to))
         return false;
     if (place == NULL || header->base_offset > known->base_offset)
-        return true;
+        return cluster_excuse(look->run, CLUSTER_EXCUSE_ROTTEN, true);
     /* What a client sends twice is the same in another epoch. */
-    if (header->crc == known->crc && (is_anywhere || header->partition_leader_epoch == known->epoch))
-        return true;
+    if (header->crc == known->crc && (is_anywhere || rot->is_latent || header->partition_leader_epoch == known->epoch))
+        return cluster_excuse(look->run, CLUSTER_EXCUSE_ROTTEN, true);
     uint8_t *batch = cluster_log_batch(look->node->server.disk, stele_log_dir(look->of->log), place, header, &bytes);
     bool is_bad = batch == NULL || stele_batch_check(batch, bytes, &checked) != STELE_OK;
     free(batch);
-    return is_bad;
+    return cluster_excuse(look->run, CLUSTER_EXCUSE_ROTTEN, is_bad);
 }
 
 /* A replica that lost its compaction state can be elected uncleanly. It then serves batches that it had cleaned. */
 static bool may_be_cleaned(const struct look *look, const struct cluster_batch *known)
 {
-    return look->partition->was_forced && known->base_offset < look->partition->lost_gaps_below;
+    return look->partition->state.unclean_epoch > 0 && known->base_offset < look->partition->lost_gaps_below;
 }
 
 /* A forced leader began behind all that was known: of what it had deleted nobody saw a batch. */
@@ -159,16 +169,21 @@ static void lose_what_is_not_there(struct look *look)
                 break;
         }
         bool is_same = is_there && header.base_offset == known->base_offset &&
-                       (header.crc == known->crc || is_cleaned) && header.partition_leader_epoch == known->epoch;
+                       (header.crc == known->crc || is_cleaned || may_be_cleaned(look, known)) &&
+                       header.partition_leader_epoch == known->epoch;
         /* A damaged log can also hold the history that an earlier unclean election gave up. */
-        const bool is_older_history = is_there && look->partition->was_forced && header.base_offset <= at &&
+        const bool is_older_history = is_there && look->partition->was_forced &&
+                                      known->end_offset > look->partition->lost_from && header.base_offset <= at &&
                                       header.crc != known->crc && header.partition_leader_epoch < known->epoch;
-        if (is_older_history || (!is_same && !is_rotten(look, is_there ? &place : NULL, &header, known)))
+        if (cluster_excuse(look->run, CLUSTER_EXCUSE_OLDER_HISTORY, is_older_history) ||
+            (!is_same && !is_rotten(look, is_there ? &place : NULL, &header, known)))
             break;
         at = stele_min_i64(known->end_offset, end_offset); /* a damaged log may end inside the batch */
     }
     if (at == stele_log_start_offset(look->of->log)) /* it has none of what is known */
         at = begin_of(look);
+    const int64_t overruled_below = look->partition->overruled_below;
+    look->partition->overruled_below = stele_min_i64(overruled_below, at);
     if (at >= look->partition->end_offset) { /* it may begin behind what it had, lost to force before, and deleted */
         look->partition->end_offset = at;
         look->partition->start_offset =
@@ -188,12 +203,13 @@ static void lose_what_is_not_there(struct look *look)
     if (stele_log_damaged_count(look->of->log) > 0) {
         const struct stele_damaged_range *range =
             stele_log_damaged(look->of->log, stele_log_damaged_count(look->of->log) - 1);
+        look->partition->unseen_by = look->node->number + 1;
         look->partition->unseen_from = range->first_offset;
         look->partition->unseen_to = range->last_offset + 1;
     }
     is_excused = is_excused || look->partition->end_offset <= look->partition->given_up_to;
-    if (!look->partition->was_overruled)
-        cluster_check_loss(look->run, look->topic, look->of->key.number, at);
+    (void)cluster_excuse(look->run, CLUSTER_EXCUSE_OVERRULED, at < overruled_below);
+    cluster_check_loss(look->run, look->topic, look->of->key.number, stele_max_i64(at, overruled_below));
     cluster_book_lose(look->run, look->topic, look->of->key.number, at, is_excused);
     look->partition->end_offset = at; /* what is below is the same, or was deleted */
     mark_others_stale(look, at);
@@ -204,7 +220,9 @@ static uint8_t *read_from(struct sim_disk *disk, const struct look *look, struct
                           int64_t offset, struct cluster_commit *out)
 {
     const char *dir = stele_log_dir(look->of->log);
-    out->is_cleaned = look->partition->was_forced && offset < cluster_gaps_below(look->topic, look->of->log);
+    out->is_cleaned =
+        look->partition->was_forced &&
+        offset < stele_max_i64(cluster_gaps_below(look->topic, look->of->log), look->partition->lost_gaps_below);
     bool is_there = cluster_log_find(disk, dir, place, offset, &out->header) &&
                     (out->header.base_offset <= offset || out->is_cleaned);
     return is_there ? cluster_log_batch(disk, dir, place, &out->header, &out->count) : NULL;
@@ -251,7 +269,8 @@ static void commit(struct look *look, int64_t to)
         }
         int64_t damage_end = stele_log_damage_end(look->of->log, look->partition->end_offset);
         const bool is_trimming = look->run->is_calm && look->topic->min_isr == 1;
-        if (bytes == NULL && damage_end > 0 && (is_trimming || look->partition->was_forced)) {
+        if (cluster_excuse(look->run, CLUSTER_EXCUSE_HOLE,
+                           bytes == NULL && damage_end > 0 && (is_trimming || look->partition->was_forced))) {
             /* The operator lowered min.insync.replicas to trim a lost range that was never committed, or a second
              * unclean election brought back a history whose records are lost. */
             replica->checked_to = look->partition->end_offset = stele_min_i64(damage_end, to);
@@ -382,8 +401,7 @@ static void lose_what_is_deposed(struct look *look, int64_t to)
             sim_world_fail(&look->run->world, "%s has a high watermark of %lld, and its files have nothing at %lld",
                            look->name, (long long)to, (long long)at);
         next.bytes = bytes;
-        cluster_book_deposed(look->run, &next);
-        look->partition->was_forced = true; /* A consumer may read this batch, and is then reset. */
+        cluster_book_deposed(look->run, &next); /* A consumer may read this batch, and is then reset. */
         free(bytes);
         at = stele_batch_last_offset(&next.header) + 1;
     }
@@ -507,7 +525,8 @@ static void check_refilled(struct look *look)
     if (stele_log_damaged_count(look->of->log) == 0) {
         replica->files = CLUSTER_FILES_INTACT;
         replica->checked_to = 0;
-    } else if (look->of->replica.role == STELE_REPLICA_LEADER && state->unclean_epoch == 0 && look->node->rots == 0) {
+    } else if (look->of->replica.role == STELE_REPLICA_LEADER && state->unclean_epoch == 0 &&
+               past_of(look)->rot.to == 0) {
         sim_world_fail(&look->run->world, "D33: %s leads, and lacks offset %lld", look->name,
                        (long long)stele_log_damage_offset(look->of->log));
     }
@@ -532,6 +551,18 @@ static bool is_reconciled(const struct look *look)
             stele_epoch_cache_latest(stele_log_epochs(look->of->log)) == look->replica->last_epoch);
 }
 
+/* A corrupt replica that the partition does not rely on may refetch. After a loss, so may any, until it has rejoined.
+ */
+static bool may_be_truncated(const struct look *look)
+{
+    const struct stele_partition_state *state = &look->partition->state;
+    const int32_t id = look->node->number + 1;
+    const bool is_relied_on = stele_node_set_has(&state->isr, id) || stele_node_set_has(&state->elr, id);
+    return cluster_excuse(look->run, CLUSTER_EXCUSE_REFETCH, past_of(look)->rot.to > 0 && !is_relied_on) ||
+           cluster_excuse(look->run, CLUSTER_EXCUSE_TRUNCATION,
+                          past_of(look)->rejoined_after < look->partition->loss_count);
+}
+
 static void check_replica(struct look *look)
 {
     struct stele_log *log = look->of->log;
@@ -552,12 +583,14 @@ static void check_replica(struct look *look)
         lose_what_is_not_there(look);
     if (end_offset < replica->checked_to) {
         bool was_deleted = replica->checked_to <= partition->start_offset; /* all that it had */
-        if (!was_deleted && !is_discarded(look) && !partition->was_forced && !begins_anew(look) &&
-            replica->files == CLUSTER_FILES_INTACT)
+        if (!was_deleted && !is_discarded(look) && !begins_anew(look) && replica->files == CLUSTER_FILES_INTACT &&
+            !may_be_truncated(look))
             sim_world_fail(&look->run->world, "D23: %s is cut to %lld, and had what is committed up to %lld",
                            look->name, (long long)end_offset, (long long)replica->checked_to);
         replica->checked_to = end_offset;
     }
+    if (has_heard_of_force(look) && stele_node_set_has(&look->of->replica.state.isr, look->node->number + 1))
+        past_of(look)->rejoined_after = partition->loss_count;
     if (end_offset < replica->end_offset)
         cluster_reach(look->run, CLUSTER_POINT_CUT);
     if (role == STELE_REPLICA_FOLLOWER && look->of->replica.follower.is_read_from)
@@ -763,6 +796,8 @@ void cluster_replicas_check(struct cluster_node *node)
         if (is_first)
             take_loss(&look);
         check_replica(&look);
+        if (is_first)
+            cluster_forget_repaired_rot(node, known);
         cluster_compaction_check(node, known);
     }
     forget_others(node);

@@ -91,6 +91,48 @@ static void damage(struct cluster_node *node, const char *path, int64_t at, int6
     }
 }
 
+void cluster_note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot)
+{
+    node->rots++;
+    if (topic == &node->run->budget.offsets)
+        return;
+    struct cluster_rot *known = &cluster_past_of(node, topic, number)->rot;
+    known->from = known->to == 0 ? rot.from : stele_min_i64(known->from, rot.from);
+    known->to = stele_max_i64(known->to, rot.to);
+    known->is_latent = known->is_latent || rot.is_latent;
+}
+
+static void note_invalid(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
+{
+    (void)bytes;
+    (void)count;
+    *(bool *)arg |= header == NULL;
+}
+
+void cluster_forget_repaired_rot(struct cluster_node *node, const struct cluster_known *known)
+{
+    struct cluster_rot *rot = &cluster_past_of(node, known->topic, known->number)->rot;
+    bool is_invalid = false;
+    if (rot->to == 0 || rot->is_latent || stele_log_damaged_count(known->of->log) > 0)
+        return;
+    cluster_log_each(node->server.disk, stele_log_dir(known->of->log), note_invalid, &is_invalid);
+    if (!is_invalid)
+        *rot = (struct cluster_rot){.to = 0};
+}
+
+static void note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number,
+                     const struct stele_batch_header *header, bool has_valid_crc)
+{
+    cluster_note_rot(node, topic, number,
+                     (struct cluster_rot){.from = header->base_offset,
+                                          .to = stele_batch_last_offset(header) + 1,
+                                          .is_latent = has_valid_crc});
+    cluster_note_replica_loss(node, topic, number);
+    cluster_reach(node->run, CLUSTER_POINT_ROTTEN);
+    sim_world_log(&node->run->world, "%s: offsets %lld to %lld of %s-%d rot", node->server.process.name,
+                  (long long)header->base_offset, (long long)stele_batch_last_offset(header), topic->name, number);
+}
+
 void cluster_rot(struct cluster_node *node, uint64_t seed)
 {
     struct stele_prng prng;
@@ -112,9 +154,68 @@ void cluster_rot(struct cluster_node *node, uint64_t seed)
         return;
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
     damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
-    node->rots++;
-    cluster_note_data_loss(node);
-    cluster_reach(node->run, CLUSTER_POINT_ROTTEN);
-    sim_world_log(&node->run->world, "%s: offsets %lld to %lld of %s rot", node->server.process.name,
-                  (long long)batch->base_offset, (long long)batch->end_offset - 1, dir);
+    note_rot(node, known->topic, known->number, &header, false);
+}
+
+/* Strict runs. */
+
+/* A random batch in [from, to). */
+struct choice {
+    struct stele_prng *prng;
+    int64_t from, to, count, offset;
+};
+
+static void consider(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
+{
+    struct choice *choice = arg;
+    (void)bytes;
+    (void)count;
+    if (header != NULL && header->base_offset >= choice->from && stele_batch_last_offset(header) < choice->to &&
+        stele_prng_below(choice->prng, (uint64_t)++choice->count) == 0)
+        choice->offset = header->base_offset;
+}
+
+static void flip_bit(struct cluster_node *node, const char *path, int64_t at, int64_t pos, struct stele_prng *prng)
+{
+    const uint8_t mask = (uint8_t)(1U << stele_prng_below(prng, 8));
+    enum stele_err err = sim_disk_flip(node->server.disk, path, at + pos, mask);
+    STELE_ASSERT(err == STELE_OK);
+    sim_world_log(&node->run->world, "%s: byte %d of a batch is flipped by %#x", node->server.process.name, (int)pos,
+                  mask);
+}
+
+void cluster_rot_any(struct cluster_node *node, uint64_t seed, bool is_of_header)
+{
+    struct cluster *run = node->run;
+    struct stele_prng prng;
+    struct cluster_log_place place = {.is_known = false};
+    struct stele_batch_header header;
+    char dir[STELE_PATH_BYTES], path[STELE_PATH_BYTES + 32];
+    stele_prng_init(&prng, run->world.seed, seed);
+    struct cluster_topic *topic = cluster_target(run, (int)stele_prng_range(&prng, 0, CLUSTER_TOPICS_MAX));
+    const int number = (int)stele_prng_below(&prng, (uint64_t)topic->partition_count);
+    const struct cluster_strict_files files = cluster_target_files(topic, number);
+    if (!topic->is_seen || topic->is_gone || !cluster_strict_find(node->server.disk, &files, dir))
+        return;
+    const int64_t checkpointed_to = cluster_checkpointed(node, topic, number).high_watermark;
+    struct choice choice = {.prng = &prng, .from = files.start, .to = checkpointed_to};
+    if (cluster_budget_allows_hidden_loss(node) &&
+        stele_node_set_has(&topic->partitions[number].state.isr, node->number + 1))
+        choice.to = stele_max_i64(choice.to, topic->partitions[number].end_offset);
+    cluster_log_each(node->server.disk, dir, consider, &choice);
+    if (choice.count == 0 || !cluster_log_find(node->server.disk, dir, &place, choice.offset, &header) ||
+        header.base_offset != choice.offset)
+        return;
+    (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
+    /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/durability.md. */
+    const bool is_of_epoch = is_of_header && (stele_prng_chance(&prng, 1, 2) || files.is_compacted);
+    if (is_of_epoch)
+        flip_bit(node, path, place.at, stele_prng_range(&prng, STELE_BATCH_POS_EPOCH, STELE_BATCH_POS_MAGIC - 1),
+                 &prng);
+    else if (is_of_header)
+        flip_bit(node, path, place.at, stele_prng_range(&prng, 0, STELE_BATCH_POS_LENGTH - 1), &prng);
+    else
+        damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
+    cluster_budget_note_damage(node, topic, number, stele_batch_last_offset(&header) >= checkpointed_to);
+    note_rot(node, topic, number, &header, is_of_header);
 }

@@ -13,12 +13,15 @@
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_RUN_H
 
 #include "cluster-tests/sim/cluster/cluster_book.h"
+#include "cluster-tests/sim/cluster/cluster_budget.h"
+#include "cluster-tests/sim/cluster/cluster_excuses.h"
 #include "cluster-tests/sim/cluster/cluster_plan.h"
 #include "cluster-tests/sim/cluster/cluster_watch.h"
 #include "cluster-tests/sim/runtime/sim_client.h"
 #include "cluster-tests/sim/runtime/sim_server.h"
 #include "node/node_struct.h"
 #include "node/partition/partition_replica.h"
+#include "storage/files/replica_checkpoint.h"
 
 enum {
     CLUSTER_EPOCHS_MAX = 4096,
@@ -82,6 +85,7 @@ enum {
     P(LOST_WHILE_OPEN, "files lost under an open log")                                                                 \
     P(LOST_WHILE_CLOSED, "files lost under a closed log")                                                              \
     P(RECOVERED, "automatic unclean elections")                                                                        \
+    P(WIPED, "disks wiped")                                                                                            \
     P(ROTTEN, "batches that rotted")                                                                                   \
     P(ROT_TOLD, "rot found by who read it")                                                                            \
     P(REPAIRED, "damaged ranges fetched again")                                                                        \
@@ -104,7 +108,14 @@ enum {
     P(GAP_READ, "gaps passed by consumers")                                                                            \
     P(REBUILT, "compacted prefixes replaced")                                                                          \
     P(REFILLED, "compacted replicas discarded")                                                                        \
-    P(POLICY, "cleanup policies changed")
+    P(POLICY, "cleanup policies changed")                                                                              \
+    /* From here on, only strict runs reach them. */                                                                   \
+    P(POSTPONED, "faults that waited for the budget")                                                                  \
+    P(INTACT_AGAIN, "nodes intact again")                                                                              \
+    P(HIDDEN_LOSS, "losses after the last checkpoint")                                                                 \
+    P(OFFSETS_DAMAGED, "damaged replicas of __consumer_offsets")                                                       \
+    P(READ_BACK, "acknowledged records read back")                                                                     \
+    P(COMPARED, "replicas compared")
 
 enum cluster_point {
 #define P(name, text) CLUSTER_POINT_##name,
@@ -139,6 +150,20 @@ struct cluster_replica {
     int64_t gaps_below;  /* when it was last open */
     int64_t copied_from; /* it has fetched a compacted range from there on since the last comparison; -1: none */
     int32_t last_epoch;  /* of its log, when it was last checked */
+};
+
+/** Offsets [from, to) of a replica's files may be corrupt; to is 0 if none are. */
+struct cluster_rot {
+    int64_t from, to;
+    bool is_latent; /* every CRC may hold meanwhile, so that does not prove a repair */
+};
+
+/** What happened to a replica, in any life of its node. */
+struct cluster_past {
+    struct cluster_rot rot;
+    int64_t sent_at_loss;    /* the number of records sent before its files were last lost or corrupted */
+    int64_t sent_as_replica; /* and before the node last was a replica; INT64_MAX: it is one */
+    int64_t rejoined_after;  /* the partition's loss_count when it last was in the ISR of the current history */
 };
 
 struct cluster_known {
@@ -177,7 +202,8 @@ struct cluster_node {
     /* Copies of its disk, or NULL: by back-up, and before the last lose-files, the newest first. */
     struct sim_disk *backup, *before_loss[4];
     int64_t pending_loss; /* + 1: the arg of a lose-files that waits for it to stop; 0: none */
-    int64_t sent_at_loss; /* the number of records sent before it last lost data */
+    int64_t sent_at_loss; /* the number of records sent before it last lost data of any replica */
+    int64_t failed_calls; /* of its disk, before this life */
     bool has_lost_data;
     bool wants_remount;
     bool wants_mount;        /* a directory works again, when it is mounted anew */
@@ -186,6 +212,7 @@ struct cluster_node {
     int crash_how;           /* what a crash inside a call is: enum sim_death */
     struct cluster_log_place metadata_place;
     struct cluster_replica replicas[CLUSTER_LIVES_MAX][CLUSTER_PARTITIONS_MAX];
+    struct cluster_past pasts[CLUSTER_LIVES_MAX][CLUSTER_PARTITIONS_MAX];
     struct cluster_known known[CLUSTER_KNOWN_MAX];
     int known_count;
     int64_t applied_offset;
@@ -205,6 +232,7 @@ struct cluster_tuned {
 };
 
 struct cluster_producer {
+    struct cluster_client *client;
     struct stele_producer *producer;
     int number, topic, acks;
     bool is_once;
@@ -270,8 +298,12 @@ struct cluster {
     int64_t next_line;
     struct sim_event fault;
     struct cluster_watch watch;
-    bool wants_election; /* some program is to force them */
-    int forcing_count;   /* requests for an unclean election that may still take effect */
+    struct cluster_budget budget;
+    struct cluster_strict *strict; /* NULL: the run is not strict */
+    struct sim_client last_client; /* of a strict run, for cluster_strict_end */
+    bool wants_election;           /* some program is to force them */
+    int forcing_count;             /* requests for an unclean election that wait for their response */
+    int64_t forcing_until_us;      /* one that failed may take effect until then */
     struct cluster_quorum quorum;
     struct cluster_book book;
     struct cluster_groups *groups;    /* NULL: the run has no consumer group */
@@ -282,7 +314,7 @@ struct cluster {
     bool has_no_topics;               /* a cluster that keeps none yet */
     bool has_retention;               /* some topics delete what is old or too much */
     int done_count;
-    int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT];
+    int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT], excused[CLUSTER_EXCUSE_COUNT];
 };
 
 /** How a run ended. */
@@ -290,6 +322,7 @@ struct cluster_result {
     uint64_t hash;
     int64_t events, simulated_us, acknowledged;
     int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT], world[SIM_POINT_COUNT];
+    int64_t excused[CLUSTER_EXCUSE_COUNT], excused_seeds[CLUSTER_EXCUSE_COUNT];
 };
 
 /* cluster_world.c */
@@ -306,6 +339,28 @@ static inline void cluster_reach(struct cluster *run, enum cluster_point point)
     run->reached[point]++;
 }
 const char *cluster_point_text(enum cluster_point point);
+/** Returns `applies`, and counts the excuse if it does. */
+static inline bool cluster_excuse(struct cluster *run, enum cluster_excuse excuse, bool applies)
+{
+    run->excused[excuse] += applies;
+    return applies;
+}
+/** A client's request for an unclean election may take effect now. */
+static inline bool cluster_is_forcing(const struct cluster *run)
+{
+    return run->forcing_count > 0 || run->world.now_us < run->forcing_until_us;
+}
+static inline struct cluster_past *cluster_past_of(struct cluster_node *node, const struct cluster_topic *topic,
+                                                   int number)
+{
+    return &node->pasts[topic - node->run->book.topics][number];
+}
+static inline struct cluster_strict_topic cluster_strict_topic_of(const char *name, struct stele_uuid id)
+{
+    struct cluster_strict_topic topic = {.name = name};
+    stele_uuid_text(&id, topic.id);
+    return topic;
+}
 /** It runs; its death may be under way, and yet it may send until then. */
 static inline bool cluster_node_lives(const struct cluster_node *node)
 {
@@ -333,14 +388,27 @@ void cluster_faults_end(struct cluster *run);
 void cluster_back_up(struct cluster_node *node);
 /** `arg` as in cluster_plan.h. Does nothing to a partition with min.insync.replicas=1. */
 void cluster_lose_files(struct cluster_node *node, int64_t arg);
+/** What the node's last checkpoint says of a replica. */
+struct stele_log_extent cluster_checkpointed(const struct cluster_node *node, const struct cluster_topic *topic,
+                                             int number);
+/** Any replica of the node may have lost data; only one has. */
 void cluster_note_data_loss(struct cluster_node *node);
-/** D32: fails the run unless min.insync.replicas nodes have lost data since the record at `offset` was sent. */
+void cluster_note_replica_loss(struct cluster_node *node, const struct cluster_topic *topic, int number);
+/** A call to its disk has failed in this life. A fault that is only armed does not count. */
+bool cluster_disk_has_failed(const struct cluster_node *node);
+/** D32: fails the run unless min.insync.replicas replicas have lost data since the record at `offset` was sent. */
 void cluster_check_loss(struct cluster *run, const struct cluster_topic *topic, int number, int64_t offset);
 
 /* cluster_rot.c */
 
 /** Damages a batch of the node, by a seed, or none. */
 void cluster_rot(struct cluster_node *node, uint64_t seed);
+/** The same in a strict run: any committed batch of any topic, synced or not, on a node that may be down. */
+void cluster_rot_any(struct cluster_node *node, uint64_t seed, bool is_of_header);
+
+void cluster_note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot);
+/** When a replica's log was opened: if its files are valid, no rot excuses it any more. */
+void cluster_forget_repaired_rot(struct cluster_node *node, const struct cluster_known *known);
 
 /* cluster_keys.c */
 

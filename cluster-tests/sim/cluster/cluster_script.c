@@ -145,6 +145,8 @@ void cluster_plan_write(const struct cluster_plan *plan, FILE *file)
 {
     const struct cluster_frame *frame = &plan->frame;
     (void)fprintf(file, "# stele-sim\nseed %llu nodes %d\n", (unsigned long long)plan->seed, plan->node_count);
+    if (frame->is_strict)
+        (void)fprintf(file, "strict\n");
     if (frame->lasts_us > 0)
         (void)fprintf(file, "lasts %.6f\n", seconds(frame->lasts_us));
     if (frame->topic_count > 0 || frame->partition_count > 0)
@@ -434,6 +436,8 @@ static bool take_frame(struct words *words, struct cluster_frame *frame, bool *o
         frame->spare_count = (int)spares;
     } else if (take(words, "racks")) {
         frame->has_racks = true;
+    } else if (take(words, "strict")) {
+        frame->is_strict = true;
     } else if (take(words, "topic")) {
         is_fine = take_setting(words, frame->topics, &frame->topic_setting_count);
     } else if (take(words, "node")) {

@@ -16,6 +16,7 @@
  *     dirs 3                               each node has so many log directories
  *     spares 3                             the last 3 nodes are not in --peers and stay off until replace-voters
  *     racks                                each node is in one of its own, and programs read in one of them
+ *     strict                               faults keep to the budget (cluster_budget.h), and cluster_strict.h checks
  *     topic min.insync.replicas 1          a setting of all topics; of all nodes: node NAME VALUE
  *
  * Nodes have roles, by one partition: the first that is not led by the active controller when a role is named first.
@@ -125,7 +126,7 @@ struct cluster_frame {
     int64_t lasts_us; /* 0: as long as any run */
     int topic_count, partition_count, dir_count, client_count, spare_count;
     int sends_percent;
-    bool forces_nothing, has_racks;
+    bool forces_nothing, has_racks, is_strict;
     bool names_racks; /* a file said so, not the seed */
     struct cluster_setting topics[CLUSTER_SETTINGS_MAX], nodes[CLUSTER_SETTINGS_MAX];
     int topic_setting_count, node_setting_count;

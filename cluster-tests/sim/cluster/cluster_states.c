@@ -98,7 +98,10 @@ static void note_forced(const struct cluster_node *node, struct cluster_topic *t
     struct cluster_epoch *epoch = cluster_epoch_at(partition, state->leader_epoch);
     epoch->is_excused = epoch->is_forced ? epoch->is_excused : is_excused;
     epoch->is_forced = true;
-    partition->was_overruled |= is_excused && node->run->forcing_count > 0;
+    if (is_excused && cluster_is_forcing(node->run)) {
+        partition->was_overruled = true;
+        partition->overruled_below = INT64_MAX; /* until the leader shows what it has */
+    }
 }
 
 static void set_text(const struct stele_node_set *set, char out_text[64])
@@ -149,6 +152,11 @@ static void check_partition(struct cluster_node *node, struct cluster_topic *top
     if (state->is_recovering)
         note_forced(node, topic, number, state);
     log_state(node->run, topic, number, state);
+    for (int i = 0; i < node->run->node_count; i++) {
+        int64_t *sent = &cluster_past_of(&node->run->nodes[i], topic, number)->sent_as_replica;
+        *sent = stele_node_set_has(&state->replicas, i + 1) ? INT64_MAX
+                                                            : stele_min_i64(*sent, node->run->book.record_count);
+    }
     /* A reassignment can lower the default while no leader runs. The controller then keeps no ELR. */
     partition->least_min_isr = (int32_t)stele_min_i64(partition->least_min_isr, cluster_min_isr(topic, state));
     partition->state = *state;

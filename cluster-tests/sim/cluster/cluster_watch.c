@@ -297,7 +297,7 @@ static void come(struct cluster *run, struct cluster_line *line)
     } else {
         fault->a = a;
         fault->b = b;
-        cluster_fault_strike(run, line);
+        cluster_budget_strike(run, line);
     }
     go_on(run, line);
 }
@@ -339,7 +339,7 @@ bool cluster_watch_is_over(const struct cluster *run)
         if (line->state != CLUSTER_DONE || (line->is_on && line->fault.for_us != CLUSTER_FOR_EVER))
             return false;
     }
-    return true;
+    return !cluster_budget_has_waiting(run);
 }
 
 void cluster_watch_end(struct cluster *run)

@@ -7,8 +7,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { EVENTS_MAX = 6000000, LOOK_US = 20000, AUDIT_US = 1000000 };
-enum { STREAM_SHAPE = 900, STREAM_RETENTION, STREAM_HAS_RETENTION, STREAM_RACKS, STREAM_DIRS, STREAM_FETCH_LIMITS };
+enum { EVENTS_MAX = 6000000, LOOK_US = 20000, AUDIT_US = 1000000, WEEK_MS = 604800000 };
+enum {
+    STREAM_SHAPE = 900,
+    STREAM_RETENTION,
+    STREAM_HAS_RETENTION,
+    STREAM_RACKS,
+    STREAM_DIRS,
+    STREAM_FETCH_LIMITS,
+    STREAM_SCRUBBER,
+    STREAM_LAST_CLIENT
+};
 
 const char *cluster_point_text(enum cluster_point point)
 {
@@ -95,6 +104,7 @@ void cluster_node_start(struct cluster_node *node)
     node->down_us = 1000000;
     node->has_served = false;
     node->refills = 0;
+    node->failed_calls = sim_disk_stats(node->server.disk)->faults;
     sim_server_start(&node->server);
     node->server.process.no_memory = node->no_memory;
 }
@@ -111,7 +121,8 @@ static void before_death(struct sim_server *server)
     static const enum sim_death how[] = {SIM_DEATH_KILL, SIM_DEATH_POWER_ORDERED, SIM_DEATH_POWER_ADVERSARIAL};
     struct cluster_node *node = server->arg;
     struct cluster *run = node->run;
-    if (sim_disk_is_stopped(server->disk) && server->death == SIM_DEATH_KILL)
+    if (sim_disk_is_stopped(server->disk) && server->death == SIM_DEATH_KILL &&
+        cluster_budget_allows(run, node, CLUSTER_HARM_CACHE))
         server->death = how[node->crash_how];
     if (run->quorum.committed_to == 0)
         cluster_reach(run, CLUSTER_POINT_FORMING_DEATH);
@@ -133,7 +144,7 @@ static void dead(struct sim_server *server)
     struct cluster *run = node->run;
     check_death(node);
     bool loses = server->death == SIM_DEATH_POWER_ORDERED || server->death == SIM_DEATH_POWER_ADVERSARIAL ||
-                 node->has_disk_trouble || node->wants_wipe || node->wants_remount;
+                 cluster_disk_has_failed(node) || node->wants_wipe || node->wants_remount;
     if (loses)
         cluster_note_data_loss(node);
     if (node->wants_remount) {
@@ -141,7 +152,7 @@ static void dead(struct sim_server *server)
         server->mounts++;
         sim_disk_crash(server->disk, SIM_DISK_ORDERED);
     }
-    if (node->pending_loss > 0 && !run->is_calm)
+    if (node->pending_loss > 0 && !run->is_calm && cluster_budget_allows(run, node, CLUSTER_HARM_FILES))
         cluster_lose_files(node, node->pending_loss - 1);
     node->pending_loss = 0;
     node->is_amnesiac = loses || (node->is_amnesiac && !node->has_served);
@@ -154,6 +165,7 @@ static void dead(struct sim_server *server)
         node->is_wiped = true;
         node->may_be_readmitted = node->is_readmitted = false;
         node->wipes++;
+        cluster_reach(run, CLUSTER_POINT_WIPED);
         node->was_wiped_early = run->quorum.committed_to == 0;
         sim_world_log(&run->world, "%s: gets an empty disk", server->process.name);
         sim_server_wipe(server);
@@ -184,6 +196,8 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
         cluster_reach(node->run, CLUSTER_POINT_DIR_FULL);
     if (event->kind == STELE_TRACE_LEADER_RECOVERED)
         cluster_reach(node->run, CLUSTER_POINT_RECOVERED);
+    if (event->kind == STELE_TRACE_LEADER_RECOVERED || event->kind == STELE_TRACE_LEADER_FORCED)
+        cluster_strict_unclean(node->run->strict, event->subject);
     if (event->kind == STELE_TRACE_LOG_ROTTED)
         cluster_reach(node->run, CLUSTER_POINT_ROT_TOLD);
     if (event->kind == STELE_TRACE_REPLICA_REPAIRED)
@@ -253,6 +267,17 @@ static void draw_fetch_limits(struct cluster_node *node)
     set_int(node, "replica.fetch.response.max.bytes", stele_prng_range(&prng, 8000, 40000));
 }
 
+/* The scrubber runs. If every topic has flush.before.ack, so does __consumer_offsets from its creation on. */
+static void set_strict(struct cluster_node *node)
+{
+    struct stele_prng prng;
+    stele_prng_init(&prng, node->run->plan.seed, STREAM_SCRUBBER);
+    set_int(node, "log.scrub.initial.delay.ms", stele_prng_range(&prng, 100, 10000));
+    set_int(node, "log.scrub.interval.ms", stele_prng_range(&prng, 5000, 20000));
+    if (cluster_frame_flushes(&node->run->plan.frame))
+        set_text(node, "log.flush.before.ack", "true");
+}
+
 static void init_nodes(struct cluster *run, struct stele_prng *setup)
 {
     static const char *const dirs[] = {"a", "a,b", "a,b,c"};
@@ -282,6 +307,8 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
         set_int(node, "metadata.log.max.record.bytes.between.snapshots", snapshot_bytes);
         set_int(node, "num.network.threads", node->server.shard_count - STELE_SHARD_DATA);
         draw_fetch_limits(node);
+        if (run->plan.frame.is_strict)
+            set_strict(node);
         if (run->plan.frame.topic_count == 0 && run->plan.seed % 2 == 0)
             set_int(node, "log.dir.io.timeout.ms", 2000);
         if (run->plan.frame.has_racks)
@@ -334,12 +361,12 @@ static void shape_topic(const struct cluster_frame *frame, struct cluster_topic 
  * topics there are. */
 static void draw_retention(struct cluster *run, struct stele_prng *prng, struct cluster_topic *topic)
 {
-    topic->retention_ms = 604800000;
+    topic->retention_ms = WEEK_MS;
     topic->retention_bytes = -1;
     if (!run->has_retention || !sim_chance(prng, 1, 2))
         return;
     bool is_of_time = sim_chance(prng, 1, 2);
-    topic->retention_ms = is_of_time ? 2000 + sim_draw_log(prng, 100000) : 604800000;
+    topic->retention_ms = is_of_time ? 2000 + sim_draw_log(prng, 100000) : WEEK_MS;
     topic->retention_bytes = is_of_time ? -1 : stele_prng_range(prng, 5000, 100000);
     (void)snprintf(topic->segment_bytes, sizeof(topic->segment_bytes), "%lld",
                    (long long)stele_prng_range(prng, 4000, 20000));
@@ -364,6 +391,8 @@ static void init_topics(struct cluster *run, struct stele_prng *setup)
         (void)snprintf(topic->segment_bytes, sizeof(topic->segment_bytes), "%lld", (long long)segment_bytes);
         draw_retention(run, &retention, topic);
         shape_topic(&run->plan.frame, topic);
+        if (topic->retention_bytes >= 0 || (topic->retention_ms >= 0 && topic->retention_ms < WEEK_MS))
+            cluster_strict_allow_deletion(run->strict, topic->name, -1, INT64_MAX);
     }
     cluster_keys_draw_topics(run);
 }
@@ -445,6 +474,31 @@ static void await_clients(struct cluster *run)
     }
 }
 
+static void run_last_client(struct sim_client *sim)
+{
+    struct cluster *run = sim->arg;
+    struct sim_disk *disks[CLUSTER_NODES_MAX] = {NULL};
+    struct stele_prng prng;
+    stele_prng_init(&prng, run->plan.seed, STREAM_LAST_CLIENT);
+    for (int i = 0; i < run->node_count; i++)
+        disks[i] = run->nodes[i].server.disk;
+    sim->client = cluster_client_new(run, sim, &prng, "5000");
+    const struct cluster_strict_counts counts = cluster_strict_end(run->strict, sim, disks);
+    run->reached[CLUSTER_POINT_READ_BACK] = counts.read_back;
+    run->reached[CLUSTER_POINT_COMPARED] = counts.compared;
+    stele_client_free(sim->client);
+    sim->client = NULL;
+}
+
+static void await_strict_end(struct cluster *run)
+{
+    run->last_client.arg = run;
+    run->last_client.script = run_last_client;
+    sim_client_start(&run->last_client, &run->world, "last", 1);
+    while (!run->last_client.is_done)
+        step_until(run, run->world.now_us + LOOK_US);
+}
+
 static void stop_nodes(struct cluster *run)
 {
     bool is_down = false;
@@ -471,12 +525,19 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
                                           .simulated_us = run->world.now_us,
                                           .acknowledged = run->book.acknowledged};
     memcpy(out_result->reached, run->reached, sizeof(run->reached));
+    for (int i = 0; i < CLUSTER_EXCUSE_COUNT; i++) {
+        out_result->excused[i] = run->excused[i];
+        out_result->excused_seeds[i] = run->excused[i] > 0;
+    }
     memcpy(out_result->faults, run->faults, sizeof(run->faults));
     memcpy(out_result->world, run->world.reached, sizeof(run->world.reached));
     for (int i = 0; i < run->client_count; i++)
         sim_client_deinit(&run->clients[i].sim);
     for (int i = 0; i < CLUSTER_OPERATORS; i++)
         sim_client_deinit(&run->operators[i].sim);
+    if (run->strict != NULL)
+        sim_client_deinit(&run->last_client);
+    cluster_strict_free(run->strict);
     cluster_groups_free(run);
     for (int i = 0; i < run->node_count; i++) {
         sim_event_cancel(&run->world, &run->nodes[i].up);
@@ -510,6 +571,10 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     run->world.failed = failed;
     run->world.arg = arg;
     sim_net_world_init(&run->world);
+    if (run->plan.frame.is_strict && run->voter_count < 3)
+        sim_world_fail(&run->world, "a strict run needs at least 3 nodes, because the promise is for three replicas");
+    if (run->plan.frame.is_strict)
+        run->strict = cluster_strict_new(&run->world);
     struct stele_prng *setup = sim_stream(&run->world, SIM_STREAM_SETUP), prng;
     stele_prng_init(&prng, run->plan.seed, STREAM_HAS_RETENTION);
     run->has_retention = sim_chance(&prng, 1, 2) && run->plan.frame.topic_count == 0;
@@ -539,6 +604,8 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     if (lasts_us == 0)
         step_until(run, CLUSTER_RUN_US);
     await_compaction(run);
+    if (run->strict != NULL)
+        await_strict_end(run);
     await_agreement(run);
     cluster_quorum_check_settings(run);
     cluster_replicas_check_all(run);

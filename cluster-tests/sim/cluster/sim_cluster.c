@@ -1,17 +1,19 @@
 /* The simulator: a whole cluster on virtual time, under faults, from one seed (cluster_run.h).
  *
  *   stele-sim [--seed S] [--seeds N] [--nodes N] [--jobs N] [--failures N] [--verbose] [--check-determinism]
- *             [--reach-all] [--acknowledged N] [--script-out FILE] [--config FILE]
+ *             [--reach-all] [--acknowledged N] [--script-out FILE] [--config FILE] [--strict | --half-strict]
  *   stele-sim --script FILE [--seeds N] [--failures N] [--verbose]
  *   stele-sim --seed S | --script FILE  --shrink [--seconds N]
  *   stele-sim --one-node ...            a node alone, see sim_node.c
  *   stele-sim-mutations --mutation N ...  with a guard off (replication/guard.h), see test_mutations.sh
  *
- * Without arguments it runs seeds 1 to SEEDS, each in a process of its own, some of them twice to see that they go the
- * same way; prints what they reached, and fails when something was never reached (--reach-all) or when half of them
- * have fewer than ACKNOWLEDGED_MIN records acknowledged (--acknowledged). With --seed it replays one, with --script the
- * faults of a file, with --seeds in as many worlds, from its seed on; --shrink leaves out what a failure does not need,
- * and prints the rest as a script. --config: cluster_config.h. */
+ * Without arguments it makes SEEDS runs with --half-strict, each in a process of its own, some of them twice to see
+ * that they go the same way; prints what they reached, and fails when something was never reached (--reach-all) or when
+ * half of them have fewer than ACKNOWLEDGED_MIN records acknowledged (--acknowledged). With --seed it replays one, with
+ * --script the faults of a file, with --seeds in as many worlds, from its seed on; --shrink leaves out what a failure
+ * does not need, and prints the rest as a script. --config: cluster_config.h. --strict: cluster_budget.h and
+ * cluster_strict.h. With
+ * --half-strict, N runs take N / 2 seeds, each once without and once with --strict. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_config.h"
 #include "cluster-tests/sim/cluster/cluster_try.h"
@@ -34,25 +36,29 @@ struct wish {
     const char *script, *script_out, *config_path;
     struct cluster_config config;
     int64_t acknowledged_min; /* by half of the seeds; -1: it is not looked at */
-    bool is_verbose, shrinks, checks_determinism, must_reach_all;
+    bool is_verbose, shrinks, checks_determinism, must_reach_all, is_strict, is_half_strict;
 };
 
 /* Of all jobs, in memory that they share. */
 struct sum {
     int64_t next, failures, ended;
-    struct cluster_result total;
-    int64_t acknowledged[]; /* by seed */
+    struct cluster_result total[2]; /* of the other runs, and of the strict ones */
+    int64_t acknowledged[];         /* by seed */
 };
 
-static bool try_seed(const struct wish *wish, uint64_t seed, bool is_twice, struct cluster_try *try)
+static bool try_seed(const struct wish *wish, uint64_t seed, bool is_strict, bool is_twice, struct cluster_try *try)
 {
     struct cluster_plan plan;
-    cluster_config_plan(&wish->config, &plan, seed, wish->node_count);
+    struct cluster_config config = wish->config;
+    config.frame.is_strict = is_strict;
+    cluster_config_plan(&config, &plan, seed, wish->node_count);
     cluster_try(&plan, false, false, try);
     bool is_fine = try->is_fine;
     if (!is_fine)
-        (void)fprintf(stderr, "seed %llu: %s\n  stele-sim --seed %llu --shrink\n", (unsigned long long)seed,
-                      try->failure, (unsigned long long)seed);
+        (void)fprintf(stderr, "seed %llu: %s\n  stele-sim%s --seed %llu%s%s --shrink\n", (unsigned long long)seed,
+                      try->failure, is_strict ? " --strict" : "", (unsigned long long)seed,
+                      wish->config_path != NULL ? " --config " : "",
+                      wish->config_path != NULL ? wish->config_path : "");
     if (is_fine && is_twice) {
         uint64_t hash = try->result.hash;
         cluster_try(&plan, false, false, try);
@@ -76,19 +82,28 @@ static void add(struct cluster_result *total, const struct cluster_result *resul
         total->faults[i] += result->faults[i];
     for (int i = 0; i < SIM_POINT_COUNT; i++)
         total->world[i] += result->world[i];
+    for (int i = 0; i < CLUSTER_EXCUSE_COUNT; i++) {
+        total->excused[i] += result->excused[i];
+        total->excused_seeds[i] += result->excused_seeds[i];
+    }
 }
 
 /* One job takes the seeds whose turn it is. */
 static void run_share(const struct wish *wish, int64_t job, struct sum *sum)
 {
     struct cluster_try *try = cluster_shared(sizeof(*try));
-    for (uint64_t i = (uint64_t)job; i < wish->seeds && sum->failures < wish->failures_max; i += (uint64_t)wish->jobs) {
-        bool is_twice = wish->checks_determinism || i % AGAIN_EVERY == 0;
-        bool is_fine = try_seed(wish, wish->first + i, is_twice, try);
+    const uint64_t runs_per_seed = wish->is_half_strict ? 2 : 1;
+    for (uint64_t i = 0; i < wish->seeds && sum->failures < wish->failures_max; i++) {
+        const uint64_t index = i / runs_per_seed;
+        if (index % (uint64_t)wish->jobs != (uint64_t)job)
+            continue;
+        bool is_strict = wish->config.frame.is_strict || i % runs_per_seed == 1;
+        bool is_twice = wish->checks_determinism || index % AGAIN_EVERY == 0;
+        bool is_fine = try_seed(wish, wish->first + index, is_strict, is_twice, try);
         sum->acknowledged[i] = try->result.acknowledged;
         sum->failures += !is_fine;
         sum->ended++;
-        add(&sum->total, &try->result);
+        add(&sum->total[is_strict], &try->result);
     }
 }
 
@@ -108,41 +123,85 @@ static double cpu_seconds(void)
            (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
 }
 
-static void print_sum(const struct sum *sum)
+static void print_total(const struct cluster_result *total, bool is_strict)
 {
-    const struct cluster_result *total = &sum->total;
-    double simulated = (double)total->simulated_us / 1e6, cpu = cpu_seconds();
-    (void)printf("%lld seeds, %lld failed; %lld events, %.0f simulated seconds, %.0f of a core: %.0f events and %.0f "
-                 "simulated seconds in each\n",
-                 (long long)sum->ended, (long long)sum->failures, (long long)total->events, simulated, cpu,
-                 (double)total->events / cpu, simulated / cpu);
-    (void)printf("reached:");
-    for (int i = 0; i < CLUSTER_POINT_COUNT; i++)
+    const char *mode = is_strict ? "strict " : "";
+    if (total->reached[CLUSTER_POINT_SEED] == 0)
+        return;
+    (void)printf("%sreached:", mode);
+    for (int i = 0; i < (is_strict ? CLUSTER_POINT_COUNT : CLUSTER_POINT_POSTPONED); i++)
         (void)printf("%s %s %lld", i == 0 ? "" : ",", cluster_point_text((enum cluster_point)i),
                      (long long)total->reached[i]);
-    (void)printf("\nfaults:");
+    (void)printf("\n%sfaults:", mode);
     for (int i = 0; i < CLUSTER_CLASS_COUNT; i++)
         (void)printf("%s %s %lld", i == 0 ? "" : ",", cluster_class_name((enum cluster_class)i),
                      (long long)total->faults[i]);
-    (void)printf("\nworld:");
+    (void)printf("\n%sworld:", mode);
     for (int i = 0; i < SIM_POINT_COUNT; i++)
         (void)printf("%s %s %lld", i == 0 ? "" : ",", sim_point_text((enum sim_point)i), (long long)total->world[i]);
     (void)printf("\n");
 }
 
-/* What many seeds together must have reached: a place that none of them comes to is not tested. */
-static bool is_all_reached(const struct sum *sum)
+static void print_excuses(const struct cluster_result *total)
 {
+    static const char *const texts[CLUSTER_EXCUSE_COUNT] = {
+#define E(name, text) text,
+        CLUSTER_EXCUSES(E)
+#undef E
+    };
+    for (int i = 0; i < CLUSTER_EXCUSE_COUNT && total->reached[CLUSTER_POINT_SEED] > 0; i++)
+        (void)printf("excuse: %s: %lld times in %lld seeds\n", texts[i], (long long)total->excused[i],
+                     (long long)total->excused_seeds[i]);
+}
+
+static void print_sum(const struct sum *sum)
+{
+    const int64_t events = sum->total[false].events + sum->total[true].events;
+    const double simulated = (double)(sum->total[false].simulated_us + sum->total[true].simulated_us) / 1e6;
+    const double cpu = cpu_seconds();
+    (void)printf("%lld seeds, %lld failed; %lld events, %.0f simulated seconds, %.0f of a core: %.0f events and %.0f "
+                 "simulated seconds in each\n",
+                 (long long)sum->ended, (long long)sum->failures, (long long)events, simulated, cpu,
+                 (double)events / cpu, simulated / cpu);
+    print_total(&sum->total[false], false);
+    print_excuses(&sum->total[false]);
+    print_total(&sum->total[true], true);
+}
+
+static bool is_outside_budget(int point)
+{
+    return point == CLUSTER_POINT_ONLY_LOST || point == CLUSTER_POINT_FORCED || point == CLUSTER_POINT_ALONE ||
+           point == CLUSTER_POINT_RECOVERED || point == CLUSTER_POINT_GROUP_REWOUND;
+}
+
+/* Strict runs must reach these themselves, or the budget lets too little through. */
+static bool is_due_in_strict(int point)
+{
+    return point >= CLUSTER_POINT_POSTPONED || point == CLUSTER_POINT_ROTTEN || point == CLUSTER_POINT_WIPED ||
+           point == CLUSTER_POINT_LOST_WHILE_OPEN || point == CLUSTER_POINT_LOST_WHILE_CLOSED;
+}
+
+/* What many seeds together must have reached: a place that none of them comes to is not tested. */
+static bool is_all_reached(const struct wish *wish, const struct sum *sum)
+{
+    const struct cluster_result *other = &sum->total[false], *strict = &sum->total[true];
+    const bool has_other = !wish->config.frame.is_strict, has_strict = !has_other || wish->is_half_strict;
     bool is_all = true;
     for (int i = 0; i < CLUSTER_POINT_COUNT; i++) {
-        if (sum->total.reached[i] == 0)
-            (void)fprintf(stderr, "never reached: %s\n", cluster_point_text((enum cluster_point)i));
-        is_all = is_all && sum->total.reached[i] > 0;
+        const bool is_possible = (has_strict || i < CLUSTER_POINT_POSTPONED) && (has_other || !is_outside_budget(i));
+        const int64_t count = strict->reached[i] + (has_strict && is_due_in_strict(i) ? 0 : other->reached[i]);
+        if (count > 0 || !is_possible)
+            continue;
+        (void)fprintf(stderr, "never reached: %s\n", cluster_point_text((enum cluster_point)i));
+        is_all = false;
     }
     for (int i = 0; i < CLUSTER_CLASS_COUNT; i++) {
-        if (sum->total.faults[i] == 0)
-            (void)fprintf(stderr, "never happened: %s\n", cluster_class_name((enum cluster_class)i));
-        is_all = is_all && sum->total.faults[i] > 0;
+        const bool is_off = (wish->config.no_classes >> i & 1) != 0;
+        const bool has_other_had = !has_other || other->faults[i] > 0 || i == CLUSTER_CLASS_HEADER_ROT;
+        if (is_off || (has_other_had && (!has_strict || strict->faults[i] > 0)))
+            continue;
+        (void)fprintf(stderr, "never happened: %s\n", cluster_class_name((enum cluster_class)i));
+        is_all = false;
     }
     return is_all;
 }
@@ -168,7 +227,8 @@ static int run_many(const struct wish *wish)
     for (int64_t job = 0; job < wish->jobs; job++) {
         all->failures += sums[job]->failures;
         all->ended += sums[job]->ended;
-        add(&all->total, &sums[job]->total);
+        add(&all->total[false], &sums[job]->total[false]);
+        add(&all->total[true], &sums[job]->total[true]);
         for (uint64_t i = 0; i < wish->seeds; i++)
             all->acknowledged[i] += sums[job]->acknowledged[i];
     }
@@ -178,7 +238,7 @@ static int run_many(const struct wish *wish)
     (void)printf("acknowledged a seed: median %lld, least %lld\n", (long long)median, (long long)all->acknowledged[0]);
     bool is_fine = all->failures == 0 && all->ended == (int64_t)wish->seeds;
     if (wish->must_reach_all)
-        is_fine = is_all_reached(all) && is_fine;
+        is_fine = is_all_reached(wish, all) && is_fine;
     if (median < wish->acknowledged_min) {
         (void)fprintf(stderr, "too little is acknowledged: half of the seeds are to have %lld records\n",
                       (long long)wish->acknowledged_min);
@@ -252,6 +312,10 @@ static bool read_arguments(int argc, char **argv, struct wish *out_wish)
             out_wish->shrinks = true;
         else if (strcmp(argv[i], "--check-determinism") == 0)
             out_wish->checks_determinism = true;
+        else if (strcmp(argv[i], "--strict") == 0)
+            out_wish->is_strict = true;
+        else if (strcmp(argv[i], "--half-strict") == 0)
+            out_wish->is_half_strict = true;
         else if (strcmp(argv[i], "--reach-all") == 0)
             out_wish->must_reach_all = true;
         else if (has_value && strcmp(argv[i], "--acknowledged") == 0)
@@ -278,7 +342,8 @@ static bool read_arguments(int argc, char **argv, struct wish *out_wish)
         else
             return false;
     }
-    return out_wish->node_count >= 0 && out_wish->node_count <= CLUSTER_NODES_MAX;
+    return out_wish->node_count >= 0 && out_wish->node_count <= CLUSTER_NODES_MAX &&
+           !(out_wish->is_strict && out_wish->is_half_strict);
 }
 
 int main(int argc, char **argv)
@@ -300,24 +365,27 @@ int main(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], "--one-node") == 0)
         return sim_node_main(argc - 1, argv + 1);
     if (!read_arguments(argc, argv, &wish)) {
-        (void)fprintf(stderr,
-                      "usage: stele-sim [--seed S] [--seeds N] [--nodes N] [--jobs N] [--failures N] [--verbose]\n"
-                      "                 [--check-determinism] [--reach-all] [--acknowledged N]\n"
-                      "                 [--script-out FILE] [--config FILE] [--shrink [--seconds N]]\n"
-                      "       stele-sim --script FILE [--seeds N] [--verbose] [--check-determinism] [--shrink]\n"
-                      "       stele-sim --one-node [--seed S] [--seeds N] [--jobs N] [--verbose]\n");
+        (void)fprintf(
+            stderr,
+            "usage: stele-sim [--seed S] [--seeds N] [--nodes N] [--jobs N] [--failures N] [--verbose]\n"
+            "                 [--check-determinism] [--reach-all] [--acknowledged N] [--strict | --half-strict]\n"
+            "                 [--script-out FILE] [--config FILE] [--shrink [--seconds N]]\n"
+            "       stele-sim --script FILE [--seeds N] [--verbose] [--check-determinism] [--shrink] [--strict]\n"
+            "       stele-sim --one-node [--seed S] [--seeds N] [--jobs N] [--verbose]\n");
         return 2;
     }
     if (wish.config_path != NULL && !cluster_config_read(&wish.config, wish.config_path, &line)) {
         (void)fprintf(stderr, "%s makes no sense at line %d\n", wish.config_path, line);
         return 2;
     }
+    wish.config.frame.is_strict = wish.config.frame.is_strict || wish.is_strict;
     wish.jobs = stele_max_i64(stele_min_i64(wish.jobs, JOBS_MAX), 1);
     if (wish.script != NULL) {
         if (!cluster_plan_read(&plan, wish.script, cluster_plan_of, &line)) {
             (void)fprintf(stderr, "%s makes no sense at line %d\n", wish.script, line);
             return 2;
         }
+        plan.frame.is_strict = plan.frame.is_strict || wish.is_strict;
         int code = run_script(&wish, &plan);
         cluster_plan_free(&plan);
         return code;
@@ -330,8 +398,10 @@ int main(int argc, char **argv)
     }
     if (wish.seeds == 0) {
         wish.seeds = SEEDS;
+        wish.is_half_strict = true;
         wish.must_reach_all = true;
         wish.acknowledged_min = ACKNOWLEDGED_MIN;
     }
+    wish.is_half_strict = wish.is_half_strict && !wish.config.frame.is_strict;
     return run_many(&wish);
 }

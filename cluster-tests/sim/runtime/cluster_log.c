@@ -74,6 +74,15 @@ static bool find_behind(struct sim_disk *disk, const char *path, int64_t *inout_
     return false;
 }
 
+/* The next batch begins before this one: its base offset, which no CRC covers, is corrupt. */
+static bool is_misplaced(struct sim_disk *disk, const char *path, int64_t pos, const struct stele_batch_header *header)
+{
+    struct stele_batch_header next;
+    pos += size_of(header);
+    return read_header(disk, path, pos, &next) && next.base_offset < header->base_offset &&
+           is_sound(disk, path, pos, &next);
+}
+
 /* From `pos` of a segment on. */
 static bool walk(struct sim_disk *disk, const char *path, int64_t *inout_pos, int64_t offset,
                  struct stele_batch_header *out_header)
@@ -82,7 +91,7 @@ static bool walk(struct sim_disk *disk, const char *path, int64_t *inout_pos, in
         bool is_there = read_header(disk, path, *inout_pos, out_header) && is_sound(disk, path, *inout_pos, out_header);
         if (!is_there && !find_behind(disk, path, inout_pos, offset, out_header))
             return false;
-        if (stele_batch_last_offset(out_header) >= offset)
+        if (stele_batch_last_offset(out_header) >= offset && !is_misplaced(disk, path, *inout_pos, out_header))
             return true;
         *inout_pos += size_of(out_header);
     }

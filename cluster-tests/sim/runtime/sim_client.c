@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "client/group_internal.h"
+#include "client/producer_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -109,6 +110,11 @@ void sim_client_start(struct sim_client *client, struct sim_world *world, const 
     makecontext(&client->here.context, (void (*)(void))(uintptr_t)enter, 2, (unsigned)(address >> 32),
                 (unsigned)address);
     sim_event_after(world, &client->wake, after_us);
+}
+
+struct stele_uuid sim_client_writes(const struct stele_producer *producer)
+{
+    return producer->topic_id;
 }
 
 struct stele_uuid sim_client_reads(const struct stele_consumer *consumer)

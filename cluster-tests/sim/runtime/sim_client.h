@@ -38,6 +38,8 @@ void sim_client_start(struct sim_client *client, struct sim_world *world, const 
 void sim_client_pause(struct sim_client *client, int64_t us);
 /** The topic that it reads: one of that name. */
 struct stele_uuid sim_client_reads(const struct stele_consumer *consumer);
+/** The id of the topic that it writes to now. */
+struct stele_uuid sim_client_writes(const struct stele_producer *producer);
 /** The id of the topic that a group consumer has this partition of; zero: it does not have it. */
 struct stele_uuid sim_client_group_reads(const struct stele_group_consumer *consumer, const char *topic,
                                          int32_t partition);
