@@ -130,6 +130,7 @@ struct assignment {
     struct stele_assignment_problem problem;
     struct coord_member **members;
     struct coord_topic **topics;
+    uint64_t topic_stamp; /* of those topics */
 };
 
 static void *scratch(struct stele_groups *groups, size_t count, size_t bytes)
@@ -196,7 +197,7 @@ static bool list_topics(struct stele_groups *groups, struct coord_subscription *
     assignment->topics = scratch(groups, capacity, sizeof(struct coord_topic *));
     if (coord_has_failed(groups))
         return false;
-    uint64_t stamp = ++groups->stamp;
+    uint64_t stamp = assignment->topic_stamp = ++groups->stamp;
     for (size_t s = 0; s < problem->subscription_count; s++) {
         for (size_t i = 0; i < subscriptions[s]->topic_count; i++) {
             struct coord_topic *topic = subscriptions[s]->topics[i];
@@ -236,7 +237,7 @@ static bool list_previous_owners(struct stele_groups *groups, struct assignment 
         for (size_t i = 0; i < target->count; i++) {
             const struct coord_topic *topic = stele_coord_topic_by_id(groups, &target->items[i].topic_id);
             size_t partition = (size_t)target->items[i].partition;
-            if (topic != NULL && topic->stamp == groups->stamp && partition < topic->partition_count)
+            if (topic != NULL && topic->stamp == assignment->topic_stamp && partition < topic->partition_count)
                 problem->owners[problem->starts[topic->index] + partition] = m;
         }
     }
