@@ -43,6 +43,10 @@ offsets() { # GROUP, PARTITION and committed OFFSET of every group
     local group
     for group in $("$bin/stele" group list -o json | python3 -c 'import json, sys; [print(g["name"]) for g in json.load(sys.stdin)["groups"]]' | sort); do
         "$bin/stele" group describe "$group" -o json |
-            python3 -c 'import json, sys; [print(g["name"], p["topic"], p["partition"], p["offset"]) for g in json.load(sys.stdin)["groups"] for p in g["partitions"]]'
+            python3 -c 'import json, sys; [print(g["name"], p["topic"], p["partition"], p["offset"]) for g in json.load(sys.stdin)["groups"] for p in g["partitions"] if p["offset"] is not None]'
     done
+}
+configs() { # what feature level 6 stores
+    "$bin/stele" config describe --topic many | grep -oE 'min.cleanable.dirty.ratio +[^ ]+' | tr -s ' '
+    "$bin/stele" cluster status -o json | python3 -c 'import json, sys; print("cordoned", [n["node"] for n in json.load(sys.stdin)["nodes"] if n.get("cordoned")])'
 }

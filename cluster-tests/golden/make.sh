@@ -16,6 +16,7 @@ expected() { # STATE
     while read -r topic; do records "$topic" >"$work/expected/$1/$topic"; done <"$work/expected/$1/topics"
     offsets >"$work/expected/$1/offsets"
     security >"$work/expected/$1/security"
+    configs >"$work/expected/$1/configs"
 }
 # ACLs, SCRAM verifiers and quotas, and the removal of one of each.
 secure() {
@@ -42,6 +43,24 @@ compact_and_commit() {
     done
     "$bin/stele" consume latest --group readers --to end >/dev/null
 }
+# A classic group, a group with members of both protocols and a pattern above 1,024 bytes, and a ratio with an
+# exponent. PYTHON needs confluent-kafka 2.12 or later.
+mix_groups() {
+    timeout 120 "${PYTHON:-python3}" - "$STELE_BOOTSTRAP" <<'P'
+import os, sys
+from confluent_kafka import Consumer, TopicPartition
+members = []
+for group, protocol, topic in (("classic", "classic", "many"), ("mixed", "classic", "many"), ("mixed", "consumer", "^(many|" + "x" * 1100 + ")$")):
+    members.append(Consumer({"bootstrap.servers": sys.argv[1], "group.id": group, "group.protocol": protocol, "enable.auto.commit": False}))
+    members[-1].subscribe([topic])
+    while not members[-1].assignment():
+        for member in members:
+            member.poll(0.05)
+    members[-1].commit(offsets=[TopicPartition("many", members[-1].assignment()[0].partition, 7)], asynchronous=False)
+os._exit(0)  # the members stay in their groups
+P
+    "$bin/stele" config set --topic many min.cleanable.dirty.ratio=1.0E-4
+}
 
 start "$work/clean"
 for codec in none gzip snappy lz4 zstd; do
@@ -53,6 +72,7 @@ seq 1 500 | awk '{print $1 "\t" $1 * 7}' | "$bin/stele" produce many -K $'\t'
 "$bin/stele" topic create empty -p 2 --config retention.ms=1000 --config message.timestamp.type=LogAppendTime
 secure
 compact_and_commit
+mix_groups
 expected clean
 stop -TERM
 cp -a "$work/clean" "$work/crashed"
@@ -73,6 +93,8 @@ seq 1 3000 | awk '{print $1 "\t" $1 * 7}' | "$bin/stele" produce many -K $'\t' -
 seq 1 1000 | "$bin/stele" produce two
 secure
 compact_and_commit
+mix_groups
+"$bin/stele" node cordon 1
 expected cluster-clean
 stop -TERM
 cp -a "$work/cluster-clean" "$work/cluster-crashed"

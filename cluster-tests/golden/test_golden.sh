@@ -28,6 +28,7 @@ for golden in "$root"/cluster-tests/golden/v*.tar.zst; do
         while read -r topic; do records "$topic" | cmp - "$expected/$topic" || die "$version/$state: $topic"; done <"$expected/topics"
         [ ! -f "$expected/offsets" ] || offsets | cmp - "$expected/offsets" || die "$version/$state: committed offsets"
         [ ! -f "$expected/security" ] || security | cmp - "$expected/security" || die "$version/$state: ACLs, users and quotas"
+        [ ! -f "$expected/configs" ] || configs | cmp - "$expected/configs" || die "$version/$state: configs and cordons"
         echo more | "$bin/stele" produce many || die "$version/$state: produce"
         stop -TERM
         [ "$failed" = 0 ] || die "$version/$state: $failed nodes failed as they stopped"
