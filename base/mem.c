@@ -11,7 +11,7 @@ struct block {
     uint32_t guard; /* finds a free of what is no block */
 };
 
-enum { GUARD = 0x57e1e57e };
+enum { GUARD = 0x57e1e57e, SMALL_CODEC_BYTES = 1 << 20 };
 _Static_assert(sizeof(struct block) == 16, "blocks keep 16-byte alignment");
 
 static const bool is_stored_tag[] = {
@@ -47,11 +47,11 @@ int64_t stele_mem_room(const struct stele_mem *mem)
 }
 
 /* One compressed batch can fill any limit, so it leaves room for the requests of others. */
-static int64_t reserve_for(const struct stele_mem *mem, enum stele_mem_tag tag)
+static int64_t reserve_for(const struct stele_mem *mem, enum stele_mem_tag tag, size_t bytes)
 {
-    return tag == STELE_MEM_CODEC
-               ? stele_min_i64(stele_budget_limit(mem, STELE_BUDGET_REQUESTS), mem->limit_bytes / 2) / 2
-               : 0;
+    if (tag != STELE_MEM_CODEC || bytes <= SMALL_CODEC_BYTES)
+        return 0;
+    return stele_min_i64(stele_budget_limit(mem, STELE_BUDGET_REQUESTS), mem->limit_bytes / 2) / 8 * 3;
 }
 
 void *stele_mem_resize(struct stele_mem *mem, enum stele_mem_tag tag, void *ptr, size_t bytes)
@@ -64,7 +64,7 @@ void *stele_mem_resize(struct stele_mem *mem, enum stele_mem_tag tag, void *ptr,
     atomic_fetch_add_explicit(&mem->calls, 1, memory_order_relaxed);
     if (bytes > (size_t)INT64_MAX - sizeof(struct block) ||
         (bytes > old_bytes && !is_stored_tag[tag] &&
-         (int64_t)(bytes - old_bytes) > stele_mem_room(mem) - reserve_for(mem, tag)))
+         (int64_t)(bytes - old_bytes) > stele_mem_room(mem) - reserve_for(mem, tag, bytes)))
         return NULL;
     struct block *block = mem->source.resize(mem->source.ctx, old, bytes + sizeof(struct block));
     if (block == NULL)

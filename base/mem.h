@@ -3,8 +3,8 @@
  *
  * Stored memory (base/mem.def) holds what the node has accepted and cannot drop. The limit never fails it, so that a
  * node with too much state starts and lets the operator remove some; budgets (base/budget.h) bound it instead. All
- * other memory may take what stored memory leaves of the limit, and at least half of the limit. Compression leaves half
- * of the budget for requests free.
+ * other memory may take what stored memory leaves of the limit, and at least half of the limit. Large compression
+ * buffers leave a part of the budget for requests free.
  *
  * Thread safety: every function may be called from any thread (jobs allocate too). */
 #ifndef STELE_BASE_MEM_H

@@ -288,7 +288,7 @@ static void limit_memory(struct steled *steled, const struct stele_log_sink *sin
 
 static void tell_request_limit(const struct steled *steled, const struct stele_log_sink *sink)
 {
-    const int64_t bytes = steled->mem.limit_bytes - stele_budget_limit(&steled->mem, STELE_BUDGET_REQUESTS) / 2;
+    const int64_t bytes = steled->mem.limit_bytes - stele_budget_limit(&steled->mem, STELE_BUDGET_REQUESTS) / 4 * 3;
     const bool is_set = stele_settings_is_set(steled->settings, "socket.request.max.bytes");
     char text[200];
     if (steled->mem.limit_bytes == 0 || bytes >= stele_settings_int(steled->settings, "socket.request.max.bytes"))

@@ -32,10 +32,14 @@ static void test_compression_leaves_room_for_requests(void **state)
     struct stele_test_mem test;
     struct stele_mem *mem = &test.mem;
     stele_test_mem_init(&test);
-    mem->limit_bytes = 1000;
-    stele_budget_set(mem, STELE_BUDGET_REQUESTS, 300, 0);
-    assert_null(stele_mem_raw(mem, STELE_MEM_CODEC, 851));
-    void *batch = stele_mem_raw(mem, STELE_MEM_CODEC, 850), *request = stele_mem_raw(mem, STELE_MEM_REQUEST, 150);
+    mem->limit_bytes = 16 << 20;
+    stele_budget_set(mem, STELE_BUDGET_REQUESTS, 8 << 20, 0);
+    assert_null(stele_mem_raw(mem, STELE_MEM_CODEC, (13 << 20) + 1));
+    void *batch = stele_mem_raw(mem, STELE_MEM_CODEC, 13 << 20),
+         *request = stele_mem_raw(mem, STELE_MEM_REQUEST, 2 << 20);
+    void *small = stele_mem_raw(mem, STELE_MEM_CODEC, 1 << 20);
+    assert_non_null(small);
+    stele_mem_free(mem, small);
     assert_true(batch != NULL && request != NULL);
     stele_mem_free(mem, batch);
     stele_mem_free(mem, request);

@@ -228,6 +228,12 @@ static void fill(struct quorum_call *asked, const struct stele_quorum_answer *an
     go_home(asked);
 }
 
+/* memory.limit never fails what another node fetches. */
+static enum stele_mem_tag tag_of(const struct quorum_call *asked)
+{
+    return asked->call->session->is_of_node ? STELE_MEM_METADATA : STELE_MEM_REQUEST;
+}
+
 /* A disk that cannot be read ends the log by itself; the fetch is refused. */
 static enum stele_err read_records(struct quorum_call *asked)
 {
@@ -235,7 +241,7 @@ static enum stele_err read_records(struct quorum_call *asked)
     struct stele_metadata_log *mlog = asked->services->mlog;
     int64_t bytes = stele_min_i64(stele_min_i64(request->max_bytes, request->partitions[0].max_bytes), FETCH_BYTES_MAX);
     enum stele_err err = stele_metadata_log_read(mlog, request->partitions[0].fetch_offset,
-                                                 (size_t)stele_max_i64(bytes, 0), &asked->piece.buf);
+                                                 (size_t)stele_max_i64(bytes, 0), tag_of(asked), &asked->piece.buf);
     if (err == STELE_OK) {
         asked->piece.at = asked->piece.buf->bytes;
         asked->piece.bytes = asked->piece.buf->count;
@@ -277,7 +283,8 @@ static void snapshot_fetched(struct quorum_call *asked, struct stele_quorum_answ
     struct stele_metadata_chunk chunk = {.bytes = NULL};
     if (answer->err == STELE_OK) {
         size_t bytes = (size_t)stele_min_i64(stele_max_i64(request->max_bytes, 1), CHUNK_BYTES_MAX);
-        answer->err = stele_metadata_log_read_snapshot(asked->services->mlog, &at, request->position, bytes, &chunk);
+        answer->err = stele_metadata_log_read_snapshot(asked->services->mlog, &at, request->position, bytes,
+                                                       tag_of(asked), &chunk);
     }
     if (answer->err == STELE_OK) {
         asked->piece = (struct stele_piece){.buf = chunk.bytes, .at = chunk.bytes->bytes, .bytes = chunk.bytes->count};

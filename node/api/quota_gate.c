@@ -126,12 +126,20 @@ static void hold_fetch(struct stele_server_call *call, void (*handle)(struct ste
     stele_shard_arm(shard, &hold->timer, stele_env_mono_ms(shard->env) + ms);
 }
 
+static bool has_hung_up(const struct stele_session *session)
+{
+    const struct stele_net_ops *ops = session->shard->net->ops;
+    return session->conn != NULL && ops->has_hung_up != NULL && ops->has_hung_up(session->conn);
+}
+
+/* A paused connection is not read, so nothing else would notice that its client has closed it. */
 static void check_pause(struct stele_timer *timer)
 {
     struct stele_session *session = STELE_CONTAINER_OF(timer, struct stele_session, quota_pause.timer);
     struct stele_shard *shard = session->shard;
     const int64_t now_ms = stele_env_mono_ms(shard->env);
-    if (now_ms < session->quota_pause.until_ms && stele_shard_view(shard)->security == session->quota_pause.quotas) {
+    if (now_ms < session->quota_pause.until_ms && stele_shard_view(shard)->security == session->quota_pause.quotas &&
+        !has_hung_up(session)) {
         stele_shard_arm(shard, timer, stele_min_i64(session->quota_pause.until_ms, now_ms + PAUSE_CHECK_MS));
         return;
     }
@@ -148,7 +156,6 @@ static void charge_produce(struct stele_server_call *call, const void *quotas)
         return;
     STELE_METRIC_ADD(call->shard->env->metrics, quota_holds, 1);
     session->paused |= STELE_PAUSE_QUOTA;
-    session->was_delayed = true;
     session->quota_pause.until_ms = now_ms + pause_ms;
     session->quota_pause.quotas = quotas;
     session->quota_pause.timer.fire = check_pause;
@@ -158,10 +165,8 @@ static void charge_produce(struct stele_server_call *call, const void *quotas)
 /* A client that timed out while its connection was paused has sent these records again, or reported them as failed. */
 static bool is_abandoned(const struct stele_server_call *call)
 {
-    const struct stele_session *session = call->session;
-    const struct stele_net_ops *ops = call->shard->net->ops;
-    return session->was_delayed && call->request.body.produce.acks != 0 && session->conn != NULL &&
-           ops->has_hung_up != NULL && ops->has_hung_up(session->conn);
+    return call->came_us / 1000 < call->session->backlog_until_ms && call->request.body.produce.acks != 0 &&
+           has_hung_up(call->session);
 }
 
 /* Returns how long the request waits. */

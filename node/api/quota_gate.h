@@ -1,9 +1,9 @@
 /* Enforces client quotas on produce and fetch requests. A quota holds on each node separately, for all connections
  * together. Other nodes have no quota.
  *
- * - A produce is charged and appended at once, as in Kafka. Its connection is then not read until the debt is paid, or
- *   the quotas change. A later produce is dropped if its client has closed the connection meanwhile, unless it has
- *   acks=0: the client has given up on it, and storing it would make a duplicate.
+ * - A produce is charged and appended at once, as in Kafka. Its connection is then not read until the debt is paid,
+ *   the quotas change or the client closes it. A later produce is dropped if its client has closed the connection
+ * meanwhile, unless it has acks=0: the client has given up on it, and storing it would make a duplicate.
  * - A fetch waits for at most its max_wait_ms, gets no records before its connection's turn, and is charged for what it
  *   gets: the bytes of one burst at most, or one batch. The turn comes when the debt is paid that the bucket had after
  *   the connection's last records, or at its first fetch.

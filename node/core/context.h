@@ -109,7 +109,8 @@ enum { STELE_REQUEST_OFFENDERS = 64 };
 
 /** What the shards share of node/net/request_budget.h. Times are monotonic. */
 struct stele_request_pressure {
-    _Atomic int64_t starved_ms, offender_starved_ms, large_starved_ms; /* when such a frame last had waited too long */
+    _Atomic int64_t starved_ms, offender_starved_ms, large_starved_ms,
+        large_offender_starved_ms;  /* when such a frame last had waited too long */
     struct stele_request_offender { /* a client one of whose connections was closed, by a hash of its description */
         _Atomic uint32_t key;
         _Atomic int64_t until_ms;

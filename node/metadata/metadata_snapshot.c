@@ -260,7 +260,7 @@ enum stele_err stele_metadata_snapshot_make(struct stele_env *env, const struct 
     struct stele_metadata_snapshot snapshot = {.mem = env->mem, .at = *at};
     struct making making = {.snapshot = &snapshot, .now_ms = stele_env_wall_ms(env), .level = image->level};
     struct stele_batch_options options = options_of(&making, 0);
-    making.builder = stele_batch_builder_new(env->mem, &options);
+    making.builder = stele_batch_builder_new_tagged(env->mem, STELE_MEM_METADATA, &options);
     if (making.builder == NULL)
         return STELE_NO_MEMORY;
     stele_arena_init(&making.arena, env->mem, STELE_MEM_METADATA, 0);

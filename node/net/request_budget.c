@@ -26,10 +26,10 @@ enum mark {
     MARK_FRAME = 1,     /* the size above which a frame is large; large frames have a tag and a sum of their own */
     MARK_WHOLE = 2,     /* allocate a whole frame at its header, which saves copying it as it grows */
     MARK_GROW = 3,      /* double a frame's buffer */
-    MARK_LARGE = 4,     /* what a large frame leaves free */
     MARK_RECLAIMED = 4, /* closing connections aims at this use */
     MARK_BEGIN = 5,     /* allocate a frame's first bytes */
     MARK_SLOW = 6,      /* allocate the rest of a frame for a slow client, one that holds much, or an offender */
+    MARK_LARGE = 6,     /* what a large frame leaves free */
     MARK_FAST = 7,      /* allocate the rest of any other frame */
     MARK_BUDGET = 8,
     MARK_URGENT = 12 /* above it, connections are closed however briefly they have kept their memory */
@@ -191,7 +191,8 @@ static void close_slow_large_frame(struct stele_shard *shard, int64_t now_ms)
 {
     for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next) {
         struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);
-        if (session->has_large_frame && receiving_ms(session, now_ms) >= LARGE_SLOW_MS) {
+        if (session->has_large_frame && !is_waiting(session) &&
+            (receiving_ms(session, now_ms) >= LARGE_SLOW_MS || now_ms - session->active_ms >= SLOW_MS)) {
             evict(session);
             return;
         }
@@ -205,7 +206,8 @@ static void scan(struct stele_shard *shard, int64_t now_ms)
     if (!fits(pressure, 0, MARK_BUDGET) || is_recent(shard->node->requests.starved_ms, now_ms) ||
         is_recent(shard->node->requests.offender_starved_ms, now_ms))
         (void)reclaim(shard, pressure, now_ms, SLOW_MS);
-    if (is_recent(shard->node->requests.large_starved_ms, now_ms))
+    if (is_recent(shard->node->requests.large_starved_ms, now_ms) ||
+        is_recent(shard->node->requests.large_offender_starved_ms, now_ms))
         close_slow_large_frame(shard, now_ms);
 }
 
@@ -277,7 +279,7 @@ static struct stele_frame_grant granted(int64_t capacity, enum stele_mem_tag tag
     return (struct stele_frame_grant){.verdict = STELE_FRAME_GRANTED, .capacity = (size_t)capacity, .tag = tag};
 }
 
-/* A large frame is allocated whole, and leaves half of the budget to other requests. Large frames together take no more
+/* A large frame is allocated whole, and leaves most of the budget to other requests. Large frames together take no more
  * than the budget, but a single one may. */
 static struct stele_frame_grant decide_large(struct stele_session *session, struct pressure pressure, int64_t now_ms)
 {
@@ -285,12 +287,15 @@ static struct stele_frame_grant decide_large(struct stele_session *session, stru
     const struct stele_mem *mem = shard->env->mem;
     const int64_t bytes = (int64_t)session->frame_bytes, others = large_bytes(mem);
     const int64_t needed = bytes + pressure.eighth * MARK_LARGE;
-    if (needed <= pressure.room && (others == 0 || others + bytes <= pressure.eighth * MARK_BUDGET))
+    struct stele_request_pressure *shared = &shard->node->requests;
+    const bool is_offending = is_offender(session, now_ms);
+    const bool gives_way = is_offending && is_recent(shared->large_starved_ms, now_ms);
+    if (!gives_way && needed <= pressure.room && (others == 0 || others + bytes <= pressure.eighth * MARK_BUDGET))
         return granted(bytes, STELE_MEM_LARGE_REQUEST);
     if (needed - others - stele_budget_used(mem, STELE_BUDGET_REQUESTS) > pressure.room)
         return (struct stele_frame_grant){.verdict = STELE_FRAME_NEVER};
     if (is_waiting(session) && now_ms - session->waits_since_ms >= STARVED_MS)
-        shard->node->requests.large_starved_ms = now_ms;
+        *(is_offending ? &shared->large_offender_starved_ms : &shared->large_starved_ms) = now_ms;
     return (struct stele_frame_grant){.verdict = STELE_FRAME_WAITS};
 }
 

@@ -24,6 +24,7 @@ enum {
     CALL_BYTES_MAX = 32 << 20,       /* of their frames and memory; a larger one is taken alone */
     QUEUED_BYTES_MAX = 8 << 20,      /* that the peer has not taken, before no more is read */
     STALL_MS = 60000,                /* without a byte of a frame that has begun, before the connection is closed */
+    BACKLOG_MS = 5000,               /* after a pause, in which the requests that were sent during it are read */
     PIECE_BYTES = 256,               /* what a piece of a queued response takes beside its bytes */
     TLS_STAGED_BYTES = 128 << 10,    /* of file ranges that a TLS connection holds encrypted */
     ARENA_BYTES_MAX = 64 << 20,      /* of one request: message, answer, operations */
@@ -157,6 +158,8 @@ static bool expects_bytes(const struct stele_session *session)
 
 void stele_session_resume(struct stele_session *session, unsigned reasons)
 {
+    if ((session->paused & reasons & (STELE_PAUSE_MEMORY | STELE_PAUSE_QUOTA)) != 0)
+        session->backlog_until_ms = stele_env_mono_ms(session->shard->env) + BACKLOG_MS;
     session->paused &= ~reasons;
     if ((session->paused == 0 || expects_bytes(session)) && session->is_waiting && session->conn != NULL) {
         session->is_waiting = false;
@@ -215,6 +218,8 @@ static bool send_answer(struct stele_session *session, struct stele_server_call 
         err = session->shard->net->ops->send(session->conn, call->pieces, call->piece_count);
     if (session->queued_bytes == 0)
         session->unsent_since_ms = stele_env_mono_ms(session->shard->env);
+    for (int i = 0; call->encoded == NULL && i < call->piece_count; i++)
+        session->unsent_memory += call->pieces[i].buf != NULL ? call->pieces[i].bytes : 0;
     session->unsent_memory += bytes + (call->encoded != NULL ? call->encoded->capacity : 0) +
                               (size_t)call->piece_count * PIECE_BYTES +
                               (session->listener->has_tls ? stele_min_size(call->piece_bytes, TLS_STAGED_BYTES) : 0);
@@ -417,7 +422,6 @@ static void extend_frame(struct stele_session *session)
     const struct stele_frame_grant grant = stele_request_budget_grant(session);
     if (grant.verdict == STELE_FRAME_WAITS) {
         session->paused |= STELE_PAUSE_MEMORY;
-        session->was_delayed = true;
     } else if (grant.verdict == STELE_FRAME_NEVER) {
         refuse(session, "a request is too large for memory.limit; raise it, or lower the client's max.request.size");
     } else if (!allocate_frame(session, grant)) {

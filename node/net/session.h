@@ -65,9 +65,10 @@ struct stele_session {
     struct stele_list wait_link;
     int64_t frame_began_ms; /* later by the time that the frame has waited for memory */
     int64_t waits_since_ms, unsent_since_ms;
-    size_t unsent_memory;    /* an estimate of what the queued responses take; file ranges take little */
-    size_t last_call_memory; /* what the last request took beside its frame; 0 after a Produce */
-    uint32_t client_key;     /* a hash of stele_session_client, while the frame waits */
+    int64_t backlog_until_ms; /* until then a request may have waited in the socket, and its client have given up */
+    size_t unsent_memory;     /* an estimate of what the queued responses take; file ranges take little */
+    size_t last_call_memory;  /* what the last request took beside its frame; 0 after a Produce */
+    uint32_t client_key;      /* a hash of stele_session_client, while the frame waits */
     bool has_large_frame;
     /* node/net/connection_budget.h */
     uint8_t touches;
@@ -76,7 +77,6 @@ struct stele_session {
 
     unsigned paused;  /* enum stele_session_pause */
     bool is_waiting;  /* the connection was told that there is no room */
-    bool was_delayed; /* it was paused for memory or a quota, so its client may have given up on unread requests */
     bool is_greeted;  /* hello was answered */
     bool is_kafka;    /* it speaks Kafka's protocol, as its first eight bytes showed */
     bool has_spoken;  /* a frame has come, so `is_kafka` stays as it is */

@@ -425,7 +425,7 @@ static void produce_now(struct stele_partition *partition, struct stele_produce_
         producer_id != STELE_NO_PRODUCER_ID && !stele_producers_has(stele_log_producers(partition->log), producer_id);
     if ((produce->validated.header.attributes & STELE_BATCH_TRANSACTIONAL) != 0)
         refuse_transactional(produce);
-    else if (produce->is_new_producer && !stele_producer_budget_admits(partition))
+    else if (produce->is_new_producer && !stele_producer_budget_admits(partition, produce))
         refuse_producer(produce);
     else
         append(partition, produce);

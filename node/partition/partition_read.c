@@ -345,6 +345,7 @@ static void read_after_skipped(struct stele_partition *partition, struct stele_r
     read->file = NULL;
     read->aborted = NULL;
     read->aborted_count = 0;
+    note_log(partition, read); /* records may have been committed during the job */
     read->is_empty_tail = is_end_of_reading(partition, read, read->prune->next_offset);
     read->offset =
         stele_max_i64(read->offset, read->is_empty_tail ? read->prune->last_base_offset : read->prune->next_offset);

@@ -130,6 +130,12 @@ struct stele_partition {
     enum stele_err remove_err; /* for what waits to be acknowledged */
     void (*removed)(struct stele_partition *partition, void *arg);
     void *remove_arg;
+
+    struct stele_refused_batch { /* the first one of a new producer; node/partition/producer_budget.h */
+        const void *origin;
+        int64_t producer_id, until_ms;
+        int32_t sequence;
+    } refused_batches[8];
 };
 
 /** A range of it could not be read on its way into a socket: it is offline, as after any read that fails. */

@@ -109,9 +109,38 @@ void stele_producer_budget_replayed(struct stele_partition *partition)
     stele_producer_budget_enforce(shard, cause);
 }
 
-bool stele_producer_budget_admits(const struct stele_partition *partition)
+static bool has_room(const struct stele_partition *partition)
 {
     const int64_t limit = stele_budget_limit(partition->shard->env->mem, STELE_BUDGET_PRODUCERS);
     return limit == 0 || stele_producers_uncommitted(stele_log_producers(partition->log)) < UNCOMMITTED_PER_LOG ||
            totals_of(partition->shard).uncommitted_bytes < limit / 2;
+}
+
+/* A connection has one entry, so one that floods does not replace those of others. */
+static struct stele_refused_batch *refusal_of(struct stele_partition *partition, const void *origin)
+{
+    struct stele_refused_batch *oldest = partition->refused_batches;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(partition->refused_batches); i++) {
+        struct stele_refused_batch *entry = &partition->refused_batches[i];
+        if (entry->origin == origin)
+            return entry;
+        oldest = entry->until_ms < oldest->until_ms ? entry : oldest;
+    }
+    return oldest;
+}
+
+bool stele_producer_budget_admits(struct stele_partition *partition, const struct stele_produce_op *produce)
+{
+    enum { REFUSAL_MS = 30000 };
+    const struct stele_batch_header *header = &produce->validated.header;
+    const int64_t now_ms = stele_env_mono_ms(partition->shard->env);
+    struct stele_refused_batch *refusal = refusal_of(partition, produce->op.origin);
+    if (refusal->origin == produce->op.origin && refusal->producer_id == header->producer_id &&
+        header->base_sequence > refusal->sequence && now_ms < refusal->until_ms)
+        return false;
+    if (has_room(partition))
+        return true;
+    *refusal = (struct stele_refused_batch){produce->op.origin, header->producer_id, now_ms + REFUSAL_MS,
+                                            header->base_sequence};
+    return false;
 }

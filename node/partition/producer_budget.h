@@ -8,12 +8,15 @@
 
 #include "node/core/context.h"
 
+struct stele_produce_op;
+
 /** On any shard: evicts, here or by a message to another shard, until the node is within the budget. `cause` is copied
  * for stele_budget_note. Costs O(1) within the budget. */
 void stele_producer_budget_enforce(struct stele_shard *shard, const char *cause);
 /** The same after an open partition has learned producers from its files or from its leader. */
 void stele_producer_budget_replayed(struct stele_partition *partition);
-/** Whether a leader may accept a batch of a producer that it does not know. */
-bool stele_producer_budget_admits(const struct stele_partition *partition);
+/** Whether a leader may accept a batch of a producer that it does not know. Such a producer may begin at any
+ * sequence, so after a refusal the batches that it has sent behind that one are refused too. */
+bool stele_producer_budget_admits(struct stele_partition *partition, const struct stele_produce_op *produce);
 
 #endif

@@ -222,7 +222,7 @@ static enum stele_err encode(struct stele_metadata_log *mlog, const struct stele
                                           .producer_epoch = -1,
                                           .base_sequence = STELE_NO_SEQUENCE};
     struct stele_arena arena;
-    struct stele_batch_builder *builder = stele_batch_builder_new(env->mem, &options);
+    struct stele_batch_builder *builder = stele_batch_builder_new_tagged(env->mem, STELE_MEM_METADATA, &options);
     if (builder == NULL)
         return STELE_NO_MEMORY;
     enum stele_err err = STELE_OK;

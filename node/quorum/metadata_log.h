@@ -200,7 +200,8 @@ void stele_metadata_log_view(const struct stele_metadata_log *mlog, int32_t last
                              struct stele_quorum_fetch_view *out_view);
 /** A copy of batches from `offset` on, one at least when there is one. Errors: as stele_log_read. */
 STELE_MUST_CHECK enum stele_err stele_metadata_log_read(struct stele_metadata_log *mlog, int64_t offset,
-                                                        size_t max_bytes, struct stele_buf **out_records);
+                                                        size_t max_bytes, enum stele_mem_tag tag,
+                                                        struct stele_buf **out_records);
 
 struct stele_metadata_chunk {
     struct stele_buf *bytes;
@@ -210,6 +211,7 @@ struct stele_metadata_chunk {
 STELE_MUST_CHECK enum stele_err stele_metadata_log_read_snapshot(struct stele_metadata_log *mlog,
                                                                  const struct stele_metadata_point *at,
                                                                  int64_t position, size_t max_bytes,
+                                                                 enum stele_mem_tag tag,
                                                                  struct stele_metadata_chunk *out_chunk);
 
 /* Between the files of the log. */

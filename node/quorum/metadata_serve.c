@@ -26,7 +26,7 @@ void stele_metadata_log_view(const struct stele_metadata_log *mlog, int32_t last
 }
 
 enum stele_err stele_metadata_log_read(struct stele_metadata_log *mlog, int64_t offset, size_t max_bytes,
-                                       struct stele_buf **out_records)
+                                       enum stele_mem_tag tag, struct stele_buf **out_records)
 {
     struct stele_read read = {
         .offset = offset, .bound = stele_log_end_offset(mlog->log), .max_bytes = max_bytes, .min_one = true};
@@ -35,7 +35,7 @@ enum stele_err stele_metadata_log_read(struct stele_metadata_log *mlog, int64_t 
     enum stele_err err = stele_log_read(mlog->log, &read, &slice);
     if (err != STELE_OK)
         return err;
-    struct stele_buf *buf = stele_buf_new(mlog->shard->env->mem, STELE_MEM_METADATA, slice.bytes);
+    struct stele_buf *buf = stele_buf_new(mlog->shard->env->mem, tag, slice.bytes);
     err = buf == NULL ? STELE_NO_MEMORY : STELE_OK;
     if (err == STELE_OK && slice.bytes > 0)
         err = stele_cached_file_pin(slice.file, &file);
@@ -55,7 +55,7 @@ enum stele_err stele_metadata_log_read(struct stele_metadata_log *mlog, int64_t 
 }
 
 enum stele_err stele_metadata_log_read_snapshot(struct stele_metadata_log *mlog, const struct stele_metadata_point *at,
-                                                int64_t position, size_t max_bytes,
+                                                int64_t position, size_t max_bytes, enum stele_mem_tag tag,
                                                 struct stele_metadata_chunk *out_chunk)
 {
     char name[STELE_METADATA_SNAPSHOT_NAME_BYTES], path[STELE_PATH_BYTES];
@@ -73,7 +73,7 @@ enum stele_err stele_metadata_log_read_snapshot(struct stele_metadata_log *mlog,
         err = STELE_POSITION_OUT_OF_RANGE;
     if (err == STELE_OK) {
         size_t bytes = (size_t)stele_min_i64(chunk.size_bytes - position, (int64_t)max_bytes);
-        chunk.bytes = stele_buf_new(mlog->shard->env->mem, STELE_MEM_METADATA, bytes);
+        chunk.bytes = stele_buf_new(mlog->shard->env->mem, tag, bytes);
         err = chunk.bytes == NULL ? STELE_NO_MEMORY : stele_file_read(file, chunk.bytes->bytes, bytes, position);
         if (chunk.bytes != NULL)
             chunk.bytes->count = bytes;

@@ -168,6 +168,24 @@ static void test_large_frames_take_turns_and_one_that_cannot_fit_is_refused(void
     assert_non_null(waiting->frame);
 }
 
+static void test_a_large_request_passes_those_that_stall(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 20; i++)
+        (void)announce(STELE_SHARD_DATA + i % 2, BUDGET);
+    node_world_pass(world, 200);
+    assert_in_range(produce_ms(normal, (size_t)2 * FRAME), 10, 2500);
+}
+
+static void test_metadata_changes_while_no_memory_is_free(void **state)
+{
+    (void)state;
+    struct stele_uuid other;
+    void *taken = stele_mem_raw(mem, STELE_MEM_HOST, (size_t)stele_mem_room(mem) - (size_t)32 * KIB);
+    assert_ok(node_conn_create_topic(normal, "other", 1, &other));
+    stele_mem_free(mem, taken);
+}
+
 static void send_long_poll(struct node_conn *conn, size_t partitions)
 {
     struct stele_fetch_partition parts[PARTITIONS * 4];
@@ -309,6 +327,8 @@ int main(void)
         TEST(test_fast_senders_above_the_budget_all_get_through),
         TEST(test_a_frame_that_stalls_has_a_deadline),
         TEST(test_large_frames_take_turns_and_one_that_cannot_fit_is_refused),
+        TEST(test_a_large_request_passes_those_that_stall),
+        TEST(test_metadata_changes_while_no_memory_is_free),
         TEST(test_long_polls_that_hold_much_are_closed),
         TEST(test_requests_that_end_at_the_same_moment_do_not_fill_the_limit),
         TEST(test_clients_that_do_not_read_are_paused_or_closed),

@@ -166,6 +166,18 @@ static void test_a_request_whose_client_gave_up_during_the_pause_is_not_stored(v
     }
 }
 
+static void test_a_pause_does_not_keep_a_closed_connection(void **state)
+{
+    (void)state;
+    struct node_conn *conn = node_world_greet(world, 2);
+    assert_ok(alter(NULL, "slow", 1, KEEP));
+    send_batch(conn, "slow", BATCH, 1);
+    send_batch(conn, "slow", BATCH, 1);
+    conn->has_hung_up = true;
+    node_world_pass(world, 1100);
+    assert_true(conn->is_closed);
+}
+
 static void test_a_change_of_the_quotas_ends_a_pause(void **state)
 {
     (void)state;
@@ -316,6 +328,7 @@ int main(void)
         TEST(test_a_default_gives_each_name_its_own_bucket),
         TEST(test_a_produce_is_appended_at_once_and_pauses_its_connection),
         TEST(test_a_request_whose_client_gave_up_during_the_pause_is_not_stored),
+        TEST(test_a_pause_does_not_keep_a_closed_connection),
         TEST(test_a_change_of_the_quotas_ends_a_pause),
         TEST(test_a_consumer_gets_its_rate_and_prompt_responses),
         TEST(test_consumers_that_share_a_quota_take_turns),

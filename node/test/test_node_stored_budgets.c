@@ -166,9 +166,18 @@ static void uncommitted_producers_stay_and_new_ones_are_refused(void **state)
     f.conn = node_world_greet(f.world, 2);
     const struct node_entry *elsewhere = put(&f, 2, 9, 0);
     node_world_run(f.world);
+    const struct node_entry *first = put(&f, 0, 8, 0);
+    node_world_run(f.world);
     f.world->holds_jobs = false;
     node_world_run(f.world);
     node_world_drain(f.world);
+    assert_int_equal(first->err, STELE_NOT_ENOUGH_REPLICAS);
+    const struct node_entry *behind = put(&f, 0, 8, 1); /* there is room now, but it must not overtake the first */
+    node_world_run(f.world);
+    node_world_drain(f.world);
+    assert_int_equal(behind->err, STELE_NOT_ENOUGH_REPLICAS);
+    const int64_t retried = produce(&f, 0, 8, 0);
+    assert_int_equal(produce(&f, 0, 8, 1), retried + 1);
     assert_true(elsewhere->is_answered && elsewhere->err == STELE_OK);
     for (int i = 0; i < CONNS * EACH; i++) {
         const struct node_entry *entry = &f.world->entries[i];
@@ -180,7 +189,7 @@ static void uncommitted_producers_stay_and_new_ones_are_refused(void **state)
         refused++;
     }
     assert_in_range(refused, 100, CONNS * EACH - 50);
-    assert_int_equal(actions(&f, STELE_BUDGET_PRODUCERS, STELE_BUDGET_REFUSED), refused);
+    assert_int_equal(actions(&f, STELE_BUDGET_PRODUCERS, STELE_BUDGET_REFUSED), refused + 2);
     assert_int_equal(produce(&f, 1, 7, 0), committed);
     node_world_free(f.world);
 }
