@@ -152,6 +152,8 @@ foreach(scenario
     "s46-remount 36 D5"
     "s47-away-past-tombstones 44 it.is.so:.*REPLICA_REFILLS"
     "s48-fill-over-gaps 0 -"
+    "s49-one-after-the-other 31 D33"
+    "s50-back-first 36 D5"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})

@@ -11,7 +11,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # guard  program  seeds  when
 table='
 1   membership_model  5    quick
-2   stele-sim         20   quick
+2   stele-sim         20   long
+2   strict_sim        30   quick
 2   partition_sim     50   quick
 3   partition_sim     500  quick
 4   partition_sim     3000 quick
@@ -19,36 +20,43 @@ table='
 5   partition_sim     20   quick
 6   partition_sim     200  quick
 7   partition_sim     300  quick
-8   stele-sim         5    quick
+8   stele-sim         5    long
+8   strict_sim        30   quick
 8   partition_sim     20   quick
 9   partition_sim     4000 quick
 10  partition_sim     5000 quick
 11  partition_sim     500  quick
-12  stele-sim         5    quick
+12  stele-sim         5    long
+12  strict_sim        30   quick
 12  partition_sim     20   quick
 13  stele-sim         60   long
 13  partition_sim     100  quick
 14  partition_sim     400  quick
-15  stele-sim         5    quick
+15  stele-sim         5    long
+15  strict_sim        30   quick
 15  partition_sim     20   quick
 16  quorum_world      50   quick
 17  stele-sim         150  long
 17  quorum_world      50   quick
-18  stele-sim         10   quick
+18  stele-sim         10   long
+18  strict_sim        30   quick
 18  quorum_world      50   quick
 19  stele-sim         400  long
 19  quorum_world      50   quick
 20  quorum_world      50   quick
-21  stele-sim         10   quick
+21  stele-sim         10   long
+21  strict_sim        30   quick
 21  quorum_world      50   quick
 22  node_node         1    quick
 23  partition_sim     6000 quick
 24  stele-sim         400  long
-25  stele-sim         20   quick
+25  stele-sim         20   long
+25  strict_sim        30   quick
 25  partition_sim     20   quick
 26  stele-sim         5    quick
 26  partition_sim     300  quick
-27  stele-sim         5    quick
+27  stele-sim         5    long
+27  strict_sim        30   quick
 27  quorum_world      50   quick
 28  stele-sim         30   quick
 29  stele-sim         30   quick
@@ -173,6 +181,10 @@ off() {
     stele-sim)
         "$bin/stele-sim-mutations" --mutation "$guard" --seed 1 --seeds "$seeds" --jobs 1 --failures 1
         ;;
+    strict_sim)
+        "$bin/stele-sim-mutations" --mutation "$guard" --strict --config cluster-tests/sim/ci.conf --seed 1 \
+            --seeds "$seeds" --jobs 1 --failures 1
+        ;;
     group_sim)
         "$bin/stele-sim-mutations" --mutation "$guard" --config cluster-tests/sim/groups.conf --seed 1 \
             --seeds "$seeds" --jobs 1 --failures 1
@@ -210,6 +222,7 @@ on() {
     local program=$1 seed=$2
     case $program in
     stele-sim) "$bin/stele-sim-mutations" --seed "$seed" ;;
+    strict_sim) "$bin/stele-sim-mutations" --strict --config cluster-tests/sim/ci.conf --seed "$seed" ;;
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
