@@ -66,7 +66,7 @@ static void replay_work(struct stele_job *job)
 {
     struct stele_loader *loader = STELE_CONTAINER_OF(job, struct stele_loader, job);
     const struct stele_slice *slice = &loader->read.slice;
-    uint8_t *bytes = stele_mem_raw(job->env->mem, STELE_MEM_GROUPS, slice->bytes);
+    uint8_t *bytes = stele_mem_raw(job->env->mem, STELE_MEM_COORDINATOR, slice->bytes);
     enum stele_err err =
         bytes == NULL ? STELE_NO_MEMORY : stele_file_read(loader->read.file, bytes, slice->bytes, slice->pos);
     if (err == STELE_OK)
