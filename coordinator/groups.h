@@ -171,6 +171,9 @@ STELE_MUST_CHECK enum stele_err stele_groups_list(struct stele_groups *groups, s
 
 /** The least `wait_offset` of a response about that group. */
 int64_t stele_groups_membership_end(const struct stele_groups *groups, const char *group_id);
+/** For a heartbeat that the owner refuses because it cannot write. A static member that tried to leave releases its
+ * instance id, because it may exit without trying again. Emits nothing. */
+void stele_groups_heartbeat_refused(struct stele_groups *groups, const struct stele_group_heartbeat_request *request);
 /** Starts the grace period of the members, other than static ones, whose last heartbeat came over that connection. */
 void stele_groups_disconnected(struct stele_groups *groups, int64_t connection_id, int64_t now_ms);
 /** Monotonic: when stele_groups_tick has something to do; INT64_MAX: never. Every other call may change it. */

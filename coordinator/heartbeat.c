@@ -99,6 +99,8 @@ static enum stele_err read_owned(struct heartbeat *heartbeat)
 static enum stele_err check_released(const struct stele_groups *groups, const struct coord_member *holder,
                                      struct stele_error *error)
 {
+    if (holder->session_end_ms <= groups->now_ms) /* a read-only coordinator has not removed it */
+        return STELE_OK;
     bool may_be_running = holder->is_unheard && STELE_GUARD(87);
     /* Kafka waits for the holder to leave or time out. Here a native consumer that crashed can also return at once, or
      * after a load, when the holder has missed a heartbeat. */
@@ -233,6 +235,15 @@ static void leave(struct heartbeat *heartbeat)
     stele_coord_member_wake(groups, member);
     stele_coord_member_touch(groups, member);
     stele_coord_note_progress(groups, heartbeat->group);
+}
+
+void stele_groups_heartbeat_refused(struct stele_groups *groups, const struct stele_group_heartbeat_request *request)
+{
+    struct coord_member *member =
+        stele_coord_member_find(stele_coord_group_find(groups, request->group_id), request->member_id);
+    /* A record would make the heartbeats of the group's other members wait until it is committed. */
+    if (request->member_epoch < 0 && member != NULL && member->instance_id != NULL && !coord_is_classic(member))
+        stele_coord_member_disconnect(groups, member);
 }
 
 /** Takes over what the request says about the member. Returns the cause of a rebalance, or NULL. */

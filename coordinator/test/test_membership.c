@@ -306,6 +306,27 @@ static void test_a_static_member_keeps_its_place_after_a_load(void **state)
     assert_int_equal(native.epoch, holder.epoch);
 }
 
+/* A read-only coordinator does not tick, so a join can come before the holder is removed. */
+static void test_an_expired_session_releases_the_instance_id(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 4);
+    struct consumer all[] = {consumer_of("a", "t"), consumer_of("b", "t"), consumer_of("c", "t")};
+    for (size_t i = 0; i < 3; i++) {
+        all[i].instance_id = "static";
+        all[i].is_kafka = true;
+    }
+    consumers_settle(machine, all, 1);
+    for (size_t i = 1; i < 3; i++) {
+        machine->now_ms += SESSION_MS - 1;
+        expect_refusal(machine, all[i], STELE_UNRELEASED_INSTANCE_ID, "stop that consumer");
+        machine->now_ms++;
+        consumers_settle(machine, &all[i], 1);
+        assert_int_equal(all[i].owned_count, 4);
+        machine_reload(machine, NULL);
+    }
+}
+
 static void test_an_absent_static_member_holds_up_no_rebalance(void **state)
 {
     struct machine *machine = *state;
@@ -587,6 +608,7 @@ int main(int argc, char **argv)
         TEST(test_waiters),
         TEST(test_a_static_member_restarts_without_a_rebalance),
         TEST(test_a_static_member_keeps_its_place_after_a_load),
+        TEST(test_an_expired_session_releases_the_instance_id),
         TEST(test_an_absent_static_member_holds_up_no_rebalance),
         TEST(test_a_pattern_can_name_an_internal_topic),
         TEST(test_topics_and_patterns_are_followed),

@@ -177,6 +177,11 @@ static enum stele_err run_heartbeat(struct stele_coordinator_request *request, s
     return err;
 }
 
+static void heartbeat_refused(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
+{
+    stele_groups_heartbeat_refused(coordinator->machine, &call_of(request)->call->request.body.group_heartbeat);
+}
+
 static void heartbeat_released(struct stele_coordinator_request *request)
 {
     struct group_call *group = call_of(request);
@@ -209,6 +214,7 @@ void stele_handle_group_heartbeat(struct stele_server_call *call)
     group->connection_id = connection_id_of(call->session);
     group->group.request.writes = call->request.body.group_heartbeat.member_epoch <= STELE_EPOCH_JOIN;
     group->group.request.run = run_heartbeat;
+    group->group.request.refused = heartbeat_refused;
     group->group.request.released = heartbeat_released;
     stele_coordinator_submit(&group->group.request);
 }

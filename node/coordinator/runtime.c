@@ -665,6 +665,8 @@ static void request_arrived(struct stele_task *task)
     request->coordinator = coordinator;
     const char *why = why_unavailable(request);
     if (why != NULL) {
+        if (request->refused != NULL)
+            request->refused(request, coordinator);
         refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, why);
         return;
     }

@@ -88,6 +88,8 @@ struct stele_coordinator_request {
     const char *subject; /* what it is about, such as a group; may be NULL */
     /** One step of the active machine, on its shard. It may emit, and set `wait_offset` and `hold_ms`. */
     enum stele_err (*run)(struct stele_coordinator_request *request, struct stele_coordinator *coordinator);
+    /** Called instead of `run` if the coordinator refuses the request as read-only. It must not emit. May be NULL. */
+    void (*refused)(struct stele_coordinator_request *request, struct stele_coordinator *coordinator);
     /** On the machine's shard, when a hold ends for any reason. Needed only with `hold_ms`. */
     void (*released)(struct stele_coordinator_request *request);
     void (*done)(struct stele_coordinator_request *request); /* on `home`; perhaps from inside submit */

@@ -54,6 +54,13 @@ static enum stele_err run(struct stele_coordinator_request *request, struct stel
     return err;
 }
 
+static void refused(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
+{
+    const struct stele_group_heartbeat_request *heartbeat = &member_of(request)->heartbeat;
+    if (heartbeat->group_id != NULL) /* it is a ConsumerGroupHeartbeat */
+        stele_groups_heartbeat_refused(coordinator->machine, heartbeat);
+}
+
 static void released(struct stele_coordinator_request *request)
 {
     stele_list_remove(&member_of(request)->group.waiter.link);
@@ -94,8 +101,12 @@ static void submit(struct member_call *member, enum stele_operation operation, c
     struct stele_server_call *call = member->kafka->call;
     struct stele_coordinator_request *request = &member->group.request;
     const struct stele_metadata_topic *topic = NULL;
-    member->group = (struct stele_group_request){
-        .request = {.writes = member->writes, .subject = group_id, .run = run, .released = released, .done = done}};
+    member->group = (struct stele_group_request){.request = {.writes = member->writes,
+                                                             .subject = group_id,
+                                                             .run = run,
+                                                             .refused = refused,
+                                                             .released = released,
+                                                             .done = done}};
     stele_list_init(&member->group.waiter.link);
     stele_group_request_identify(&member->group, call, member->client_host);
     if (authorize(member, operation, group_id, &request->error) != STELE_OK ||

@@ -312,6 +312,66 @@ static void test_a_consumer_group_member_outlives_its_connection(void **state)
     end();
 }
 
+/* The member "other" is dynamic, and the rest share one instance id. */
+static enum stele_err static_heartbeat(struct node_conn *native, const char *id, int32_t epoch)
+{
+    static const char *const topics[] = {"t"};
+    const char *instance_id = strcmp(id, "other") != 0 ? "static" : NULL;
+    if (native == NULL)
+        return (enum stele_err)CALL(consumer_group_heartbeat, CONSUMER_GROUP_HEARTBEAT, 1, .group_id = "g",
+                                    .member_id = id, .member_epoch = epoch, .instance_id = instance_id,
+                                    .rebalance_timeout_ms = 60000, .subscribed_topic_names = topics,
+                                    .subscribed_topic_names_count = 1)
+            .error_code;
+    struct stele_request request = {.header.api = STELE_API_GROUP_HEARTBEAT,
+                                    .body.group_heartbeat = {.group_id = "g",
+                                                             .member_id = id,
+                                                             .member_epoch = epoch,
+                                                             .instance_id = instance_id,
+                                                             .rebalance_timeout_ms = 60000,
+                                                             .has_subscription = true,
+                                                             .topics = topics,
+                                                             .topic_count = 1}};
+    struct node_answer answer;
+    (void)node_conn_send(native, &request, NULL, 0);
+    node_conn_take(native, &answer);
+    return answer.response.body.group_heartbeat.err;
+}
+
+static void test_a_static_member_restarts_while_the_disk_is_full(void **state)
+{
+    (void)state;
+    struct kafka_offset_commit_request_partitions partition = {1, 42, 3, ""};
+    struct kafka_offset_commit_request_topics topic = {"t", &partition, 1};
+    const union kafka_request write = {.offset_commit = {.group_id = "j", /* in the partition of "g" */
+                                                         .generation_id_or_member_epoch = -1,
+                                                         .member_id = "",
+                                                         .topics = &topic,
+                                                         .topics_count = 1}};
+    for (int is_native = 0; is_native <= 1; is_native++) {
+        begin(10);
+        struct node_conn *native = is_native ? node_world_greet(world, STELE_SHARD_DATA) : NULL;
+        assert_ok(static_heartbeat(native, "old", STELE_EPOCH_JOIN));
+        assert_ok(static_heartbeat(native, "other", STELE_EPOCH_JOIN));
+        sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk));
+        node_kafka_send(node_world_connect(world, STELE_SHARD_DATA), KAFKA_OFFSET_COMMIT, 8, &write);
+        node_world_pass(world, 100);
+
+        assert_int_equal(static_heartbeat(native, "old", STELE_EPOCH_STATIC_LEAVE), STELE_COORDINATOR_NOT_AVAILABLE);
+        assert_int_equal(static_heartbeat(native, "new", STELE_EPOCH_JOIN), STELE_COORDINATOR_NOT_AVAILABLE);
+        assert_ok(static_heartbeat(native, "other", 2)); /* it waits for no record */
+        sim_disk_set_quota(world->disk, INT64_MAX / 2);
+        enum stele_err err = STELE_COORDINATOR_NOT_AVAILABLE;
+        for (int i = 0; i < 80 && err == STELE_COORDINATOR_NOT_AVAILABLE; i++) {
+            node_world_pass(world, 100);
+            err = static_heartbeat(native, "new", STELE_EPOCH_JOIN);
+        }
+        assert_ok(err);
+        assert_int_equal(static_heartbeat(native, "old", 1), STELE_FENCED_INSTANCE_ID);
+        end();
+    }
+}
+
 static enum stele_err native_heartbeat(struct node_conn *native, int32_t epoch)
 {
     static const char *const topics[] = {"t"};
@@ -411,6 +471,7 @@ int main(void)
         cmocka_unit_test(test_the_empty_group_id_has_offsets_and_no_members),
         cmocka_unit_test(test_an_oversized_fetch_leaves_the_coordinator_loaded),
         cmocka_unit_test(test_a_consumer_group_member_outlives_its_connection),
+        cmocka_unit_test(test_a_static_member_restarts_while_the_disk_is_full),
         cmocka_unit_test(test_the_policy_decides_whether_a_live_group_changes_its_protocol),
         cmocka_unit_test(test_groups_beyond_one_response_are_described_by_the_next),
         cmocka_unit_test(test_only_groups_have_coordinators),
