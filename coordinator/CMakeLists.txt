@@ -25,6 +25,7 @@ stele_module(coordinator
         mixed_requests.c
         offsets.c
         ownership.c
+        pacer.c
         partition_set.c
         pattern.c
         pcre_pattern.c

@@ -223,12 +223,13 @@ bool stele_coord_may_follow(struct stele_groups *groups, struct coord_group *gro
     for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
         stele_coord_subscription_resolve(groups, member->subscription, NULL);
         if (!stele_coord_subscription_is_current(groups, member->subscription))
-            return put_off(groups, group, RETRY_SOON_MS);
+            return put_off(groups, group,
+                           stele_pacer_delay_ms(groups->config.pacer, &member->subscription->ticket, groups->now_ms));
     }
     return true;
 }
 
-bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group, size_t partition_count)
+bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group)
 {
     if (groups->step->is_read_only)
         return put_off(groups, group, RETRY_SOON_MS);
@@ -241,5 +242,10 @@ bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *gro
             return stele_timer_is_armed(&group->assignment_timer.timer) ? false : put_off(groups, group, RETRY_SOON_MS);
         }
     }
+    return true;
+}
+
+bool stele_coord_may_hold(struct stele_groups *groups, struct coord_group *group, size_t partition_count)
+{
     return partition_count <= HASH_COUNT(group->slots) || reserve_or_put_off(groups, group, partition_count);
 }

@@ -38,12 +38,14 @@ enum stele_err stele_coord_admit_mixed_join(struct stele_groups *groups, struct 
 enum stele_err stele_coord_admit_offset(struct stele_groups *groups, struct coord_group *group, bool is_new,
                                         int64_t more_bytes, struct stele_error *error);
 
-/* A group that has to wait gets false from these two, and its assignment timer brings it back. */
+/* A group that has to wait gets false from these, and its assignment timer brings it back. */
 
 /** Resolves its subscriptions. Returns whether all are current, and a rebalance may start. */
 bool stele_coord_may_follow(struct stele_groups *groups, struct coord_group *group);
 /** Whether its assignor may run now. */
-bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group, size_t partition_count);
+bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group);
+/** Whether it may assign so many partitions. */
+bool stele_coord_may_hold(struct stele_groups *groups, struct coord_group *group, size_t partition_count);
 
 /* accounts.c */
 

@@ -15,6 +15,7 @@
 #include "base/arena.h"
 #include "base/list.h"
 #include "coordinator/ledger.h"
+#include "coordinator/pacer.h"
 #include "proto/api.h"
 
 struct stele_groups;
@@ -47,6 +48,7 @@ struct stele_groups_config {
     int64_t retention_ms, retention_check_ms;
     int32_t classic_session_min_ms, classic_session_max_ms, classic_initial_delay_ms, classic_members_max;
     struct stele_group_ledgers *ledgers; /* borrowed; NULL: the budgets GROUPS and OFFSETS are not checked */
+    struct stele_pacer *pacer;           /* borrowed; shared by the machines of a thread */
 };
 
 /** Whether a group with members may change from the classic protocol to KIP-848, and back. */

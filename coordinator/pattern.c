@@ -66,6 +66,11 @@ enum stele_err stele_pattern_match(struct stele_pattern *pattern, const char *na
     return STELE_OK;
 }
 
+void stele_pattern_limit(struct stele_pattern *pattern, size_t steps_max)
+{
+    pattern->regex.steps_max = steps_max;
+}
+
 size_t stele_pattern_steps(const struct stele_pattern *pattern)
 {
     return pattern->pcre != NULL ? PCRE_STEP_COST * stele_pcre_pattern_steps(pattern->pcre) : pattern->regex.steps;

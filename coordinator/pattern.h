@@ -21,6 +21,8 @@ void stele_pattern_free(struct stele_pattern *pattern);
 /** Errors: as above, and only for a pattern outside RE2/J's syntax that takes too much work on this name. */
 STELE_MUST_CHECK enum stele_err stele_pattern_match(struct stele_pattern *pattern, const char *name, bool *out_is_match,
                                                     struct stele_error *error);
+/** Lets later matches give up after `steps_max` steps; 0: never. The result of one that took more is not valid. */
+void stele_pattern_limit(struct stele_pattern *pattern, size_t steps_max);
 /** The steps that the compilation or the latest match took. */
 size_t stele_pattern_steps(const struct stele_pattern *pattern);
 /** About how much memory it holds. */

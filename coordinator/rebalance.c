@@ -288,10 +288,12 @@ void stele_coord_assign(struct stele_groups *groups, struct coord_group *group)
         stele_coord_timer_set(&group->assignment_timer, group->next_assignment_ms);
         return;
     }
+    if (!stele_coord_may_assign(groups, group))
+        return;
     struct assignment assignment = {0};
     struct coord_subscription **subscriptions = list_members(groups, group, &assignment);
     if (subscriptions == NULL || !list_topics(groups, subscriptions, &assignment) ||
-        !stele_coord_may_assign(groups, group, assignment.problem.starts[assignment.problem.topic_count]) ||
+        !stele_coord_may_hold(groups, group, assignment.problem.starts[assignment.problem.topic_count]) ||
         !list_previous_owners(groups, &assignment))
         return;
     groups->failure = stele_assignor_run(stele_coord_assignor(group), &assignment.problem, &groups->scratch);

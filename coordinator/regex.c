@@ -85,7 +85,7 @@ bool stele_regex_matches(struct stele_regex *regex, const char *name)
     regex->steps = 0;
     next_generation(regex);
     reach(regex, &stack, 0);
-    for (size_t at = 0; stack.count > 0; at++) {
+    for (size_t at = 0; stack.count > 0 && (regex->steps_max == 0 || regex->steps <= regex->steps_max); at++) {
         follow(regex, &stack, name, at, &takers);
         unsigned char c = (unsigned char)name[at];
         if (c == 0)

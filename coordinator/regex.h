@@ -44,9 +44,10 @@ struct stele_regex_instruction {
     int32_t arg;
 };
 
-/** The fields are private, except `steps`. */
+/** The fields are private, except `steps` and `steps_max`. */
 struct stele_regex {
-    size_t steps; /* that the compilation or the latest match took */
+    size_t steps;     /* that the compilation or the latest match took */
+    size_t steps_max; /* a match gives up and returns false once it has taken more; 0: never */
     struct stele_regex_instruction *code;
     struct stele_char_set *sets;
     size_t count, set_count;

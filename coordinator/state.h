@@ -53,6 +53,7 @@ struct coord_subscription {
     bool is_compiled, is_resolved;
     uint64_t matched_seq;       /* the `created_seq` of the newest topic that the pattern was matched against */
     struct coord_topic *cursor; /* that topic, while newer ones are left */
+    struct stele_pacer_ticket ticket;
     uint64_t seen_seq;
     uint64_t hash; /* of the ids and partition counts of the topics that exist */
     struct coord_topic *last_changed;
@@ -317,9 +318,9 @@ void stele_coord_subscription_release(struct stele_groups *groups, struct coord_
 /** Whether `topics` and `hash` reflect the machine's topics. */
 bool stele_coord_subscription_is_current(const struct stele_groups *groups,
                                          const struct coord_subscription *subscription);
-/** Matches new topics as far as the step's work allows, and updates `hash` once all are matched. `error`, if not NULL,
- * is set if the pattern is invalid or cannot be matched within the limits; the caller must then release the
- * subscription. Otherwise such a topic does not match. */
+/** Matches new topics as far as the step's work and the pacer allow, and updates `hash` once all are matched. `error`,
+ * if not NULL, is set if the pattern is invalid or cannot be matched within the limits; the caller must then release
+ * the subscription. Otherwise such a topic does not match. */
 void stele_coord_subscription_resolve(struct stele_groups *groups, struct coord_subscription *subscription,
                                       struct stele_error *error);
 

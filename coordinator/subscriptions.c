@@ -1,12 +1,12 @@
 /* Subscriptions, and the topics that they resolve to. A pattern is matched against each topic once, oldest
- * first, in as many steps as that takes. */
+ * first, in as many turns as that takes (coordinator/pacer.h). */
 #include "base/sort.h"
 #include "coordinator/state.h"
 
 #include <string.h>
 
 /** A step matches no further name once it has done this much work, a few milliseconds. */
-enum { MATCH_WORK_MAX = 512 << 10, NAME_WORK = 8 };
+enum { MATCH_WORK_MAX = STELE_PACER_TURN_WORK, NAME_WORK = 8 };
 
 static int compare_names(const void *a, const void *b)
 {
@@ -70,6 +70,7 @@ struct coord_subscription *stele_coord_subscription_acquire(struct stele_groups 
         if (subscription == NULL)
             return NULL;
         memcpy(subscription->pattern, key, bytes);
+        stele_list_init(&subscription->ticket.link);
         HASH_ADD_KEYPTR(hh, groups->subscriptions, subscription->pattern, (unsigned)bytes, subscription);
         if (subscription->hh.tbl == NULL) {
             stele_mem_free(groups->mem, subscription);
@@ -105,6 +106,7 @@ void stele_coord_subscription_release(struct stele_groups *groups, struct coord_
     hold_topic(groups, &subscription->cursor, NULL);
     if (subscription->pattern[0] != 0 && --groups->pattern_count == 0 && groups->has_all_topics)
         stele_coord_topics_trim(groups);
+    stele_list_remove(&subscription->ticket.link);
     stele_pattern_free(subscription->matcher);
     stele_mem_free(groups->mem, subscription->topics);
     stele_mem_free(groups->mem, subscription);
@@ -128,41 +130,65 @@ static struct stele_list *first_unmatched(struct stele_groups *groups, const str
     return link;
 }
 
-static void match_topic(struct stele_groups *groups, struct coord_subscription *subscription,
-                        const struct coord_topic *topic, struct stele_error *error)
+/** Adds its work to `inout_work`. False: the name turned out to be costly, and has to be matched in that lane. */
+static bool match_topic(struct stele_groups *groups, struct coord_subscription *subscription,
+                        const struct coord_topic *topic, size_t *inout_work, struct stele_error *error)
 {
     bool is_match;
     if (topic->is_internal && strstr(subscription->pattern, topic->name) == NULL)
-        return;
+        return true;
+    const size_t steps_max = subscription->ticket.is_costly ? 0 : STELE_PACER_NAME_WORK;
+    stele_pattern_limit(subscription->matcher, steps_max);
     enum stele_err err = stele_pattern_match(subscription->matcher, topic->name, &is_match, error);
-    groups->step_work += stele_pattern_steps(subscription->matcher);
+    const size_t steps = stele_pattern_steps(subscription->matcher);
+    *inout_work += steps;
     if (err == STELE_NO_MEMORY)
         groups->failure = err;
+    else if (err == STELE_OK && steps_max > 0 && steps > steps_max)
+        return false;
     else if (err == STELE_OK && is_match)
         add_topic(groups, subscription, topic->name);
+    return true;
+}
+
+/** Matches the topics from `link` on, for one turn. Returns the first that is left. */
+static struct stele_list *take_turn(struct stele_groups *groups, struct coord_subscription *subscription,
+                                    struct stele_list *link, struct stele_error *error)
+{
+    uint64_t stamp = ++groups->stamp;
+    for (size_t i = 0; i < subscription->topic_count; i++)
+        subscription->topics[i]->stamp = stamp;
+    struct coord_topic *last = subscription->cursor;
+    bool may_go_on = true;
+    while (may_go_on && link != &groups->topics_by_age && groups->step_work < MATCH_WORK_MAX &&
+           !coord_has_failed(groups) && (error == NULL || error->err == STELE_OK)) {
+        struct coord_topic *topic = topic_at(link);
+        size_t work = NAME_WORK;
+        if (topic->stamp == stamp || !topic->exists || match_topic(groups, subscription, topic, &work, error)) {
+            last = topic;
+            link = link->next;
+            subscription->matched_seq = topic->created_seq;
+        }
+        groups->step_work += work;
+        may_go_on = stele_pacer_charge(groups->config.pacer, &subscription->ticket, groups->now_ms, work);
+    }
+    hold_topic(groups, &subscription->cursor, last);
+    return link;
 }
 
 /** Returns whether it has reached the newest topic. */
 static bool match_new_topics(struct stele_groups *groups, struct coord_subscription *subscription,
                              struct stele_error *error)
 {
-    uint64_t stamp = ++groups->stamp;
-    for (size_t i = 0; i < subscription->topic_count; i++)
-        subscription->topics[i]->stamp = stamp;
     struct stele_list *link = first_unmatched(groups, subscription);
-    struct coord_topic *last = subscription->cursor;
-    while (link != &groups->topics_by_age && groups->step_work < MATCH_WORK_MAX && !coord_has_failed(groups) &&
-           (error == NULL || error->err == STELE_OK)) {
-        last = topic_at(link);
-        link = link->next;
-        subscription->matched_seq = last->created_seq;
-        groups->step_work += NAME_WORK;
-        if (last->stamp != stamp && last->exists)
-            match_topic(groups, subscription, last, error);
-    }
-    bool is_done = link == &groups->topics_by_age;
-    hold_topic(groups, &subscription->cursor, is_done ? NULL : last);
-    return is_done;
+    if (link != &groups->topics_by_age &&
+        stele_pacer_begin(groups->config.pacer, &subscription->ticket, groups->now_ms))
+        link = take_turn(groups, subscription, link, error);
+    if (link != &groups->topics_by_age)
+        return false;
+    stele_pacer_finish(&subscription->ticket);
+    hold_topic(groups, &subscription->cursor, NULL);
+    return true;
 }
 
 static void compile(struct stele_groups *groups, struct coord_subscription *subscription, struct stele_error *error)

@@ -169,6 +169,8 @@ struct machine *machine_new(void)
                                                    .classic_session_min_ms = 1000,
                                                    .classic_session_max_ms = RETENTION_MS,
                                                    .classic_members_max = 10000};
+    stele_pacer_init(&machine->pacer);
+    machine->config.pacer = &machine->pacer;
     machine->policy = (struct stele_migration_policy){true, true};
     machine->client_id = "app";
     machine->client_host = "host";

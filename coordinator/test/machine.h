@@ -22,6 +22,7 @@ struct test_waiter {
 struct machine {
     struct stele_test_mem memory;
     struct stele_groups_config config; /* takes effect at the next load */
+    struct stele_pacer pacer;
     struct stele_migration_policy policy;
     struct stele_groups *groups;
     struct stele_arena arena; /* of the latest step */

@@ -477,16 +477,16 @@ static void test_the_work_of_a_pattern_with_a_lookahead_is_limited(void **state)
     assert_int_equal(a.owned_count, 1);
 }
 
-/** Returns the number of ticks until the group's patterns are matched. */
+/** Returns the milliseconds until the group's patterns are matched. */
 static int finish_matching(struct machine *machine, struct consumer *consumer, size_t assigned_count)
 {
-    int ticks = 0;
-    for (; stele_groups_deadline(machine->groups) <= machine->now_ms + 1; ticks++) {
+    int ms = 0;
+    for (; stele_groups_deadline(machine->groups) <= machine->now_ms + 100; ms++) {
         assert_ok(consumer_heartbeat(machine, consumer).err);
         assert_true(consumer->assigned_count == assigned_count || consumer->assigned_count == 10);
         machine_advance(machine, 1);
     }
-    return ticks;
+    return ms;
 }
 
 static void test_a_pattern_is_matched_in_bounded_steps(void **state)
@@ -506,15 +506,88 @@ static void test_a_pattern_is_matched_in_bounded_steps(void **state)
         machine_delete_topic(machine, name);
         machine_set_topic(machine, name, 1);
     }
-    assert_in_range(finish_matching(machine, &a, 0), 5, 100);
+    assert_in_range(finish_matching(machine, &a, 0), 500, 1000);
     consumers_settle(machine, &a, 1);
     assert_int_equal(a.owned_count, 10);
 
     /* The next coordinator takes nothing away while it matches. */
     int32_t epoch = machine_describe(machine, "g").group_epoch;
     assert_ok(machine_load(machine));
-    assert_in_range(finish_matching(machine, &a, 10), 5, 100);
+    assert_in_range(finish_matching(machine, &a, 10), 500, 1000);
     assert_int_equal(machine_describe(machine, "g").group_epoch, epoch);
+}
+
+#define COSTLY_PATTERN "((.*){1000}){2}" /* 6,000 steps per byte */
+
+static void add_long_names(struct machine *machine, int count)
+{
+    char name[64];
+    for (int i = 0; i < count; i++) {
+        snprintf(name, sizeof name, "%046d", i);
+        machine_set_topic(machine, name, 1);
+    }
+}
+
+static struct consumer consumer_with_pattern(const char *group_id, const char *pattern)
+{
+    struct consumer consumer = consumer_of(group_id, NULL);
+    consumer.group_id = group_id;
+    consumer.pattern = pattern;
+    return consumer;
+}
+
+static void test_costly_patterns_share_a_limited_time_and_take_turns(void **state)
+{
+    enum { NAMES = 20, NAME_WORK = 47 * 6000 };
+    struct machine *machines[] = {*state, machine_new()};
+    struct consumer all[2];
+    int done_ms[2] = {0};
+    machines[1]->config.pacer = machines[0]->config.pacer;
+    assert_ok(machine_load(machines[1]));
+    for (size_t i = 0; i < 2; i++) {
+        add_long_names(machines[i], NAMES);
+        all[i] = consumer_with_pattern("g", COSTLY_PATTERN);
+        assert_ok(consumer_heartbeat(machines[i], &all[i]).err);
+    }
+    for (int ms = 1; ms < 1000; ms++) {
+        for (int i = 0; i < 5; i++) /* these gain it nothing */
+            assert_ok(consumer_heartbeat(machines[0], &all[0]).err);
+        for (size_t i = 0; i < 2; i++) {
+            machine_advance(machines[i], 1);
+            if (done_ms[i] == 0 && machine_describe(machines[i], "g").state != STELE_GROUP_ASSIGNING)
+                done_ms[i] = ms;
+        }
+    }
+    const int both_ms = (2 * NAMES * NAME_WORK - STELE_PACER_BURST_WORK) / STELE_PACER_WORK_PER_MS;
+    for (size_t i = 0; i < 2; i++) {
+        assert_in_range(done_ms[i], both_ms * 2 / 3, both_ms + 50);
+        consumers_settle(machines[i], &all[i], 1);
+        assert_int_equal(all[i].owned_count, NAMES);
+    }
+    machine_free(machines[1]);
+}
+
+static void test_a_flood_of_costly_patterns_holds_up_no_cheap_one(void **state)
+{
+    enum { FLOOD_MS = 100 };
+    struct machine *machine = *state;
+    struct consumer costly = consumer_with_pattern("costly", COSTLY_PATTERN), cheap = consumer_with_pattern("g", "0*7");
+    add_long_names(machine, 500);
+    assert_ok(consumer_heartbeat(machine, &costly).err);
+    for (int ms = 0; ms < FLOOD_MS; ms++) {
+        struct consumer passing = consumer_with_pattern("passing", COSTLY_PATTERN "x");
+        assert_ok(consumer_heartbeat(machine, &passing).err);
+        passing.epoch = STELE_EPOCH_LEAVE;
+        assert_ok(consumer_heartbeat(machine, &passing).err);
+        if (ms == FLOOD_MS - 20)
+            assert_ok(consumer_heartbeat(machine, &cheap).err);
+        machine_advance(machine, 1);
+    }
+    assert_int_equal(machine_describe(machine, "g").members[0].target_count, 1);
+    assert_int_equal(machine_describe(machine, "costly").state, STELE_GROUP_ASSIGNING);
+    for (size_t i = 0; i < STELE_PACER_LANES; i++)
+        assert_true(machine->pacer.lanes[i].busy_until - machine->now_ms * STELE_PACER_WORK_PER_MS <=
+                    STELE_PACER_BURST_WORK + 2 * STELE_PACER_TURN_WORK);
 }
 
 static void test_the_history_is_bounded_and_reloaded(void **state)
@@ -616,6 +689,8 @@ int main(int argc, char **argv)
         TEST(test_bad_requests_are_refused),
         TEST(test_the_work_of_a_pattern_with_a_lookahead_is_limited),
         TEST(test_a_pattern_is_matched_in_bounded_steps),
+        TEST(test_costly_patterns_share_a_limited_time_and_take_turns),
+        TEST(test_a_flood_of_costly_patterns_holds_up_no_cheap_one),
         TEST(test_the_history_is_bounded_and_reloaded),
         TEST(test_a_log_that_lost_records_loads_with_one_owner_each),
         TEST(test_a_large_group_settles_with_few_records),

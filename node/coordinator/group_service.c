@@ -252,8 +252,10 @@ enum stele_err stele_group_service_new(struct stele_shard *shard)
         return STELE_NO_MEMORY;
     }
     service->shared->refs++;
+    stele_pacer_init(&service->pacer);
     service->config = (struct stele_groups_config){
         .ledgers = &service->shared->ledgers,
+        .pacer = &service->pacer,
         .session_timeout_ms = int_setting(shard, "group.consumer.session.timeout.ms"),
         .session_timeout_min_ms = int_setting(shard, "group.consumer.min.session.timeout.ms"),
         .session_timeout_max_ms = int_setting(shard, "group.consumer.max.session.timeout.ms"),

@@ -14,6 +14,7 @@ struct stele_group_service {
 
     /* Private. */
     struct stele_groups_config config;
+    struct stele_pacer pacer;
     struct stele_shared_ledgers *shared;
     uint64_t topics_hash;
     int64_t topics_version;
