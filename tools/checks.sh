@@ -37,7 +37,7 @@ check() {
 }
 
 # start_in_background NAME COMMAND...: starts a check under SCHED_IDLE, which every other process preempts at once.
-# The check must not depend on timing, open ports or load the disk. One at a time; wait_for_background records it.
+# The check must not depend on timing, open ports or sync files. One at a time; wait_for_background records it.
 start_in_background() {
     local from=$SECONDS
     background_name=$1

@@ -8,8 +8,11 @@
 # shellcheck source=tools/checks.sh
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 
-# `make test` runs these scripts. `make test-full` runs every other script that the second list matches.
-test_scripts=(docs/test_*.sh cluster-tests/golden/test_*.sh
+shopt -s extglob
+
+# `make test` runs these scripts, and docs/test_readme.sh, which uses the dev build too.
+# `make test-full` runs every other script that the second list matches.
+test_scripts=(docs/test_!(readme).sh cluster-tests/golden/test_*.sh
     cluster-tests/process/test_{steled,cli,cluster,failover,groups,install,demo}.sh cluster-tests/kafka/test_clients.sh)
 full_scripts=()
 for script in cluster-tests/process/test_*.sh cluster-tests/kafka/test_*.sh; do
@@ -63,14 +66,15 @@ check_tsan() {
 # The check that builds the programs which check $1 uses.
 prerequisite() {
     case $1 in
-    *.sh) [[ " ${test_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
+    *.sh) [[ " ${test_scripts[*]} docs/test_readme.sh " == *" $1 "* ]] && echo release-build || echo release-tools ;;
     release-tools | floors) echo release-build ;;
     lint* | unit* | few-seeds) echo dev-build ;;
     seeds | sim) echo sim-build ;;
     esac
 }
 
-# Runs a check once, after its prerequisite. If that build failed, the check would test stale programs and does not run.
+# run NAME [background]: runs a check once, after its prerequisite. If that build failed, the check would test stale
+# programs and does not run.
 declare -A has_run is_blocked
 run() {
     local name=$1 first
@@ -83,13 +87,12 @@ run() {
     fi
     case $name in
     *.sh) check "$name" "$name" ;;
-    seeds) start_in_background seeds check_seeds ;;
-    *) check "$name" "check_$name" ;;
+    *) if [ -n "${2:-}" ]; then start_in_background "$name" "check_$name"; else check "$name" "check_$name"; fi ;;
     esac
 }
 
 case "$*" in
-'') names=(unit few-seeds pipelines floors "${test_scripts[@]}") ;;
+'') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds docs/test_readme.sh) ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
 --full) names=(release-tools seeds "${full_scripts[@]}" sim lint clang asan tsan fuzz) ;;
 --compat) names=(cluster-tests/compat/test_*.sh) ;;
@@ -100,8 +103,11 @@ for name in "${names[@]}"; do
         { echo "test.sh: there is no check '$name'" >&2 && exit 2; }
 done
 for name in "${names[@]}"; do
-    # The scripts mostly wait, so the seeds use the idle cores meanwhile. Nothing else runs side by side.
+    # The scripts mostly wait, so the seeds or the dev build use the idle cores meanwhile. Nothing else runs side by side.
     [[ $name == *.sh ]] || wait_for_background
-    run "$name"
+    case $name in
+    seeds | dev-build) run "$name" background ;;
+    *) run "$name" ;;
+    esac
 done
 summary
