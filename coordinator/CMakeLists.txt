@@ -15,6 +15,7 @@ stele_module(coordinator
         consumer_protocol.c
         consumer_store.c
         describe.c
+        extent.c
         footprint.c
         groups.c
         heartbeat.c

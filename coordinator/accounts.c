@@ -70,6 +70,8 @@ static void on_reservation_expired(struct stele_groups *groups, struct coord_tim
         stele_coord_group_delete(groups, group);
         return;
     }
+    if (group->members == NULL)
+        stele_coord_extent_clear(groups, group);
     reserve(groups, group, stele_min_i64(group->reservation.bytes, stele_coord_footprint(groups, group, NULL)));
     if (group->classic != NULL && group->classic->pending != NULL) /* these expire without a record */
         stele_coord_renew_reservation(groups, group);

@@ -84,6 +84,13 @@ static enum stele_err admit(struct stele_groups *groups, struct coord_group *gro
 {
     if (reserve(groups, group, change, is_from_member))
         return STELE_OK;
+    if (group != NULL && change->subscription != NULL &&
+        (change->replaced == NULL || change->replaced->subscription == change->subscription)) {
+        struct coord_change limited = *change;
+        limited.is_within_extent = true;
+        if (reserve(groups, group, &limited, is_from_member))
+            return STELE_OK;
+    }
     return refuse(groups, group, STELE_BUDGET_GROUPS,
                   group == NULL ? STELE_GROUP_MAX_SIZE_REACHED : STELE_COORDINATOR_NOT_AVAILABLE, error);
 }
@@ -202,8 +209,10 @@ static bool put_off(struct stele_groups *groups, struct coord_group *group, int6
 
 static bool reserve_or_put_off(struct stele_groups *groups, struct coord_group *group, size_t partition_count)
 {
-    return admit(groups, group, &(struct coord_change){.partition_count = partition_count}, true, NULL) == STELE_OK ||
-           put_off(groups, group, RETRY_FOR_MEMORY_MS);
+    if (admit(groups, group, &(struct coord_change){.partition_count = partition_count}, true, NULL) == STELE_OK)
+        return true;
+    group->extent.is_outgrown = true;
+    return put_off(groups, group, RETRY_FOR_MEMORY_MS);
 }
 
 static bool has_pattern(const struct coord_group *group)
@@ -220,6 +229,8 @@ bool stele_coord_may_follow(struct stele_groups *groups, struct coord_group *gro
         return put_off(groups, group, RETRY_SOON_MS);
     if (has_pattern(group) && !reserve_or_put_off(groups, group, 0)) /* for the topics that are new */
         return false;
+    if (group->members != NULL && group->assignment_epoch >= group->epoch) /* no refused assignment is pending */
+        group->extent.is_outgrown = false;
     for (struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
         stele_coord_subscription_resolve(groups, member->subscription, NULL);
         if (!stele_coord_subscription_is_current(groups, member->subscription))
@@ -229,23 +240,42 @@ bool stele_coord_may_follow(struct stele_groups *groups, struct coord_group *gro
     return true;
 }
 
+static bool is_followed(const struct stele_groups *groups, const struct coord_member *member)
+{
+    return stele_coord_subscription_is_current(groups, member->subscription) &&
+           member->topics_hash == member->subscription->hash;
+}
+
 bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group)
 {
     if (groups->step->is_read_only)
         return put_off(groups, group, RETRY_SOON_MS);
-    /* With a pattern that is only partly matched, the assignor would revoke partitions. */
+    /* With a pattern that is only partly matched, the assignor would revoke partitions. Within the extent, it is enough
+     * that the pattern has been matched once. */
     for (const struct coord_member *member = group->members; member != NULL; member = member->hh.next) {
-        if (!stele_coord_subscription_is_current(groups, member->subscription) ||
-            member->topics_hash != member->subscription->hash) {
-            group->seen_seq = 0;
-            /* The timer is set if the group has just been put off, perhaps for longer. */
-            return stele_timer_is_armed(&group->assignment_timer.timer) ? false : put_off(groups, group, RETRY_SOON_MS);
-        }
+        if (is_followed(groups, member))
+            continue;
+        group->seen_seq = 0;
+        /* The timer is set if the group has just been put off, perhaps for longer. */
+        if (!stele_timer_is_armed(&group->assignment_timer.timer))
+            put_off(groups, group, RETRY_SOON_MS);
+        if (!group->extent.is_outgrown || group->extent.is_assigned || !member->subscription->is_resolved)
+            return false;
     }
     return true;
 }
 
 bool stele_coord_may_hold(struct stele_groups *groups, struct coord_group *group, size_t partition_count)
 {
+    for (const struct coord_member *member = group->members; member != NULL; member = member->hh.next)
+        if (!is_followed(groups, member))
+            return false;
     return partition_count <= HASH_COUNT(group->slots) || reserve_or_put_off(groups, group, partition_count);
+}
+
+void stele_coord_await_room(struct stele_groups *groups, struct coord_group *group)
+{
+    stele_coord_rebalance(groups, group, "waiting for memory", "memory.budget.groups");
+    group->extent.is_assigned = true;
+    put_off(groups, group, RETRY_FOR_MEMORY_MS);
 }

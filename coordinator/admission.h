@@ -8,7 +8,8 @@
  *     the members have not changed for STELE_GROUP_RESERVATION_MS. So a member that restarts finds its room again.
  *  3. The reservations of a node's groups stay within the budget, except for what a load brings. Half a budget may
  *     then be reserved on top of that.
- *  4. The members that a group has may exceed its reservation by up to a quarter, so that they can rebalance. */
+ *  4. The members that a group has may exceed its reservation by up to a quarter, so that they can rebalance.
+ *  5. A group whose topics have outgrown its reservation admits members and assigns as if they had not grown. */
 #ifndef STELE_COORDINATOR_ADMISSION_H
 #define STELE_COORDINATOR_ADMISSION_H
 
@@ -42,10 +43,23 @@ enum stele_err stele_coord_admit_offset(struct stele_groups *groups, struct coor
 
 /** Resolves its subscriptions. Returns whether all are current, and a rebalance may start. */
 bool stele_coord_may_follow(struct stele_groups *groups, struct coord_group *group);
-/** Whether its assignor may run now. */
+/** Whether its assignor may run now, at least within the group's extent. */
 bool stele_coord_may_assign(struct stele_groups *groups, struct coord_group *group);
-/** Whether it may assign so many partitions. */
+/** Whether it may assign all partitions of its topics, which are so many. */
 bool stele_coord_may_hold(struct stele_groups *groups, struct coord_group *group, size_t partition_count);
+/** After an assignment within its extent: the group stays Assigning, also after a load, and tries again later. */
+void stele_coord_await_room(struct stele_groups *groups, struct coord_group *group);
+
+/* extent.c */
+
+/** After a complete assignment. `topics` are sorted by id. */
+void stele_coord_extent_set(struct stele_groups *groups, struct coord_group *group, struct coord_topic *const *topics,
+                            size_t topic_count);
+/** For targets that come from a load or from a classic group. */
+void stele_coord_extent_cover_targets(struct stele_groups *groups, struct coord_group *group);
+void stele_coord_extent_clear(struct stele_groups *groups, struct coord_group *group);
+/** How many of the topic's partitions the extent covers. */
+size_t stele_coord_extent_of(const struct coord_group *group, const struct coord_topic *topic);
 
 /* accounts.c */
 
@@ -73,6 +87,7 @@ struct coord_change {
     struct coord_subscription *subscription; /* of the member that takes its place; may be NULL */
     size_t partition_count;                  /* the least that the group will assign */
     int64_t more_bytes;
+    bool is_within_extent; /* the growth of topics is not counted; needs a group */
 };
 
 /** About what a group needs after the change, without its offsets. `group` and `change` may be NULL. */

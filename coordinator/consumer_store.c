@@ -1,4 +1,5 @@
 /* A consumer group in the log: loading its records, and deleting them. */
+#include "coordinator/admission.h"
 #include "coordinator/migration.h"
 #include "coordinator/state.h"
 
@@ -113,6 +114,7 @@ void stele_consumer_restore(struct stele_groups *groups, struct coord_group *gro
             is_damaged = true;
         }
     }
+    stele_coord_extent_cover_targets(groups, group);
     if (is_damaged || epoch > group->epoch) {
         group->epoch = (int32_t)epoch;
         stele_coord_rebalance(groups, group, "stored state was inconsistent", "");
@@ -124,6 +126,7 @@ void stele_consumer_restore(struct stele_groups *groups, struct coord_group *gro
 void stele_consumer_clear(struct stele_groups *groups, struct coord_group *group)
 {
     struct coord_slot *slot = group->slots;
+    stele_coord_extent_clear(groups, group);
     HASH_CLEAR(hh, group->slots);
     for (struct coord_slot *next; slot != NULL; slot = next) {
         next = slot->hh.next;
@@ -144,6 +147,7 @@ void stele_consumer_erase(struct stele_groups *groups, struct coord_group *group
     group->records &= COORD_HAS(CLASSIC);
     group->epoch = group->assignment_epoch = 0;
     group->next_assignment_ms = 0;
+    stele_coord_extent_clear(groups, group);
     stele_coord_timer_set(&group->assignment_timer, INT64_MAX);
     stele_coord_history_trim(groups, group, 0);
 }

@@ -30,7 +30,8 @@ int64_t stele_coord_member_footprint(const struct coord_member *member, size_t r
 }
 
 /** 0 for one that has been counted in this pass. A pattern may come to match every topic. */
-static int64_t subscription_footprint(const struct stele_groups *groups, struct coord_subscription *subscription)
+static int64_t subscription_footprint(const struct stele_groups *groups, struct coord_subscription *subscription,
+                                      size_t cluster_topic_count)
 {
     if (subscription == NULL || subscription->stamp == groups->stamp)
         return 0;
@@ -38,26 +39,32 @@ static int64_t subscription_footprint(const struct stele_groups *groups, struct 
     size_t bytes =
         sizeof *subscription + (size_t)2 * subscription->hh.keylen + subscription->named_count * NAMED_TOPIC_BYTES;
     if (subscription->matcher != NULL)
-        bytes += stele_pattern_bytes(subscription->matcher) + groups->step->topics.count * LISTED_TOPIC_BYTES;
+        bytes += stele_pattern_bytes(subscription->matcher) + cluster_topic_count * LISTED_TOPIC_BYTES;
     return (int64_t)bytes;
 }
 
-static size_t partitions_of(const struct coord_subscription *subscription)
+/** A topic outside the extent is taken for the joiner's own choice, unless the group is known to wait for room. */
+static size_t partitions_of(const struct coord_group *group, const struct coord_change *change)
 {
+    const struct coord_subscription *subscription = change->subscription;
     size_t count = 0;
-    for (size_t i = 0; subscription != NULL && i < subscription->topic_count; i++)
-        count += subscription->topics[i]->partition_count;
+    for (size_t i = 0; subscription != NULL && i < subscription->topic_count; i++) {
+        const struct coord_topic *topic = subscription->topics[i];
+        const bool is_limited = group != NULL && change->is_within_extent;
+        const size_t covered = is_limited ? stele_coord_extent_of(group, topic) : 0;
+        count += covered > 0 || (is_limited && group->extent.is_outgrown) ? covered : topic->partition_count;
+    }
     return count;
 }
 
 static int64_t members_footprint(const struct stele_groups *groups, const struct coord_group *group,
-                                 const struct coord_member *left_out)
+                                 const struct coord_member *left_out, size_t cluster_topic_count)
 {
     int64_t bytes = (int64_t)group->classic_bytes;
     for (const struct coord_member *member = group->members; member != NULL; member = member->hh.next)
         if (member != left_out)
             bytes += stele_coord_member_footprint(member, member->reported.count) +
-                     subscription_footprint(groups, member->subscription);
+                     subscription_footprint(groups, member->subscription, cluster_topic_count);
     if (group->classic == NULL)
         return bytes;
     for (const struct classic_member *member = group->classic->members; member != NULL; member = member->hh.next)
@@ -73,11 +80,14 @@ int64_t stele_coord_footprint(struct stele_groups *groups, const struct coord_gr
     const struct coord_change none = {0};
     change = change != NULL ? change : &none;
     groups->stamp++;
-    size_t partition_count = larger(change->partition_count, partitions_of(change->subscription));
+    size_t partition_count = larger(change->partition_count, partitions_of(group, change));
+    size_t cluster_topic_count = groups->step->topics.count;
+    if (group != NULL && change->is_within_extent && group->extent.cluster_topic_count > 0)
+        cluster_topic_count = stele_min_size(cluster_topic_count, group->extent.cluster_topic_count);
     int64_t bytes = GROUP_BYTES + HISTORY_BYTES + IN_USE_BYTES + change->more_bytes +
-                    subscription_footprint(groups, change->subscription);
+                    subscription_footprint(groups, change->subscription, cluster_topic_count);
     if (group != NULL) {
-        bytes += members_footprint(groups, group, change->replaced);
+        bytes += members_footprint(groups, group, change->replaced, cluster_topic_count);
         partition_count = larger(partition_count, HASH_COUNT(group->slots));
     }
     return bytes + (int64_t)(partition_count * PARTITION_BYTES);

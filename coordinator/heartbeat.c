@@ -286,6 +286,7 @@ static bool add_member(struct heartbeat *heartbeat)
     if (heartbeat->group->type->become_consumer != NULL) {
         heartbeat->group->type->become_consumer(groups, heartbeat->group);
         heartbeat->has_upgraded = heartbeat->group->members != NULL;
+        stele_coord_extent_cover_targets(groups, heartbeat->group);
     }
     if (!coord_has_failed(groups))
         heartbeat->member = stele_coord_member_enter(groups, heartbeat->group, heartbeat->request->member_id,

@@ -81,6 +81,7 @@ void stele_coord_rebalance(struct stele_groups *groups, struct coord_group *grou
         group->epoch++;
     else /* it can grow no further, but the assignor still has to run */
         group->assignment_epoch = INT32_MAX - 1;
+    group->extent.is_assigned = false;
     group->records |= COORD_HAS(EPOCH);
     group->recorded_hash = group->topics_hash;
     group->idle_since_ms = step->wall_ms;
@@ -130,6 +131,7 @@ struct assignment {
     struct stele_assignment_problem problem;
     struct coord_member **members;
     struct coord_topic **topics;
+    size_t *starts;       /* those of `problem` */
     uint64_t topic_stamp; /* of those topics */
 };
 
@@ -218,9 +220,15 @@ static bool list_topics(struct stele_groups *groups, struct coord_subscription *
                 indexes[lists[s].topic_count++] = subscriptions[s]->topics[i]->index;
         indexes += lists[s].topic_count;
     }
-    problem->starts = starts;
+    problem->starts = assignment->starts = starts;
     problem->subscriptions = lists;
     return true;
+}
+
+static void limit_to_extent(const struct coord_group *group, struct assignment *assignment)
+{
+    for (size_t t = 0; t < assignment->problem.topic_count; t++)
+        assignment->starts[t + 1] = assignment->starts[t] + stele_coord_extent_of(group, assignment->topics[t]);
 }
 
 static bool list_previous_owners(struct stele_groups *groups, struct assignment *assignment)
@@ -237,7 +245,8 @@ static bool list_previous_owners(struct stele_groups *groups, struct assignment 
         for (size_t i = 0; i < target->count; i++) {
             const struct coord_topic *topic = stele_coord_topic_by_id(groups, &target->items[i].topic_id);
             size_t partition = (size_t)target->items[i].partition;
-            if (topic != NULL && topic->stamp == assignment->topic_stamp && partition < topic->partition_count)
+            if (topic != NULL && topic->stamp == assignment->topic_stamp &&
+                partition < problem->starts[topic->index + 1] - problem->starts[topic->index])
                 problem->owners[problem->starts[topic->index] + partition] = m;
         }
     }
@@ -292,9 +301,16 @@ void stele_coord_assign(struct stele_groups *groups, struct coord_group *group)
         return;
     struct assignment assignment = {0};
     struct coord_subscription **subscriptions = list_members(groups, group, &assignment);
-    if (subscriptions == NULL || !list_topics(groups, subscriptions, &assignment) ||
-        !stele_coord_may_hold(groups, group, assignment.problem.starts[assignment.problem.topic_count]) ||
-        !list_previous_owners(groups, &assignment))
+    if (subscriptions == NULL || !list_topics(groups, subscriptions, &assignment))
+        return;
+    const bool is_complete = stele_coord_may_hold(groups, group, assignment.starts[assignment.problem.topic_count]);
+    if (!is_complete && group->extent.is_assigned)
+        return;
+    if (is_complete)
+        stele_coord_extent_set(groups, group, assignment.topics, assignment.problem.topic_count);
+    else
+        limit_to_extent(group, &assignment);
+    if (coord_has_failed(groups) || !list_previous_owners(groups, &assignment))
         return;
     groups->failure = stele_assignor_run(stele_coord_assignor(group), &assignment.problem, &groups->scratch);
     if (coord_has_failed(groups))
@@ -302,5 +318,7 @@ void stele_coord_assign(struct stele_groups *groups, struct coord_group *group)
     apply_targets(groups, &assignment);
     group->next_assignment_ms = groups->now_ms + groups->config.assignment_interval_ms;
     finish_assignment(groups, group);
+    if (!is_complete)
+        stele_coord_await_room(groups, group);
     stele_arena_reset(&groups->scratch);
 }

@@ -164,6 +164,14 @@ struct coord_rebalance {
     char text[];      /* the cause and the detail */
 };
 
+/** What the last complete assignment of a consumer group covered. It is not stored. */
+struct coord_extent {
+    struct stele_partition_set counts; /* one item per topic, whose `partition` is the partition count */
+    size_t cluster_topic_count;
+    bool is_outgrown; /* the budget has refused what the group's topics need since then */
+    bool is_assigned; /* the targets share it among the present members, and only growth is left to do */
+};
+
 struct coord_group {
     UT_hash_handle hh;
     const struct coord_group_type *type;
@@ -190,6 +198,7 @@ struct coord_group {
     bool is_reserved; /* coordinator/admission.h explains these */
     struct stele_account reservation, offsets_account;
     struct coord_timer reservation_timer;
+    struct coord_extent extent;
     char id[];
 };
 

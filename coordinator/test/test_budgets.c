@@ -432,6 +432,69 @@ static void test_an_assignment_that_outgrows_the_budget_waits(void **state)
     assert_int_equal(machine_describe(machine, "g").members[0].target[0].partition_count, WIDE);
 }
 
+static void restart(struct machine *machine, struct consumer *consumer, const char *id)
+{
+    const char *pattern = consumer->pattern;
+    consumer->epoch = STELE_EPOCH_LEAVE;
+    assert_ok(consumer_heartbeat(machine, consumer).err);
+    machine_advance(machine, 100);
+    *consumer = consumer_of(id, "t");
+    consumer->pattern = pattern;
+}
+
+/** For a group that stays Assigning. Returns how many partitions the consumers own. */
+static size_t run_for(struct machine *machine, struct consumer *consumers, size_t count, int seconds)
+{
+    size_t owned_count = 0;
+    for (int second = 0; second < seconds; second++) {
+        machine_advance(machine, 1000);
+        owned_count = 0;
+        for (size_t i = 0; i < count; i++) {
+            assert_ok(consumer_heartbeat(machine, &consumers[i]).err);
+            consumer_apply(&consumers[i]);
+            owned_count += consumers[i].owned_count;
+        }
+    }
+    return owned_count;
+}
+
+static void test_a_group_that_may_not_grow_restarts_and_fails_over(void **state)
+{
+    enum { MORE_PARTITIONS, MORE_PARTITIONS_AND_A_LOAD, MATCHING_TOPIC, OTHER_TOPICS, KINDS };
+    for (int kind = 0; kind < KINDS; kind++) {
+        setup(state);
+        struct machine *machine = *state;
+        struct consumer members[] = {consumer_of("a", "t"), consumer_of("b", "t")};
+        members[0].pattern = members[1].pattern = kind >= MATCHING_TOPIC ? "new" : NULL;
+        consumers_settle(machine, members, 2);
+        set_budgets(machine, 100);
+        machine_set_topic(machine, kind >= MATCHING_TOPIC ? "new" : "t", kind >= MATCHING_TOPIC ? 56 : 60);
+        for (int i = 0; kind == OTHER_TOPICS && i < 500; i++)
+            machine_set_topic(machine, numbered("other", i), 1);
+        assert_int_equal(run_for(machine, members, 2, 2), 4);
+        if (kind == MORE_PARTITIONS_AND_A_LOAD)
+            machine_reload(machine, NULL);
+        machine_advance(machine, 0);
+
+        restart(machine, &members[0], "c");
+        assert_int_equal(run_for(machine, members, 2, 4), 4);
+        assert_int_equal(members[0].owned_count, 2);
+        assert_int_equal(run_for(machine, members, 1, SESSION_MS / 1000 + 3), 4); /* b has crashed */
+        restart(machine, &members[0], "d");                                       /* the group is empty meanwhile */
+        assert_int_equal(run_for(machine, members, 1, 2), 4);
+
+        const int64_t end_offset = machine->end_offset;
+        assert_int_equal(run_for(machine, members, 1, 20), 4);
+        assert_int_equal(machine->end_offset, end_offset);
+        assert_int_equal(machine_describe(machine, "g").state, STELE_GROUP_ASSIGNING);
+        set_budgets(machine, BUDGET);
+        machine_advance(machine, 5000);
+        consumers_settle(machine, members, 1);
+        assert_int_equal(members[0].owned_count, 60);
+        teardown(state);
+    }
+}
+
 static void test_deletions_free_the_budget_and_only_empty_groups_are_evicted(void **state)
 {
     struct machine *machine = *state;
@@ -482,6 +545,7 @@ int main(void)
         TEST(test_beyond_the_budget_a_loaded_group_restarts_rebalances_and_commits),
         TEST(test_abandoned_groups_beyond_the_budget_do_not_shut_out_an_idle_one),
         TEST(test_an_assignment_that_outgrows_the_budget_waits),
+        cmocka_unit_test(test_a_group_that_may_not_grow_restarts_and_fails_over),
         TEST(test_deletions_free_the_budget_and_only_empty_groups_are_evicted),
         TEST(test_histories_do_not_fill_the_budget),
     };
