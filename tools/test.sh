@@ -8,11 +8,9 @@
 # shellcheck source=tools/checks.sh
 . "$(dirname "${BASH_SOURCE[0]}")/checks.sh"
 
-shopt -s extglob
-
-# `make test` runs these scripts, and docs/test_readme.sh, which uses the dev build too.
-# `make test-full` runs every other script that the second list matches.
-test_scripts=(docs/test_!(readme).sh cluster-tests/golden/test_*.sh
+# `make test` runs these scripts. `make test-full` runs every other script that the third list matches.
+docs_scripts=(docs/test_*.sh) # last, because one of them uses the dev build too
+test_scripts=(cluster-tests/golden/test_*.sh
     cluster-tests/process/test_{steled,cli,cluster,failover,groups,install,demo}.sh cluster-tests/kafka/test_clients.sh)
 full_scripts=()
 for script in cluster-tests/process/test_*.sh cluster-tests/kafka/test_*.sh; do
@@ -66,7 +64,7 @@ check_tsan() {
 # The check that builds the programs which check $1 uses.
 prerequisite() {
     case $1 in
-    *.sh) [[ " ${test_scripts[*]} docs/test_readme.sh " == *" $1 "* ]] && echo release-build || echo release-tools ;;
+    *.sh) [[ " ${test_scripts[*]} ${docs_scripts[*]} " == *" $1 "* ]] && echo release-build || echo release-tools ;;
     release-tools | floors) echo release-build ;;
     lint* | unit* | few-seeds) echo dev-build ;;
     seeds | sim) echo sim-build ;;
@@ -92,7 +90,7 @@ run() {
 }
 
 case "$*" in
-'') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds docs/test_readme.sh) ;;
+'') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${docs_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
 --full) names=(release-tools seeds "${full_scripts[@]}" sim lint clang asan tsan fuzz) ;;
 --compat) names=(cluster-tests/compat/test_*.sh) ;;
