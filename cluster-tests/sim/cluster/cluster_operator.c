@@ -329,8 +329,9 @@ static void add_voter(struct cluster_operator *self, const struct cluster_fault 
     node->may_be_readmitted = true;
     if (result.code == 0)
         cluster_reach(run, CLUSTER_POINT_VOTER_ADDED);
-    bool is_there = result.code == (int)STELE_DUPLICATE_VOTER; /* yet, where the removal may still come */
-    if (result.code == 0 || (is_there && !node->is_removal_open)) {
+    /* A removal without a response may still come, also a second time: the client may have sent it to two nodes. */
+    bool is_there = result.code == 0 || result.code == (int)STELE_DUPLICATE_VOTER;
+    if (is_there && !node->is_removal_open) {
         node->is_removed = node->is_removal_open = false;
         return;
     }
