@@ -79,7 +79,7 @@ awk '
     function bad(why) { print why ": " $0; failed = 1; exit 1 }
     /^# HELP / { if ($3 in helped) bad("twice"); helped[$3]; name = $3; if (NF < 4) bad("no help"); next }
     /^# TYPE / { if ($3 != name) bad("not after its help"); if ($4 !~ /^(counter|gauge|histogram)$/) bad("type"); type = $4; next }
-    !/^[a-z_]+(\{[a-z]+="([^"\\]|\\.)*"\})? -?[0-9]+(\.[0-9]+)?$/ { bad("format") }
+    !/^[a-z_]+(\{[a-z]+="([^"\\]|\\.)*"(,[a-z]+="([^"\\]|\\.)*")?\})? -?[0-9]+(\.[0-9]+)?$/ { bad("format") }
     { sample = $1; sub(/\{.*/, "", sample); if (type == "histogram") sub(/_(bucket|sum|count)$/, "", sample); if (sample != name) bad("of another name"); if ($1 in seen) bad("twice"); seen[$1] }
     END { if (!failed && length(seen) < 150) { print "only " length(seen) " samples"; exit 1 } }' "$work/metrics" || die "the text"
 [ "$(value 'stele_serving')" = 1 ] && [ "$(value 'stele_topics')" = 2 ] && [ "$(value 'stele_partitions')" = 7 ] || die "counts"
