@@ -169,7 +169,7 @@ foreach(scenario
     add_test(NAME sim_scenario_${name} COMMAND sim_cluster ${arguments} --seeds ${worlds})
     set_tests_properties(sim_scenario_${name} PROPERTIES LABELS sim TIMEOUT 600)
     if(TARGET stele_guarded AND guard GREATER 0)
-        add_test(NAME sim_scenario_${name}_off COMMAND sim_mutations --mutation ${guard} ${arguments} --seeds 20 --failures 1)
+        add_test(NAME sim_scenario_${name}_off COMMAND sim_mutations --mutation ${guard} ${arguments} --seeds 60 --failures 1)
         set_tests_properties(sim_scenario_${name}_off PROPERTIES LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION ${failure})
     endif()
 endforeach()
