@@ -11,8 +11,8 @@
  *  3. These batches stay, empty if need be: the last of each known producer, the first and last of each leader epoch,
  *     and the last of each segment that the cleaner writes.
  *  4. If the replacement of a segment does not fit on the disk, the pass goes on with the later segments, which may
- *     free the space. Such a pass is incomplete: it sets no delete horizon and does not raise the cleaned-through
- * offset.
+ *     free the space. Such a pass is incomplete: it sets no delete horizon and does not raise the
+ *     cleaned-through offset.
  *  5. A pass that fails or is cancelled leaves a valid log. Segments that it has already replaced stay replaced. */
 #ifndef STELE_STORAGE_CLEANER_H
 #define STELE_STORAGE_CLEANER_H

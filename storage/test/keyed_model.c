@@ -372,7 +372,7 @@ static const char *check_keys(struct keyed_model *model, const struct stele_log 
             is_deleted[key] = true;
         }
         is_superseded[key] |= !batch->is_undecided && record->offset < state->gaps_below;
-        is_cleaned[key] |= record->offset < state->cleaned_offset;
+        is_cleaned[key] |= record->offset < state->cleaned_offset && (record->is_present || !model->has_been_full);
     }
     return NULL;
 }

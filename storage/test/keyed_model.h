@@ -35,6 +35,7 @@ struct keyed_model {
     int32_t epoch;
     int keys; /* that keyed_append_random draws from */
     int value_bytes_max;
+    bool has_been_full;  /* so a pass may have cleaned a segment and left an earlier one */
     int64_t horizon_max; /* the highest tombstone horizon that a pass was given */
     int64_t trusted_ms;  /* the latest trusted time that a pass was given */
     char text[2048];
@@ -65,7 +66,8 @@ void keyed_adopt(struct keyed_model *model, const struct stele_log *log);
  *  - every batch and record that is there is as it was appended;
  *  - each key's latest committed record is there, unless it is a tombstone that the time and the horizon released;
  *  - no older record of such a deleted key is there;
- *  - below the cleaned offset nothing is superseded, aborted or keyless;
+ *  - below the cleaned offset nothing is superseded, aborted or keyless, except that after a full disk a value may
+ *    outlast its successor until the record that superseded both is below that offset too;
  *  - a transaction's marker outlives its data, and readers are told exactly which of that data was aborted;
  *  - the first and last batch of each leader epoch and the last of each producer are there. */
 const char *keyed_check(struct keyed_model *model, struct stele_log *log);

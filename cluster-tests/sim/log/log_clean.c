@@ -168,6 +168,7 @@ static void live(struct run *run)
     struct crash_world *world = run->world;
     int64_t fault = draw(run, 0, 9);
     bool is_full = fault == 0, is_armed = fault > 1;
+    run->model.has_been_full |= is_full;
     if (is_full)
         sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk) + draw(run, 0, 3000));
     if (is_armed)
