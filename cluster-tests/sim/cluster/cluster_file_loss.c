@@ -217,6 +217,23 @@ static bool has_lost_history(const struct cluster_node *node, const struct clust
     return history.is_other;
 }
 
+/* The topic whose files are in `dir`. A node that lags still has there a deleted topic of the same name. */
+static struct cluster_topic *owner_of(struct cluster_node *node, struct cluster_topic *topic, int number,
+                                      const char *dir)
+{
+    struct cluster_book *book = &node->run->book;
+    for (int i = 0; i < book->life_count; i++) {
+        struct cluster_topic *life = &book->topics[i];
+        if (life->first != topic->first || !life->is_gone)
+            continue;
+        const struct cluster_strict_files files = cluster_target_files(life, number);
+        char found[STELE_PATH_BYTES];
+        if (cluster_strict_find(node->server.disk, &files, found) && strcmp(found, dir) == 0)
+            return life;
+    }
+    return topic;
+}
+
 static void lose_files(struct cluster_node *node, struct cluster_topic *topic, int number, enum sim_file_loss loss)
 {
     struct cluster *run = node->run;
@@ -237,6 +254,8 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
         }
         if (run->strict != NULL && is_beyond_limits(node->server.disk, dir, loss))
             continue;
+        struct cluster_topic *owner = run->strict != NULL ? owner_of(node, topic, number, dir) : topic;
+        const bool is_owner_open = cluster_node_lives(node) && has_open_log(node, owner, number);
         struct sim_disk *before = sim_disk_copy(node->server.disk);
         if (!sim_lose_files(node->server.disk, dir, loss, node->backup)) {
             sim_disk_free(before);
@@ -244,20 +263,20 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
         }
         /* Without the marker, nothing rewrites the pages that only the cache has. They are corruption from now on. */
         if (has_file(before, dir, STELE_SYNC_FAILED_FILE) && !has_file(node->server.disk, dir, STELE_SYNC_FAILED_FILE))
-            cluster_note_rot(node, topic, number, anywhere);
+            cluster_note_rot(node, owner, number, anywhere);
         /* So is the torn tail of a crash, once it is restored below the recovery point. */
         if (loss >= SIM_LOSS_OLDER_COPY && node->may_backup_be_torn)
-            cluster_note_rot(node, topic, number, anywhere);
+            cluster_note_rot(node, owner, number, anywhere);
         remember_disk(node, before);
         cluster_budget_note_damage(node, topic, number, is_hidden);
         if (topic != &run->budget.offsets) {
-            struct cluster_replica *replica = &node->replicas[topic - run->book.topics][number];
-            struct cluster_partition *partition = &topic->partitions[number];
-            replica->files = is_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;
+            struct cluster_replica *replica = &node->replicas[owner - run->book.topics][number];
+            struct cluster_partition *partition = &owner->partitions[number];
+            replica->files = is_owner_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;
             partition->lost_gaps_below = stele_max_i64(partition->lost_gaps_below, replica->gaps_below);
         }
-        cluster_note_replica_loss(node, topic, number);
-        cluster_reach(run, is_open ? CLUSTER_POINT_LOST_WHILE_OPEN : CLUSTER_POINT_LOST_WHILE_CLOSED);
+        cluster_note_replica_loss(node, owner, number);
+        cluster_reach(run, is_owner_open ? CLUSTER_POINT_LOST_WHILE_OPEN : CLUSTER_POINT_LOST_WHILE_CLOSED);
         sim_world_log(&run->world, "%s: %s suffers file loss %d", node->server.process.name, dir, (int)loss);
         return;
     }
