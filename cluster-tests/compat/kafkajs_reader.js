@@ -8,7 +8,8 @@ async function main() {
   await consumer.connect();
   await consumer.subscribe({ topics: process.argv.slice(3), fromBeginning: true });
   await consumer.run({
-    eachMessage: async ({ topic, message }) => console.log(`${topic} ${message.offset} ${message.key} ${message.value}`),
+    eachMessage: async ({ topic, message }) =>
+      console.log(`${topic} ${message.offset} ${message.key} ${message.value}`),
   });
 }
 
