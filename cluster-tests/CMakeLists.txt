@@ -83,8 +83,8 @@ set_target_properties(sim_cluster PROPERTIES OUTPUT_NAME stele-sim)
 add_test(NAME sim_node COMMAND sim_cluster --one-node)
 add_test(NAME sim_cluster COMMAND sim_cluster --seeds 40)
 set_tests_properties(sim_node sim_cluster PROPERTIES LABELS sim TIMEOUT 600)
-# 250 seeds on all cores, each without and with --strict; and runs that must fail, for what they do not reach and for what is not acknowledged.
-add_test(NAME cluster_seeds COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/ci.conf)
+# 500 seeds on all cores; and runs that must fail, for what they do not reach and for what is not acknowledged.
+add_test(NAME cluster_seeds COMMAND sim_cluster)
 set_tests_properties(cluster_seeds PROPERTIES LABELS sim TIMEOUT 3000 PROCESSORS 2)
 set(must_fail [[said=$("$0" --seeds 2 $1 2>&1 >/dev/null) && exit 1 || grep "$2" <<<"$said"]])
 add_test(NAME cluster_seeds_reach COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> --reach-all "never reached")

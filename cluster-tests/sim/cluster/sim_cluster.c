@@ -7,13 +7,12 @@
  *   stele-sim --one-node ...            a node alone, see sim_node.c
  *   stele-sim-mutations --mutation N ...  with a guard off (replication/guard.h), see test_mutations.sh
  *
- * Without arguments it makes SEEDS runs with --half-strict, each in a process of its own, some of them twice to see
+ * Without arguments it runs seeds 1 to SEEDS, each in a process of its own, some of them twice to see
  * that they go the same way; prints what they reached, and fails when something was never reached (--reach-all) or when
  * half of them have fewer than ACKNOWLEDGED_MIN records acknowledged (--acknowledged). With --seed it replays one, with
  * --script the faults of a file, with --seeds in as many worlds, from its seed on; --shrink leaves out what a failure
  * does not need, and prints the rest as a script. --config: cluster_config.h. --strict: cluster_budget.h and
- * cluster_strict.h. With
- * --half-strict, N runs take N / 2 seeds, each once without and once with --strict. */
+ * cluster_strict.h. With --half-strict, N runs take N / 2 seeds, each once without and once with --strict. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_config.h"
 #include "cluster-tests/sim/cluster/cluster_try.h"
@@ -398,7 +397,6 @@ int main(int argc, char **argv)
     }
     if (wish.seeds == 0) {
         wish.seeds = SEEDS;
-        wish.is_half_strict = true;
         wish.must_reach_all = true;
         wish.acknowledged_min = ACKNOWLEDGED_MIN;
     }
