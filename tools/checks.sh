@@ -50,6 +50,8 @@ start_in_background() {
     set +m
 }
 
+has_background_ended() { [ -s "$work/background" ]; }
+
 wait_for_background() {
     local status=1 seconds=0
     [ -n "$background_pid" ] || return 0

@@ -89,10 +89,11 @@ run() {
     esac
 }
 
+spare=() # checks that may start early, when the one in the background has ended
 case "$*" in
 '') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${docs_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
---full) names=(release-tools seeds "${full_scripts[@]}" sim lint clang asan tsan fuzz) ;;
+--full) names=(release-tools seeds "${full_scripts[@]}" sim lint clang asan tsan fuzz) spare=(lint clang) ;;
 --compat) names=(cluster-tests/compat/test_*.sh) ;;
 *) names=("$@") ;;
 esac
@@ -101,8 +102,14 @@ for name in "${names[@]}"; do
         { echo "test.sh: there is no check '$name'" >&2 && exit 2; }
 done
 for name in "${names[@]}"; do
-    # The scripts mostly wait, so the seeds or the dev build use the idle cores meanwhile. Nothing else runs side by side.
-    [[ $name == *.sh ]] || wait_for_background
+    # The scripts mostly wait, so checks that only compute use the idle cores meanwhile. Nothing else runs side by side.
+    if [[ $name != *.sh ]]; then
+        wait_for_background
+    elif [ ${#spare[@]} -gt 0 ] && has_background_ended; then
+        wait_for_background
+        run "${spare[0]}" background
+        spare=("${spare[@]:1}")
+    fi
     case $name in
     seeds | dev-build) run "$name" background ;;
     *) run "$name" ;;
