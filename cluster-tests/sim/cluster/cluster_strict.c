@@ -227,15 +227,18 @@ void cluster_strict_unclean(struct cluster_strict *strict, const char *partition
 static void check_order(const struct cluster_strict *strict, const struct log *log, int64_t start)
 {
     int64_t *next_tags = sim_alloc(((size_t)strict->producer_count + 1) * sizeof(*next_tags));
-    for (int64_t offset = start; offset < log->end; offset++) {
+    int64_t offset = start;
+    for (; offset < log->end; offset++) {
         const struct record *record = record_at(strict, log, offset);
         if (record == NULL || !record->send.is_idempotent)
             continue;
         if (record->send.tag < next_tags[record->send.producer])
-            fail(strict, "ST2", log, offset, "an idempotent producer's record is repeated or out of order");
+            break;
         next_tags[record->send.producer] = record->send.tag + 1;
     }
     free(next_tags);
+    if (offset < log->end)
+        fail(strict, "ST2", log, offset, "an idempotent producer's record is repeated or out of order");
 }
 
 /* Sets `out_keys[key]` if a tombstone of the key may be at an offset that no client has seen. */
