@@ -28,7 +28,7 @@ if(NOT STELE_BUILD_TESTS)
     return()
 endif()
 
-add_library(stele_seeded_crypto STATIC test/seeded_crypto.c ../host/crypto.c)
+add_library(stele_seeded_crypto STATIC test/seeded_crypto.c ../host/system/crypto.c)
 target_link_libraries(stele_seeded_crypto PRIVATE stele_flags PUBLIC PkgConfig::OPENSSL)
 
 add_library(stele_test_support STATIC test/support.c)

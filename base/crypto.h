@@ -1,5 +1,5 @@
-/* The interface to cryptography. The host implements it with OpenSSL (host/crypto.h), and the core finds it in its env.
- * Secure random bytes are an operation of the env, so that a simulation can draw them from its seed. */
+/* The interface to cryptography. The host implements it with OpenSSL (host/system/crypto.h), and the core finds it in
+ * its env. Secure random bytes are an operation of the env, so that a simulation can draw them from its seed. */
 #ifndef STELE_BASE_CRYPTO_H
 #define STELE_BASE_CRYPTO_H
 

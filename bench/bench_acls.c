@@ -1,7 +1,7 @@
 /* What one authorization costs, and what an ACL change costs the control shard, from 10 to 100,000 ACLs. A produce or a
  * fetch needs one authorization for each of its topics. Times are CPU time. */
 #include "bench/bench_util.h"
-#include "host/heap.h"
+#include "host/system/heap.h"
 #include "node/metadata/authorizer.h"
 
 #include <stdio.h>

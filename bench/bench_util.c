@@ -2,10 +2,10 @@
 
 #include "base/prng.h"
 #include "base/sort.h"
-#include "host/clock.h"
-#include "host/heap.h"
-#include "host/jobs.h"
-#include "host/vfs_posix.h"
+#include "host/disk/vfs_posix.h"
+#include "host/system/clock.h"
+#include "host/system/heap.h"
+#include "host/system/jobs.h"
 #include "storage/log/validate.h"
 
 #include <errno.h>

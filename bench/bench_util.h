@@ -4,7 +4,7 @@
 #ifndef STELE_BENCH_BENCH_UTIL_H
 #define STELE_BENCH_BENCH_UTIL_H
 
-#include "host/loop.h"
+#include "host/system/loop.h"
 #include "proto/record_batch.h"
 #include "storage/log/log.h"
 #include "storage/segment/file_cache.h"

@@ -1,5 +1,5 @@
 /* The table of commands. */
-#include "cli/cmd.h"
+#include "cli/common/cmd.h"
 
 const struct stele_cli_command *const stele_cli_commands[] = {
     &stele_cmd_produce,

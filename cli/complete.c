@@ -1,8 +1,8 @@
 #include "cli/complete.h"
 
-#include "cli/connection.h"
+#include "cli/common/connection.h"
+#include "cli/common/options.h"
 #include "cli/help.h"
-#include "cli/options.h"
 #include "client/client_internal.h"
 #include "node/core/settings.h"
 

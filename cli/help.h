@@ -2,7 +2,7 @@
 #ifndef STELE_CLI_HELP_H
 #define STELE_CLI_HELP_H
 
-#include "cli/cmd.h"
+#include "cli/common/cmd.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 #include "cli/line.h"
 
-#include "cli/format.h"
-#include "cli/option_hints.h"
-#include "cli/options.h"
+#include "cli/common/format.h"
+#include "cli/common/option_hints.h"
+#include "cli/common/options.h"
 
 #include <stdarg.h>
 #include <stdio.h>

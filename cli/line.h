@@ -2,7 +2,7 @@
 #ifndef STELE_CLI_LINE_H
 #define STELE_CLI_LINE_H
 
-#include "cli/cmd.h"
+#include "cli/common/cmd.h"
 
 /** The command whose name the line begins with, and how many words that took. NULL: none; *out_words is 1 when the
  * first word begins the names of some. */

@@ -1,13 +1,13 @@
 /* stele, the command line: finds the row of the command, parses its line, runs it. */
+#include "cli/common/connection.h"
+#include "cli/common/format.h"
+#include "cli/common/options.h"
+#include "cli/common/quorum_warning.h"
 #include "cli/complete.h"
-#include "cli/connection.h"
-#include "cli/format.h"
 #include "cli/help.h"
 #include "cli/line.h"
-#include "cli/options.h"
-#include "cli/quorum_warning.h"
 
-#include "host/clock.h"
+#include "host/system/clock.h"
 
 #include <stdio.h>
 #include <stdlib.h>

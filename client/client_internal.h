@@ -35,7 +35,7 @@ struct stele_client_driver {
     /* Makes it safe to close connections in a child process. True: the heartbeat thread was left behind in the parent.
      * May be NULL. */
     bool (*leave_parent)(struct stele_client_driver *driver);
-    /* As stele_password_read_file (host/password_file.h). May be NULL. */
+    /* As stele_password_read_file (host/system/password_file.h). May be NULL. */
     enum stele_err (*read_password)(const char *path, char *out_password, struct stele_error *error);
     struct stele_env *env;
     struct stele_net *net;

@@ -3,7 +3,7 @@
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-add_library(stele_client_host OBJECT ${PROJECT_SOURCE_DIR}/host/client_host.c)
+add_library(stele_client_host OBJECT ${PROJECT_SOURCE_DIR}/host/client/client_host.c)
 target_link_libraries(stele_client_host PRIVATE stele_flags stele::host)
 
 set(map ${CMAKE_CURRENT_SOURCE_DIR}/libstele.map)

@@ -10,7 +10,7 @@ struct stele_log_sink;
 
 struct stele_server_options {
     struct stele_mem *mem;
-    struct stele_vfs *vfs;           /* of host/vfs_posix.h */
+    struct stele_vfs *vfs;           /* of host/disk/vfs_posix.h */
     struct stele_settings *settings; /* of node/core/settings.h */
     const struct stele_log_sink *sink;
     /* On the calling thread: connections are served at `addresses`, as the ready line of steled --help has them. */

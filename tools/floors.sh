@@ -85,6 +85,8 @@ check_order() {
     [ -z "$findings" ] || while read -r line; do complain "$line"; done <<<"$findings"
 }
 check_order storage files segment log cleaner dirs inspect
+check_order host system disk tls net client http config .
+check_order cli common records admin cluster inspect .
 check_order node core metadata quorum partition controller broker coordinator net observe api kafka .
 
 while read -r file; do

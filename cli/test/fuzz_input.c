@@ -1,6 +1,6 @@
 /* The first byte picks the mode and the second a chunk size. The records must not depend on the chunks. */
 #include "base/crc32c.h"
-#include "cli/input.h"
+#include "cli/records/input.h"
 
 #include <string.h>
 

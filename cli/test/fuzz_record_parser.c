@@ -1,5 +1,5 @@
 /* Any bytes as a line of --input json: an error text, or a record whose fields lie inside the line. */
-#include "cli/record_parser.h"
+#include "cli/records/record_parser.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 #include "base/test/support.h"
-#include "cli/document.h"
-#include "cli/format.h"
-#include "cli/latency.h"
-#include "cli/options.h"
+#include "cli/common/document.h"
+#include "cli/common/format.h"
+#include "cli/common/options.h"
+#include "cli/records/latency.h"
 
 #include <stdio.h>
 #include <stdlib.h>

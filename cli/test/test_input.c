@@ -1,5 +1,5 @@
 #include "base/test/support.h"
-#include "cli/input.h"
+#include "cli/records/input.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 #include "base/test/support.h"
+#include "cli/common/options.h"
 #include "cli/help.h"
 #include "cli/line.h"
-#include "cli/options.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 #include "base/test/support.h"
-#include "cli/outcomes.h"
+#include "cli/records/outcomes.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
-/* cli/output.h with a pipe or a file in the place of standard output. */
-#include "cli/output.h"
+/* cli/records/output.h with a pipe or a file in the place of standard output. */
+#include "cli/records/output.h"
 
 #include <errno.h>
 #include <fcntl.h>

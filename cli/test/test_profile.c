@@ -1,6 +1,6 @@
 #include "base/test/support.h"
-#include "cli/connection.h"
-#include "cli/options.h"
+#include "cli/common/connection.h"
+#include "cli/common/options.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 #include "base/test/support.h"
-#include "cli/rates.h"
+#include "cli/admin/rates.h"
 #include "storage/files/history.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* The round trip with `consume -o json` is in cluster-tests/process/test_records.py. */
 #include "base/test/support.h"
-#include "cli/record_parser.h"
+#include "cli/records/record_parser.h"
 
 #include <string.h>
 

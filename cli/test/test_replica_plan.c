@@ -1,6 +1,6 @@
 #include "base/prng.h"
 #include "base/test/support.h"
-#include "cli/replica_plan.h"
+#include "cli/cluster/replica_plan.h"
 
 #include <stdlib.h>
 #include <string.h>

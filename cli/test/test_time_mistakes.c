@@ -1,6 +1,6 @@
 /* Which numbers read as a time. */
 #include "base/test/support.h"
-#include "cli/time_mistakes.h"
+#include "cli/common/time_mistakes.h"
 
 #define NOW_MS INT64_C(1798290000000)
 

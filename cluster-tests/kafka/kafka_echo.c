@@ -2,7 +2,7 @@
  * In: 'Q' (request) or 'R' (response), the API key and version (16 bits each), and a frame with its length.
  * Out: the new frame with its length, or the length -1 if the codec refuses. */
 #include "base/check.h"
-#include "host/heap.h"
+#include "host/system/heap.h"
 #include "proto/kafka/kafka_codec.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Writes partition directories that the cleaner has cleaned, for Kafka's tools to read:  write_cleaned DIR
  * They hold every codec, tombstones with delete horizons, markers, empty batches and a partly cleaned segment. */
-#include "host/vfs_posix.h"
+#include "host/disk/vfs_posix.h"
 #include "storage/cleaner/cleaner.h"
 #include "storage/test/keyed_model.h"
 

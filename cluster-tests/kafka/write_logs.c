@@ -7,7 +7,7 @@
  * left them, half a batch at the end of some logs, no marker. IDS has a line "TOPIC TOPIC-ID" for each topic whose
  * partition.metadata is to hold that id. Prints what a consumer must find (made_print). */
 #include "cluster-tests/kafka/made_log.h"
-#include "host/vfs_posix.h"
+#include "host/disk/vfs_posix.h"
 #include "storage/files/checkpoint.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* What base/vfs.h promises, asked of both implementations: the kernel's files and the simulated disk. */
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_disk.h"
-#include "host/vfs_posix.h"
+#include "host/disk/vfs_posix.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Any text as controller.quorum.voters: it is refused, or becomes valid peers. */
 #include "base/check.h"
 #include "base/test/support.h"
-#include "host/config.h"
+#include "host/config/config.h"
 #include "node/core/peer_list.h"
 #include "node/core/settings.h"
 

@@ -1,5 +1,5 @@
 /* Any bytes as the head of a request: more is asked for, or there is an answer to give. */
-#include "host/http_head.h"
+#include "host/http/http_head.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* The page cache identity over real directories. statx is wrapped to supply the mount ids. */
 #include "base/test/support.h"
-#include "host/cache_id.h"
+#include "host/disk/cache_id.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
  * the slow application. */
 #include "base/test/support.h"
 #include "client/stele.h"
-#include "host/clock.h"
-#include "host/tcp.h"
+#include "host/net/tcp.h"
+#include "host/system/clock.h"
 
 #include <ftw.h>
 #include <netdb.h>

@@ -1,6 +1,6 @@
 /* The start-up configuration: what a file means, and what is reported about it. Runs in a temporary directory. */
 #include "base/test/support.h"
-#include "host/config.h"
+#include "host/config/config.h"
 #include "node/core/settings.h"
 
 #include <netdb.h>
@@ -121,14 +121,14 @@ static void test_kafka_table_has_no_setting_of_ours(void **state)
     static const char *const names[] = {
 #define IGNORED(name, why) (name),
 #define ONLY(name, value, why) (name),
-#include "host/config_kafka.def"
+#include "host/config/config_kafka.def"
     };
     int count = 0;
     const struct stele_setting_row *rows = stele_node_setting_rows(&count);
     (void)state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
         if (stele_settings_find(rows, count, names[i], false, NULL) != NULL)
-            fail_msg("remove %s from host/config_kafka.def", names[i]);
+            fail_msg("remove %s from host/config/config_kafka.def", names[i]);
     }
 }
 

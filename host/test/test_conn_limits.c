@@ -1,5 +1,5 @@
 /* Limits of connections: who is refused, who is counted together, and that every connection that left makes room. */
-#include "host/conn_limits.h"
+#include "host/net/conn_limits.h"
 
 #include "base/test/support.h"
 #include "node/core/settings.h"

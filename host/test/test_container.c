@@ -1,6 +1,6 @@
 /* Limits from control group files that the test lays out, and from the affinity mask. */
 #include "base/test/support.h"
-#include "host/container.h"
+#include "host/system/container.h"
 
 #include <ftw.h>
 #include <sched.h>

@@ -1,8 +1,8 @@
 /* A write-back error of a file that the cache evicted fails its next sync. The files are real; close, fsync and msync
  * are wrapped to inject errors. */
 #include "base/test/support.h"
-#include "host/dirty_files.h"
-#include "host/vfs_posix.h"
+#include "host/disk/dirty_files.h"
+#include "host/disk/vfs_posix.h"
 #include "storage/files/resync.h"
 #include "storage/segment/file_cache.h"
 

@@ -1,5 +1,5 @@
 #include "base/test/support.h"
-#include "host/fd_budget.h"
+#include "host/system/fd_budget.h"
 
 static int64_t total(const struct stele_fd_needs *needs, int64_t limit)
 {

@@ -1,7 +1,7 @@
 /* Heads of requests, good and bad, whole and in parts. */
 #include "base/test/support.h"
-#include "host/http.h"
-#include "host/http_head.h"
+#include "host/http/http.h"
+#include "host/http/http_head.h"
 
 #include <string.h>
 

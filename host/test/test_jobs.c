@@ -1,8 +1,8 @@
 /* Job threads: every job runs once, those of a lane one after another in the order of their start, and nobody sleeps
  * while there is something to do. */
 #include "base/test/support.h"
-#include "host/jobs.h"
-#include "host/loop.h"
+#include "host/system/jobs.h"
+#include "host/system/loop.h"
 
 #include <stdatomic.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* The rate limits of the log, on simulated time. */
 #include "base/test/support.h"
-#include "host/log_limits.h"
+#include "host/system/log_limits.h"
 
 #include <stdio.h>
 #include <string.h>

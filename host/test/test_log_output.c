@@ -1,7 +1,7 @@
 /* The log on a pipe that nobody reads for a while. A writer that waited for the reader would hang this test. */
 #include "base/test/support.h"
-#include "host/io_errors.h"
-#include "host/log_sink.h"
+#include "host/disk/io_errors.h"
+#include "host/system/log_sink.h"
 
 #include <errno.h>
 #include <fcntl.h>

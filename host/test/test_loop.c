@@ -1,6 +1,6 @@
 /* The loop's mailbox: what is posted runs once, in the order of each poster, and wakes who waits for it. */
 #include "base/test/support.h"
-#include "host/loop.h"
+#include "host/system/loop.h"
 
 #include <event2/event.h>
 #include <poll.h>

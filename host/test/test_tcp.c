@@ -1,10 +1,10 @@
 /* Connections over real sockets: file ranges that are not whole, several sockets for one net, limits, addresses, moves
  * to another loop, names that are looked up. */
 #include "base/test/support.h"
-#include "host/conn_limits.h"
-#include "host/loop.h"
-#include "host/tcp.h"
-#include "host/vfs_posix.h"
+#include "host/disk/vfs_posix.h"
+#include "host/net/conn_limits.h"
+#include "host/net/tcp.h"
+#include "host/system/loop.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

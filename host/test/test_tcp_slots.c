@@ -1,8 +1,8 @@
 /* The client share of the descriptor budget, used by two nets as by two shards. */
 #include "base/test/support.h"
-#include "host/conn_limits.h"
-#include "host/loop.h"
-#include "host/tcp.h"
+#include "host/net/conn_limits.h"
+#include "host/net/tcp.h"
+#include "host/system/loop.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

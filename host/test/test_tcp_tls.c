@@ -1,8 +1,8 @@
 /* TLS between real sockets of three loops on one thread: a client, the net that accepts, and one to move to. */
 #include "base/test/support.h"
-#include "host/loop.h"
-#include "host/tcp_tls.h"
-#include "host/vfs_posix.h"
+#include "host/disk/vfs_posix.h"
+#include "host/net/tcp_tls.h"
+#include "host/system/loop.h"
 
 #include <errno.h>
 #include <event2/event.h>

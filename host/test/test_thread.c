@@ -1,9 +1,9 @@
 /* The guard for mapped files works on the host's threads, and only asynchronous signals are blocked there. */
 #include "base/test/support.h"
-#include "host/jobs.h"
-#include "host/loop.h"
-#include "host/map_guard.h"
-#include "host/thread.h"
+#include "host/disk/map_guard.h"
+#include "host/system/jobs.h"
+#include "host/system/loop.h"
+#include "host/system/thread.h"
 
 #include <signal.h>
 #include <sys/mman.h>

@@ -1,6 +1,6 @@
 /* The two spellings of a certificate's name. Kafka's is what X500Principal.getName of JDK 25 gives. */
 #include "base/test/support.h"
-#include "host/tls_name.h"
+#include "host/tls/tls_name.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* What only the kernel's files can show: a page that cannot be read, a lock held by another process, a full device,
  * memory running out. What both implementations share is in cluster-tests/test/test_vfs.c. */
 #include "base/test/support.h"
-#include "host/map_guard.h"
-#include "host/vfs_posix.h"
+#include "host/disk/map_guard.h"
+#include "host/disk/vfs_posix.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* The SASL parsers of both sides. The input is two messages, separated by the first newline. Without the keys, neither
  * side may succeed. PBKDF2 runs one iteration, for speed. */
 #include "base/check.h"
-#include "host/crypto.h"
+#include "host/system/crypto.h"
 #include "proto/sasl_client.h"
 #include "proto/sasl_server.h"
 

@@ -1,6 +1,6 @@
 /* The whole log on real files against a trivial model: an array of what was appended. */
 #include "base/test/support.h"
-#include "host/vfs_posix.h"
+#include "host/disk/vfs_posix.h"
 #include "proto/api.h"
 #include "storage/log/log.h"
 

@@ -75,7 +75,7 @@ static void *find_next(void *_Atomic *cached, const char *name)
         return must_fail(operation) ? -1 : ((__typeof__(&(name)))find_next(&next, #name))(__VA_ARGS__);                \
     }
 
-/* The node makes these calls only on the files of its log directories (host/vfs_posix.c, host/tcp.c). */
+/* The node makes these calls only on the files of its log directories (host/disk/vfs_posix.c, host/net/tcp.c). */
 INTERPOSE(OPERATION_READ, ssize_t, pread, (int fd, void *bytes, size_t count, off_t pos), fd, bytes, count, pos)
 INTERPOSE(OPERATION_READ, ssize_t, sendfile, (int to, int from, off_t *pos, size_t count), to, from, pos, count)
 INTERPOSE(OPERATION_WRITE, ssize_t, pwritev, (int fd, const struct iovec *iov, int n, off_t pos), fd, iov, n, pos)

@@ -1,0 +1,207 @@
+#include "cli/admin/acl_line.h"
+
+#include "cli/common/options.h"
+#include "proto/acl.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { ACLS_MAX = 10000 };
+
+#define BIT(operation) (1U << STELE_ACL_##operation)
+
+struct reading {
+    const struct stele_cli *cli;
+    const struct stele_acl_line *line;
+    enum stele_acl_use use;
+    struct stele_acl_set *set;
+    int status;
+
+    /* A filter without principals or hosts has one NULL. */
+    const char *principals[3 * STELE_CLI_LIST_MAX], *hosts[STELE_CLI_LIST_MAX];
+    int permissions[3 * STELE_CLI_LIST_MAX];
+    size_t principal_count, host_count;
+    unsigned operations; /* of --operation, as bits */
+};
+
+static void refuse(struct reading *reading, const char *why)
+{
+    if (reading->status == STELE_CLI_DONE)
+        reading->status = stele_cli_fail(reading->cli, STELE_CLI_USAGE, "%s", why);
+}
+
+static const char *keep(struct reading *reading, const char *prefix, const char *text)
+{
+    size_t bytes = strlen(prefix) + strlen(text) + 1;
+    char *kept = malloc(bytes);
+    if (kept == NULL) {
+        reading->status = stele_cli_fail(reading->cli, STELE_CLI_FAILED, "out of memory");
+        return "";
+    }
+    (void)snprintf(kept, bytes, "%s%s", prefix, text);
+    reading->set->texts[reading->set->text_count++] = kept;
+    return kept;
+}
+
+static void read_principals(struct reading *reading, const struct stele_cli_list *list, int permission)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->items[i][0] == 0)
+            refuse(reading, "a principal is empty");
+        reading->permissions[reading->principal_count] = permission;
+        reading->principals[reading->principal_count++] =
+            keep(reading, strchr(list->items[i], ':') != NULL ? "" : "User:", list->items[i]);
+    }
+}
+
+/* A host name would never match, which is dangerous in a deny. Filters may still name what other tools have added. */
+static void read_hosts(struct reading *reading)
+{
+    const struct stele_cli_list *hosts = &reading->line->hosts;
+    for (size_t i = 0; i < hosts->count; i++) {
+        char host[STELE_ACL_HOST_BYTES_MAX + 1];
+        struct in6_addr address;
+        stele_acl_host(hosts->items[i], host);
+        if (reading->use != STELE_ACL_TO_REMOVE && strcmp(host, "*") != 0 && inet_pton(AF_INET, host, &address) != 1 &&
+            inet_pton(AF_INET6, host, &address) != 1)
+            refuse(reading, "--host takes an IP address or '*'; host names and ranges are not supported");
+        reading->hosts[reading->host_count++] = keep(reading, "", host);
+    }
+    if (reading->host_count == 0)
+        reading->hosts[reading->host_count++] = reading->use == STELE_ACL_TO_ADD ? "*" : NULL;
+}
+
+/* describe-configs and DESCRIBE_CONFIGS spell DescribeConfigs too. */
+static bool spells(const char *text, const char *name)
+{
+    for (; *text != 0; text++) {
+        if (*text != '-' && *text != '_' && tolower((unsigned char)*text) != tolower((unsigned char)*name++))
+            return false;
+    }
+    return *name == 0;
+}
+
+static void read_operations(struct reading *reading)
+{
+    const struct stele_cli_list *list = &reading->line->operations;
+    for (size_t i = 0; i < list->count; i++) {
+        int operation = STELE_OPERATION_TWO_PHASE_COMMIT;
+        while (operation > STELE_ACL_ANY &&
+               !spells(list->items[i], stele_operation_name((enum stele_operation)operation)))
+            operation--;
+        if (operation == STELE_ACL_ANY)
+            refuse(reading, "--operation takes Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, "
+                            "AlterConfigs, ClusterAction, IdempotentWrite or All");
+        reading->operations |= 1U << operation;
+    }
+}
+
+static void check(struct reading *reading)
+{
+    const struct stele_acl_line *line = reading->line;
+    const size_t resources = line->topics.count + line->groups.count + line->transactional_ids.count + line->is_cluster;
+    const bool has_role = line->is_producer || line->is_consumer;
+    if (has_role && line->operations.count > 0)
+        refuse(reading, "give either --operation, or --producer and --consumer");
+    if (has_role && (line->topics.count == 0 || line->is_cluster))
+        refuse(reading, "--producer and --consumer need --topic, and do not take --cluster");
+    if (has_role && line->is_consumer != (line->groups.count > 0))
+        refuse(reading,
+               line->is_consumer ? "--consumer needs --group; '*' means every group" : "--group needs --consumer");
+    if (has_role && !line->is_producer && line->transactional_ids.count > 0)
+        refuse(reading, "--transactional-id needs --producer");
+    if (reading->use == STELE_ACL_TO_ADD && reading->principal_count == 0)
+        refuse(reading, "give --allow or --deny with a principal, such as User:alice");
+    if (reading->use == STELE_ACL_TO_ADD && resources == 0)
+        refuse(reading, "give --topic, --group, --cluster or --transactional-id");
+    if (reading->use == STELE_ACL_TO_ADD && !has_role && line->operations.count == 0)
+        refuse(reading, "give --operation, --producer or --consumer");
+    if (reading->use == STELE_ACL_TO_REMOVE && resources + reading->principal_count == 0)
+        refuse(reading, "give a principal or a resource");
+    if (reading->use == STELE_ACL_TO_EXPLAIN &&
+        (resources != 1 || reading->principal_count != 1 || line->operations.count != 1 || line->hosts.count > 1))
+        refuse(reading, "give one --principal, one --operation and one resource, and at most one --host");
+}
+
+static void append(struct reading *reading, const struct stele_acl *acl)
+{
+    struct stele_acl_set *set = reading->set;
+    if (set->count == ACLS_MAX)
+        refuse(reading, "the options combine to more than 10,000 ACLs; split the command");
+    else
+        set->acls[set->count++] = *acl;
+}
+
+static int pattern_of(const struct reading *reading, int type, const char *name)
+{
+    if (reading->line->is_prefixed && type != STELE_ACL_CLUSTER)
+        return STELE_ACL_PREFIXED;
+    return name == NULL ? STELE_ACL_ANY : reading->use == STELE_ACL_TO_LIST ? STELE_ACL_MATCH : STELE_ACL_LITERAL;
+}
+
+static void add_resource(struct reading *reading, int type, const char *name, unsigned of_roles)
+{
+    const unsigned operations = (reading->operations | of_roles) != 0 ? reading->operations | of_roles : BIT(ANY);
+    struct stele_acl acl = {.resource_type = type, .name = name, .pattern_type = pattern_of(reading, type, name)};
+    if (reading->use == STELE_ACL_TO_ADD && acl.pattern_type == STELE_ACL_PREFIXED && name != NULL &&
+        strchr(name, '*') != NULL)
+        refuse(reading, "a prefix is taken literally, so leave out the '*'");
+    if (reading->use == STELE_ACL_TO_ADD && type == STELE_ACL_TOPIC && name != NULL && strchr(name, '*') != NULL &&
+        name[1] != 0)
+        refuse(reading, "'*' stands only alone; for all topics with a prefix, give the prefix and --prefixed");
+    for (size_t i = 0; i < reading->principal_count * reading->host_count; i++) {
+        acl.principal = reading->principals[i / reading->host_count];
+        acl.permission = reading->permissions[i / reading->host_count];
+        acl.host = reading->hosts[i % reading->host_count];
+        for (acl.operation = 0; operations >> acl.operation != 0; acl.operation++) {
+            if ((operations >> acl.operation & 1) != 0)
+                append(reading, &acl);
+        }
+    }
+}
+
+static void add_resources(struct reading *reading, int type, const struct stele_cli_list *names, unsigned of_roles)
+{
+    for (size_t i = 0; i < names->count; i++)
+        add_resource(reading, type, names->items[i], of_roles);
+}
+
+int stele_acl_set_read(const struct stele_cli *cli, const struct stele_acl_line *line, enum stele_acl_use use,
+                       struct stele_acl_set *out_set)
+{
+    struct reading reading = {.cli = cli, .line = line, .use = use, .set = out_set};
+    *out_set = (struct stele_acl_set){.acls = calloc(ACLS_MAX, sizeof(*out_set->acls))};
+    if (out_set->acls == NULL)
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
+    read_principals(&reading, &line->allowed, STELE_ACL_ALLOW);
+    read_principals(&reading, &line->denied, STELE_ACL_DENY);
+    read_principals(&reading, &line->principals, STELE_ACL_ANY);
+    read_hosts(&reading);
+    read_operations(&reading);
+    check(&reading);
+    if (reading.principal_count == 0)
+        reading.permissions[reading.principal_count++] = STELE_ACL_ANY;
+
+    /* The shortcuts stand for the same ACLs as in kafka-acls. */
+    const unsigned writes = line->is_producer ? BIT(WRITE) | BIT(DESCRIBE) : 0,
+                   reads = line->is_consumer ? BIT(READ) : 0;
+    add_resources(&reading, STELE_ACL_TOPIC, &line->topics,
+                  (writes != 0 ? writes | BIT(CREATE) : 0) | (reads != 0 ? reads | BIT(DESCRIBE) : 0));
+    add_resources(&reading, STELE_ACL_GROUP, &line->groups, reads);
+    add_resources(&reading, STELE_ACL_TRANSACTIONAL_ID, &line->transactional_ids, writes);
+    if (line->is_cluster)
+        add_resource(&reading, STELE_ACL_CLUSTER, STELE_CLUSTER_RESOURCE, 0);
+    if (out_set->count == 0)
+        add_resource(&reading, STELE_ACL_ANY, NULL, 0);
+    return reading.status;
+}
+
+void stele_acl_set_free(struct stele_acl_set *set)
+{
+    for (size_t i = 0; i < set->text_count; i++)
+        free(set->texts[i]);
+    free(set->acls);
+}

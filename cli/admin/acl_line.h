@@ -1,0 +1,29 @@
+/* The options of the acl commands, and the bindings or filters that they stand for. */
+#ifndef STELE_CLI_ACL_LINE_H
+#define STELE_CLI_ACL_LINE_H
+
+#include "cli/common/cmd.h"
+#include "client/stele.h"
+
+struct stele_acl_line {
+    struct stele_cli_words words;
+    struct stele_cli_list allowed, denied, principals, hosts, operations, topics, groups, transactional_ids;
+    bool is_cluster, is_prefixed, is_producer, is_consumer;
+};
+
+enum stele_acl_use { STELE_ACL_TO_ADD, STELE_ACL_TO_REMOVE, STELE_ACL_TO_LIST, STELE_ACL_TO_EXPLAIN };
+
+/** Every combination of the line's resources, principals, hosts and operations. */
+struct stele_acl_set {
+    struct stele_acl *acls;
+    size_t count;
+    char *texts[4 * STELE_CLI_LIST_MAX]; /* principals and hosts in their stored form */
+    size_t text_count;
+};
+
+/** Returns STELE_CLI_DONE, or an exit code after a message. Free the set in either case. */
+int stele_acl_set_read(const struct stele_cli *cli, const struct stele_acl_line *line, enum stele_acl_use use,
+                       struct stele_acl_set *out_set);
+void stele_acl_set_free(struct stele_acl_set *set);
+
+#endif

@@ -1,0 +1,301 @@
+/* cluster rebalance and node decommission: plan reassignments and carry them out. */
+#include "cli/cluster/cluster_layout.h"
+#include "cli/cluster/cordon.h"
+#include "cli/cluster/replica_moves.h"
+
+struct line {
+    struct stele_cli_words words;
+    bool is_dry_run;
+    int64_t bytes_per_second, batch, min_replicas;
+};
+
+struct command {
+    const struct stele_cli *cli;
+    const struct line *line;
+    struct stele_client *client;
+    struct stele_document document;
+    int32_t node_id; /* to decommission */
+};
+
+/* Shows the plan if `is_first`, and carries it out. */
+static int execute(struct command *command, struct stele_layout *layout, bool is_first)
+{
+    const int status = stele_layout_list_moves(command->cli, layout, &command->document);
+    if (status != STELE_CLI_DONE)
+        return status;
+    if (is_first)
+        stele_layout_list_nodes(layout, &command->document);
+    if (is_first && !stele_cli_is_json(command->cli))
+        stele_layout_view(command->cli, &command->document);
+    const struct stele_replica_moves moves = {.targets = layout->targets,
+                                              .bytes = layout->bytes,
+                                              .count = layout->move_count,
+                                              .batch = (size_t)command->line->batch,
+                                              .bytes_per_second = command->line->bytes_per_second};
+    return command->line->is_dry_run ? status : stele_replica_moves_run(command->cli, command->client, &moves);
+}
+
+static int run(struct command *command, int (*body)(struct command *command))
+{
+    int status = STELE_CLI_DONE;
+    command->client = stele_cli_client(command->cli, &status);
+    if (command->client == NULL)
+        return status;
+    stele_document_init(&command->document);
+    stele_document_flag(&command->document, command->document.root, "dry_run", command->line->is_dry_run);
+    status = body(command);
+    if (status == STELE_CLI_DONE)
+        (void)stele_document_print(&command->document, command->cli, &status);
+    stele_document_deinit(&command->document);
+    stele_client_free(command->client);
+    return status;
+}
+
+/* rebalance */
+
+static int plan_rebalance(const struct command *command, struct stele_layout *layout)
+{
+    const struct stele_plan_node *full = NULL, *cordoned = NULL;
+    for (size_t i = 0; i < layout->plan.node_count; i++) {
+        const struct stele_plan_node *node = &layout->plan.nodes[i];
+        const struct stele_member_description *member = layout->cluster->members[i];
+        full = node->is_full ? node : full;
+        cordoned = member->is_cordoned ? node : cordoned;
+        if (member->is_fenced || member->is_shutting_down)
+            return stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                                  "node %d is not online; start it, or remove it with 'stele node decommission %d'",
+                                  (int)node->id, (int)node->id);
+    }
+    const int64_t min_replicas = command->line->min_replicas;
+    if (stele_plan_grow(&layout->plan, (size_t)min_replicas) != NULL) {
+        if (cordoned != NULL && (size_t)min_replicas <= layout->plan.node_count)
+            return stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                                  "--min-replicas %lld needs node %d, which is cordoned; run 'stele node uncordon %d'",
+                                  (long long)min_replicas, (int)cordoned->id, (int)cordoned->id);
+        if (full != NULL && (size_t)min_replicas <= layout->plan.node_count)
+            return stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                                  "--min-replicas %lld needs node %d, whose disk is full; free space there first",
+                                  (long long)min_replicas, (int)full->id);
+        return stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                              "--min-replicas %lld needs as many nodes, and the cluster has %zu; add nodes first",
+                              (long long)min_replicas, layout->plan.node_count);
+    }
+    stele_plan_balance(&layout->plan);
+    return STELE_CLI_DONE;
+}
+
+static int rebalance(struct command *command)
+{
+    struct stele_layout layout;
+    int status = stele_layout_read(command->cli, command->client, &layout);
+    if (status == STELE_CLI_DONE)
+        status = plan_rebalance(command, &layout);
+    if (status == STELE_CLI_DONE)
+        status = execute(command, &layout, true);
+    stele_layout_free(&layout);
+    return status;
+}
+
+static int run_rebalance(const struct stele_cli *cli, void *line)
+{
+    return run(&(struct command){.cli = cli, .line = line}, rebalance);
+}
+
+/* decommission */
+
+/* What is known of the node, and of the voters without it. */
+struct standing {
+    bool is_registered, is_online, is_voter, is_cordoned;
+    int other_voters, other_voters_online;
+};
+
+static const struct stele_member_description *find_member(const struct stele_layout *layout, int32_t node_id)
+{
+    for (size_t i = 0; i < layout->cluster->member_count; i++) {
+        if (layout->cluster->members[i]->node_id == node_id)
+            return layout->cluster->members[i];
+    }
+    return NULL;
+}
+
+static int read_standing(const struct command *command, const struct stele_layout *layout, struct standing *out)
+{
+    struct stele_quorum_description *quorum = NULL;
+    const struct stele_member_description *member = find_member(layout, command->node_id);
+    const struct stele_result result = stele_quorum_describe(command->client, false, &quorum);
+    *out = (struct standing){.is_registered = member != NULL,
+                             .is_online = member != NULL && !member->is_fenced,
+                             .is_cordoned = member != NULL && member->is_cordoned};
+    for (size_t i = 0; result.code == 0 && i < quorum->member_count; i++) {
+        const int32_t id = quorum->members[i]->node_id;
+        if (!quorum->members[i]->is_voter)
+            continue;
+        member = find_member(layout, id);
+        out->is_voter = out->is_voter || id == command->node_id;
+        out->other_voters += id != command->node_id;
+        out->other_voters_online += id != command->node_id && member != NULL && !member->is_fenced;
+    }
+    stele_quorum_description_free(quorum);
+    return stele_cli_report_controlled(command->cli, &result);
+}
+
+static int plan_decommission(const struct command *command, struct stele_layout *layout, struct standing *out_standing)
+{
+    char name[300];
+    const int id = (int)command->node_id;
+    const int status = read_standing(command, layout, out_standing);
+    if (status != STELE_CLI_DONE)
+        return status;
+    if (out_standing->is_voter && 2 * out_standing->other_voters_online <= out_standing->other_voters)
+        return stele_cli_fail(command->cli, STELE_CLI_FAILED,
+                              "without node %d, %d of %d voters are online, which is no majority; start the other "
+                              "voters, or add one with 'stele quorum add NODE'",
+                              id, out_standing->other_voters_online, out_standing->other_voters);
+    const struct stele_plan_partition *stuck = stele_plan_drain(&layout->plan, command->node_id);
+    if (stuck == NULL)
+        return STELE_CLI_DONE;
+    stele_layout_name(layout, stuck, name, sizeof(name));
+    return stele_cli_fail(
+        command->cli, STELE_CLI_FAILED,
+        "no online node with free disk space and no cordon can take node %d's replica of %s; add a node first, or "
+        "give the partition fewer replicas with 'stele partition reassign'",
+        id, name);
+}
+
+/* Below feature level 6, or without the right to change settings, the decommission goes on without a cordon. */
+static void cordon(const struct command *command)
+{
+    const struct stele_result result = stele_cli_cordon(command->client, command->node_id);
+    if (result.code != 0)
+        (void)stele_cli_fail(command->cli, STELE_CLI_DONE,
+                             "warning: node %d cannot be cordoned, so create no topics or partitions until it is "
+                             "unregistered: %s",
+                             (int)command->node_id, result.text);
+}
+
+/* The node may have got new replicas before it was cordoned, so this plans again until nothing is left. */
+static int drain(struct command *command, struct standing *out_standing)
+{
+    int status = STELE_CLI_DONE;
+    for (bool is_first = true, goes_on = true; goes_on && status == STELE_CLI_DONE; is_first = false) {
+        struct stele_layout layout;
+        status = stele_layout_read(command->cli, command->client, &layout);
+        if (status == STELE_CLI_DONE)
+            status = plan_decommission(command, &layout, out_standing);
+        if (status == STELE_CLI_DONE && is_first && !out_standing->is_registered && !out_standing->is_voter &&
+            !stele_layout_has_replica(&layout, command->node_id))
+            status =
+                stele_cli_fail(command->cli, STELE_CLI_MISSING,
+                               "there is no node %d; 'stele cluster status' lists the nodes", (int)command->node_id);
+        if (status == STELE_CLI_DONE && is_first && !command->line->is_dry_run && out_standing->is_registered &&
+            !out_standing->is_cordoned)
+            cordon(command);
+        if (status == STELE_CLI_DONE)
+            status = execute(command, &layout, is_first);
+        goes_on = (is_first || layout.move_count > 0) && !command->line->is_dry_run;
+        stele_layout_free(&layout);
+    }
+    return status;
+}
+
+static void print_next_steps(const struct command *command, const struct standing *standing)
+{
+    const int id = (int)command->node_id;
+    if (standing->is_online)
+        (void)printf("\nNode %d has no replicas and no vote. Stop it, then run this command again to unregister it.\n",
+                     id);
+    else
+        (void)printf("\nNode %d is decommissioned.\n", id);
+    if (standing->is_voter && standing->other_voters < 3)
+        (void)printf("The remaining voters cannot tolerate a failure. Add one with 'stele quorum add NODE'.\n");
+}
+
+static int decommission(struct command *command)
+{
+    struct standing standing = {.is_voter = false};
+    struct stele_result result = {.code = 0};
+    int status = drain(command, &standing);
+    if (status != STELE_CLI_DONE || command->line->is_dry_run)
+        return status;
+    if (standing.is_voter)
+        result = stele_quorum_remove(command->client, command->node_id, NULL);
+    if (result.code == 0 && standing.is_registered && !standing.is_online)
+        result = stele_cluster_unregister(command->client, command->node_id);
+    status = stele_cli_report_controlled(command->cli, &result);
+    stele_document_flag(&command->document, command->document.root, "unregistered", !standing.is_online);
+    if (status == STELE_CLI_DONE && !stele_cli_is_json(command->cli))
+        print_next_steps(command, &standing);
+    return status;
+}
+
+static int run_decommission(const struct stele_cli *cli, void *line)
+{
+    const struct line *options = line;
+    int64_t node_id = 0;
+    if (!stele_cli_number(options->words.items[0], 0, INT32_MAX, &node_id))
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "'%s' is not a node id", options->words.items[0]);
+    return run(&(struct command){.cli = cli, .line = options, .node_id = (int32_t)node_id}, decommission);
+}
+
+static const struct line initial = {.bytes_per_second = 50 << 20, .batch = 16};
+
+/* Both commands have the rows after the first. */
+static const struct stele_cli_option options[] = {
+    {.name = "--min-replicas",
+     .value = "COUNT",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct line, min_replicas),
+     .min = 1,
+     .max = STELE_PLAN_REPLICAS_MAX,
+     .help = "also add replicas to every partition that has fewer"},
+    {.name = "--dry-run",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct line, is_dry_run),
+     .help = "print the plan and change nothing"},
+    {.name = "--throttle",
+     .value = "BYTES",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct line, bytes_per_second),
+     .min = 0,
+     .max = INT64_MAX,
+     .help = "bytes per second that each node may send and fetch for the moves; 0 sets no throttle (52428800)"},
+    {.name = "--batch",
+     .value = "COUNT",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct line, batch),
+     .min = 1,
+     .max = STELE_CLI_LIST_MAX,
+     .help = "partitions that move at the same time (16)"},
+    {.name = NULL},
+};
+
+#define INTERRUPT_HELP "An interrupt cancels the moves in progress and removes the throttle; run it again to continue."
+
+const struct stele_cli_command stele_cmd_cluster_rebalance = {
+    .name = "cluster rebalance",
+    .arguments = "",
+    .summary = "spread replicas and leaders evenly over the nodes",
+    .details =
+        "It evens out the number of replicas and of preferred leaders, not their size or load, and never puts "
+        "a partition into fewer racks. Every node must be online, and one that is cordoned or has a full disk gets "
+        "nothing. " INTERRUPT_HELP,
+    .options = options,
+    .line_bytes = sizeof(struct line),
+    .initial = &initial,
+    .run = run_rebalance,
+};
+
+const struct stele_cli_command stele_cmd_node_decommission = {
+    .name = "node decommission",
+    .arguments = "NODE",
+    .words_min = 1,
+    .words_max = 1,
+    .summary = "move a node's replicas to other nodes and remove it from the cluster",
+    .details = "It cordons the node first, so that it gets no new replicas until 'stele node uncordon', and removes it "
+               "from the voters afterwards. A node that is down is unregistered. If it is running, stop "
+               "it afterwards and repeat the command. " INTERRUPT_HELP,
+    .options = options + 1,
+    .line_bytes = sizeof(struct line),
+    .initial = &initial,
+    .run = run_decommission,
+};

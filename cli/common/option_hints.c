@@ -1,0 +1,41 @@
+#include "cli/common/option_hints.h"
+
+#include "base/types.h"
+
+#include <string.h>
+
+static const struct {
+    const char *command; /* the start of its name; "" for all */
+    const char *option, *hint;
+} hints[] = {
+    {"", "-P", "use 'stele produce'"},
+    {"", "-C", "use 'stele consume'"},
+    {"", "-L", "use 'stele cluster status' or 'stele topic describe'"},
+    {"", "-Q", "use 'stele topic offsets'"},
+    {"", "-J", "use -o json"},
+    {"", "-q", "only records and problems are printed anyway"},
+    {"topic describe", "--under-min-isr-partitions", "'stele doctor' reports those partitions"},
+    {"group describe", "--all-groups", "without an argument, every group is shown"},
+    {"group reset-offsets", "--to-earliest", "use --to earliest"},
+    {"group reset-offsets", "--to-latest", "use --to latest"},
+    {"group reset-offsets", "--to-offset", "use --to OFFSET"},
+    {"group reset-offsets", "--to-datetime", "use --to TIME"},
+    {"group reset-offsets", "--execute", "the change is applied unless --dry-run is given"},
+    {"consume", "-c", "use -n"},
+    {"consume", "-u", "records are written as soon as no more are at hand"},
+    {"consume", "--offset", "use --from"},
+    {"consume", "--property", "use -f FORMAT, or -K SEP to print keys"},
+    {"consume", "--consumer-property", "use -X PROPERTY=VALUE"},
+    {"produce", "--property", "use -K SEP to read keys"},
+    {"produce", "--producer-property", "use -X PROPERTY=VALUE"},
+};
+
+const char *stele_cli_option_hint(const struct stele_cli_command *command, const char *option)
+{
+    for (size_t i = 0; i < STELE_ARRAY_LEN(hints); i++) {
+        if (strcmp(hints[i].option, option) == 0 &&
+            strncmp(command == NULL ? "" : command->name, hints[i].command, strlen(hints[i].command)) == 0)
+            return hints[i].hint;
+    }
+    return NULL;
+}

@@ -1,0 +1,142 @@
+#include "cli/common/profile.h"
+
+#include "base/properties.h"
+#include "cli/common/jaas.h"
+#include "cli/common/options.h"
+#include "client/client_internal.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define JAAS "sasl.jaas.config"
+
+enum { FILE_BYTES_MAX = 64 << 10 };
+
+static const char too_many[] = "the profile has too many properties";
+
+/* The values live as long as the process. */
+static char values[2 * FILE_BYTES_MAX];
+static size_t values_used;
+
+static bool ends_with(const char *text, const char *end)
+{
+    return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
+}
+
+static void find_file(const char *name, char out_path[PATH_MAX])
+{
+    const char *base = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
+    if (strchr(name, '/') != NULL || ends_with(name, ".properties"))
+        (void)snprintf(out_path, PATH_MAX, "%s", name);
+    else if (base != NULL && base[0] == '/')
+        (void)snprintf(out_path, PATH_MAX, "%s/stele/%s.properties", base, name);
+    else
+        (void)snprintf(out_path, PATH_MAX, "%s/.config/stele/%s.properties", home != NULL ? home : "", name);
+}
+
+/* A relative file name is taken from the profile's directory. NULL: no room. */
+static const char *keep_value(const char *path, const char *name, const char *value)
+{
+    const char *slash = strrchr(path, '/');
+    const bool is_file = ends_with(name, ".location") || ends_with(name, ".file");
+    const int directory_bytes =
+        is_file && slash != NULL && value[0] != '/' && value[0] != 0 ? (int)(slash + 1 - path) : 0;
+    size_t count = strlen(value);
+    while (count > 0 && !ends_with(name, "password") && (value[count - 1] == ' ' || value[count - 1] == '\t'))
+        count--;
+    char *kept = values + values_used;
+    const int bytes =
+        snprintf(kept, sizeof(values) - values_used, "%.*s%.*s", directory_bytes, path, (int)count, value);
+    if (bytes < 0 || (size_t)bytes >= sizeof(values) - values_used)
+        return NULL;
+    values_used += (size_t)bytes + 1;
+    return kept;
+}
+
+/* These three return why the property is not taken, or NULL. */
+
+static const char *add_property(struct stele_cli *cli, const char *path, const char *name, const char *value)
+{
+    const char *kept = keep_value(path, name, value);
+    if (kept == NULL || cli->property_count == STELE_CLI_LIST_MAX)
+        return too_many;
+    cli->properties[cli->property_count++] = (struct stele_cli_property){.name = name, .value = kept};
+    return NULL;
+}
+
+static const char *take_jaas(struct stele_cli *cli, const char *path, const char *text)
+{
+    struct stele_credentials credentials;
+    const char *problem = stele_jaas_read(text, &credentials);
+    if (problem == NULL)
+        problem = add_property(cli, path, "sasl.username", credentials.user);
+    return problem != NULL ? problem : add_property(cli, path, STELE_PASSWORD_SETTING, credentials.password);
+}
+
+static const char *take_property(struct stele_cli *cli, const char *path, const struct stele_property *property,
+                                 const char **out_bootstrap)
+{
+    int count = 0;
+    const struct stele_setting_row *rows = stele_client__setting_rows(&count);
+    if (property->fault != NULL)
+        return property->fault;
+    if (property->drops_a_backslash)
+        return "a backslash before a letter or digit would be dropped: double it to keep it";
+    if (strcmp(property->name, JAAS) == 0)
+        return take_jaas(cli, path, property->value);
+    if (strcmp(property->name, "bootstrap.servers") == 0) {
+        *out_bootstrap = keep_value(path, property->name, property->value);
+        return *out_bootstrap != NULL ? NULL : too_many;
+    }
+    const struct stele_setting_row *row = stele_settings_find(rows, count, property->name, false, NULL);
+    return row != NULL ? add_property(cli, path, row->name, property->value)
+                       : "not a client property; stele -X list shows them";
+}
+
+static int take_properties(struct stele_cli *cli, const char *path, const char *text, size_t bytes, bool is_private)
+{
+    struct stele_properties reader;
+    struct stele_property property;
+    const char *bootstrap = cli->bootstrap;
+    int status = STELE_CLI_DONE;
+    stele_properties_init(&reader, text, bytes);
+    while (stele_properties_next(&reader, &property)) {
+        const char *problem = take_property(cli, path, &property, &bootstrap);
+        /* A line without a dot or a value may be a password that has slipped onto a line of its own. */
+        const bool shows_name = property.value[0] != 0 && strchr(property.name, '.') != NULL;
+        if (problem != NULL)
+            status = stele_cli_fail(cli, STELE_CLI_FAILED, "%s:%d: %s%s%s", path, property.line,
+                                    shows_name ? property.name : "", shows_name ? ": " : "", problem);
+        else if (!is_private && (ends_with(property.name, "password") || strcmp(property.name, JAAS) == 0))
+            (void)stele_cli_fail(cli, STELE_CLI_FAILED,
+                                 "warning: other users can read the password in %s; run: chmod 600 %s", path, path);
+    }
+    if (cli->bootstrap == stele_cli_default_bootstrap()) /* no -b */
+        cli->bootstrap = bootstrap;
+    return status;
+}
+
+int stele_cli_read_profile(struct stele_cli *cli)
+{
+    static char text[FILE_BYTES_MAX + 1];
+    const char *name = cli->profile != NULL ? cli->profile : getenv("STELE_PROFILE");
+    char path[PATH_MAX];
+    struct stat about = {0};
+    if (name == NULL || name[0] == 0)
+        return STELE_CLI_DONE;
+    find_file(name, path);
+    FILE *file = fopen(path, "re");
+    const size_t bytes = file != NULL ? fread(text, 1, sizeof(text), file) : 0;
+    const int failure = file == NULL || ferror(file) || fstat(fileno(file), &about) != 0 ? errno : 0;
+    if (file != NULL)
+        (void)fclose(file);
+    if (failure != 0)
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "cannot read the profile %s: %s", path, strerror(failure));
+    if (bytes > FILE_BYTES_MAX)
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "the profile %s is larger than 64 KiB", path);
+    return take_properties(cli, path, text, bytes, (about.st_mode & (S_IRGRP | S_IROTH)) == 0);
+}

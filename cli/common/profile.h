@@ -1,0 +1,13 @@
+/* Connection profiles: files of client properties, in the syntax of Java properties. A Java client's
+ * sasl.jaas.config becomes sasl.username and sasl.password. */
+#ifndef STELE_CLI_PROFILE_H
+#define STELE_CLI_PROFILE_H
+
+#include "cli/common/cmd.h"
+
+/** Reads the profile that --profile or else STELE_PROFILE names, if any, into cli->properties. Its bootstrap.servers
+ * applies unless -b was given. Call it once per process, before the -X properties are added. Returns the exit code;
+ * errors are on stderr and never show a value. */
+int stele_cli_read_profile(struct stele_cli *cli);
+
+#endif

@@ -1,0 +1,384 @@
+/* The options of `stele produce`, and how its input becomes records. */
+#include "cli/common/options.h"
+#include "cli/records/input.h"
+#include "cli/records/record_parser.h"
+#include "cli/records/sender.h"
+#include "host/system/clock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { SEPARATOR_BYTES = 64 };
+
+struct separator {
+    const char *option; /* its text; NULL: not given */
+    char bytes[SEPARATOR_BYTES];
+    size_t count;
+};
+
+struct produce {
+    struct stele_cli_words words;
+    const char *file, *format, *key, *time;
+    struct separator key_separator, delimiter;
+    struct stele_cli_list header_texts;
+    int64_t partition;
+    bool is_empty_null, repartitions;
+    struct stele_sender sender;
+
+    struct stele_cli_partition target;
+    bool is_json;
+    int64_t timestamp; /* of --timestamp */
+    struct stele_header_in headers[STELE_CLI_LIST_MAX];
+    struct stele_record_parser parser;
+    uint64_t number; /* of the last line, record or file */
+};
+
+/* Records */
+
+static void fail_at(struct produce *produce, const char *text)
+{
+    stele_sender_fail(&produce->sender, "%s %llu: %s", produce->sender.outcomes.unit,
+                      (unsigned long long)produce->number, text);
+}
+
+static void send_record(struct produce *produce, int32_t partition, struct stele_record_in *record)
+{
+    if (record->key == NULL && produce->key != NULL) {
+        record->key = produce->key;
+        record->key_bytes = (int32_t)strlen(produce->key);
+    }
+    if (produce->time != NULL)
+        record->timestamp = produce->timestamp;
+    stele_sender_send(&produce->sender, produce->number,
+                      produce->partition >= 0 ? (int32_t)produce->partition : partition, record);
+}
+
+static void send_text(struct produce *produce, const char *text, size_t bytes)
+{
+    const struct separator *separator = &produce->key_separator;
+    struct stele_record_in record = {.timestamp = produce->sender.now_ms,
+                                     .value = text,
+                                     .value_bytes = (int32_t)bytes,
+                                     .headers = produce->headers,
+                                     .header_count = (int32_t)produce->header_texts.count};
+    const char *at = separator->count == 0 ? NULL : memmem(text, bytes, separator->bytes, separator->count);
+    if (at != NULL) {
+        record.key = text;
+        record.key_bytes = (int32_t)(at - text);
+        record.value = at + separator->count;
+        record.value_bytes -= record.key_bytes + (int32_t)separator->count;
+    }
+    if (produce->is_empty_null && record.value_bytes == 0)
+        record.value = NULL;
+    send_record(produce, -1, &record);
+}
+
+static void send_json(struct produce *produce, char *line, size_t bytes)
+{
+    struct stele_record_parser *parser = &produce->parser;
+    if (stele_record_parser_is_blank(line, bytes))
+        return;
+    if (!stele_record_parser_read(parser, line, bytes)) {
+        fail_at(produce, parser->error);
+        return;
+    }
+    for (size_t i = 0; i < produce->header_texts.count; i++) {
+        if (!stele_record_parser_add_header(parser, &produce->headers[i])) {
+            fail_at(produce, "out of memory");
+            return;
+        }
+    }
+    if (!parser->has_timestamp)
+        parser->record.timestamp = produce->sender.now_ms;
+    send_record(produce, produce->repartitions ? -1 : parser->partition, &parser->record);
+}
+
+/* Files */
+
+static bool is_standard_input(const char *path)
+{
+    return path == NULL || strcmp(path, "-") == 0;
+}
+
+static void read_more(struct produce *produce, struct stele_input *input, int fd, const char *path)
+{
+    size_t bytes = 0;
+    char *room = stele_input_room(input, &bytes);
+    if (room == NULL) {
+        produce->number++;
+        fail_at(produce, input->error);
+        return;
+    }
+    stele_sender_wait_for_input(&produce->sender, fd);
+    if (!stele_sender_is_running(&produce->sender))
+        return;
+    ssize_t count = read(fd, room, bytes);
+    if (count >= 0) {
+        stele_input_filled(input, (size_t)count);
+        produce->sender.input_bytes += count;
+    } else if (errno != EINTR && errno != EAGAIN) {
+        stele_sender_fail(&produce->sender, "%s: %s", is_standard_input(path) ? "standard input" : path,
+                          strerror(errno));
+    }
+}
+
+static void send_stream(struct produce *produce, int fd, const char *path, enum stele_input_mode mode)
+{
+    struct stele_input input = {
+        .mode = mode, .delimiter = produce->delimiter.bytes, .delimiter_bytes = produce->delimiter.count};
+    while (stele_sender_is_running(&produce->sender)) {
+        char *record = NULL;
+        size_t bytes = 0;
+        enum stele_input_step step = stele_input_next(&input, &record, &bytes);
+        if (step == STELE_INPUT_END)
+            break;
+        produce->number += step != STELE_INPUT_MORE;
+        if (step == STELE_INPUT_MORE)
+            read_more(produce, &input, fd, path);
+        else if (step == STELE_INPUT_BAD)
+            fail_at(produce, input.error);
+        else if (bytes > STELE_INPUT_RECORD_BYTES_MAX) /* UTF-16 can grow */
+            fail_at(produce, "the record has more than 1 GiB");
+        else if (produce->is_json)
+            send_json(produce, record, bytes);
+        else
+            send_text(produce, record, bytes);
+    }
+    stele_input_deinit(&input);
+}
+
+static void send_file(struct produce *produce, const char *path, enum stele_input_mode mode)
+{
+    int fd = is_standard_input(path) ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        stele_sender_fail(&produce->sender, "%s: %s", path, strerror(errno));
+        return;
+    }
+    send_stream(produce, fd, path, mode);
+    if (!is_standard_input(path))
+        (void)close(fd);
+}
+
+/* Refuses a missing file before anything is sent, and adds its size to the total. */
+static bool check_file(struct produce *produce, const char *path)
+{
+    struct stat about, report;
+    int failure = (is_standard_input(path) ? fstat(STDIN_FILENO, &about) : stat(path, &about)) != 0 ? errno : 0;
+    if (failure == 0 && S_ISDIR(about.st_mode))
+        failure = EISDIR;
+    if (failure != 0) {
+        stele_sender_fail(&produce->sender, "%s: %s", is_standard_input(path) ? "standard input" : path,
+                          strerror(failure));
+        return false;
+    }
+    if (produce->sender.report_path != NULL && S_ISREG(about.st_mode) &&
+        stat(produce->sender.report_path, &report) == 0 && report.st_dev == about.st_dev &&
+        report.st_ino == about.st_ino) {
+        stele_sender_fail(&produce->sender, "--report %s would overwrite the input; name another file",
+                          produce->sender.report_path);
+        return false;
+    }
+    produce->sender.file_bytes += S_ISREG(about.st_mode) ? about.st_size : 0;
+    produce->sender.is_typed |= is_standard_input(path) && isatty(STDIN_FILENO);
+    return true;
+}
+
+static int send_all(struct produce *produce)
+{
+    struct stele_sender *sender = &produce->sender;
+    bool is_whole = produce->words.count > 1;
+    enum stele_input_mode mode = is_whole                            ? STELE_INPUT_WHOLE
+                                 : produce->delimiter.option != NULL ? STELE_INPUT_DELIMITED
+                                                                     : STELE_INPUT_LINES;
+    int count = is_whole ? produce->words.count - 1 : 1;
+    sender->outcomes.unit = is_whole ? "file" : mode == STELE_INPUT_LINES ? "line" : "record";
+    for (int i = 0; i < count; i++) {
+        if (!check_file(produce, is_whole ? produce->words.items[i + 1] : produce->file))
+            return sender->status;
+    }
+    (void)stele_sender_open(sender);
+    for (int i = 0; i < count && stele_sender_is_running(sender); i++)
+        send_file(produce, is_whole ? produce->words.items[i + 1] : produce->file, mode);
+    stele_record_parser_deinit(&produce->parser);
+    return stele_sender_close(sender);
+}
+
+/* Options */
+
+static bool parse_separator(const struct stele_cli *cli, const char *name, struct separator *separator)
+{
+    const char *at = separator->option;
+    if (at == NULL)
+        return true;
+    while (*at != 0 && separator->count < SEPARATOR_BYTES &&
+           stele_cli_character(&at, &separator->bytes[separator->count]))
+        separator->count++;
+    if (*at == 0 && separator->count > 0)
+        return true;
+    (void)stele_cli_fail(cli, STELE_CLI_USAGE,
+                         "%s '%s' must be 1 to %d characters; escapes are \\t \\n \\r \\0 \\\\ \\xHH", name,
+                         separator->option, SEPARATOR_BYTES);
+    return false;
+}
+
+static void parse_headers(struct produce *produce)
+{
+    for (size_t i = 0; i < produce->header_texts.count; i++) {
+        const char *text = produce->header_texts.items[i], *equals = strchr(text, '=');
+        produce->headers[i] = (struct stele_header_in){.key = text,
+                                                       .key_bytes = (int32_t)strcspn(text, "="),
+                                                       .value = equals == NULL ? NULL : equals + 1,
+                                                       .value_bytes = equals == NULL ? 0 : (int32_t)strlen(equals + 1)};
+    }
+}
+
+static bool parse_time(struct produce *produce)
+{
+    struct stele_cli_place place;
+    if (!stele_cli_place(produce->time, stele_clock_wall_ms(), &place) || place.value < 0)
+        return false;
+    produce->timestamp = place.value;
+    return true;
+}
+
+/* Why the options do not go together, or NULL. */
+static const char *find_conflict(const struct produce *produce)
+{
+    bool splits = produce->key_separator.option != NULL || produce->delimiter.option != NULL;
+    if (produce->words.count > 1 && (splits || produce->is_json || produce->file != NULL))
+        return "a FILE argument is sent whole, as one record; to read records from a file, use -l FILE";
+    if (produce->is_json && (splits || produce->is_empty_null))
+        return "-K, -D and -Z cannot be used with --input json";
+    if (produce->repartitions && !produce->is_json)
+        return "--repartition needs --input json";
+    return NULL;
+}
+
+static int run(const struct stele_cli *cli, void *line)
+{
+    struct produce *produce = line;
+    produce->is_json = strcmp(produce->format, "json") == 0;
+    produce->sender.cli = cli;
+    if (!stele_cli_partition(produce->words.items[0], &produce->target))
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want TOPIC or TOPIC/PARTITION", produce->words.items[0]);
+    produce->sender.topic = produce->target.topic;
+    if (produce->target.partition >= 0 && produce->partition >= 0)
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "give only one of TOPIC/PARTITION and -p");
+    if (produce->target.partition >= 0)
+        produce->partition = produce->target.partition;
+    produce->sender.partition_hint =
+        produce->is_json && produce->partition < 0 ? "; --repartition ignores the input's partitions" : "";
+    if (find_conflict(produce) != NULL)
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s", find_conflict(produce));
+    if (!parse_separator(cli, "-K", &produce->key_separator) || !parse_separator(cli, "-D", &produce->delimiter))
+        return STELE_CLI_USAGE;
+    if (produce->time != NULL && !parse_time(produce))
+        return stele_cli_fail(cli, STELE_CLI_USAGE,
+                              "--timestamp %s: want milliseconds since 1970, now, -1h or 2024-05-01T12:00",
+                              produce->time);
+    parse_headers(produce);
+    return send_all(produce);
+}
+
+static const struct produce initial = {.format = "text", .partition = -1, .sender = {.codec = "none", .acks = "all"}};
+
+static const struct stele_cli_option options[] = {
+    {.name = "-p",
+     .alias = "--partition",
+     .value = "PARTITION",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct produce, partition),
+     .max = INT32_MAX,
+     .help = "send every record to this partition (by key, or spread over all)"},
+    {.name = "-K",
+     .alias = "--key-separator",
+     .value = "SEP",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, key_separator.option),
+     .help = "the text before a line's first SEP is its key; a line without SEP has none"},
+    {.name = "-k",
+     .alias = "--key",
+     .value = "KEY",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, key),
+     .help = "the key of every record that has none of its own"},
+    {.name = "-H",
+     .alias = "--header",
+     .value = "HEADER=VALUE",
+     .kind = STELE_CLI_LIST,
+     .at = offsetof(struct produce, header_texts),
+     .help = "add a header to every record; without =VALUE its value is null"},
+    {.name = "--timestamp",
+     .value = "TIME",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, time),
+     .help = "the timestamp of every record: milliseconds since 1970, now, a span such as -1h, or a UTC date such as "
+             "2024-05-01T12:00"},
+    {.name = "-Z",
+     .alias = "--null",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct produce, is_empty_null),
+     .help = "send an empty value as null; with a key that is a tombstone, which deletes the key from a compacted "
+             "topic"},
+    {.name = "-l",
+     .alias = "--lines",
+     .value = "FILE",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, file),
+     .help = "read the records from FILE instead of standard input"},
+    {.name = "-D",
+     .alias = "--delimiter",
+     .value = "SEP",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, delimiter.option),
+     .help = "split the input at SEP instead of into lines, and keep every other byte"},
+    {.name = "--input",
+     .value = "text|json",
+     .kind = STELE_CLI_CHOICE,
+     .at = offsetof(struct produce, format),
+     .help = "json reads the output of 'stele consume -o json' (text)"},
+    {.name = "--repartition",
+     .kind = STELE_CLI_FLAG,
+     .at = offsetof(struct produce, repartitions),
+     .help = "with --input json, ignore each record's partition and choose one by its key"},
+    {.name = "--acks",
+     .value = "0|1|all|-1",
+     .kind = STELE_CLI_CHOICE,
+     .at = offsetof(struct produce, sender.acks),
+     .help = "wait for no acknowledgement, for the leader, or for the whole ISR (all)"},
+    {.name = "--compression",
+     .alias = "-z",
+     .value = "none|gzip|snappy|lz4|zstd",
+     .kind = STELE_CLI_CHOICE,
+     .at = offsetof(struct produce, sender.codec),
+     .help = "the compression codec (none)"},
+    {.name = "--report",
+     .value = "FILE",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, sender.report_path),
+     .help = "write the line number, partition and offset of each record to FILE as soon as it is acknowledged"},
+    {.name = NULL},
+};
+
+const struct stele_cli_command stele_cmd_produce = {
+    .name = "produce",
+    .arguments = "TOPIC[/PARTITION] [FILE...]",
+    .words_min = 1,
+    .words_max = INT32_MAX,
+    .summary = "send lines, whole files or JSON as records",
+    .details =
+        "Each line of standard input is a record. A line ends with LF or CRLF, a byte order mark is dropped, and "
+        "UTF-16 with such a mark becomes UTF-8. -D '\\n' keeps all of those bytes. SEP may use the escapes \\t \\n \\r "
+        "\\0 \\\\ and \\xHH.\n\n"
+        "As in kcat, each FILE argument is sent whole, as one record; - is standard input.\n\n"
+        "With --input json each line is an object with a value and, optionally, a key, headers, a timestamp and a "
+        "partition. -p and --timestamp override the input.\n\n"
+        "At the first record that fails, and at SIGINT or SIGTERM, it stops and reports which lines were stored.",
+    .options = options,
+    .line_bytes = sizeof(struct produce),
+    .initial = &initial,
+    .run = run,
+};

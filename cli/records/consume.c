@@ -1,0 +1,167 @@
+#include "cli/records/consume.h"
+
+#include "base/err.h"
+#include "cli/common/options.h"
+#include "cli/common/places.h"
+#include "host/system/clock.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    PROGRESS_RECORDS = 1024,
+    CHECK_MS = 500,
+    NOTICE_MS = 3000, /* an ordinary failover is over sooner */
+};
+
+static volatile sig_atomic_t is_interrupted;
+
+static void interrupt(int signal_number)
+{
+    (void)signal_number;
+    is_interrupted = 1;
+}
+
+void stele_consume_catch_signals(const struct stele_consume *consume)
+{
+    const struct sigaction action = {.sa_handler = interrupt};
+    struct sigaction hangup;
+    (void)sigaction(SIGINT, &action, NULL);
+    (void)sigaction(SIGTERM, &action, NULL);
+    if (consume->group != NULL && sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN) /* nohup */
+        (void)sigaction(SIGHUP, &action, NULL);
+}
+
+bool stele_consume_is_interrupted(void)
+{
+    return is_interrupted != 0;
+}
+
+void stele_consume_count(struct stele_consume *consume, const char *topic, const struct stele_record_view *record)
+{
+    if (++consume->records % PROGRESS_RECORDS == 0 && stele_progress_is_due(&consume->progress))
+        stele_progress_show(&consume->progress, "%lld records, %s/%d at offset %lld", (long long)consume->records,
+                            topic, record->partition, (long long)record->offset);
+}
+
+void stele_consume_say(struct stele_consume *consume, const char *format, ...)
+{
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    stele_progress_wipe(&consume->progress);
+    (void)stele_cli_fail(consume->cli, STELE_CLI_DONE, "%s", text);
+}
+
+void stele_consume_say_reset(void *arg, const struct stele_reset *reset)
+{
+    stele_consume_say(arg, "%s", reset->text);
+}
+
+bool stele_consume_outage_is_due(struct stele_consume_outage *outage)
+{
+    const int64_t now_ms = stele_clock_mono_us() / 1000;
+    if (now_ms < outage->check_at_ms)
+        return false;
+    outage->check_at_ms = now_ms + CHECK_MS;
+    return true;
+}
+
+void stele_consume_outage_note(struct stele_consume *consume, struct stele_consume_outage *outage,
+                               const struct stele_result *status, const char *subject)
+{
+    const int64_t now_ms = stele_clock_mono_us() / 1000;
+    if (status->code == 0) {
+        if (outage->has_warned)
+            stele_consume_say(consume, "reading %s again", subject);
+        outage->since_ms = 0;
+        outage->has_warned = false;
+    } else if (outage->since_ms == 0) {
+        outage->since_ms = now_ms;
+    } else if (!outage->has_warned && now_ms - outage->since_ms >= NOTICE_MS) {
+        stele_consume_say(consume, "%s; retrying", status->text);
+        outage->has_warned = true;
+    }
+}
+
+/* A partition that is not selected is not looked up, since it may be offline. */
+static struct stele_result find_place(const struct stele_consume *consume, const char *topic, int32_t count,
+                                      const struct stele_consume_span *spans, const struct stele_cli_place *place,
+                                      int64_t *out_offsets)
+{
+    struct stele_result result = {.code = 0};
+    int32_t selected = 0;
+    for (int32_t p = 0; p < count; p++)
+        selected += spans[p].is_selected;
+    if (selected == count)
+        return stele_places_all(consume->client, topic, count, place, out_offsets);
+    for (int32_t p = 0; p < count && result.code == 0; p++) {
+        if (spans[p].is_selected)
+            result = stele_places_one(consume->client, topic, p, place, &out_offsets[p]);
+    }
+    return result;
+}
+
+/* With --from -N, the start is N before --to or the end, whichever comes first, but not before the log start. */
+struct stele_result stele_consume_find_spans(const struct stele_consume *consume, const char *topic, int32_t count,
+                                             struct stele_consume_span *inout_spans)
+{
+    static const struct stele_cli_place beginning = {.value = STELE_OFFSET_EARLIEST},
+                                        end = {.value = STELE_OFFSET_LATEST};
+    const struct stele_cli_place *from = &consume->from, *to = &consume->to;
+    int64_t *starts = calloc(3 * (size_t)count + 1, sizeof(*starts));
+    if (starts == NULL)
+        return (struct stele_result){.code = STELE_NO_MEMORY, .text = "out of memory"};
+    int64_t *stops = starts + count, *ends = stops + count;
+    struct stele_result result =
+        find_place(consume, topic, count, inout_spans, from->is_from_end ? &beginning : from, starts);
+    if (result.code == 0 && to->is_there)
+        result = find_place(consume, topic, count, inout_spans, to, stops);
+    if (result.code == 0 && from->is_from_end)
+        result = find_place(consume, topic, count, inout_spans, &end, ends);
+    for (int32_t p = 0; p < count; p++) {
+        struct stele_consume_span *span = &inout_spans[p];
+        span->stop = to->is_there ? stops[p] : INT64_MAX;
+        span->start = starts[p];
+        if (from->is_from_end)
+            span->start = stele_max_i64(starts[p], stele_min_i64(span->stop, ends[p]) - from->value);
+    }
+    free(starts);
+    return result;
+}
+
+struct stele_result stele_consume_check_from(const struct stele_consume *consume, const char *topic, int32_t partition,
+                                             int64_t end)
+{
+    struct stele_result result = {.code = 0};
+    if (consume->from.value > end) {
+        result.code = STELE_OFFSET_OUT_OF_RANGE;
+        (void)snprintf(result.text, sizeof(result.text),
+                       "--from %lld: %.200s/%d ends at offset %lld; --from end waits for new records",
+                       (long long)consume->from.value, topic, partition, (long long)end);
+    }
+    return result;
+}
+
+int stele_consume_end(struct stele_consume *consume, const struct stele_result *result, bool is_before_to)
+{
+    bool is_early = stele_consume_is_interrupted() && is_before_to;
+    stele_progress_end(&consume->progress);
+    if (consume->printer.error != 0)
+        stele_consume_say(consume, "standard output: %s",
+                          consume->printer.error == EINTR
+                              ? "stopped while it was blocked, so the last record may be incomplete"
+                              : strerror(consume->printer.error));
+    if (is_early)
+        stele_consume_say(consume, "stopped before --to was reached");
+    if (consume->printer.error != 0 || is_early)
+        return STELE_CLI_FAILED;
+    return consume->group != NULL ? stele_cli_report_coded(consume->cli, result)
+                                  : stele_cli_report(consume->cli, result);
+}

@@ -1,0 +1,365 @@
+#include "cli/records/record_parser.h"
+
+#include "base/utf8.h"
+#include "cli/records/input.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum member { KEY, VALUE, INDEX, TOPIC, PARTITION, OFFSET, TIMESTAMP, HEADERS, MEMBER_COUNT };
+
+static const char *const member_names[MEMBER_COUNT] = {"key",       "value",  "index",     "topic",
+                                                       "partition", "offset", "timestamp", "headers"};
+
+struct cursor {
+    struct stele_record_parser *parser;
+    char *line, *at, *end;
+};
+
+struct bytes {
+    char *at; /* NULL: null */
+    size_t count;
+};
+
+/* What a record and a header have in common. */
+struct object {
+    unsigned seen; /* a bit for each enum member */
+    struct bytes key, value;
+};
+
+/* Always false. */
+STELE_PRINTF(2, 3) static bool fail(struct cursor *cursor, const char *format, ...)
+{
+    char *error = cursor->parser->error;
+    int used = snprintf(error, sizeof(cursor->parser->error), "column %td: ", cursor->at - cursor->line + 1);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(error + used, sizeof(cursor->parser->error) - (size_t)used, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+static bool fail_syntax(struct cursor *cursor, const char *wanted)
+{
+    if (cursor->at == cursor->end)
+        return fail(cursor, "the line ends inside the object; each record must be on one line, as jq -c prints it");
+    return fail(cursor, "invalid JSON: want %s", wanted);
+}
+
+/* Tokens */
+
+static bool is_space(char character)
+{
+    return character == ' ' || character == '\t' || character == '\r' || character == '\n';
+}
+
+static void skip_space(struct cursor *cursor)
+{
+    while (cursor->at < cursor->end && is_space(*cursor->at))
+        cursor->at++;
+}
+
+static bool take(struct cursor *cursor, const char *token)
+{
+    size_t bytes = strlen(token);
+    skip_space(cursor);
+    if ((size_t)(cursor->end - cursor->at) < bytes || memcmp(cursor->at, token, bytes) != 0)
+        return false;
+    cursor->at += bytes;
+    return true;
+}
+
+/* The unit of the \uXXXX at `at`, or -1. */
+static int32_t escaped_unit(const char *at, const char *end)
+{
+    static const char digits[] = "0123456789abcdef";
+    int32_t unit = 0;
+    if (end - at < 6 || at[0] != '\\' || at[1] != 'u')
+        return -1;
+    for (int i = 2; i < 6; i++) {
+        const char *digit = at[i] < '0' ? NULL : strchr(digits, at[i] | 0x20);
+        if (digit == NULL)
+            return -1;
+        unit = unit * 16 + (int32_t)(digit - digits);
+    }
+    return unit;
+}
+
+/* The result is never longer than the escape, so it cannot overtake the cursor. */
+static bool take_escape(struct cursor *cursor, char **inout_to)
+{
+    static const char letters[] = "\"\\/bfnrt", characters[] = "\"\\/\b\f\n\r\t";
+    const char *letter = cursor->end - cursor->at < 2 ? NULL : memchr(letters, cursor->at[1], sizeof(letters) - 1);
+    if (letter != NULL) {
+        *(*inout_to)++ = characters[letter - letters];
+        cursor->at += 2;
+        return true;
+    }
+    int32_t first = escaped_unit(cursor->at, cursor->end);
+    if (first < 0)
+        return fail(cursor, "invalid escape in a string");
+    size_t bytes = stele_input_utf16((uint32_t)first, (uint32_t)escaped_unit(cursor->at + 6, cursor->end), *inout_to);
+    if (bytes == 0)
+        return fail(cursor, "an unpaired surrogate has no UTF-8; put such bytes in key_base64 or value_base64");
+    *inout_to += bytes;
+    cursor->at += bytes == 4 ? 12 : 6;
+    return true;
+}
+
+/* The opening quote has been taken. */
+static bool take_string(struct cursor *cursor, struct bytes *out)
+{
+    char *to = out->at = cursor->at;
+    while (cursor->at < cursor->end && *cursor->at != '"') {
+        uint8_t byte = (uint8_t)*cursor->at;
+        bool is_valid = true;
+        if (byte == '\\') {
+            if (!take_escape(cursor, &to))
+                return false;
+            continue;
+        }
+        if (byte < 0x20)
+            return fail(cursor, "a control character in a string must be escaped");
+        size_t bytes =
+            byte < 0x80 ? 1 : stele_utf8_next((uint8_t *)cursor->at, (size_t)(cursor->end - cursor->at), &is_valid);
+        if (!is_valid)
+            return fail(cursor, "the string is not UTF-8; convert the file, or put such bytes in key_base64 or "
+                                "value_base64");
+        for (; bytes > 0; bytes--)
+            *to++ = *cursor->at++;
+    }
+    out->count = (size_t)(to - out->at);
+    return take(cursor, "\"") || fail_syntax(cursor, "a quote");
+}
+
+static int base64_digit(char character)
+{
+    if (character >= 'A' && character <= 'Z')
+        return character - 'A';
+    if (character >= 'a' && character <= 'z')
+        return character - 'a' + 26;
+    if (character >= '0' && character <= '9')
+        return character - '0' + 52;
+    return character == '+' ? 62 : character == '/' ? 63 : -1;
+}
+
+/* RFC 4648, in place. The padding may be left out. */
+static bool decode_base64(struct bytes *inout)
+{
+    size_t digits = inout->count, used = 0;
+    unsigned group = 0, bits = 0;
+    for (int i = 0; i < 2 && inout->count % 4 == 0 && digits > 0 && inout->at[digits - 1] == '='; i++)
+        digits--;
+    for (size_t i = 0; i < digits; i++) {
+        int digit = base64_digit(inout->at[i]);
+        if (digit < 0)
+            return false;
+        group = (group << 6 | (unsigned)digit) & 0xffff;
+        bits += 6;
+        if (bits >= 8) {
+            bits -= 8;
+            inout->at[used++] = (char)(group >> bits);
+        }
+    }
+    inout->count = used;
+    return digits % 4 != 1;
+}
+
+/* Members */
+
+static bool take_bytes(struct cursor *cursor, enum member member, bool is_base64, struct bytes *out)
+{
+    const char *name = member_names[member];
+    if (take(cursor, "null"))
+        return true;
+    if (!take(cursor, "\""))
+        return cursor->at == cursor->end
+                   ? fail_syntax(cursor, "")
+                   : fail(cursor, "\"%s\" must be a string or null; jq's tojson turns other JSON into a string", name);
+    if (!take_string(cursor, out))
+        return false;
+    if (!is_base64 || decode_base64(out))
+        return true;
+    cursor->at = out->at;
+    return fail(cursor, "\"%s_base64\" is not valid base64", name);
+}
+
+/* Null leaves *out_is_there false. */
+static bool take_integer(struct cursor *cursor, enum member member, bool *out_is_there, int64_t *out_number)
+{
+    int64_t number = 0;
+    bool is_valid = true;
+    *out_is_there = !take(cursor, "null");
+    if (!*out_is_there)
+        return true;
+    char *start = cursor->at;
+    int sign = take(cursor, "-") ? -1 : 1;
+    const char *digits = cursor->at;
+    for (; is_valid && cursor->at < cursor->end && *cursor->at >= '0' && *cursor->at <= '9'; cursor->at++)
+        is_valid = !__builtin_mul_overflow(number, 10, &number) &&
+                   !__builtin_add_overflow(number, sign * (*cursor->at - '0'), &number);
+    bool has_digits = cursor->at > digits;
+    if (cursor->end - cursor->at >= 2 && memcmp(cursor->at, ".0", 2) == 0) { /* as data frames export whole numbers */
+        for (cursor->at++; cursor->at < cursor->end && *cursor->at == '0';)
+            cursor->at++;
+    }
+    bool is_real = cursor->at < cursor->end &&
+                   (*cursor->at == '.' || (*cursor->at | 0x20) == 'e' || (*cursor->at >= '1' && *cursor->at <= '9'));
+    *out_number = number;
+    if (is_valid && !is_real && has_digits && (member != PARTITION || (number >= -1 && number <= INT32_MAX)))
+        return true;
+    cursor->at = start;
+    return fail(cursor, "\"%s\" must be %s", member_names[member],
+                member == TIMESTAMP   ? "a whole 64-bit number of milliseconds since 1970"
+                : member == PARTITION ? "a whole number from 0 to 2147483647"
+                                      : "a whole 64-bit number");
+}
+
+static bool take_name(struct cursor *cursor, bool is_header, struct object *object, enum member *out_member,
+                      bool *out_is_base64)
+{
+    struct bytes name = {cursor->at, 0};
+    if (!take(cursor, "\""))
+        return fail_syntax(cursor, "a name in double quotes");
+    if (!take_string(cursor, &name))
+        return false;
+    *out_is_base64 = name.count > 7 && memcmp(name.at + name.count - 7, "_base64", 7) == 0;
+    size_t bytes = name.count - (*out_is_base64 ? 7 : 0);
+    unsigned member = 0;
+    while (member < MEMBER_COUNT &&
+           (strlen(member_names[member]) != bytes || memcmp(member_names[member], name.at, bytes) != 0))
+        member++;
+    bool is_known = member <= VALUE || (member < MEMBER_COUNT && !*out_is_base64 && is_header == (member == INDEX));
+    if (is_known && (object->seen & 1U << member) == 0) {
+        object->seen |= 1U << member;
+        *out_member = (enum member)member;
+        return take(cursor, ":") || fail_syntax(cursor, "a colon");
+    }
+    cursor->at = name.at - 1;
+    if (is_known)
+        return fail(cursor, "\"%s\" is given twice", member_names[member]);
+    return fail(cursor, "unknown member \"%.*s\"; %s", (int)stele_min_size(name.count, 40), name.at,
+                is_header ? "a header has key and value"
+                          : "a record has key, value, headers, timestamp and partition; to send each line as it is, "
+                            "leave out --input json");
+}
+
+static bool take_object(struct cursor *cursor, bool is_header, struct object *out_object);
+
+static bool take_headers(struct cursor *cursor)
+{
+    static const char shape[] = "\"headers\" must be a list of objects with a key, which is not null, and a value";
+    if (take(cursor, "null"))
+        return true;
+    if (!take(cursor, "["))
+        return fail(cursor, shape);
+    if (take(cursor, "]"))
+        return true;
+    do {
+        struct object object = {0};
+        if (!take(cursor, "{"))
+            return cursor->at == cursor->end ? fail_syntax(cursor, "") : fail(cursor, shape);
+        if (!take_object(cursor, true, &object))
+            return false;
+        if (object.key.at == NULL)
+            return fail(cursor, shape);
+        const struct stele_header_in header = {.key = object.key.at,
+                                               .value = object.value.at,
+                                               .key_bytes = (int32_t)object.key.count,
+                                               .value_bytes = (int32_t)object.value.count};
+        if (!stele_record_parser_add_header(cursor->parser, &header))
+            return fail(cursor, "out of memory");
+    } while (take(cursor, ","));
+    return take(cursor, "]") || fail_syntax(cursor, "a comma or ]");
+}
+
+static bool take_member(struct cursor *cursor, enum member member, bool is_base64, struct object *object)
+{
+    struct stele_record_parser *parser = cursor->parser;
+    struct bytes ignored;
+    int64_t number = -1;
+    bool is_there = false;
+    if (member == HEADERS)
+        return take_headers(cursor);
+    if (member == KEY || member == VALUE || member == TOPIC)
+        return take_bytes(cursor, member, is_base64,
+                          member == KEY     ? &object->key
+                          : member == VALUE ? &object->value
+                                            : &ignored);
+    if (member == TIMESTAMP)
+        return take_integer(cursor, member, &parser->has_timestamp, &parser->record.timestamp);
+    if (!take_integer(cursor, member, &is_there, &number))
+        return false;
+    if (member == PARTITION)
+        parser->partition = (int32_t)number;
+    return true;
+}
+
+/* The opening brace has been taken. A header has no headers, so this recurses only once. */
+static bool take_object(struct cursor *cursor, bool is_header, struct object *out_object)
+{
+    if (!take(cursor, "}")) {
+        do {
+            enum member member = KEY;
+            bool is_base64 = false;
+            if (!take_name(cursor, is_header, out_object, &member, &is_base64) ||
+                !take_member(cursor, member, is_base64, out_object))
+                return false;
+        } while (take(cursor, ","));
+        if (!take(cursor, "}"))
+            return fail_syntax(cursor, "a comma or }");
+    }
+    /* Taking it as null would delete the key from a compacted topic. */
+    return (out_object->seen & 1U << VALUE) != 0 || fail(cursor, "\"value\" is missing; it may be null");
+}
+
+bool stele_record_parser_read(struct stele_record_parser *parser, char *line, size_t bytes)
+{
+    struct cursor cursor = {.parser = parser, .line = line, .at = line, .end = line + bytes};
+    struct object object = {0};
+    parser->record = (struct stele_record_in){0};
+    parser->has_timestamp = false;
+    parser->partition = -1;
+    if (!take(&cursor, "{"))
+        return fail(&cursor, "want one JSON object per line%s",
+                    cursor.at < cursor.end && *cursor.at == '[' ? "; jq -c '.[]' converts a list" : "");
+    if (!take_object(&cursor, false, &object))
+        return false;
+    skip_space(&cursor);
+    if (cursor.at != cursor.end)
+        return fail(&cursor, "text follows the object; want one JSON object per line");
+    parser->record.key = object.key.at;
+    parser->record.key_bytes = (int32_t)object.key.count;
+    parser->record.value = object.value.at;
+    parser->record.value_bytes = (int32_t)object.value.count;
+    return true;
+}
+
+bool stele_record_parser_is_blank(const char *line, size_t bytes)
+{
+    while (bytes > 0 && is_space(line[bytes - 1]))
+        bytes--;
+    return bytes == 0;
+}
+
+bool stele_record_parser_add_header(struct stele_record_parser *parser, const struct stele_header_in *header)
+{
+    if ((size_t)parser->record.header_count == parser->header_capacity) {
+        size_t capacity = 2 * parser->header_capacity + 16;
+        struct stele_header_in *headers = realloc(parser->headers, capacity * sizeof(*headers));
+        if (headers == NULL)
+            return false;
+        parser->headers = headers;
+        parser->header_capacity = capacity;
+    }
+    parser->record.headers = parser->headers;
+    parser->headers[parser->record.header_count++] = *header;
+    return true;
+}
+
+void stele_record_parser_deinit(struct stele_record_parser *parser)
+{
+    free(parser->headers);
+}

@@ -1,0 +1,203 @@
+#include "host/config/config.h"
+
+#include "base/utf8.h"
+#include "host/http/http.h"
+#include "host/net/conn_limits.h"
+#include "host/system/log_sink.h"
+#include "host/system/own_place.h"
+#include "node/core/setting_warnings.h"
+#include "node/core/settings.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+void stele_config_report(struct stele_node_config *config, enum stele_trace_level level, const char *origin,
+                         const char *format, ...)
+{
+    char text[STELE_LOG_LINE_BYTES], printable[STELE_LOG_LINE_BYTES];
+    if (level == STELE_LEVEL_ERROR && ++config->errors > STELE_CONFIG_ERRORS_MAX)
+        return;
+    int at = origin != NULL ? snprintf(text, sizeof(text), "%.250s: ", origin) : 0;
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text + at, sizeof(text) - (size_t)at, format, args);
+    va_end(args);
+    stele_utf8_printable(text, printable, sizeof(printable));
+    config->report(config->arg, level, printable);
+}
+
+static const struct stele_setting_row *find_row(const char *name)
+{
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    return stele_settings_find(rows, count, name, false, NULL);
+}
+
+const char *stele_config__origin(const struct stele_node_config *config, const char *name)
+{
+    char number[STELE_SETTING_NUMBER_BYTES];
+    const char *origin = NULL;
+    (void)stele_settings_in_force(config->settings, find_row(name), number, &origin);
+    return origin;
+}
+
+/* Sources. */
+
+/* Habits from other file formats; "" if the value shows none. */
+static const char *syntax_hint(const char *value)
+{
+    if (value[0] == '"' || value[0] == '\'')
+        return "; quotes are part of a value, so leave them out";
+    if (strstr(value, " #") != NULL || strstr(value, "\t#") != NULL)
+        return "; a comment needs a line of its own";
+    return strstr(value, "${") != NULL ? "; variables are not expanded" : "";
+}
+
+void stele_config_take(struct stele_node_config *config, const char *name, const char *value, const char *origin)
+{
+    struct stele_error error = {.text = ""};
+    const char *hint = syntax_hint(value);
+    if (stele_config__take_scoped(config, name, value, origin))
+        return;
+    if (find_row(name) == NULL)
+        stele_config__take_foreign(config, name, value, origin);
+    else if (stele_settings_set(config->settings, name, value, origin, &error) != STELE_OK)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s%s", error.text, hint);
+    else if (hint[0] != 0 && strcmp(find_row(name)->name, "log.dirs") != 0) /* which has a check of its own */
+        stele_config_report(config, STELE_LEVEL_WARN, origin, "%s=%.100s is taken literally%s", name, value, hint);
+}
+
+/* What Kubernetes sets in every container of a namespace that has a service called steled. */
+static bool is_of_service(const char *name, const char *value)
+{
+    static const char host[] = "service.host", port[] = "service.port", link[] = "port.";
+    return strcmp(name, host) == 0 || strncmp(name, port, sizeof(port) - 1) == 0 ||
+           strncmp(name, link, sizeof(link) - 1) == 0 || (strcmp(name, "port") == 0 && strstr(value, "://") != NULL);
+}
+
+void stele_config_read_environment(struct stele_node_config *config, char *const *variables)
+{
+    enum { PREFIX_BYTES = sizeof("STELED_") - 1 };
+    for (char *const *at = variables; *at != NULL; at++) {
+        char name[128], origin[160];
+        const char *equals = strchr(*at, '=');
+        if (equals == NULL || strncmp(*at, "STELED_", PREFIX_BYTES) != 0 ||
+            (size_t)(equals - *at) >= sizeof(name) + PREFIX_BYTES)
+            continue;
+        size_t count = 0;
+        for (const char *c = *at + PREFIX_BYTES; c < equals; c++)
+            name[count++] = (char)(*c == '_' ? '.' : tolower((unsigned char)*c));
+        name[count] = 0;
+        (void)snprintf(origin, sizeof(origin), "environment variable %.*s", (int)(equals - *at), *at);
+        if (!is_of_service(name, equals + 1))
+            stele_config_take(config, name, equals + 1, origin);
+    }
+}
+
+/* Checks of several settings together. */
+
+/* As in Kafka, but an option may override the file, so that nodes can share one. */
+static void check_node_id(struct stele_node_config *config)
+{
+    const char *origin = NULL, *other_origin = NULL;
+    const char *id = stele_settings_given(config->settings, "node.id", &origin);
+    const char *other = stele_settings_given(config->settings, "broker.id", &other_origin);
+    if (id != NULL && other != NULL && strcmp(id, other) != 0 &&
+        (strncmp(origin, "--", 2) != 0 || strncmp(other_origin, "--", 2) == 0))
+        stele_config_report(config, STELE_LEVEL_ERROR, other_origin,
+                            "broker.id=%s contradicts node.id=%s (%s): remove one of them", other, id, origin);
+}
+
+/* A warning, because such a listener may be behind a proxy that does what its name says. */
+static void warn_of_plaintext(struct stele_node_config *config, const struct stele_listeners *listeners)
+{
+    for (int i = 0; i < listeners->count; i++) {
+        const char *name = listeners->items[i].name;
+        if (!listeners->items[i].has_protocol &&
+            (strstr(name, "SSL") != NULL || strstr(name, "TLS") != NULL || strstr(name, "SASL") != NULL))
+            stele_config_report(config, STELE_LEVEL_WARN, stele_config__origin(config, "listeners"),
+                                "listener %s serves plaintext without authentication: name it SSL, SASL_SSL or "
+                                "SASL_PLAINTEXT, or give it a protocol in listener.security.protocol.map",
+                                name);
+    }
+}
+
+/* Sets node.id to the node's place in peers, unless it is given. That comes first, for a listener may name it. */
+static void check_addresses(struct stele_node_config *config)
+{
+    struct stele_peer_list peers = {.count = 0};
+    struct stele_listeners listeners;
+    struct stele_error error = {.text = ""};
+    char number[16];
+    int32_t place = 0;
+    if (stele_peer_list_parse(stele_settings_text(config->settings, "peers"), &peers, &error) != STELE_OK)
+        stele_config_report(config, STELE_LEVEL_ERROR, stele_config__origin(config, "peers"), "%s", error.text);
+    enum stele_err err = stele_listeners_read(config->settings, &listeners, &error);
+    if (err == STELE_OK && peers.count > 0 && !stele_settings_is_set(config->settings, "node.id"))
+        err = stele_own_place(&peers, &listeners, &place, &error);
+    if (place > 0) {
+        (void)snprintf(number, sizeof(number), "%d", (int)place);
+        stele_config_take(config, "node.id", number, STELE_ORIGIN_OF_PEERS);
+        err = stele_listeners_read(config->settings, &listeners, &error);
+    }
+    config->lookup_errors += err == STELE_UNREACHABLE;
+    if (err != STELE_OK)
+        stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
+    else
+        warn_of_plaintext(config, &listeners);
+}
+
+static void check_http(struct stele_node_config *config)
+{
+    const char *http = stele_settings_text(config->settings, "http.listener");
+    char address[300], host[STELE_HOST_BYTES];
+    int32_t port = 0;
+    if (http[0] != 0 &&
+        (stele_http_address(http, address) != STELE_OK || stele_address_split(address, host, &port) != STELE_OK))
+        stele_config_report(config, STELE_LEVEL_ERROR, stele_config__origin(config, "http.listener"),
+                            "http.listener: '%.200s' is no address: write HOST:PORT", http);
+}
+
+/* Only the metadata log tells the controller of a cordon. */
+static void check_cordon(struct stele_node_config *config)
+{
+    if (stele_settings_text(config->settings, "cordoned.log.dirs")[0] != 0)
+        stele_config_report(config, STELE_LEVEL_ERROR, stele_config__origin(config, "cordoned.log.dirs"),
+                            "cordoned.log.dirs can only be empty at start: use stele node cordon");
+}
+
+static void warn_of_values(struct stele_node_config *config)
+{
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    for (const struct stele_setting_row *row = rows; row < rows + count; row++) {
+        struct stele_error warning;
+        const char *name = NULL, *value = NULL, *origin = NULL;
+        if (!stele_setting_warning(config->settings, row, &warning))
+            continue;
+        for (int rank = 0; value == NULL && (name = stele_setting_name(row, rank)) != NULL; rank++)
+            value = stele_settings_given(config->settings, name, &origin);
+        if (value != NULL)
+            stele_config_report(config, STELE_LEVEL_WARN, origin, "%s=%s: %s", name, value, warning.text);
+        else
+            stele_config_report(config, STELE_LEVEL_WARN, NULL, "%s", warning.text);
+    }
+}
+
+void stele_config_finish(struct stele_node_config *config)
+{
+    struct stele_error error = {.text = ""};
+    check_node_id(config);
+    stele_config__map_kraft(config);
+    check_addresses(config);
+    if (stele_conn_limits_check(config->settings, &error) != STELE_OK)
+        stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
+    stele_config__check_dirs(config);
+    check_http(config);
+    check_cordon(config);
+    stele_config__check_tls(config);
+    stele_config__check_sasl(config);
+    warn_of_values(config);
+}

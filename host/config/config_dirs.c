@@ -1,0 +1,103 @@
+/* Finds entries of log.dirs that would create a directory with an unintended name. */
+#include "host/config/config.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Splits the list as the node does, and moves *at behind the entry. False at the end. */
+static bool next_dir(const char **at, char out_path[PATH_MAX])
+{
+    const char *from = *at + strspn(*at, " ,");
+    size_t bytes = strcspn(from, ",");
+    *at = from + bytes;
+    while (bytes > 0 && from[bytes - 1] == ' ')
+        bytes--;
+    (void)snprintf(out_path, PATH_MAX, "%.*s", (int)bytes, from);
+    return bytes > 0;
+}
+
+bool stele_config__has_backslash_dir(const char *dirs)
+{
+    char path[PATH_MAX];
+    while (next_dir(&dirs, path)) {
+        if (strchr(path, '\\') != NULL && (access(path, F_OK) == 0 || errno == EACCES))
+            return true;
+    }
+    return false;
+}
+
+static bool holds_files(const char *path)
+{
+    DIR *dir = opendir(path);
+    bool holds = false;
+    if (dir == NULL)
+        return false;
+    for (const struct dirent *entry; !holds && (entry = readdir(dir)) != NULL;)
+        holds = strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+    (void)closedir(dir);
+    return holds;
+}
+
+static bool begins_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+/* The cause and the way out; NULL if the name looks intended. */
+static const char *mistake_in(const char *path)
+{
+    if (path[0] == '"' || path[0] == '\'' || begins_with(path, "\u201c") || begins_with(path, "\u2018"))
+        return "quotes would be part of the name: leave them out";
+    if (path[0] == '~')
+        return "~ is not expanded to a home directory: write the full path";
+    if (strstr(path, " #") != NULL || strstr(path, "\t#") != NULL)
+        return "the comment would be part of the name: put it on a line of its own";
+    if (path[0] == '$' || strstr(path, "${") != NULL)
+        return "variables are not expanded: write the full path";
+    if (strstr(path, ";/") != NULL || strstr(path, " /") != NULL)
+        return "this would be one directory: separate directories with commas";
+    for (const char *at = path; *at != 0; at++) {
+        if ((unsigned char)*at < ' ')
+            return "the name holds a control character: if it comes from a backslash, double that";
+    }
+    return NULL;
+}
+
+static bool is_listed(const char *list, const char *path)
+{
+    char other[PATH_MAX];
+    while (next_dir(&list, other)) {
+        if (strcmp(other, path) == 0)
+            return true;
+    }
+    return false;
+}
+
+void stele_config__check_dirs(struct stele_node_config *config)
+{
+    const char *at = stele_settings_text(config->settings, "log.dirs");
+    const char *origin = stele_config__origin(config, "log.dirs");
+    char path[PATH_MAX];
+    if (at[strspn(at, " ,")] == 0)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin,
+                            "log.dirs (--data) names no directory: write a path, or several with commas between");
+    /* A new disk may follow the one whose name shows that backslashes are meant literally. */
+    bool doubts_backslashes = config->keeps_backslashes && !stele_config__has_backslash_dir(at);
+    while (next_dir(&at, path)) {
+        const char *mistake = mistake_in(path);
+        if (is_listed(at, path))
+            stele_config_report(config, STELE_LEVEL_ERROR, origin, "log.dirs names %.300s twice", path);
+        if (mistake == NULL && doubts_backslashes && strchr(path, '\\') != NULL)
+            mistake = "a backslash begins an escape or continues the line: double it to keep it in the name";
+        if (mistake != NULL && holds_files(path))
+            stele_config_report(
+                config, STELE_LEVEL_WARN, origin,
+                "log.dirs: using the directory with the literal name %.300s, because it already holds data", path);
+        else if (mistake != NULL)
+            stele_config_report(config, STELE_LEVEL_ERROR, origin, "log.dirs: cannot use %.300s: %s", path, mistake);
+    }
+}

@@ -1,0 +1,127 @@
+/* Names that are none of Stele's settings. */
+#include "host/config/config.h"
+#include "node/core/settings.h"
+
+#include <string.h>
+#include <strings.h>
+
+static const struct kafka_setting {
+    const char *name;
+    const char *only; /* the one value that is accepted; NULL: any */
+    const char *why;
+} kafka_settings[] = {
+#define IGNORED(name, why) {(name), NULL, (why)},
+#define ONLY(name, value, why) {(name), (value), (why)},
+#include "host/config/config_kafka.def"
+#undef IGNORED
+#undef ONLY
+};
+
+/* By pattern, so that the overrides of a listener and the settings of future Kafka versions match too. */
+static bool is_of_security(const char *name)
+{
+    static const char *const parts[] = {"ssl.",
+                                        "sasl.",
+                                        "authorizer",
+                                        ".acl",
+                                        "security.",
+                                        "super.users",
+                                        "principal.builder",
+                                        "delegation.token.",
+                                        "password.encoder.",
+                                        "reauth",
+                                        "authentication"};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(parts); i++) {
+        if (strstr(name, parts[i]) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static void keep_nearer(const char *name, const char *candidate, const char **inout_nearest)
+{
+    if (*inout_nearest == NULL ||
+        stele_setting_name_distance(name, candidate) < stele_setting_name_distance(name, *inout_nearest))
+        *inout_nearest = candidate;
+}
+
+/* What to use in place of a security setting of Kafka, alone or after a listener's prefix; NULL: there is nothing. */
+static const char *replacement_of(const char *name)
+{
+    static const char *const rows[][2] = {
+        {"sasl.jaas.config", "put the nodes' users into sasl.credentials.file, and add others with stele user create"},
+        {"ssl.keystore.key", "put the key into the PEM file of ssl.keystore.location"},
+        {"ssl.keystore.certificate.chain", "put the certificates into the PEM file of ssl.keystore.location"},
+        {"ssl.truststore.certificates", "put the certificates into the PEM file of ssl.truststore.location"},
+        {"principal.builder.class", "ssl.principal.mapping.rules turns a certificate's subject into a user name"}};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(rows); i++) {
+        const char *found = strstr(name, rows[i][0]);
+        if (found != NULL && strcmp(found, rows[i][0]) == 0)
+            return rows[i][1];
+    }
+    return NULL;
+}
+
+/* The setting of the whole node that `name` tries to override for a listener, or NULL. */
+static const char *overridden_setting(const char *name, const struct stele_setting_row *rows, int count)
+{
+    static const char prefix[] = "listener.name.";
+    if (strncmp(name, prefix, sizeof(prefix) - 1) != 0)
+        return NULL;
+    for (const char *dot = strchr(name + sizeof(prefix) - 1, '.'); dot != NULL; dot = strchr(dot + 1, '.')) {
+        if (strncmp(dot + 1, "ssl.", 4) != 0 && stele_settings_find(rows, count, dot + 1, false, NULL) != NULL)
+            return dot + 1;
+    }
+    return NULL;
+}
+
+/* No message repeats the value, which could be a password. */
+static void refuse_unknown(struct stele_node_config *config, const char *name, const char *origin)
+{
+    enum { TYPO_EDITS_MAX = 2 };
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    const struct stele_setting_row *of_topic = stele_settings_find(rows, count, name, true, NULL);
+    const char *nearest = NULL, *common = overridden_setting(name, rows, count), *replacement = replacement_of(name);
+    for (int i = 0; i < count; i++) {
+        for (int rank = 0; stele_setting_name(&rows[i], rank) != NULL; rank++)
+            keep_nearer(name, stele_setting_name(&rows[i], rank), &nearest);
+    }
+    for (size_t i = 0; i < STELE_ARRAY_LEN(kafka_settings); i++) {
+        if (stele_setting_name_distance(name, kafka_settings[i].name) <= TYPO_EDITS_MAX)
+            keep_nearer(name, kafka_settings[i].name, &nearest);
+    }
+    if (of_topic != NULL)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s is a topic setting; a node's default for it is '%s'",
+                            name, of_topic->name);
+    else if (common != NULL)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin,
+                            "%.150s is refused: a listener can override only ssl.* settings; set %s for the whole node",
+                            name, common);
+    else if (replacement != NULL)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin, "%.150s is refused: " NO_SECURITY "; %s", name,
+                            replacement);
+    else if (is_of_security(name) && stele_setting_name_distance(name, nearest) > TYPO_EDITS_MAX)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin,
+                            "%.100s is refused: " NO_SECURITY "; remove it only if the node may serve without it",
+                            name);
+    else
+        stele_config_report(config, STELE_LEVEL_ERROR, origin, "there is no node setting '%.100s'; the nearest is '%s'",
+                            name, nearest);
+}
+
+void stele_config__take_foreign(struct stele_node_config *config, const char *name, const char *value,
+                                const char *origin)
+{
+    const struct kafka_setting *known = kafka_settings, *end = known + STELE_ARRAY_LEN(kafka_settings);
+    while (known < end && strcmp(known->name, name) != 0)
+        known++;
+    if (known == end)
+        refuse_unknown(config, name, origin);
+    else if (known->only == NULL) /* brokers that shared a ZooKeeper would each run alone */
+        stele_config_report(config, strcmp(name, "zookeeper.connect") == 0 ? STELE_LEVEL_WARN : STELE_LEVEL_INFO,
+                            origin, "%s is ignored: %s", name, known->why);
+    else if (strcasecmp(value, known->only) != 0)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s can only be %s: %s", name,
+                            known->only[0] != 0 ? known->only : "empty", known->why);
+}

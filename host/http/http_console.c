@@ -1,0 +1,300 @@
+/* A thread touches only its own request, and the console's constant fields and is_stopped. */
+#include "host/http/http_console.h"
+
+#include "base/crypto.h"
+#include "base/list.h"
+#include "console/api.h"
+#include "console/assets.h"
+#include "console/host_check.h"
+#include "doctor/report_json.h"
+#include "host/client/client_host.h"
+#include "host/client/doctor_run.h"
+#include "host/http/http_login.h"
+#include "host/system/clock.h"
+#include "host/system/heap.h"
+#include "host/system/jobs.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* A request starts no call to the cluster after REQUEST_MS, which includes its wait for a thread. */
+enum { REQUEST_MS = 8000, DOCTOR_TIMEOUT_MS = 3000 };
+#define CALL_TIMEOUT_MS "3000"
+
+struct stele_http_console {
+    struct stele_env *env;
+    char *hosts;                 /* comma separated */
+    const char *records_refusal; /* NULL: records are shown */
+    bool refuses_proxies;        /* records are not shown to a forwarded request */
+    char local_address[STELE_ADDRESS_BYTES], advertised_address[STELE_ADDRESS_BYTES];
+    struct stele_tls *tls; /* the node's; NULL: plaintext */
+    struct stele_http_login login;
+    atomic_bool is_stopped;
+    struct stele_jobs *jobs; /* NULL until the first API request */
+    struct stele_list pending;
+    int pending_count, pending_max, threads;
+};
+
+struct pending {
+    struct stele_list link;
+    struct stele_http_console *console;
+    struct stele_job job;
+    int64_t deadline_us;
+    struct stele_credentials credentials; /* of the browser's user; all zero if none are needed */
+    struct stele_console_request request;
+    struct stele_console_response response;
+    stele_http_console_done *done;
+    void *arg;
+};
+
+/* On the console's threads. */
+
+static bool is_late(struct stele_console_request *request)
+{
+    const struct pending *pending = STELE_CONTAINER_OF(request, struct pending, request);
+    return pending->console->is_stopped || stele_clock_mono_us() > pending->deadline_us;
+}
+
+static struct stele_result run_doctor(struct stele_console_request *request, cJSON **out_report)
+{
+    const struct pending *pending = STELE_CONTAINER_OF(request, struct pending, request);
+    const struct stele_http_console *console = pending->console;
+    struct stele_result admitted =
+        console->login.is_needed ? stele_http_login_check(request->client) : (struct stele_result){.code = 0};
+    if (admitted.code != 0)
+        return admitted;
+    struct stele_mem mem;
+    struct stele_report report;
+    stele_mem_init(&mem, stele_heap_source(), 0);
+    const struct stele_doctor_options options = {.mem = &mem,
+                                                 .bootstrap = console->local_address,
+                                                 .tls = console->tls,
+                                                 .credentials = console->login.is_needed ? &pending->credentials : NULL,
+                                                 .command_bootstrap = console->advertised_address,
+                                                 .timeout_ms = DOCTOR_TIMEOUT_MS,
+                                                 .is_stopped = &console->is_stopped};
+    enum stele_err err = stele_doctor_run(&options, &report);
+    if (err == STELE_OK) {
+        *out_report = stele_report_json(&report);
+        err = *out_report != NULL ? STELE_OK : STELE_NO_MEMORY;
+        stele_report_deinit(&report);
+    }
+    struct stele_result result = {.code = (int)err};
+    if (err != STELE_OK)
+        (void)snprintf(result.text, sizeof(result.text), "the doctor did not finish: %s", stele_err_text(err));
+    return result;
+}
+
+/* The only place where a request gets its client. Requests share no client, and none stays connected between them. */
+static void serve(struct pending *pending)
+{
+    enum { WITHOUT_LOGIN = 2 };
+    const struct stele_http_login *login = &pending->console->login;
+    struct stele_setting settings[] = {
+        {"client.id", "stele-console"},
+        {"request.timeout.ms", CALL_TIMEOUT_MS},
+        {"security.protocol", pending->console->tls != NULL ? "sasl_ssl" : "sasl_plaintext"},
+        {"sasl.mechanism", stele_sasl_name(pending->credentials.mechanism)},
+        {"sasl.username", pending->credentials.user},
+        {"sasl.password", pending->credentials.password},
+        {NULL, NULL}};
+    if (!login->is_needed)
+        settings[WITHOUT_LOGIN] = (struct stele_setting){NULL, NULL};
+    struct stele_result result;
+    pending->request.client =
+        stele_client_new_with_tls(pending->console->local_address, settings, pending->console->tls, &result);
+    pending->response = pending->request.client != NULL ? stele_console_serve(&pending->request)
+                                                        : stele_console_refusal(503, result.text);
+    stele_client_free(pending->request.client);
+}
+
+static void work(struct stele_job *job)
+{
+    struct pending *pending = STELE_CONTAINER_OF(job, struct pending, job);
+    serve(pending);
+    if (pending->response.status != 401 || pending->console->login.fallback == STELE_SASL_NONE)
+        return;
+    free(pending->response.json);
+    pending->credentials.mechanism = pending->console->login.fallback;
+    serve(pending);
+}
+
+/* On the control shard. */
+
+static void respond(const struct stele_http_console *console, int status, const char *type, const void *bytes,
+                    size_t count, stele_http_console_done *done, void *arg)
+{
+    struct stele_buf *body = bytes != NULL ? stele_buf_new(console->env->mem, STELE_MEM_HOST, count) : NULL;
+    if (body != NULL) {
+        memcpy(body->bytes, bytes, count);
+        body->count = count;
+    }
+    done(arg, status, type, body);
+    stele_buf_unref(body);
+}
+
+static void respond_json(const struct stele_http_console *console, const struct stele_console_response *response,
+                         stele_http_console_done *done, void *arg)
+{
+    respond(console, response->status, "application/json", response->json,
+            response->json != NULL ? strlen(response->json) : 0, done, arg);
+}
+
+static void pending_free(struct pending *pending)
+{
+    pending->console->pending_count--;
+    stele_list_remove(&pending->link);
+    free(pending->response.json);
+    stele_wipe(&pending->credentials, sizeof(pending->credentials));
+    stele_mem_free(pending->console->env->mem, pending);
+}
+
+static void finish(struct stele_task *task)
+{
+    struct pending *pending = STELE_CONTAINER_OF(task, struct pending, job.task);
+    respond_json(pending->console, &pending->response, pending->done, pending->arg);
+    pending_free(pending);
+}
+
+/* Returns why the request cannot start, or NULL when it has started. */
+static const char *start(struct stele_http_console *console, const struct stele_console_request *request,
+                         const struct stele_credentials *credentials, stele_http_console_done *done, void *arg)
+{
+    if (console->is_stopped)
+        return "this node is stopping; open the console of another node";
+    if (console->threads == 0)
+        return "the file descriptor limit is too low for the console; raise LimitNOFILE or ulimit -n";
+    if (console->pending_count >= console->pending_max)
+        return "too many console requests are pending; try again";
+    if (console->jobs == NULL)
+        console->jobs = stele_jobs_new(console->env->mem, console->threads);
+    struct pending *pending =
+        console->jobs != NULL ? stele_mem_alloc(console->env->mem, STELE_MEM_HOST, sizeof(*pending)) : NULL;
+    if (pending == NULL)
+        return "the node is out of memory or threads";
+    *pending = (struct pending){.console = console,
+                                .job = {.work = work, .env = console->env, .task.run = finish},
+                                .deadline_us = stele_clock_mono_us() + (int64_t)REQUEST_MS * 1000,
+                                .credentials = *credentials,
+                                .request = *request,
+                                .done = done,
+                                .arg = arg};
+    stele_list_push(&console->pending, &pending->link);
+    console->pending_count++;
+    stele_jobs_start(console->jobs, &pending->job);
+    return NULL;
+}
+
+/* Returns a refusal, or status 0 when the request has started. */
+static struct stele_console_response admit(struct stele_http_console *console, const struct stele_http_head *head,
+                                           stele_http_console_done *done, void *arg)
+{
+    struct stele_console_request request = {
+        .route = stele_console_route(head->path), .is_late = is_late, .doctor = run_doctor};
+    struct stele_error error;
+    struct stele_credentials credentials = {.mechanism = STELE_SASL_NONE};
+    if (console->login.refusal != NULL)
+        return stele_console_refusal(403, console->login.refusal);
+    if (request.route->shows_records && console->records_refusal != NULL)
+        return stele_console_refusal(403, console->records_refusal);
+    if (request.route->shows_records && console->refuses_proxies && head->is_forwarded)
+        return stele_console_refusal(403, "records are hidden because the request came through a proxy; to show them "
+                                          "to everyone who can open the console, set http.console.records=always");
+    if (stele_console_query_read(head->query, head->query_bytes, &request.query, &error) != STELE_OK)
+        return stele_console_refusal(400, error.text);
+    if (console->login.is_needed && !stele_http_login_read(&console->login, head, &credentials))
+        return stele_console_refusal(401, "sign in with the name and password of a user of this cluster");
+    const char *why = start(console, &request, &credentials, done, arg);
+    stele_wipe(&credentials, sizeof(credentials));
+    return why != NULL ? stele_console_refusal(503, why) : (struct stele_console_response){.status = 0};
+}
+
+static const struct stele_console_asset *find_asset(const char *path)
+{
+    const struct stele_console_asset *asset = stele_console_assets;
+    while (asset->path != NULL && strcmp(asset->path, path) != 0)
+        asset++;
+    return asset->path != NULL ? asset : NULL;
+}
+
+bool stele_http_console_has(const char *path)
+{
+    return find_asset(path) != NULL || stele_console_route(path) != NULL;
+}
+
+void stele_http_console_serve(struct stele_http_console *console, const struct stele_http_head *head,
+                              stele_http_console_done *done, void *arg)
+{
+    static const char wrong_host[] = "The console does not accept this Host header. Open it by IP address or as "
+                                     "localhost, or add the name to http.console.hosts.\n";
+    const struct stele_console_asset *asset = find_asset(head->path);
+    if (!stele_console_host_is_allowed(head->host, head->host_bytes, console->hosts)) {
+        respond(console, 403, "text/plain; charset=utf-8", wrong_host, strlen(wrong_host), done, arg);
+    } else if (asset != NULL) {
+        respond(console, 200, asset->type, asset->bytes, asset->count, done, arg);
+    } else {
+        struct stele_console_response refusal = admit(console, head, done, arg);
+        if (refusal.status != 0)
+            respond_json(console, &refusal, done, arg);
+        free(refusal.json);
+    }
+}
+
+static void set_records_policy(struct stele_http_console *console, const char *setting, const char *host)
+{
+    console->refuses_proxies = strcmp(setting, "loopback") == 0;
+    if (strcmp(setting, "never") == 0)
+        console->records_refusal = "records are hidden because http.console.records is never";
+    else if (console->refuses_proxies && !stele_host_is_loopback(host))
+        console->records_refusal = "records are hidden because http.listener is not a loopback address; to show them "
+                                   "to everyone who can reach it, set http.console.records=always";
+}
+
+struct stele_http_console *stele_http_console_new(struct stele_env *env, const struct stele_settings *settings,
+                                                  const char *host, const struct stele_listeners *listeners,
+                                                  struct stele_tls *tls)
+{
+    const struct stele_listener *listener = stele_listeners_peer(listeners);
+    const char *hosts = stele_settings_text(settings, "http.console.hosts");
+    const char *loopback = strcmp(listener->host, "::") == 0 ? "::1" : "127.0.0.1";
+    size_t hosts_bytes = strlen(host) + strlen(hosts) + sizeof(",");
+    struct stele_http_console *console = stele_mem_alloc(env->mem, STELE_MEM_HOST, sizeof(*console) + hosts_bytes);
+    if (console == NULL)
+        return NULL;
+    console->env = env;
+    console->hosts = (char *)(console + 1);
+    (void)snprintf(console->hosts, hosts_bytes, "%s,%s", host, hosts);
+    set_records_policy(console, stele_settings_text(settings, "http.console.records"), host);
+    stele_address_join(stele_host_is_any(listener->host) ? loopback : listener->host, listener->port,
+                       console->local_address);
+    stele_address_join(listener->told_host, listener->told_port, console->advertised_address);
+    console->tls = tls;
+    console->login = stele_http_login_of(settings, listeners, host);
+    if (tls != NULL) /* the certificate need not name the loopback address */
+        memcpy(console->local_address, console->advertised_address, sizeof(console->local_address));
+    stele_list_init(&console->pending);
+    return console;
+}
+
+void stele_http_console_limit(struct stele_http_console *console, int pending_max, int threads)
+{
+    console->pending_max = pending_max;
+    console->threads = threads;
+}
+
+void stele_http_console_stop(struct stele_http_console *console)
+{
+    console->is_stopped = true;
+}
+
+void stele_http_console_free(struct stele_http_console *console)
+{
+    if (console == NULL)
+        return;
+    stele_http_console_stop(console);
+    stele_jobs_free(console->jobs);
+    while (!stele_list_is_empty(&console->pending))
+        pending_free(STELE_CONTAINER_OF(console->pending.next, struct pending, link));
+    stele_mem_free(console->env->mem, console);
+}
