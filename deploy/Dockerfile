@@ -11,7 +11,7 @@ COPY . .
 RUN cmake --preset release && cmake --build build/release --target steled stele
 RUN deploy/root.sh /out build/release/bin/steled build/release/bin/stele
 
-FROM scratch
+FROM scratch AS stele
 COPY --from=build /out/ /
 USER 7835:7835
 VOLUME /var/lib/stele
