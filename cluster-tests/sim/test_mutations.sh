@@ -70,6 +70,9 @@ table='
 37  file_loss         1    quick
 38  file_loss         1    quick
 39  file_loss         1    quick
+160 log_choice        1    quick
+161 log_choice        1    quick
+162 log_choice        1    quick
 42  compaction_rules  1    quick
 43  compaction_rules  1    quick
 43  compaction        1    quick
@@ -198,7 +201,7 @@ off() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
-    membership_model) "$bin/replication_membership_model" "$guard" ;;
+    membership_model | log_choice) "$bin/replication_$program" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
@@ -211,7 +214,7 @@ off() {
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
     membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
-    group_membership | group_migration) ! grep -q FAILED "$work/off" || echo 1 ;;
+    group_membership | group_migration | log_choice) ! grep -q FAILED "$work/off" || echo 1 ;;
     node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | sed -n 1p ;;
     esac
@@ -230,7 +233,7 @@ on() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
-    membership_model) "$bin/replication_membership_model" ;;
+    membership_model | log_choice) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
