@@ -1,8 +1,9 @@
 stele_module(node
     SOURCES
-        api/access.c
-        api/access_filters.c
-        api/access_guard.c
+        access/access.c
+        access/access_filters.c
+        access/access_guard.c
+        access/quota_gate.c
         api/auto_create.c
         api/dispatch.c
         api/failover_wait.c
@@ -40,7 +41,6 @@ stele_module(node
         api/handle_update_level.c
         api/handle_users.c
         api/handle_voters.c
-        api/quota_gate.c
         api/turn_call.c
         broker/broker.c
         broker/broker_rounds.c
@@ -82,6 +82,7 @@ stele_module(node
         core/listeners.c
         core/login_config.c
         core/nodes.c
+        core/peer_client.c
         core/peer_list.c
         core/principal_mapping.c
         core/quorum_loss.c

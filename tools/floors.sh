@@ -87,7 +87,7 @@ check_order() {
 check_order storage files segment log cleaner dirs inspect
 check_order host system disk tls net client http config .
 check_order cli common records admin cluster inspect .
-check_order node core metadata quorum partition controller broker coordinator net observe api kafka .
+check_order node core metadata quorum partition controller broker coordinator net observe access api kafka .
 
 while read -r file; do
     complain "$file includes the inside of a partition: use partition.h, partitions.h or operation.h"

@@ -145,6 +145,10 @@ struct stele_node_context {
     _Atomic bool is_ready;       /* clients are served */
     struct stele_listeners listeners;
     struct stele_login_config login;
+    struct {
+        bool is_on, allows_if_no_acl;
+        const char *super_users;
+    } access; /* constant; the settings of node/access/access.h */
 
     _Atomic int32_t feature_level; /* the cluster's, as far as this node has applied the metadata; 0: not known yet */
     _Atomic bool is_view_stale;    /* there was no memory to publish the latest metadata */

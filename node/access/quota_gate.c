@@ -1,4 +1,4 @@
-#include "node/api/quota_gate.h"
+#include "node/access/quota_gate.h"
 
 #include "node/core/context.h"
 #include "node/metadata/metadata_view.h"

@@ -1,9 +1,9 @@
 /* What the guard does to a response (stele_access.filter). A filter gives refused items their errors and names back, or
  * leaves out what the principal may not describe. */
-#ifndef STELE_NODE_API_ACCESS_FILTERS_H
-#define STELE_NODE_API_ACCESS_FILTERS_H
+#ifndef STELE_NODE_ACCESS_ACCESS_FILTERS_H
+#define STELE_NODE_ACCESS_ACCESS_FILTERS_H
 
-#include "node/api/access.h"
+#include "node/access/access.h"
 
 /** The arrays of a request and of its response belong to the call, but the generated structs declare them const. */
 static inline void *stele_access_writable(const void *items)

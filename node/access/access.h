@@ -8,22 +8,16 @@
  *     retry that, and would give up on a denial.
  *
  * Unless noted, call these on the call's shard. They leave the shard's view as it is, so borrowed topics stay valid. */
-#ifndef STELE_NODE_API_ACCESS_H
-#define STELE_NODE_API_ACCESS_H
+#ifndef STELE_NODE_ACCESS_ACCESS_H
+#define STELE_NODE_ACCESS_ACCESS_H
 
+#include "node/core/context.h"
 #include "node/core/route.h"
 #include "node/metadata/authorizer.h"
 #include "node/net/server_call.h"
 #include "proto/acl.h"
 
 #define STELE_AUTHORIZER_CLASS "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-
-/** The node's part. Any shard may use it. */
-struct stele_access_control {
-    /* Constant after init. */
-    bool is_on, allows_if_no_acl;
-    const char *super_users;
-};
 
 /** An item of a request that its handler must not act on. */
 struct stele_refused_item {
@@ -47,9 +41,6 @@ struct stele_access {
     struct stele_refused_item *items;               /* one for each item of the request; NULL: none is refused */
     int64_t view_offset;                            /* of the view that decided */
 };
-
-/** Borrows `settings`, which must not change. */
-void stele_access_control_init(struct stele_access_control *control, const struct stele_settings *settings);
 
 /** Sets `call->access` for the connection's principal, or for the parent's, and takes the shard's latest view. False:
  * the call has ended. */
@@ -77,8 +68,7 @@ const char *stele_access_message(struct stele_server_call *call, enum stele_oper
 int32_t stele_access_operations(struct stele_server_call *call, enum stele_resource_type type, const char *name);
 
 /** On any shard: the authorizer for `principal` at `host`, over that shard's current view. */
-struct stele_authorizer stele_access_authorizer(const struct stele_access_control *control,
-                                                const struct stele_shard *shard, const char *principal,
+struct stele_authorizer stele_access_authorizer(const struct stele_shard *shard, const char *principal,
                                                 const char *host);
 
 /** Lets a group step hide the topics that the call may not describe. `shard` runs the step, and `viewer` outlives it.

@@ -1,7 +1,7 @@
 /* The rule of every native API. proto/api.def has the simple rules, and GUARD(stem) there is guard_<stem> here. A rule
  * returns whether the handler may run. If not, it has filled in the response or set `close_why`. */
-#include "node/api/access_filters.h"
-#include "node/api/services.h"
+#include "node/access/access_filters.h"
+#include "node/net/session.h"
 
 #include <string.h>
 

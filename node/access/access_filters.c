@@ -1,4 +1,4 @@
-#include "node/api/access_filters.h"
+#include "node/access/access_filters.h"
 
 #include "coordinator/groups.h"
 #include "node/metadata/metadata_view.h"

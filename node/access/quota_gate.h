@@ -9,8 +9,8 @@
  *   the connection's last records, or at its first fetch.
  *
  * The response's throttle_time_ms is the debt that is left, or for a fetch the time until its turn. */
-#ifndef STELE_NODE_API_QUOTA_GATE_H
-#define STELE_NODE_API_QUOTA_GATE_H
+#ifndef STELE_NODE_ACCESS_QUOTA_GATE_H
+#define STELE_NODE_ACCESS_QUOTA_GATE_H
 
 #include "node/net/server_call.h"
 

@@ -1,27 +1,15 @@
-#include "node/api/access.h"
+#include "node/access/access.h"
 
 #include "base/utf8.h"
 #include "coordinator/groups.h"
-#include "node/api/services.h"
 #include "node/metadata/metadata_view.h"
 #include "node/net/identity.h"
+#include "node/net/session.h"
 
 #include <stdio.h>
 #include <string.h>
 
 enum { SHOWN_BYTES = 256 };
-
-void stele_access_control_init(struct stele_access_control *control, const struct stele_settings *settings)
-{
-    control->is_on = stele_settings_text(settings, "authorizer.class.name")[0] != 0;
-    control->allows_if_no_acl = stele_settings_bool(settings, "allow.everyone.if.no.acl.found");
-    control->super_users = stele_settings_text(settings, "super.users");
-}
-
-static struct stele_access_control *control_of(const struct stele_server_call *call)
-{
-    return &stele_services_of(call->session)->access;
-}
 
 /* The first view is published when the node has caught up with the metadata log. */
 static const struct stele_acl_index *current_acls(const struct stele_shard *shard)
@@ -29,13 +17,12 @@ static const struct stele_acl_index *current_acls(const struct stele_shard *shar
     return shard->view != NULL && !shard->node->is_view_stale ? shard->view->security->acl_index : NULL;
 }
 
-struct stele_authorizer stele_access_authorizer(const struct stele_access_control *control,
-                                                const struct stele_shard *shard, const char *principal,
+struct stele_authorizer stele_access_authorizer(const struct stele_shard *shard, const char *principal,
                                                 const char *host)
 {
     return (struct stele_authorizer){.acls = current_acls(shard),
-                                     .allows_if_no_acl = control->allows_if_no_acl,
-                                     .is_super_user = stele_is_super_user(control->super_users, principal),
+                                     .allows_if_no_acl = shard->node->access.allows_if_no_acl,
+                                     .is_super_user = stele_is_super_user(shard->node->access.super_users, principal),
                                      .principal = principal,
                                      .host = host};
 }
@@ -43,7 +30,7 @@ struct stele_authorizer stele_access_authorizer(const struct stele_access_contro
 static struct stele_authorizer authorizer_on(const struct stele_server_call *call, const struct stele_shard *shard)
 {
     return (struct stele_authorizer){.acls = current_acls(shard),
-                                     .allows_if_no_acl = control_of(call)->allows_if_no_acl,
+                                     .allows_if_no_acl = call->shard->node->access.allows_if_no_acl,
                                      .is_super_user = call->access->is_super_user,
                                      .principal = call->access->principal,
                                      .legacy_principal = call->access->legacy_principal,
@@ -75,7 +62,7 @@ static const char *host_of(struct stele_server_call *call)
 
 void stele_access_set_principal(struct stele_server_call *call, const char *principal, const char *legacy_principal)
 {
-    const char *super_users = control_of(call)->super_users;
+    const char *super_users = call->shard->node->access.super_users;
     call->access->principal = principal;
     call->access->legacy_principal = legacy_principal;
     call->access->is_super_user = stele_is_super_user(super_users, principal) ||
