@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
 #include "storage/log/log_struct.h"
 

@@ -4,7 +4,6 @@
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "node/partition/partition_struct.h"
 #include "storage/files/history.h"
 #include "storage/files/resync.h"
 
@@ -163,7 +162,7 @@ static bool has_open_log(struct cluster_node *node, const struct cluster_topic *
     for (struct stele_list *at = all->next; at != all; at = at->next) {
         const struct stele_partition *it = STELE_CONTAINER_OF(at, struct stele_partition, all);
         if (it->key.number == number && stele_uuid_equal(&it->key.topic_id, &topic->id) &&
-            (it->log != NULL || it->opened != NULL))
+            (it->log != NULL || cluster_probe_holds_log_back(it)))
             return true;
     }
     return false;

@@ -7,7 +7,6 @@
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "node/coordinator/group_service.h"
 #include "node/partition/internal_log.h"
-#include "node/partition/partition_struct.h"
 
 /* Both the node and the group machine configure uthash. This file changes no table. */
 #undef uthash_malloc

@@ -3,7 +3,6 @@
  * are over. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
-#include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 #include <string.h>

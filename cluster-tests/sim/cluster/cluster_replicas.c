@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "node/partition/partition_struct.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -327,7 +326,7 @@ static void check_members(struct look *look, const struct stele_node_set *member
         bool has_lost = node->is_amnesiac || !has_heard_of(look, node);
         bool may_lack = (has_lost && (!look->topic->flushes_before_ack || node->is_wiped)) ||
                         replica->files == CLUSTER_FILES_REFILLING;
-        if (replica->of == NULL || replica->of->state != STELE_PARTITION_OPEN || may_lack)
+        if (replica->of == NULL || !cluster_probe_is_online(replica->of) || may_lack)
             continue;
         int64_t end_offset = stele_log_end_offset(replica->of->log);
         if (end_offset < high_watermark)
@@ -509,7 +508,7 @@ static bool lost_unsynced_segment(const struct look *look)
 {
     const struct stele_log *log = look->of->log;
     return look->node->is_amnesiac && !look->topic->flushes_before_ack && stele_log_damaged_count(log) > 0 &&
-           stele_log_damage_offset(log) >= look->of->open.recovery_point;
+           stele_log_damage_offset(log) >= cluster_probe_opened_at(look->of);
 }
 
 /* D33: a replica that lost files is complete again before it is in the ISR, unless an unclean election chose it. */
@@ -756,14 +755,17 @@ void cluster_replicas_check(struct cluster_node *node)
         node->known[i].is_there = false;
     for (struct stele_list *at = all->next; at != all; at = at->next) {
         const struct stele_partition *of = STELE_CONTAINER_OF(at, struct stele_partition, all);
-        if (of->state == STELE_PARTITION_REMOVED)
+        if (cluster_probe_is_removed(of))
             continue;
-        bool is_open = of->state != STELE_PARTITION_OPENING && of->log != NULL;
+        const bool has_run = of->shard->env == node->server.stepped_env; /* only its shard changes a partition */
+        const bool is_open = has_run && cluster_probe_uses_log(of);
         struct cluster_known *known = know(node, of, is_open);
         if (known == NULL)
             continue;
         known->is_there = true;
-        if (!is_open && of->opened == NULL && known->replica->files == CLUSTER_FILES_UNNOTICED) {
+        if (!has_run)
+            continue;
+        if (!is_open && !cluster_probe_holds_log_back(of) && known->replica->files == CLUSTER_FILES_UNNOTICED) {
             struct look last = look_at(node, known);
             if (of->log != NULL && stele_log_start_offset(of->log) > known->replica->start_offset)
                 check_start(&last, stele_log_start_offset(of->log)); /* retention ran in the same event */

@@ -4,7 +4,6 @@
  * lost. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
-#include "node/partition/partition_struct.h"
 #include "storage/files/checkpoint.h"
 
 #include <stdio.h>
@@ -23,7 +22,7 @@ static bool is_elsewhere(struct cluster *run, const struct cluster_node *node, c
         const struct cluster_replica *replica = &other->replicas[known->topic - run->book.topics][known->number];
         if (other == node || !cluster_node_lives(other) || replica->of == NULL || other->rots > 0)
             continue;
-        if (replica->of->state == STELE_PARTITION_OPEN && replica->start_offset <= batch->base_offset &&
+        if (cluster_probe_is_online(replica->of) && replica->start_offset <= batch->base_offset &&
             stele_log_recovery_point(replica->of->log) >= batch->end_offset)
             return true;
     }
@@ -70,7 +69,7 @@ static const struct cluster_batch *pick(struct cluster_node *node, const struct 
 {
     const struct stele_partition *of = known->of;
     const struct cluster_partition *partition = &known->topic->partitions[known->number];
-    if (of->state != STELE_PARTITION_OPEN || of->log == NULL || !partition->has_state || known->topic->is_gone)
+    if (!cluster_probe_is_online(of) || of->log == NULL || !partition->has_state || known->topic->is_gone)
         return NULL;
     int64_t start = stele_log_start_offset(of->log), end = end_of(node, known);
     return start < end ? usable(node, known, stele_prng_range(prng, start, end - 1)) : NULL;

@@ -16,6 +16,7 @@
 #include "cluster-tests/sim/cluster/cluster_budget.h"
 #include "cluster-tests/sim/cluster/cluster_excuses.h"
 #include "cluster-tests/sim/cluster/cluster_plan.h"
+#include "cluster-tests/sim/cluster/cluster_probe.h"
 #include "cluster-tests/sim/cluster/cluster_watch.h"
 #include "cluster-tests/sim/runtime/sim_client.h"
 #include "cluster-tests/sim/runtime/sim_server.h"

@@ -166,6 +166,7 @@ static void run_timer(struct sim_event *event)
 static void after_event(struct sim_env *env)
 {
     struct sim_server *server = env->owner;
+    server->stepped_env = &env->env;
     if (server->stepped != NULL && server->node != NULL)
         server->stepped(server);
     if (sim_disk_is_stopped(server->disk) && server->end.slot == 0) {
