@@ -195,6 +195,7 @@ static enum cluster_harm harm_of(const struct cluster_fault *fault)
     case CLUSTER_LOSE_FILES:
     case CLUSTER_BIT_ROT:
     case CLUSTER_HEADER_ROT:
+    case CLUSTER_BAD_SECTOR:
         return CLUSTER_HARM_FILES;
     default:
         return CLUSTER_HARM_NONE;

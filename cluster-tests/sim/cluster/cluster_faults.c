@@ -354,10 +354,11 @@ static void strike(struct cluster *run, const struct cluster_fault *fault)
         break;
     case CLUSTER_BIT_ROT:
     case CLUSTER_HEADER_ROT:
+    case CLUSTER_BAD_SECTOR:
         if (run->plan.frame.is_strict)
-            cluster_rot_any(node, (uint64_t)fault->arg, fault->kind == CLUSTER_HEADER_ROT);
-        else if (fault->kind == CLUSTER_BIT_ROT)
-            cluster_rot(node, (uint64_t)fault->arg);
+            cluster_rot_any(node, fault);
+        else if (fault->kind != CLUSTER_HEADER_ROT)
+            cluster_rot(node, fault);
         break;
     case CLUSTER_ROT:
         rot(node, fault);

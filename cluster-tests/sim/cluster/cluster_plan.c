@@ -67,7 +67,8 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "lost files",
                                                            "remounts",
                                                            "policies",
-                                                           "rotten headers"};
+                                                           "rotten headers",
+                                                           "unreadable sectors"};
     return names[class];
 }
 
@@ -281,6 +282,9 @@ static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cl
     } else if (class == CLUSTER_CLASS_ROT || class == CLUSTER_CLASS_HEADER_ROT) {
         fault->kind = class == CLUSTER_CLASS_ROT ? CLUSTER_BIT_ROT : CLUSTER_HEADER_ROT;
         fault->arg = draw(maker, 0, INT32_MAX);
+    } else if (class == CLUSTER_CLASS_BAD_SECTOR) {
+        fault->kind = CLUSTER_BAD_SECTOR;
+        fault->arg = draw(maker, 0, INT32_MAX);
     } else if (class >= CLUSTER_CLASS_DELAY) {
         draw_link(maker, fault, class);
     } else {
@@ -425,6 +429,7 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
         is_on = is_on && ((plan->no_classes >> class) & 1) == 0 && class != CLUSTER_CLASS_REPLACEMENT;
         is_on = is_on && (class != CLUSTER_CLASS_POLICY || cluster_plan_compacts(plan));
         is_on = is_on && (class != CLUSTER_CLASS_HEADER_ROT || is_strict);
+        is_on = is_on && class != CLUSTER_CLASS_BAD_SECTOR; /* only scripts inject it until replicas refetch */
         /* Made anew while a node is away, a topic has too few replicas to lose another for good. */
         has_gone = has_gone && !(class == CLUSTER_CLASS_TOPICS && is_on);
         for (int node = 0; node < plan->node_count && is_on && !is_calm; node++) {
@@ -438,7 +443,8 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
             if (class == CLUSTER_CLASS_VOTERS && (plan->node_count < 3 || has_gone))
                 continue;
             bool is_of_one = class == CLUSTER_CLASS_CLOCK_ERROR || class == CLUSTER_CLASS_WIPE ||
-                             (!is_strict && (class == CLUSTER_CLASS_FILE_LOSS || class == CLUSTER_CLASS_ROT));
+                             (!is_strict && (class == CLUSTER_CLASS_FILE_LOSS || class == CLUSTER_CLASS_ROT ||
+                                             class == CLUSTER_CLASS_BAD_SECTOR));
             if (is_of_one && (node != wiped || plan->node_count < 3))
                 continue;
             make_class(&maker, (enum cluster_class) class, mean_us);

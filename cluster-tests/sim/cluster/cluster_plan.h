@@ -66,7 +66,8 @@
     F(LOSE_FILES, "lose-files", FILE_LOSS)                                                                             \
     F(REMOUNT, "remount", CACHE_LOSS)       /* killed, and its page cache is lost within the same boot */              \
     F(BIT_ROT, "bit-rot", ROT)              /* of a batch that a has synced, and another in sync too; arg: seed */     \
-    F(HEADER_ROT, "header-rot", HEADER_ROT) /* strict runs: of its base offset or leader epoch, which no CRC covers */
+    F(HEADER_ROT, "header-rot", HEADER_ROT) /* strict runs: of its base offset or leader epoch, which no CRC covers */ \
+    F(BAD_SECTOR, "bad-sector", BAD_SECTOR) /* as bit-rot, but reads of one sector of the batch fail */
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -106,6 +107,7 @@ enum cluster_class {
     CLUSTER_CLASS_CACHE_LOSS,
     CLUSTER_CLASS_POLICY,
     CLUSTER_CLASS_HEADER_ROT,
+    CLUSTER_CLASS_BAD_SECTOR,
     CLUSTER_CLASS_COUNT
 };
 

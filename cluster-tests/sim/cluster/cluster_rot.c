@@ -4,6 +4,7 @@
  * lost. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
+#include "cluster-tests/sim/runtime/sim_image.h"
 #include "storage/files/checkpoint.h"
 
 #include <stdio.h>
@@ -119,26 +120,67 @@ void cluster_forget_repaired_rot(struct cluster_node *node, const struct cluster
         *rot = (struct cluster_rot){.to = 0};
 }
 
-static void note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number,
-                     const struct stele_batch_header *header, bool has_valid_crc)
+static struct cluster_rot range_of(const struct stele_batch_header *header)
 {
-    cluster_note_rot(node, topic, number,
-                     (struct cluster_rot){.from = header->base_offset,
-                                          .to = stele_batch_last_offset(header) + 1,
-                                          .is_latent = has_valid_crc});
+    return (struct cluster_rot){.from = header->base_offset, .to = stele_batch_last_offset(header) + 1};
+}
+
+static void note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot)
+{
+    cluster_note_rot(node, topic, number, rot);
     cluster_note_replica_loss(node, topic, number);
     cluster_reach(node->run, CLUSTER_POINT_ROTTEN);
     sim_world_log(&node->run->world, "%s: offsets %lld to %lld of %s-%d rot", node->server.process.name,
-                  (long long)header->base_offset, (long long)stele_batch_last_offset(header), topic->name, number);
+                  (long long)rot.from, (long long)rot.to - 1, topic->name, number);
 }
 
-void cluster_rot(struct cluster_node *node, uint64_t seed)
+/* Unreadable sectors. */
+
+struct sector {
+    int64_t pos;
+    struct cluster_rot offsets; /* of the batches that have bytes in it */
+};
+
+/* A random sector of the batch at `place`. */
+static struct sector pick_sector(struct sim_disk *disk, const char *dir, const struct cluster_log_place *place,
+                                 const struct stele_batch_header *header, struct stele_prng *prng)
+{
+    const int64_t pos = stele_prng_range(prng, place->at, place->pos - 1);
+    struct sector sector = {.pos = pos - pos % SIM_SECTOR_BYTES, .offsets = range_of(header)};
+    struct cluster_log_place other = {.is_known = false};
+    struct stele_batch_header found;
+    for (int64_t offset = place->segment_base;
+         cluster_log_find(disk, dir, &other, offset, &found) && other.segment_base == place->segment_base &&
+         other.at < sector.pos + SIM_SECTOR_BYTES;
+         offset = other.offset) {
+        if (other.pos <= sector.pos)
+            continue;
+        sector.offsets.from = stele_min_i64(sector.offsets.from, found.base_offset);
+        sector.offsets.to = stele_max_i64(sector.offsets.to, other.offset);
+    }
+    return sector;
+}
+
+/* Its bytes are destroyed too, so the checkers, whose reads never fail, see corruption there. */
+static void spoil(struct cluster_node *node, const char *path, int64_t pos, struct stele_prng *prng)
+{
+    int64_t end = pos;
+    while (end < pos + SIM_SECTOR_BYTES &&
+           sim_disk_flip(node->server.disk, path, end, (uint8_t)stele_prng_range(prng, 1, 255)) == STELE_OK)
+        end++;
+    const enum stele_err err = sim_disk_spoil(node->server.disk, path, pos, end);
+    STELE_ASSERT(err == STELE_OK);
+    cluster_reach(node->run, CLUSTER_POINT_UNREADABLE);
+    sim_world_log(&node->run->world, "%s: %s is unreadable at %lld", node->server.process.name, path, (long long)pos);
+}
+
+void cluster_rot(struct cluster_node *node, const struct cluster_fault *fault)
 {
     struct stele_prng prng;
     struct cluster_log_place place = {.is_known = false};
     struct stele_batch_header header;
     char path[STELE_PATH_BYTES];
-    stele_prng_init(&prng, node->run->world.seed, seed);
+    stele_prng_init(&prng, node->run->world.seed, (uint64_t)fault->arg);
     if (node->known_count == 0 || !cluster_node_lives(node))
         return;
     const struct cluster_known *known = &node->known[stele_prng_below(&prng, (uint64_t)node->known_count)];
@@ -152,8 +194,17 @@ void cluster_rot(struct cluster_node *node, uint64_t seed)
     if (batch == NULL || header.base_offset != batch->base_offset || (header.crc != batch->crc && !is_cleaned))
         return;
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
-    damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
-    note_rot(node, known->topic, known->number, &header, false);
+    struct cluster_rot rot = range_of(&header);
+    if (fault->kind == CLUSTER_BAD_SECTOR) {
+        const struct sector sector = pick_sector(node->server.disk, dir, &place, &header, &prng);
+        rot = sector.offsets;
+        if (usable(node, known, rot.from) == NULL || usable(node, known, rot.to - 1) == NULL)
+            return;
+        spoil(node, path, sector.pos, &prng);
+    } else {
+        damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
+    }
+    note_rot(node, known->topic, known->number, rot);
 }
 
 /* Strict runs. */
@@ -183,14 +234,14 @@ static void flip_bit(struct cluster_node *node, const char *path, int64_t at, in
                   mask);
 }
 
-void cluster_rot_any(struct cluster_node *node, uint64_t seed, bool is_of_header)
+void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *fault)
 {
     struct cluster *run = node->run;
     struct stele_prng prng;
     struct cluster_log_place place = {.is_known = false};
     struct stele_batch_header header;
     char dir[STELE_PATH_BYTES], path[STELE_PATH_BYTES + 32];
-    stele_prng_init(&prng, run->world.seed, seed);
+    stele_prng_init(&prng, run->world.seed, (uint64_t)fault->arg);
     struct cluster_topic *topic = cluster_target(run, (int)stele_prng_range(&prng, 0, CLUSTER_TOPICS_MAX));
     const int number = (int)stele_prng_below(&prng, (uint64_t)topic->partition_count);
     const struct cluster_strict_files files = cluster_target_files(topic, number);
@@ -206,15 +257,24 @@ void cluster_rot_any(struct cluster_node *node, uint64_t seed, bool is_of_header
         header.base_offset != choice.offset)
         return;
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
-    /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/durability.md. */
-    const bool is_of_epoch = is_of_header && (stele_prng_chance(&prng, 1, 2) || files.is_compacted);
-    if (is_of_epoch)
-        flip_bit(node, path, place.at, stele_prng_range(&prng, STELE_BATCH_POS_EPOCH, STELE_BATCH_POS_MAGIC - 1),
+    struct cluster_rot rot = range_of(&header);
+    if (fault->kind == CLUSTER_BAD_SECTOR) {
+        const struct sector sector = pick_sector(node->server.disk, dir, &place, &header, &prng);
+        rot = sector.offsets;
+        if (rot.to > choice.to)
+            return;
+        spoil(node, path, sector.pos, &prng);
+    } else if (fault->kind == CLUSTER_HEADER_ROT) {
+        /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/durability.md. */
+        const bool is_of_epoch = stele_prng_chance(&prng, 1, 2) || files.is_compacted;
+        flip_bit(node, path, place.at,
+                 is_of_epoch ? stele_prng_range(&prng, STELE_BATCH_POS_EPOCH, STELE_BATCH_POS_MAGIC - 1)
+                             : stele_prng_range(&prng, 0, STELE_BATCH_POS_LENGTH - 1),
                  &prng);
-    else if (is_of_header)
-        flip_bit(node, path, place.at, stele_prng_range(&prng, 0, STELE_BATCH_POS_LENGTH - 1), &prng);
-    else
+        rot.is_latent = true;
+    } else {
         damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
-    cluster_budget_note_damage(node, topic, number, stele_batch_last_offset(&header) >= checkpointed_to);
-    note_rot(node, topic, number, &header, is_of_header);
+    }
+    cluster_budget_note_damage(node, topic, number, rot.to > checkpointed_to);
+    note_rot(node, topic, number, rot);
 }

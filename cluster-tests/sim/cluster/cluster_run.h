@@ -88,6 +88,7 @@ enum {
     P(RECOVERED, "automatic unclean elections")                                                                        \
     P(WIPED, "disks wiped")                                                                                            \
     P(ROTTEN, "batches that rotted")                                                                                   \
+    P(UNREADABLE, "sectors that became unreadable")                                                                    \
     P(ROT_TOLD, "rot found by who read it")                                                                            \
     P(REPAIRED, "damaged ranges fetched again")                                                                        \
     P(GROUP_LOADED, "group coordinators loaded")                                                                       \
@@ -402,10 +403,11 @@ void cluster_check_loss(struct cluster *run, const struct cluster_topic *topic, 
 
 /* cluster_rot.c */
 
-/** Damages a batch of the node, by a seed, or none. */
-void cluster_rot(struct cluster_node *node, uint64_t seed);
-/** The same in a strict run: any committed batch of any topic, synced or not, on a node that may be down. */
-void cluster_rot_any(struct cluster_node *node, uint64_t seed, bool is_of_header);
+/** Damages a batch of the node, or none. The fault is bit-rot or bad-sector, and its arg a seed. */
+void cluster_rot(struct cluster_node *node, const struct cluster_fault *fault);
+/** The same in a strict run: any committed batch of any topic, synced or not, on a node that may be down. Also
+ * header-rot. */
+void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *fault);
 
 void cluster_note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot);
 /** When a replica's log was opened: if its files are valid, no rot excuses it any more. */

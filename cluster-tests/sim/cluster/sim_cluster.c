@@ -176,8 +176,9 @@ static bool is_outside_budget(int point)
 /* Strict runs must reach these themselves, or the budget lets too little through. */
 static bool is_due_in_strict(int point)
 {
-    return point >= CLUSTER_POINT_POSTPONED || point == CLUSTER_POINT_ROTTEN || point == CLUSTER_POINT_WIPED ||
-           point == CLUSTER_POINT_LOST_WHILE_OPEN || point == CLUSTER_POINT_LOST_WHILE_CLOSED;
+    return point >= CLUSTER_POINT_POSTPONED || point == CLUSTER_POINT_ROTTEN || point == CLUSTER_POINT_UNREADABLE ||
+           point == CLUSTER_POINT_WIPED || point == CLUSTER_POINT_LOST_WHILE_OPEN ||
+           point == CLUSTER_POINT_LOST_WHILE_CLOSED;
 }
 
 /* What many seeds together must have reached: a place that none of them comes to is not tested. */
@@ -189,13 +190,13 @@ static bool is_all_reached(const struct wish *wish, const struct sum *sum)
     for (int i = 0; i < CLUSTER_POINT_COUNT; i++) {
         const bool is_possible = (has_strict || i < CLUSTER_POINT_POSTPONED) && (has_other || !is_outside_budget(i));
         const int64_t count = strict->reached[i] + (has_strict && is_due_in_strict(i) ? 0 : other->reached[i]);
-        if (count > 0 || !is_possible)
+        if (count > 0 || !is_possible || i == CLUSTER_POINT_UNREADABLE)
             continue;
         (void)fprintf(stderr, "never reached: %s\n", cluster_point_text((enum cluster_point)i));
         is_all = false;
     }
     for (int i = 0; i < CLUSTER_CLASS_COUNT; i++) {
-        const bool is_off = (wish->config.no_classes >> i & 1) != 0;
+        const bool is_off = (wish->config.no_classes >> i & 1) != 0 || i == CLUSTER_CLASS_BAD_SECTOR;
         const bool has_other_had = !has_other || other->faults[i] > 0 || i == CLUSTER_CLASS_HEADER_ROT;
         if (is_off || (has_other_had && (!has_strict || strict->faults[i] > 0)))
             continue;
