@@ -3,6 +3,7 @@ stele_module(coordinator
         accounts.c
         admission.c
         assignor.c
+        check.c
         classic.c
         classic_describe.c
         classic_group.c
@@ -50,6 +51,7 @@ add_library(stele_group_machine STATIC test/classic_consumer.c test/consumer.c t
 target_link_libraries(stele_group_machine PRIVATE stele_flags PUBLIC stele_test_support stele::coordinator)
 
 stele_test(test/test_assignor.c DEPS stele::coordinator)
+stele_test(test/test_check.c DEPS stele_group_machine)
 stele_test(test/test_pattern.c DEPS stele::coordinator)
 stele_fuzz(test/fuzz_pattern.c DEPS stele::coordinator CORPUS test/corpus/pattern)
 stele_test(test/test_records.c DEPS stele_group_machine ARGS ${CMAKE_BINARY_DIR}/samples)

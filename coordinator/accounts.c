@@ -87,7 +87,7 @@ void stele_coord_charge_offsets(struct stele_groups *groups, struct coord_group 
 
 void stele_coord_accounts_open(struct stele_groups *groups, struct coord_group *group)
 {
-    stele_coord_timer_init(groups, &group->reservation_timer, on_reservation_expired);
+    stele_coord_timer_init(groups, group, &group->reservation_timer, on_reservation_expired);
     if (groups->config.ledgers == NULL || !groups->is_loaded)
         return;
     stele_ledger_set(&groups->config.ledgers->groups, &group->reservation, groups->admitted);

@@ -58,6 +58,7 @@ enum stele_err stele_groups_join(struct stele_groups *groups, struct stele_group
         out_response->error_code = (int16_t)err;
     if (group == NULL) /* the join may have created it */
         group = stele_coord_group_find(groups, request->group_id);
+    coord_check(groups, group);
     return stele_coord_end(groups, stele_coord_membership_end(groups, group));
 }
 
@@ -72,6 +73,7 @@ enum stele_err stele_groups_sync(struct stele_groups *groups, struct stele_group
     enum stele_err err = type_of(group)->sync(groups, group, request, out_response);
     if (err != STELE_OK)
         out_response->error_code = (int16_t)err;
+    coord_check(groups, group);
     return stele_coord_end(groups, stele_coord_membership_end(groups, group));
 }
 
@@ -84,6 +86,7 @@ enum stele_err stele_groups_classic_heartbeat(struct stele_groups *groups, struc
         return stele_coord_end(groups, 0);
     struct coord_group *group = stele_coord_group_find(groups, request->group_id);
     out_response->error_code = (int16_t)type_of(group)->heartbeat(groups, group, request);
+    coord_check(groups, group);
     return stele_coord_end(groups, stele_coord_membership_end(groups, group));
 }
 
@@ -105,5 +108,6 @@ enum stele_err stele_groups_leave(struct stele_groups *groups, struct stele_grou
             (struct kafka_leave_group_response_members){who->member_id, who->group_instance_id, (int16_t)err};
     }
     type->end_leaving(groups, group);
+    coord_check(groups, group);
     return stele_coord_end(groups, stele_coord_membership_end(groups, group));
 }

@@ -124,7 +124,7 @@ struct classic_member *stele_classic_add(struct stele_groups *groups, struct coo
     member->group = group;
     member->is_pending = is_pending;
     stele_list_init(&member->waiters);
-    stele_coord_timer_init(groups, &member->timer, session_expired);
+    stele_coord_timer_init(groups, group, &member->timer, session_expired);
     groups->member_count += !is_pending;
     if (!enter(groups, member, id)) {
         destroy(groups, member);

@@ -8,7 +8,7 @@ struct coord_classic *stele_classic_new(struct stele_groups *groups, struct coor
     if (classic == NULL)
         return NULL;
     classic->group = group;
-    stele_coord_timer_init(groups, &classic->timer, stele_classic_timer_expired);
+    stele_coord_timer_init(groups, group, &classic->timer, stele_classic_timer_expired);
     group->records |= COORD_HAS(CLASSIC);
     group->type = stele_classic_group_type();
     return group->classic = classic;

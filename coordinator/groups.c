@@ -127,7 +127,7 @@ struct coord_group *stele_coord_group_add(struct stele_groups *groups, const cha
     group->type = stele_consumer_group_type();
     group->seen_seq = groups->seq;
     group->end_offset = group->membership_end_offset = groups->removal_end_offset;
-    stele_coord_timer_init(groups, &group->assignment_timer, on_assignment_due);
+    stele_coord_timer_init(groups, group, &group->assignment_timer, on_assignment_due);
     stele_coord_accounts_open(groups, group);
     stele_list_init(&group->history);
     stele_list_init(&group->sweep_link);
@@ -144,6 +144,8 @@ void stele_coord_group_free(struct stele_groups *groups, struct coord_group *gro
     stele_coord_timer_set(&group->assignment_timer, INT64_MAX);
     stele_coord_accounts_close(groups, group);
     stele_list_remove(&group->sweep_link);
+    if (groups->ticked == group)
+        groups->ticked = NULL;
     HASH_DELETE(hh, groups->groups, group);
     stele_mem_free(groups->mem, group);
 }
@@ -186,6 +188,7 @@ enum stele_err stele_groups_delete(struct stele_groups *groups, struct stele_gro
         group = NULL;
     }
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
+    coord_check(groups, group);
     return stele_coord_end(groups, stele_coord_group_end(groups, group));
 }
 
@@ -234,12 +237,15 @@ enum stele_err stele_groups_tick(struct stele_groups *groups, struct stele_group
         if (!stele_list_is_empty(&groups->due)) {
             struct coord_timer *timer = STELE_CONTAINER_OF(groups->due.next, struct coord_timer, due_link);
             stele_list_remove(&timer->due_link);
+            groups->ticked = timer->group;
             timer->expire(groups, timer);
         } else if (!stele_list_is_empty(&groups->sweeps)) {
-            sweep(groups, STELE_CONTAINER_OF(groups->sweeps.next, struct coord_group, sweep_link));
+            groups->ticked = STELE_CONTAINER_OF(groups->sweeps.next, struct coord_group, sweep_link);
+            sweep(groups, groups->ticked);
         } else {
             break;
         }
+        coord_check(groups, groups->ticked);
     }
     return stele_coord_end(groups, groups->end_offset);
 }

@@ -410,5 +410,6 @@ enum stele_err stele_groups_heartbeat(struct stele_groups *groups, struct stele_
     stele_coord_subscription_release(groups, heartbeat.subscription);
     stele_mem_free(groups->mem, heartbeat.owned.items);
     stele_coord_respond(groups, &heartbeat.error, &out_response->err, &out_response->message);
+    coord_check(groups, heartbeat.group);
     return stele_coord_end(groups, stele_coord_membership_end(groups, heartbeat.group));
 }

@@ -69,7 +69,7 @@ struct coord_member *stele_coord_member_add(struct stele_groups *groups, struct 
     member->session_end_ms = member->revoke_end_ms = member->grace_end_ms = member->rejoin_end_ms = INT64_MAX;
     stele_list_init(&member->connection_link);
     stele_list_init(&member->waiters);
-    stele_coord_timer_init(groups, &member->timer, on_timeout);
+    stele_coord_timer_init(groups, group, &member->timer, on_timeout);
     groups->member_count++;
     return member;
 }
@@ -325,5 +325,6 @@ void stele_groups_disconnected(struct stele_groups *groups, int64_t connection_i
             member->grace_end_ms = grace_end_ms;
             stele_coord_timer_set(&member->timer, grace_end_ms);
         }
+        coord_check(groups, member->group);
     }
 }

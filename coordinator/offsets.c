@@ -351,6 +351,7 @@ enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_gro
         out_response->result_count = request->partition_count;
     }
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
+    coord_check(groups, group);
     return stele_coord_end(groups, STELE_GUARD(55) ? stele_coord_group_end(groups, group) : 0);
 }
 
@@ -416,6 +417,7 @@ enum stele_err stele_groups_delete_offsets(struct stele_groups *groups, struct s
         }
     }
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
+    coord_check(groups, group);
     return stele_coord_end(groups, stele_coord_group_end(groups, group));
 }
 

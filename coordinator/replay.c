@@ -63,6 +63,7 @@ enum stele_err stele_groups_loaded(struct stele_groups *groups, struct stele_gro
         group->end_offset = group->membership_end_offset = end_offset;
         for (size_t i = 0; i < COORD_GROUP_TYPES; i++)
             stele_coord_group_type(i)->restore(groups, group);
+        coord_check(groups, group);
     }
     stele_coord_schedule_sweep(groups, true);
     return stele_coord_end(groups, groups->end_offset);

@@ -6,6 +6,9 @@
  *  2. No member epoch and no assignment epoch is above the group epoch.
  *  3. A member's epoch grows whenever it gives up a partition, so its earlier commits for that partition are
  *     refused from then on, even if it gets the partition back.
+ *  4. Every member has a timer that will remove it, unless it waits for a classic rebalance, which has one.
+ *  5. A group's counters, hashes and table of instances agree with its members.
+ * check.c asserts all but 3, which spans several steps.
  *
  * The first failure of a step is kept in `failure`. After it the state only has to be safe to free. */
 #ifndef STELE_COORDINATOR_STATE_H
@@ -67,6 +70,7 @@ struct coord_timer {
     struct stele_timer timer;
     struct stele_list due_link;
     struct stele_groups *groups;
+    struct coord_group *group;
     void (*expire)(struct stele_groups *groups, struct coord_timer *timer);
 };
 
@@ -221,6 +225,7 @@ struct stele_groups {
     size_t response_bytes;         /* of this step */
 
     struct coord_group *groups;
+    struct coord_group *ticked; /* whose timer or sweep is running; NULL once that has deleted it */
     int64_t member_count, offset_count;
     struct coord_connection *connections;
 
@@ -273,6 +278,21 @@ static inline size_t stele_coord_member_count(const struct coord_group *group)
     return group->type->member_count(group);
 }
 
+/** Asserts the invariants, in time proportional to the group's members and partitions. */
+void stele_coord_group_check(const struct coord_group *group);
+
+/** Follows every event that can change the group, which may be NULL. Only builds with STELE_DCHECKS check anything. */
+static inline void coord_check(const struct stele_groups *groups, const struct coord_group *group)
+{
+#ifdef STELE_DCHECKS
+    if (group != NULL && !coord_has_failed(groups))
+        stele_coord_group_check(group);
+#else
+    (void)groups;
+    (void)group;
+#endif
+}
+
 /* step.c. A function that returns NULL or false for lack of memory has set `failure`. */
 
 /** Zeroed memory. */
@@ -299,7 +319,7 @@ void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, st
 /** False: the step has failed. */
 bool stele_coord_begin(struct stele_groups *groups, struct stele_group_step *step);
 enum stele_err stele_coord_end(struct stele_groups *groups, int64_t wait_offset);
-void stele_coord_timer_init(struct stele_groups *groups, struct coord_timer *timer,
+void stele_coord_timer_init(struct stele_groups *groups, struct coord_group *group, struct coord_timer *timer,
                             void (*expire)(struct stele_groups *groups, struct coord_timer *timer));
 /** INT64_MAX cancels. Moving an armed timer to an earlier time cannot fail. */
 void stele_coord_timer_set(struct coord_timer *timer, int64_t deadline_ms);

@@ -169,12 +169,13 @@ static void on_timer(struct stele_timer *fired)
     stele_list_push(&timer->groups->due, &timer->due_link);
 }
 
-void stele_coord_timer_init(struct stele_groups *groups, struct coord_timer *timer,
+void stele_coord_timer_init(struct stele_groups *groups, struct coord_group *group, struct coord_timer *timer,
                             void (*expire)(struct stele_groups *groups, struct coord_timer *timer))
 {
     stele_timer_init(&timer->timer, on_timer);
     stele_list_init(&timer->due_link);
     timer->groups = groups;
+    timer->group = group;
     timer->expire = expire;
 }
 
