@@ -157,6 +157,7 @@ table='
 107 membership        1    quick
 108 membership        1    quick
 109 membership        1    quick
+163 membership        1    quick
 110 disks             1    quick
 111 disks             1    quick
 112 disks             1    quick
