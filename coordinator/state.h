@@ -226,6 +226,7 @@ struct stele_groups {
 
     struct coord_group *groups;
     struct coord_group *ticked; /* whose timer or sweep is running; NULL once that has deleted it */
+    uint64_t large_events;      /* see coord_check */
     int64_t member_count, offset_count;
     struct coord_connection *connections;
 
@@ -281,11 +282,13 @@ static inline size_t stele_coord_member_count(const struct coord_group *group)
 /** Asserts the invariants, in time proportional to the group's members and partitions. */
 void stele_coord_group_check(const struct coord_group *group);
 
-/** Follows every event that can change the group, which may be NULL. Only builds with STELE_DCHECKS check anything. */
-static inline void coord_check(const struct stele_groups *groups, const struct coord_group *group)
+/** Follows every event that can change the group, which may be NULL. Only builds with STELE_DCHECKS check anything.
+ * A group of more than 500 members is checked after every 16th event, or one round of heartbeats would take seconds. */
+static inline void coord_check(struct stele_groups *groups, const struct coord_group *group)
 {
 #ifdef STELE_DCHECKS
-    if (group != NULL && !coord_has_failed(groups))
+    if (group != NULL && !coord_has_failed(groups) &&
+        (stele_coord_member_count(group) <= 500 || ++groups->large_events % 16 == 0))
         stele_coord_group_check(group);
 #else
     (void)groups;
