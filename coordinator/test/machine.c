@@ -1,4 +1,5 @@
 #include "coordinator/test/machine.h"
+#include "base/check.h"
 
 #include "base/cursor.h"
 
@@ -25,6 +26,13 @@ void machine_append(struct machine *machine, const uint8_t *key, size_t key_byte
         (struct stored_record){bytes, value == NULL ? NULL : memcpy(bytes + key_bytes, value, value_bytes), key_bytes,
                                value_bytes, machine->wall_ms};
     machine->end_offset++;
+}
+
+/* A broken invariant fails the test that is running, which can then name its seed. */
+__attribute__((weak)) void stele_assert_fail(const char *condition, const char *file, int line)
+{
+    fail_msg("%s:%d: broken invariant: %s", file, line, condition);
+    abort();
 }
 
 static enum stele_err on_emit(void *arg, const uint8_t *key, size_t key_bytes, const uint8_t *value, size_t value_bytes)
