@@ -39,6 +39,10 @@ STELE_MUST_CHECK enum stele_err stele_node_metrics(struct stele_node *node,
 /** From the control shard's loop: true while requests are served and the node has not lost the metadata quorum;
  * otherwise *out_why is a sentence. */
 bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERROR_TEXT_BYTES]);
+/** As stele_node_is_serving, but true only while the cluster can rely on this node in place of another: it is unfenced,
+ * is in the ISR of each of its partitions, and has not lost its vote with a disk. Partitions without a leader and
+ * replicas that a reassignment adds do not count. Reads every partition of the metadata image. */
+bool stele_node_is_in_sync(const struct stele_node *node, char out_why[STELE_ERROR_TEXT_BYTES]);
 /** Graceful: refuses new work, answers what waits, closes logs, marks clean. From the control shard's loop. */
 void stele_node_stop(struct stele_node *node);
 /** After stopped, or as a crash: drops everything without touching a file. Before it the connections are gone with all

@@ -91,3 +91,54 @@ bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERR
     (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES, "%s", why);
     return false;
 }
+
+static int64_t count_replicas_out_of_isr(const struct stele_image *image, int32_t node_id)
+{
+    int64_t count = 0;
+    for (const struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
+        for (int32_t i = 0; i < topic->partition_count; i++) {
+            const struct stele_partition_state *state = &topic->partitions[i].state;
+            count += topic->partitions[i].is_known && state->leader_id != STELE_NO_NODE &&
+                     stele_node_set_has(&state->replicas, node_id) && !stele_node_set_has(&state->adding, node_id) &&
+                     !stele_node_set_has(&state->isr, node_id);
+        }
+    }
+    return count;
+}
+
+/* The voter set has this node's id, but only with another directory. */
+static bool has_lost_vote(const struct stele_quorum *quorum)
+{
+    const struct stele_voters *voters = stele_quorum_voters(quorum);
+    for (int32_t i = 0; i < voters->count; i++) {
+        if (voters->keys[i].node_id == quorum->self.node_id)
+            return !stele_quorum_is_voter(quorum);
+    }
+    return false;
+}
+
+bool stele_node_is_in_sync(const struct stele_node *node, char out_why[STELE_ERROR_TEXT_BYTES])
+{
+    const struct stele_controller *control = &node->control;
+    const int32_t id = node->context.node_id;
+    if (!stele_node_is_serving(node, out_why))
+        return false;
+    if (!node->context.is_clustered)
+        return true;
+    const struct stele_image_member *self = stele_image_member_of(&control->mlog.image, id);
+    const int64_t behind = count_replicas_out_of_isr(&control->mlog.image, id);
+    /* Until the image has this incarnation's registration, its ISRs describe the previous one. */
+    if (!stele_life_is_known(&control->broker.life) || self->is_fenced)
+        (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES, "node %d is fenced", (int)id);
+    else if (control->is_leaving)
+        (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES, "node %d is shutting down", (int)id);
+    else if (behind > 0)
+        (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES, "node %d is not in the ISR of %lld of its partitions", (int)id,
+                       (long long)behind);
+    else if (has_lost_vote(&control->mlog.quorum))
+        (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES,
+                       "node %d lost its vote with its previous disk; run 'stele quorum readmit %d'", (int)id, (int)id);
+    else
+        return true;
+    return false;
+}

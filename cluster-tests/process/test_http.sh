@@ -54,6 +54,7 @@ until get /readyz; head -n 1 "$work/answer" | grep ' 200 ' >/dev/null; do # from
 done
 finish
 get /healthz; says "200 OK" healthz
+get /readyz/isr; says "200 OK" "a single node is in sync"
 ask "HEAD /healthz HTTP/1.0\r\n\r\n"; says "200 OK" HEAD
 [ -z "$(body)" ] || die "a body after HEAD"
 get /nowhere; says "404 Not Found" "unknown page"

@@ -194,6 +194,15 @@ static void ask_console(struct http_conn *conn, const struct stele_http_head *he
         stele_http_console_serve(conn->http->console, head, question_done, question);
 }
 
+static void answer_in_sync(struct http_conn *conn)
+{
+    char why[STELE_ERROR_TEXT_BYTES];
+    if (stele_node_is_in_sync(conn->http->node, why))
+        answer_text(conn, 200, "in sync");
+    else
+        answer_text(conn, 503, why);
+}
+
 static void dispatch(struct http_conn *conn, const struct stele_http_head *head)
 {
     char why[STELE_ERROR_TEXT_BYTES];
@@ -204,6 +213,8 @@ static void dispatch(struct http_conn *conn, const struct stele_http_head *head)
         ask_metrics(conn);
     else if (strcmp(head->path, "/healthz") == 0)
         answer_text(conn, 200, "alive");
+    else if (strcmp(head->path, "/readyz/isr") == 0)
+        answer_in_sync(conn);
     else if (conn->http->console != NULL && stele_http_console_has(head->path))
         ask_console(conn, head);
     else if (strcmp(head->path, "/readyz") != 0)

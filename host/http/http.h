@@ -1,6 +1,6 @@
-/* The port for machines that watch: /healthz (the process lives), /readyz (it serves, or why not), /metrics
- * (Prometheus' text format), and the web console (host/http/http_console.h). It runs on the control shard's loop and
- * changes nothing. A connection is good for one request.
+/* The port for machines that watch: /healthz (the process lives), /readyz (it serves, or why not), /readyz/isr (it
+ * is also in every ISR), /metrics (Prometheus' text format), and the web console (host/http/http_console.h). It runs on
+ * the control shard's loop and changes nothing. A connection is good for one request.
  *
  * Bounds: stele_http_limit connections, DEADLINE_S for each, heads of HEAD_BYTES_MAX, no bodies. libevent's own server
  * bounds neither the connections nor the time that a head may take to come, which is why it is not used. */
