@@ -16,6 +16,7 @@ stele_module(cli
         admin/shadows.c
         cluster/cluster_layout.c
         cluster/cmd_cluster.c
+        cluster/cmd_drained.c
         cluster/cmd_move.c
         cluster/cmd_node.c
         cluster/cmd_partition.c

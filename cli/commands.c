@@ -44,6 +44,7 @@ const struct stele_cli_command *const stele_cli_commands[] = {
     &stele_cmd_node_cordon,
     &stele_cmd_node_uncordon,
     &stele_cmd_node_decommission,
+    &stele_cmd_node_check_drained,
     &stele_cmd_node_unregister,
     &stele_cmd_acl_add,
     &stele_cmd_acl_remove,

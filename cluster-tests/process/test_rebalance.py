@@ -97,11 +97,15 @@ def rebalance(cluster):
 
 
 def decommission_running(cluster, node):
+    check = ("node", "check-drained", node.id)
+    refused(cluster, 1, f"node {node.id} has 6 replicas", *check)
     assert cluster.json("node", "decommission", node.id)["unregistered"] is False
+    assert cluster.json(*check) == {"nodes": [{"node": node.id}]}
     assert f"Node {node.id} is cordoned" in cluster.stele("cluster", "status").stdout
     assert cluster.json("cluster", "rebalance", "--dry-run")["moves"] == []
     cluster.stele("node", "uncordon", node.id)
     assert cluster.json("cluster", "rebalance", "--dry-run")["moves"] != []
+    refused(cluster, 1, f"node {node.id} is not cordoned", *check)
     cluster.stele("node", "cordon", node.id)
     cluster.stele("topic", "create", "late", "-p4", "-r1")
     assert node.id not in replica_counts(cluster)
@@ -141,6 +145,10 @@ def grow_and_shrink(cluster):
     new = cluster.add_node()
     cluster.start()
     wait_for("a new voter", lambda: cluster.stele("quorum", "add", new.id))
+    refused(cluster, 1, f"node {new.id} is a voter", "node", "check-drained", "--above", new.id - 1)
+    assert cluster.json("node", "check-drained", "--above", new.id) == {"nodes": []}
+    refused(cluster, 3, "there is no node 9", "node", "check-drained", 9)
+    refused(cluster, 2, "either NODE or --above", "node", "check-drained")
     decommission_dead(cluster, cluster.nodes[0])
     check_records(cluster)
     assert replica_counts(cluster) == dict.fromkeys(cluster.node_ids(), 8)
