@@ -25,6 +25,9 @@ stele_module(storage
         inspect/explain.c
         inspect/explain_text.c
         inspect/recent_growth.c
+        inspect/salvage.c
+        inspect/salvage_plan.c
+        inspect/salvage_scan.c
         inspect/verify.c
         inspect/verify_compaction.c
         inspect/verify_log.c
@@ -113,6 +116,9 @@ stele_test(test/test_repair_prefix.c DEPS stele_log_world)
 stele_test(test/test_resync.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_retention.c DEPS stele::storage)
 stele_test(test/test_rot.c DEPS stele_log_world)
+stele_test(test/test_salvage.c DEPS stele_clean_world)
+target_sources(storage_salvage PRIVATE inspect/salvage_plan.c inspect/salvage_scan.c) # with the guards that can be off
+target_compile_definitions(storage_salvage PRIVATE STELE_MUTATIONS)
 stele_test(test/test_segment.c DEPS stele_storage_test_support)
 stele_test(test/test_swap.c DEPS stele_log_world)
 stele_test(test/test_txn_index.c DEPS stele_storage_test_support)

@@ -164,6 +164,11 @@ table='
 113 disks             1    quick
 114 disks             1    quick
 115 disks             1    quick
+180 salvage           1    quick
+181 salvage           1    quick
+182 salvage           1    quick
+183 salvage           1    quick
+184 salvage           1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -206,6 +211,7 @@ off() {
     node_node) "$bin/node_node_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
+    salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
     compacted_repair) "$bin/compacted_repair_guarded" "$guard" ;;
@@ -215,7 +221,7 @@ off() {
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
     membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
-    group_membership | group_migration | log_choice) ! grep -q FAILED "$work/off" || echo 1 ;;
+    group_membership | group_migration | log_choice | salvage) ! grep -q FAILED "$work/off" || echo 1 ;;
     node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | sed -n 1p ;;
     esac
@@ -238,6 +244,7 @@ on() {
     node_node) "$bin/node_node_guarded" ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
+    salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
     compacted_repair) "$bin/compacted_repair_guarded" ;;
