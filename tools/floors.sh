@@ -84,7 +84,7 @@ check_order() {
         }') || complain "cannot check the layers of $folder"
     [ -z "$findings" ] || while read -r line; do complain "$line"; done <<<"$findings"
 }
-check_order storage files segment log cleaner dirs inspect
+check_order storage files segment log recovery cleaner dirs inspect
 check_order host system disk tls net client http config .
 check_order cli common records admin cluster inspect .
 check_order node core metadata quorum partition controller broker coordinator net observe access api kafka .

@@ -39,6 +39,16 @@ enum stele_err stele_sync_marked(struct stele_file *file, const char *dir)
     return err;
 }
 
+enum stele_err stele_stored_read(struct stele_file *file, void *out_bytes, size_t bytes, int64_t pos)
+{
+    int64_t size = 0;
+    enum stele_err err = stele_file_read(file, out_bytes, bytes, pos);
+    if (err == STELE_IO)
+        err = stele_file_read(file, out_bytes, bytes, pos);
+    const bool is_unreadable = err == STELE_IO && file->vfs->ops->size(file, &size) == STELE_OK;
+    return is_unreadable || err == STELE_END ? STELE_CORRUPT : err;
+}
+
 static enum stele_err write_over(struct stele_file *file, uint8_t *piece)
 {
     for (int64_t pos = 0;;) {

@@ -21,6 +21,9 @@
 
 /** Syncs `file`, one of the partition in `dir`; a failure leaves the mark. May run in a job. */
 STELE_MUST_CHECK enum stele_err stele_sync_marked(struct stele_file *file, const char *dir);
+/** Reads exactly `bytes` that were stored before. A read that fails twice while the file can still be examined has met
+ * an unreadable sector. Errors: CORRUPT (that, or the file is too short), IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_stored_read(struct stele_file *file, void *out_bytes, size_t bytes, int64_t pos);
 /** Leaves the mark in `dir`. Errors: IO, NO_SPACE. */
 STELE_MUST_CHECK enum stele_err stele_resync_mark(struct stele_vfs *vfs, const char *dir);
 /** Whether it is there. Errors: IO. */

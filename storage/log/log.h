@@ -55,9 +55,9 @@ struct stele_recovery_report {
     bool found_damage;  /* an invalid batch below max(recovery point, high watermark): kept, see damaged ranges */
 };
 
-/** Loads and, after an unclean stop, recovers (facts 8; storage/log/recover.c). Runs in a job or at start; makes no use
- * of the file cache. An empty directory becomes a log with an empty active segment at log_start_offset. Errors: IO,
- * NO_SPACE, NO_MEMORY, CORRUPT (with file and way out in `error`). */
+/** Loads and, after an unclean stop, recovers (facts 8; storage/recovery/recover.c). Runs in a job or at start; makes
+ * no use of the file cache. An empty directory becomes a log with an empty active segment at log_start_offset. Errors:
+ * IO, NO_SPACE, NO_MEMORY, CORRUPT (with file and way out in `error`). */
 STELE_MUST_CHECK enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_log **out_log,
                                                struct stele_recovery_report *out_report, struct stele_error *error);
 /** The caller synced the directory after the log was opened. In a new directory that is not done by opening it: it is
@@ -344,6 +344,16 @@ int64_t stele_log_damage_offset(const struct stele_log *log);
 /** A read met damage that is in no known range yet: opened anew, is_suspect from this offset on, the log knows it. -1:
  * none did. */
 int64_t stele_log_suspect_offset(const struct stele_log *log);
+
+/** The segments that are set aside (storage/recovery/set_aside.h). All zero: there are none. */
+struct stele_log_aside {
+    int count;
+    int64_t bytes;
+    int64_t first_offset, end_offset; /* the lowest base and the highest end */
+    int64_t release_offset;           /* the lowest end */
+};
+/** As the open or the last release found them. Valid as long as the log. */
+const struct stele_log_aside *stele_log_aside(const struct stele_log *log);
 
 /** The part of the log below `offset_max`, also of a FAILED log. */
 struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max);

@@ -133,18 +133,12 @@ enum stele_err stele_log__note_damage(struct stele_log *log, int at, const struc
     enum stele_err err = measure(log, at, doubt, &range);
     if (err == STELE_OK)
         err = stele_log__add_damaged(log, &range);
-    if (err == STELE_OK) {
-        STELE_METRIC_ADD(log->env->metrics, log_damaged_ranges, 1);
-        stele_log__note(log, STELE_HISTORY_DAMAGE, range.pos_offset,
-                        stele_min_i64(range.end_pos, seg->bytes) - range.pos, STELE_REASON_DAMAGE);
-    } else if (err != STELE_END) {
+    if (err != STELE_OK && err != STELE_END)
         return stele_log__settle_read(log, err);
-    }
     stele_trace(log->env, STELE_TRACE_LOG_ROTTED, log->name, stele_cached_file_path(seg->file), range.first_offset,
                 range.last_offset, doubt->bad_pos);
-    int64_t suspect = stele_min_i64(range.first_offset, doubt->offset);
-    log->suspect_offset = log->suspect_offset < 0 ? suspect : stele_min_i64(log->suspect_offset, suspect);
-    return STELE_DAMAGED_RANGE;
+    return stele_log__remember_damage(log, stele_min_i64(range.first_offset, doubt->offset), range.last_offset + 1,
+                                      stele_min_i64(range.end_pos, seg->bytes) - range.pos);
 }
 
 enum stele_err stele_log_doubt_end(struct stele_log *log, struct stele_log_doubt *doubt)

@@ -2,6 +2,7 @@
 #ifndef STELE_STORAGE_LOG_STRUCT_H
 #define STELE_STORAGE_LOG_STRUCT_H
 
+#include "storage/files/log_state.h"
 #include "storage/log/log_compaction.h"
 
 struct stele_unlink_due {
@@ -43,6 +44,9 @@ struct stele_log {
     bool has_new_names;    /* a segment was made since the directory was synced */
     bool is_first_unnamed; /* the first and only segment's name is perhaps the page cache's alone */
     int64_t last_flush_ms; /* monotonic */
+
+    struct stele_log_state state; /* as last written, or as it is to be */
+    struct stele_log_aside aside;
 
     struct stele_compaction_file compaction;
     bool is_writing_compaction; /* an update or the commit of a swap is under way */
@@ -89,10 +93,15 @@ static inline void stele_log__touch(struct stele_log *log)
 {
     log->is_as_closed = false;
 }
+/** Writes log->state. Errors: as stele_log_state_write. */
+STELE_MUST_CHECK enum stele_err stele_log__write_state(struct stele_log *log, bool syncs);
+/** Records durably that [first, end) is damaged. Returns DAMAGED_RANGE, or IO if the disk takes no writes either (the
+ * log is now FAILED). */
+enum stele_err stele_log__remember_damage(struct stele_log *log, int64_t first, int64_t end, int64_t bytes);
 /** Writes a line of history; a failure of it is not the operation's. */
 void stele_log__note(struct stele_log *log, enum stele_history_kind kind, int64_t offset, int64_t bytes,
                      enum stele_reason reason);
-STELE_MUST_CHECK enum stele_err stele_log__note_event(struct stele_log *log, const struct stele_history_event *event);
+void stele_log__note_event(struct stele_log *log, const struct stele_history_event *event);
 /** Renames the producer snapshot of a segment that goes to *.deleted; OK when there is none. */
 STELE_MUST_CHECK enum stele_err stele_log__condemn_snapshot(struct stele_log *log, int64_t base_offset);
 /** Renames the files of segments [from, to) and forgets them; they are unlinked after file.delete.delay.ms. */

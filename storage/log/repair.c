@@ -126,8 +126,7 @@ static enum stele_err note_begin(const struct stele_repair *repair)
                                         .offset = repair->noted_offset,
                                         .bytes = repair->last_offset + 1,
                                         .reason = STELE_REASON_DAMAGE};
-    enum stele_err err = stele_history_append(repair->env, repair->dir, &event);
-    return err == STELE_OK ? stele_history_sync(repair->env, repair->dir) : err;
+    return stele_history_append(repair->env, repair->dir, &event);
 }
 
 /* When the line is lost a start reads the segment for nothing. */

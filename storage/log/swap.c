@@ -242,6 +242,8 @@ static void forget_damage(struct stele_log *log, const struct stele_swap_range *
             log->damaged[kept++] = log->damaged[i];
     }
     log->damaged_count = kept;
+    if (range->is_repair)
+        (void)stele_log_state_keep_damage(&log->state, range->end_offset, INT64_MAX);
     if (log->suspect_offset >= range->base_offset && log->suspect_offset < range->end_offset)
         log->suspect_offset = -1;
 }
@@ -274,8 +276,11 @@ static void replace_segments(struct stele_swap *swap)
     log->cut_count++;
     forget_damage(log, &writer->range);
     stele_log__compaction_adopt(log, &swap->state);
-    const enum stele_err ignored = stele_log__note_event(log, &event);
-    (void)ignored; /* the state file is the record that counts */
+    stele_log__note_event(log, &event);
+    log->state.first_base = log->segments[0]->base_offset;
+    log->state.cleaned_to = stele_max_i64(log->state.cleaned_to, writer->range.end_offset);
+    const enum stele_err ignored = stele_log__write_state(log, false);
+    (void)ignored; /* the compaction state is the record that counts */
 }
 
 /* The state on disk may list the new files, so the log cannot go on with the old ones. The next open decides. */

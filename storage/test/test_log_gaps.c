@@ -397,6 +397,7 @@ static void test_an_imported_log(void **state)
     world_stop(w);
     world_delete(w, STATE);
     world_delete(w, world_path(STELE_HISTORY_FILE));
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
     w->open.expected = (struct stele_log_extent){.is_known = false};
     w->open.config.cleanup_compact = true;
     for (int round = 0; round < 2; round++) {

@@ -143,8 +143,6 @@ static bool leaves_evidence(struct cluster_node *node, const struct cluster_topi
     const struct stele_log_extent extent = cluster_checkpointed(node, topic, number);
     if (!extent.is_known || loss <= SIM_LOSS_OTHER_FILES)
         return extent.is_known;
-    if (loss <= SIM_LOSS_LAST_SEGMENT && has_file(node->server.disk, dir, STELE_HISTORY_GAP_FILE))
-        return false; /* a removed first segment looks like the deletion that a full disk kept out of the history */
     const int64_t start = stele_max_i64(extent.start_offset, topic->partitions[number].start_offset);
     struct sim_disk *trial = sim_disk_copy(node->server.disk);
     bool is_evident =
@@ -180,11 +178,9 @@ static void remember_disk(struct cluster_node *node, struct sim_disk *disk)
         sim_disk_free(disk);
 }
 
-/* Two limits in docs/durability.md: a first segment that looks like retention, and the marker of a failed sync. */
+/* A limit in docs/durability.md: the marker of a failed sync. */
 static bool is_beyond_limits(struct sim_disk *disk, const char *dir, enum sim_file_loss loss)
 {
-    if (loss >= SIM_LOSS_FIRST_SEGMENT && loss <= SIM_LOSS_LAST_SEGMENT)
-        return has_file(disk, dir, STELE_HISTORY_GAP_FILE);
     return loss == SIM_LOSS_OTHER_FILES && has_file(disk, dir, STELE_SYNC_FAILED_FILE);
 }
 

@@ -6,9 +6,10 @@
  * one first, then the tail. So a crash in between leaves a log that is cut at the same place again, and no later write
  * can be mixed with old bytes behind it.
  *  3. A segment's indexes, epochs and transactions are rebuilt only from batches that checked. */
-#include "storage/log/recover.h"
+#include "storage/recovery/recover.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/files/resync.h"
 #include "storage/segment/batch_order.h"
 
@@ -35,20 +36,6 @@ struct segment_scan {
     bool is_txn_changed;               /* the index was not what the batches say */
     bool is_main;                      /* part of the scan that decides about the log's end: epochs, gaps and cuts */
 };
-
-static const struct stele_recovery_hint *hint_at(const struct stele_recovery *rec, int64_t offset)
-{
-    for (int i = 0; i < rec->hint_count; i++) {
-        if (rec->hints[i].offset == offset)
-            return &rec->hints[i];
-    }
-    return NULL;
-}
-
-bool stele_recovery_is_hinted(const struct stele_recovery *rec, int64_t offset)
-{
-    return hint_at(rec, offset) != NULL;
-}
 
 static enum stele_err read_control(struct stele_recovery *rec, const struct stele_scanned *batch,
                                    struct stele_control *out_control)
@@ -228,34 +215,18 @@ static enum stele_err learn_known_end(struct segment_scan *scan, int64_t *out_en
     return STELE_OK;
 }
 
-/* Or in a range of history: a log must not be cut at damage that an earlier start kept. After an unclean start the
- * points may be lower than they were. */
+/* Or in known damage: a log must not be cut at damage that an earlier start kept. After an unclean start the points may
+ * be lower than they were. */
 static bool is_below_point(const struct stele_recovery *rec, int64_t offset)
 {
     int64_t wanted = stele_max_i64(offset, rec->start); /* what the log's start passed is nobody's loss */
-    bool is_below = wanted < rec->point;
-    for (int i = 0; i < rec->hint_count && !is_below; i++)
-        is_below = offset >= rec->hints[i].offset && offset < rec->hints[i].to && wanted < rec->hints[i].end;
-    return is_below;
+    return wanted < rec->point || (STELE_GUARD(122) && stele_log_state_is_damaged(&rec->known, wanted, wanted + 1));
 }
 
-/* Below the recovery point and the high watermark, and after a clean stop, all was synced as it was appended. Above
- * them bytes of an earlier life of the file may lie behind what a loss of power took, but only where a truncation once
- * cut the file below them, which history tells of before it is done. And what lies behind is wanted only where what is
- * missing is damage, and not a torn tail. */
+/* What lies behind an invalid batch is wanted only where that is damage, and not a torn tail. */
 static bool may_go_on_at(const struct segment_scan *scan, int64_t offset)
 {
-    const struct stele_recovery *rec = scan->rec;
-    const struct stele_log_open *open = rec->open;
-    bool is_damage = is_below_point(rec, scan->expected) || offset <= rec->start;
-    if (!is_damage || open->was_clean || scan->expected < open->recovery_point ||
-        offset < stele_max_i64(open->high_watermark, open->written_end))
-        return is_damage;
-    for (int i = 0; i < rec->files.count; i++) {
-        if (rec->files.segments[i].base_offset == scan->seg->base_offset)
-            return offset < rec->files.segments[i].cut_offset;
-    }
-    return false;
+    return is_below_point(scan->rec, scan->expected) || offset <= scan->rec->start;
 }
 
 /* The first sound batch behind scan->bad_pos that may follow what was read. END: none. */
@@ -266,13 +237,7 @@ static enum stele_err find_behind(struct segment_scan *scan, struct stele_scanne
     int64_t bound = scan->at + 1 < log->segment_count ? log->segments[scan->at + 1]->base_offset : INT64_MAX;
     if (bound <= scan->expected || !may_go_on_at(scan, scan->expected + 1))
         return STELE_END;
-    /* A range that was recorded is no shorter now: what lies in it may be of an earlier life of the file. */
-    const struct stele_recovery_hint *hint = hint_at(rec, scan->expected);
     rec->scan.pos = scan->bad_pos; /* a batch that checked, but for its place, was passed */
-    if (hint != NULL && hint->bytes > 0) {
-        rec->scan.pos = stele_min_i64(scan->bad_pos + hint->bytes, scan->seg->bytes);
-        rec->scan.bad_bytes = 0;
-    }
     enum stele_err err = stele_scan_resync(&rec->scan, scan->expected + 1);
     if (err == STELE_OK)
         err = stele_scan_next(&rec->scan, out_batch);
@@ -410,7 +375,8 @@ enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at, const s
     const int64_t next_ms = at + 1 < log->segment_count ? log->segments[at + 1]->mtime_ms : stele_env_wall_ms(rec->env);
     if (!is_passed)
         stele_segment_hides(seg, range->end_pos >= seg->bytes ? next_ms : -1);
-    if (stele_recovery_is_hinted(rec, range->first_offset))
+    (void)stele_log_state_add_damage(&log->state, range->first_offset, range->last_offset + 1);
+    if (stele_log_state_is_damaged(&rec->known, range->first_offset, range->last_offset + 1))
         return STELE_OK;
     if (!is_passed) {
         STELE_METRIC_ADD(rec->env->metrics, log_damaged_ranges, 1);
@@ -419,9 +385,6 @@ enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at, const s
     }
     stele_log__note(rec->log, STELE_HISTORY_DAMAGE, range->first_offset, bytes,
                     is_passed ? STELE_REASON_LOG_START : STELE_REASON_DAMAGE);
-    /* A later start looks there; when the line is lost, the damage is found again when it is read. */
-    enum stele_err ignored = stele_history_sync(rec->env, rec->open->dir);
-    (void)ignored;
     return STELE_OK;
 }
 
@@ -469,13 +432,6 @@ static void note_cut(struct stele_recovery *rec, int64_t offset, int64_t bytes, 
     STELE_METRIC_ADD(rec->env->metrics, log_cuts, 1);
     stele_trace(rec->env, STELE_TRACE_LOG_TRUNCATED, rec->open->name, stele_reason_text(reason), offset, 0, 0);
     stele_log__note(rec->log, STELE_HISTORY_CUT, offset, bytes, reason);
-    bool is_told_of = false;
-    for (int i = 0; i < rec->hint_count; i++)
-        is_told_of = is_told_of || rec->hints[i].offset >= offset;
-    if (!is_told_of)
-        return;
-    enum stele_err ignored = stele_history_sync(rec->env, rec->open->dir);
-    (void)ignored; /* at worst a later start calls more of it damaged */
 }
 
 /* Cuts the file of `seg`, the last segment now, to `pos`. Synced: no byte behind may come back under a later write. */

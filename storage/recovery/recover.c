@@ -8,7 +8,7 @@
  *  2. The recovery point does not move because recovery read the data: that is not synced (KAFKA-10101).
  * Order: leftovers, segments, epochs, early segments whose indexes are missing, tail (scan, or a look at it after a
  * clean stop), end of the log, producer state. */
-#include "storage/log/recover.h"
+#include "storage/recovery/recover.h"
 
 #include "base/check.h"
 #include "storage/files/resync.h"
@@ -30,171 +30,6 @@ enum stele_err stele_recovery_fail(struct stele_recovery *rec, enum stele_err er
                               : "";
     return stele_error_set(rec->error, err, "%s/%s: %s: %s%s", rec->open->dir, name, what, stele_err_text(err),
                            way_out);
-}
-
-/* A repair that began there has ended, and with it those of the same range that did not. */
-static void note_repaired(struct stele_recovery *rec, int64_t offset)
-{
-    int64_t from = offset, to = -1;
-    int kept = 0;
-    for (int i = 0; i < rec->hint_count; i++) {
-        if (rec->hints[i].offset == offset)
-            to = stele_max_i64(to, rec->hints[i].to);
-    }
-    for (int i = 0; i < rec->hint_count; i++) {
-        if (rec->hints[i].to == to)
-            from = stele_min_i64(from, rec->hints[i].offset);
-    }
-    for (int i = 0; i < rec->hint_count; i++) {
-        if (rec->hints[i].offset < from || rec->hints[i].offset >= to)
-            rec->hints[kept++] = rec->hints[i];
-    }
-    rec->hint_count = kept;
-}
-
-static void add_hint(struct stele_recovery *rec, const struct stele_recovery_hint *hint)
-{
-    if (rec->hint_count == rec->hint_capacity) {
-        int capacity = rec->hint_capacity == 0 ? 8 : rec->hint_capacity * 2;
-        struct stele_recovery_hint *hints =
-            stele_mem_resize(rec->env->mem, STELE_MEM_LOG, rec->hints, (size_t)capacity * sizeof(rec->hints[0]));
-        if (hints == NULL) {
-            rec->hints_failed = true;
-            return;
-        }
-        rec->hints = hints;
-        rec->hint_capacity = capacity;
-    }
-    rec->hints[rec->hint_count++] = *hint;
-}
-
-static void note_damage(struct stele_recovery *rec, const struct stele_history_event *event)
-{
-    add_hint(rec, &(struct stele_recovery_hint){
-                      .offset = event->offset, .bytes = event->bytes, .end = INT64_MAX, .to = event->offset + 1});
-}
-
-/* In its line the place of the bytes is taken by the offset behind. */
-static void note_repair(struct stele_recovery *rec, const struct stele_history_event *event)
-{
-    if (event->reason == STELE_REASON_REPAIRED)
-        note_repaired(rec, event->offset);
-    else
-        add_hint(rec, &(struct stele_recovery_hint){
-                          .offset = event->offset, .end = INT64_MAX, .to = event->bytes, .is_repair = true});
-}
-
-/* A truncation ends what was said of the offsets from there on. It may not have become durable, but for that of a torn
- * tail: then bytes of before may lie behind it in its file. A file that it left nothing of was made anew or emptied
- * durably. */
-static void note_cut(struct stele_recovery *rec, int64_t offset, enum stele_reason reason)
-{
-    int kept = 0, holder = -1;
-    for (int i = 0; i < rec->hint_count; i++) {
-        rec->hints[i].end = stele_min_i64(rec->hints[i].end, offset);
-        if (rec->hints[i].offset < offset)
-            rec->hints[kept++] = rec->hints[i];
-    }
-    rec->hint_count = kept;
-    rec->deleted_to = stele_min_i64(rec->deleted_to, offset - 1);
-    for (int i = 0; i < rec->files.count; i++) {
-        rec->files.segments[i].was_deleted_from_front &= rec->files.segments[i].base_offset < offset;
-        holder = rec->files.segments[i].base_offset <= offset ? i : holder;
-    }
-    bool is_anew = holder >= 0 && reason == STELE_REASON_TRUNCATED && rec->files.segments[holder].base_offset == offset;
-    if (holder >= 0 && reason != STELE_REASON_TORN_TAIL && !is_anew)
-        rec->files.segments[holder].cut_offset = stele_min_i64(rec->files.segments[holder].cut_offset, offset);
-}
-
-static void note_deletion(struct stele_recovery *rec, int64_t offset)
-{
-    rec->deleted_to = stele_max_i64(rec->deleted_to, offset);
-    for (int i = 0; i < rec->files.count; i++) {
-        if (rec->files.segments[i].base_offset == offset)
-            rec->files.segments[i].was_deleted_from_front = true;
-    }
-}
-
-/* The files that earlier lines told of in this range are gone. */
-static void note_swap(struct stele_recovery *rec, const struct stele_history_event *event)
-{
-    int kept = 0;
-    for (int i = 0; i < rec->hint_count; i++) {
-        if (rec->hints[i].offset < event->offset || rec->hints[i].offset >= event->end_offset)
-            rec->hints[kept++] = rec->hints[i];
-    }
-    rec->hint_count = kept;
-    rec->cleaned_to = stele_max_i64(rec->cleaned_to, event->end_offset);
-}
-
-bool stele_recovery_is_front_deletion(const struct stele_history_event *event)
-{
-    return event->kind == STELE_HISTORY_DELETE &&
-           (event->reason == STELE_REASON_RETENTION_ALL || event->reason == STELE_REASON_RETENTION_TIME ||
-            event->reason == STELE_REASON_RETENTION_SIZE || event->reason == STELE_REASON_LOG_START);
-}
-
-static void note_event(void *arg, const struct stele_history_event *event)
-{
-    struct stele_recovery *rec = arg;
-    if (event->kind == STELE_HISTORY_DAMAGE)
-        note_damage(rec, event);
-    else if (event->kind == STELE_HISTORY_REPAIR)
-        note_repair(rec, event);
-    else if (event->kind == STELE_HISTORY_CUT)
-        note_cut(rec, event->offset, event->reason);
-    else if (event->kind == STELE_HISTORY_CLEAN)
-        note_swap(rec, event);
-    else if (event->kind == STELE_HISTORY_ROLL)
-        rec->first_roll = stele_min_i64(rec->first_roll, event->offset);
-    else if (stele_recovery_is_front_deletion(event))
-        note_deletion(rec, event->offset);
-}
-
-static enum stele_err read_hints(struct stele_recovery *rec)
-{
-    if (!rec->files.has_history)
-        return STELE_OK;
-    enum stele_err err = stele_history_read(rec->env, rec->open->dir, note_event, rec);
-    if (err == STELE_TOO_LARGE)
-        err = STELE_OK; /* not as we write it: it says nothing */
-    if (err == STELE_OK && rec->hints_failed)
-        err = STELE_NO_MEMORY;
-    return err == STELE_OK ? err
-                           : stele_recovery_fail(rec, err, NULL, "the file " STELE_HISTORY_FILE " cannot be read");
-}
-
-/* Finishes a deletion from the front that history tells of: what a crash brought back of it goes again. The last
- * segment stays in any case. Each needs a line of its own: no checksum is in them, and a rotten digit must not delete
- * what is alive. The history may be the page cache's alone, so it is made durable first, as it was to be before the
- * deletion began. */
-static enum stele_err finish_deletion(struct stele_recovery *rec)
-{
-    struct stele_env *env = rec->env;
-    const char *dir = rec->open->dir;
-    struct stele_found_files *files = &rec->files;
-    int gone = 0;
-    while (gone + 1 < files->count && files->segments[gone].was_deleted_from_front)
-        gone++;
-    if (gone == 0 || files->segments[gone].was_deleted_from_front)
-        return STELE_OK;
-    enum stele_err synced = stele_history_sync(rec->env, rec->open->dir);
-    if (synced != STELE_OK)
-        return stele_recovery_fail(rec, synced, NULL, "the file " STELE_HISTORY_FILE " cannot be synced");
-    for (int i = 0; i < gone; i++) {
-        int64_t base_offset = files->segments[i].base_offset;
-        enum stele_err err = stele_segment_unlink_files(env, dir, base_offset);
-        if (err == STELE_OK)
-            err = stele_segment_unlink(env, dir, base_offset, ".snapshot");
-        if (err == STELE_OK && files->segments[i].was_being_deleted)
-            err = stele_segment_unlink_deleted(env->vfs, dir, base_offset);
-        if (err != STELE_OK)
-            return stele_recovery_fail(rec, err, NULL, "a segment that was deleted cannot be deleted again");
-    }
-    rec->is_changed = true;
-    files->count -= gone;
-    memmove(files->segments, files->segments + gone, (size_t)files->count * sizeof(files->segments[0]));
-    return STELE_OK;
 }
 
 /* The files of the segments from `first` on and their snapshots. */
@@ -219,8 +54,7 @@ static enum stele_err resync_segments(const struct stele_recovery *rec, int firs
 }
 
 /* Writes anew what a sync that failed left in doubt, before any of it is believed: all that a flush may have had to
- * sync, which is from the segment before that of the recovery point on (see check_before), and the history, whose
- * deletions are finished next. */
+ * sync, which is from the segment before that of the recovery point on (see check_before). */
 static enum stele_err resync(struct stele_recovery *rec)
 {
     const struct stele_found_files *files = &rec->files;
@@ -231,60 +65,14 @@ static enum stele_err resync(struct stele_recovery *rec)
     while (first > 0 && files->segments[first].base_offset > point)
         first--;
     first -= first > 0;
-    enum stele_err err = stele_resync_file(rec->env, rec->open->dir, STELE_HISTORY_FILE);
+    enum stele_err err = resync_segments(rec, first);
     if (err == STELE_OK)
-        err = resync_segments(rec, first);
+        err = stele_resync_done(rec->env, rec->open->dir);
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, NULL, "an earlier sync failed, and the unsynced data cannot be rewritten");
     stele_trace(rec->env, STELE_TRACE_LOG_RESYNCED, rec->open->name, NULL,
                 files->count == 0 ? 0 : files->segments[first].base_offset, 0, 0);
     return STELE_OK;
-}
-
-static bool was_being_repaired(const struct stele_recovery *rec, int at)
-{
-    const struct stele_found_files *files = &rec->files;
-    const int64_t next = at + 1 < files->count ? files->segments[at + 1].base_offset : INT64_MAX;
-    for (int i = 0; i < rec->hint_count; i++) {
-        if (rec->hints[i].is_repair && rec->hints[i].offset <= next &&
-            rec->hints[i].to > files->segments[at].base_offset)
-            return true;
-    }
-    return false;
-}
-
-static enum stele_err sync_by_name(const struct stele_recovery *rec, const char *name)
-{
-    struct stele_vfs *vfs = rec->env->vfs;
-    struct stele_file *file = NULL;
-    char path[STELE_PATH_BYTES];
-    enum stele_err err = stele_path_join(path, rec->open->dir, name);
-    if (err == STELE_OK)
-        err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE, &file);
-    if (err != STELE_OK)
-        return err;
-    err = stele_sync_marked(file, rec->open->dir);
-    vfs->ops->close(file);
-    return err;
-}
-
-/* A repair writes below the recovery point, where no flush follows. What an interrupted one left in the page cache
- * would pass for repaired, so it is made durable first. The mark of a failed sync stays until then. */
-static enum stele_err sync_repairs(struct stele_recovery *rec)
-{
-    const bool has_failed_sync = rec->files.has_failed_sync;
-    enum stele_err err = STELE_OK;
-    for (int at = 0; at < rec->files.count && err == STELE_OK; at++) {
-        char name[STELE_SEGMENT_NAME_BYTES];
-        if (!was_being_repaired(rec, at))
-            continue;
-        stele_segment_name(rec->files.segments[at].base_offset, ".log", name);
-        err = has_failed_sync ? stele_resync_file(rec->env, rec->open->dir, name) : sync_by_name(rec, name);
-        rec->is_changed = true; /* the repair may have created the file */
-    }
-    if (err == STELE_OK && has_failed_sync)
-        err = stele_resync_done(rec->env, rec->open->dir);
-    return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "its files cannot be synced");
 }
 
 static enum stele_err open_segments(struct stele_recovery *rec)
@@ -514,11 +302,7 @@ static bool has_hint_in(const struct stele_recovery *rec, int at)
 {
     const struct stele_log *log = rec->log;
     int64_t next = at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : INT64_MAX;
-    for (int i = 0; i < rec->hint_count; i++) {
-        if (rec->hints[i].offset >= log->segments[at]->base_offset && rec->hints[i].offset <= next)
-            return true;
-    }
-    return false;
+    return stele_log_state_is_damaged(&rec->known, log->segments[at]->base_offset, next == INT64_MAX ? next : next + 1);
 }
 
 static void note_rebuild(struct stele_recovery *rec, const struct stele_segment *seg, enum stele_reason reason)
@@ -604,15 +388,8 @@ static enum stele_err load_clean(struct stele_recovery *rec, bool *out_is_clean)
 static enum stele_err new_segment(struct stele_recovery *rec, int64_t base_offset)
 {
     struct stele_segment *seg = NULL;
-    enum stele_err err = STELE_OK;
-    if (base_offset <= rec->deleted_to) {
-        /* The log begins anew below what was deleted once: a later start must not delete it again. */
-        stele_log__note(rec->log, STELE_HISTORY_CUT, base_offset, 0, STELE_REASON_LOG_START);
-        err = stele_history_sync(rec->env, rec->open->dir);
-        rec->deleted_to = base_offset - 1;
-    }
-    if (err == STELE_OK && !rec->open->is_new)
-        err = stele_segment_unlink_files(rec->env, rec->log->dir, base_offset);
+    enum stele_err err =
+        rec->open->is_new ? STELE_OK : stele_segment_unlink_files(rec->env, rec->log->dir, base_offset);
     if (err == STELE_OK)
         err = stele_segment_create_only(rec->env, NULL, rec->log->dir, base_offset, &rec->log->config, &seg);
     if (err == STELE_OK) {
@@ -641,6 +418,7 @@ static enum stele_err roll_at(struct stele_recovery *rec, int64_t base_offset, e
         STELE_METRIC_ADD(rec->env->metrics, log_rolls_offset, 1);
     stele_trace(rec->env, STELE_TRACE_LOG_ROLLED, rec->open->name, stele_reason_text(reason), rec->end, 0, 0);
     stele_log__note(log, STELE_HISTORY_ROLL, rec->end, last->bytes, reason);
+    log->state.first_roll = stele_min_i64(log->state.first_roll, rec->end);
     err = stele_log__write_snapshot(log, rec->end);
     if (err == STELE_OK)
         stele_producers_set_map_end(log->producers, rec->end);
@@ -684,7 +462,6 @@ static enum stele_err settle_end(struct stele_recovery *rec)
     bool is_empty =
         log->segment_count == 0 && !rec->had_epochs && !rec->open->expected.is_known && log->compaction.count == 0;
     if (log->segment_count > 0 && rec->end < rec->open->log_start_offset && !rec->ends_in_damage) {
-        rec->deleted_to = stele_max_i64(rec->deleted_to, stele_log__active(log)->base_offset);
         err = stele_recovery_delete_from(rec, 0, STELE_REASON_LOG_START);
         if (err != STELE_OK)
             return err;
@@ -833,11 +610,8 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
         err = drop_stray_snapshots(rec);
     if (err == STELE_OK)
         err = stele_found_files_finish_deletions(&rec->files);
-    if (err == STELE_OK && open->is_suspect && log->damaged_count > 0) {
-        /* A read that found the damage did not sync its line. Without it, a start after a power loss would not look. */
-        enum stele_err ignored = stele_history_sync(rec->env, open->dir);
-        (void)ignored;
-    }
+    if (err == STELE_OK)
+        err = stele_recovery_store_state(rec);
     if (err == STELE_OK && rec->files.needs_rescan)
         err = stele_prefix_rescanned(log);
     if (err == STELE_OK && rec->is_changed) {
@@ -849,21 +623,6 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
     return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "the log cannot be opened");
 }
 
-/* The deletion is finished first: segments that a crash brought back would hide the loss of the one behind them. */
-static enum stele_err settle_front(struct stele_recovery *rec)
-{
-    enum stele_err err = read_hints(rec);
-    if (err == STELE_OK)
-        err = finish_deletion(rec);
-    const int count = rec->files.count;
-    if (err == STELE_OK)
-        err = stele_recovery_find_missing(rec);
-    if (err != STELE_OK || rec->files.count == count)
-        return err;
-    rec->hint_count = 0; /* the files were listed again, and the history has a new entry */
-    return read_hints(rec);
-}
-
 static enum stele_err open_log(struct stele_recovery *rec)
 {
     bool is_clean = false;
@@ -872,11 +631,9 @@ static enum stele_err open_log(struct stele_recovery *rec)
         return err;
     err = stele_log__new(rec->open, &rec->log);
     if (err == STELE_OK)
+        err = stele_recovery_settle_front(rec);
+    if (err == STELE_OK)
         err = resync(rec);
-    if (err == STELE_OK)
-        err = settle_front(rec);
-    if (err == STELE_OK)
-        err = sync_repairs(rec);
     if (err == STELE_OK) {
         stele_recovery_take_compaction(rec);
         err = open_segments(rec);
@@ -893,28 +650,27 @@ static enum stele_err open_log(struct stele_recovery *rec)
 enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_log **out_log,
                               struct stele_recovery_report *out_report, struct stele_error *error)
 {
+    struct stele_log_open copy = *open;
     struct stele_recovery rec = {
-        .open = open,
+        .open = &copy,
         .env = open->env,
         .error = error,
         .report = {.cut_offset = -1},
         .start = open->log_start_offset,
         .point = stele_max_i64(stele_max_i64(open->recovery_point, open->high_watermark), open->written_end),
         .last_epoch = -1,
-        .deleted_to = -1,
-        .first_roll = INT64_MAX,
+        .known = STELE_LOG_STATE_NONE,
     };
     stele_found_files_init(&rec.files, open->env, open->dir);
     stele_scan_init(&rec.scan, open->env->mem);
     enum stele_err err = open_log(&rec);
     stele_scan_deinit(&rec.scan);
     stele_found_files_deinit(&rec.files);
-    stele_mem_free(open->env->mem, rec.hints);
     if (err != STELE_OK) {
         stele_log_free(rec.log);
         return err;
     }
-    if (!open->was_clean)
+    if (!copy.was_clean)
         stele_trace(open->env, STELE_TRACE_LOG_RECOVERED, open->name, NULL, rec.log->recovery_point,
                     rec.report.bytes_scanned, rec.report.bytes_cut);
     stele_trace(open->env, STELE_TRACE_LOG_OPENED, open->name, NULL, rec.log->log_start_offset, rec.log->log_end_offset,

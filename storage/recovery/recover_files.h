@@ -9,9 +9,7 @@
 struct stele_found_segment {
     int64_t base_offset;
     bool has_log, has_index, has_time_index, has_txn_index;
-    bool was_deleted_from_front; /* says the history */
-    int64_t cut_offset;          /* the lowest truncation inside it that history tells of, INT64_MAX: none */
-    bool was_being_deleted;      /* a *.deleted file of it was there: a transaction index may have gone first */
+    bool was_being_deleted; /* a *.deleted file of it was there: a transaction index may have gone first */
 };
 
 struct stele_found_files {
@@ -21,7 +19,7 @@ struct stele_found_files {
     int count, capacity;
     int64_t *snapshots; /* ascending offsets */
     int snapshot_count, snapshot_capacity;
-    bool has_history, has_epochs, has_compaction;
+    bool has_history, has_state, has_epochs, has_compaction, has_aside;
     struct stele_compaction_file compaction; /* generation 0: the file is missing or corrupt */
     bool needs_rescan;                       /* the mark of repair_prefix.h */
     bool has_failed_sync;                    /* the mark of resync.h */

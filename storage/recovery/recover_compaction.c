@@ -1,25 +1,25 @@
 /* Recovery of a compacted log: which gaps are legal, and whether the segments are those that the state file lists. */
-#include "storage/log/recover.h"
+#include "storage/recovery/recover.h"
 
 #include <string.h>
 
-/* Where gaps are legal in a log without a state file. Every roll here leaves a line of history, so two or more segments
- * before the first such line come from Kafka, which may have compacted them. Only a single replica is taken so: one of
+/* Where gaps are legal in a log without a state file. Two or more segments before the first
+ * roll here come from Kafka, which may have compacted them. Only a single replica is taken so: one of
  * several can be refilled. */
 static int64_t imported_below(const struct stele_recovery *rec)
 {
     const struct stele_log_open *open = rec->open;
     if (open->imported_gaps_below > 0 || !open->config.cleanup_compact || open->is_replicated)
         return open->imported_gaps_below;
-    if (rec->files.count < 2 || rec->files.segments[1].base_offset >= rec->first_roll)
+    if (rec->files.count < 2 || rec->files.segments[1].base_offset >= rec->known.first_roll)
         return 0;
-    /* A loss of power can take those lines together with the ends of segments, but not the file: see roll_to. */
+    /* A loss of power can take the record of that roll together with the ends of segments, but not the history file:
+     * see roll_to. */
     const bool is_foreign = !rec->files.has_history && !open->expected.is_known;
-    return is_foreign ? INT64_MAX : stele_min_i64(rec->first_roll, rec->point);
+    return is_foreign ? INT64_MAX : stele_min_i64(rec->known.first_roll, rec->point);
 }
 
-/* The offset below which the state file cannot be trusted; 0 if it can. History has no checksum, so it is asked only
- * when there is no file to contradict. */
+/* The offset below which the state file cannot be trusted; 0 if it can. */
 static int64_t lost_below(const struct stele_recovery *rec)
 {
     const struct stele_found_files *files = &rec->files;
@@ -27,9 +27,9 @@ static int64_t lost_below(const struct stele_recovery *rec)
     const int64_t known = rec->open->expected.gaps_below;
     if (file->generation > 0)
         return known > file->state.gaps_below ? known : 0;
-    if (known == 0 && rec->cleaned_to == 0 && files->has_compaction && files->count > 0)
+    if (known == 0 && rec->known.cleaned_to == 0 && files->has_compaction && files->count > 0)
         return files->segments[files->count - 1].base_offset;
-    return stele_max_i64(known, rec->cleaned_to);
+    return stele_max_i64(known, rec->known.cleaned_to);
 }
 
 void stele_recovery_take_compaction(struct stele_recovery *rec)
@@ -65,7 +65,7 @@ bool stele_recovery_is_gap(const struct stele_recovery *rec, int at, int64_t end
     const struct stele_log *log = rec->log;
     const int64_t next_base = log->segments[at + 1]->base_offset;
     if (next_base <= rec->imported_below)
-        return !stele_recovery_is_hinted(rec, end_offset);
+        return !stele_log_state_is_damaged(&rec->known, end_offset, end_offset + 1);
     return next_base <= log->compaction.lost_below || /* one range will cover all of it */
            stele_compaction_file_gap(&log->compaction, log->segments[at]->base_offset, end_offset, next_base) != NULL;
 }

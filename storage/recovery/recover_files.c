@@ -5,12 +5,13 @@
  * matter, and no step deletes what an earlier one put in place.
  *  3. Those two are Kafka's rules. In a log with a compaction state, a swap is complete if and only if the state lists
  * its file. */
-#include "storage/log/recover_files.h"
+#include "storage/recovery/recover_files.h"
 
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/history.h"
+#include "storage/files/log_state.h"
 #include "storage/files/resync.h"
 #include "storage/log/repair_prefix.h"
 #include "storage/segment/scan.h"
@@ -116,8 +117,7 @@ static enum stele_err note_segment(struct stele_found_files *files, const struct
         files->segments = block;
         if (err != STELE_OK)
             return err;
-        files->segments[files->count++] =
-            (struct stele_found_segment){.base_offset = name->base_offset, .cut_offset = INT64_MAX};
+        files->segments[files->count++] = (struct stele_found_segment){.base_offset = name->base_offset};
     }
     struct stele_found_segment *found = &files->segments[files->count - 1];
     if (name->state != STATE_LIVE)
@@ -136,7 +136,8 @@ static enum stele_err note_segment(struct stele_found_files *files, const struct
 static bool is_temporary(const char *name)
 {
     static const char *const names[] = {"leader-epoch-checkpoint.tmp", "partition.metadata.tmp",
-                                        STELE_HISTORY_FILE ".tmp", STELE_COMPACTION_FILE ".tmp"};
+                                        STELE_HISTORY_FILE ".tmp", STELE_COMPACTION_FILE ".tmp",
+                                        "stele-history-gap" /* of release 0.4 */};
     for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
         if (strcmp(name, names[i]) == 0)
             return true;
@@ -150,6 +151,10 @@ static enum stele_err note_name(void *arg, const char *text)
     struct file_name name;
     if (strcmp(text, STELE_HISTORY_FILE) == 0)
         files->has_history = true;
+    if (strcmp(text, STELE_LOG_STATE_FILE) == 0)
+        files->has_state = true;
+    if (strstr(text, ".aside-") != NULL)
+        files->has_aside = true;
     if (strcmp(text, STELE_LEADER_EPOCH_FILE) == 0)
         files->has_epochs = true;
     if (strcmp(text, STELE_COMPACTION_FILE) == 0)
@@ -174,6 +179,7 @@ static enum stele_err list(struct stele_found_files *files)
     files->snapshot_count = 0;
     files->leftover_count = 0;
     files->has_history = false;
+    files->has_state = files->has_aside = false;
     files->has_epochs = false;
     files->has_compaction = false;
     files->has_failed_sync = false;
@@ -519,6 +525,7 @@ static enum stele_err drop_orphans(struct stele_found_files *files, struct stele
 
 enum stele_err stele_found_files_load(struct stele_found_files *files, struct stele_error *error)
 {
+    stele_found_files_deinit(files);
     enum stele_err err = list(files);
     if (err != STELE_OK)
         return stele_error_set(error, err, "%s cannot be listed: %s", files->dir, stele_err_text(err));

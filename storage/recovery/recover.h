@@ -3,59 +3,48 @@
 #define STELE_STORAGE_RECOVER_H
 
 #include "storage/log/log_struct.h"
-#include "storage/log/recover_files.h"
+#include "storage/recovery/recover_files.h"
 #include "storage/segment/scan.h"
 
-/* A range that an earlier recovery recorded as damaged. */
-struct stele_recovery_hint {
-    int64_t offset, bytes; /* its first offset, and how much of the file it takes */
-    int64_t end;           /* it was cut off there since; INT64_MAX: it was not */
-    int64_t to;            /* what is bad at offsets below is damage too: it was being repaired */
-    bool is_repair;        /* a repair began to write [offset, to) and did not finish */
-};
-
 struct stele_recovery {
-    const struct stele_log_open *open;
+    struct stele_log_open *open; /* a copy of the caller's */
     struct stele_env *env;
     struct stele_log *log; /* being built */
     struct stele_found_files files;
     struct stele_scan scan;
     struct stele_recovery_report report;
     struct stele_error *error;
-    int64_t start;      /* log start: the checkpoint's or the first base, whichever is larger */
-    int64_t point;      /* what lies below is never cut: max(recovery point, high watermark, written end) */
-    int64_t end;        /* after the last sound batch so far */
-    int64_t known_end;  /* the same, sound batches behind damage in the last segment included */
-    int64_t damage_pos; /* where, when it ends in damage */
-    int32_t last_epoch; /* of the last batch read, -1 */
-    int64_t deleted_to; /* base of the last segment that history says was deleted from the front; -1 none */
-    struct stele_recovery_hint *hints;
-    int hint_count, hint_capacity;
-    int64_t first_roll;     /* the lowest base that history tells of; INT64_MAX: none */
-    int64_t cleaned_to;     /* the end of the highest swap that history tells of; 0: none */
-    int64_t imported_below; /* Kafka may have compacted the log below it, so any gap there is legal */
-    bool has_lost_state;    /* the compaction file is missing, corrupt or older than the log */
-    bool ends_in_damage;    /* the last segment does */
-    bool had_epochs;        /* the epoch file had entries: a directory without a segment is then not a new one */
-    bool has_error;         /* `error` is filled */
-    bool hints_failed;
-    bool is_changed;         /* names or sizes changed on disk: one sync of the directory is due */
-    bool is_snapshot_behind; /* the producer state is made of an older snapshot than that of the end */
+    int64_t start;                /* log start: the checkpoint's or the first base, whichever is larger */
+    int64_t point;                /* what lies below is never cut: max(recovery point, high watermark, written end) */
+    int64_t end;                  /* after the last sound batch so far */
+    int64_t known_end;            /* the same, sound batches behind damage in the last segment included */
+    int64_t damage_pos;           /* where, when it ends in damage */
+    int32_t last_epoch;           /* of the last batch read, -1 */
+    struct stele_log_state known; /* of earlier runs; log->state collects what this open finds */
+    bool is_migrated;             /* `known` was rebuilt from the history */
+    bool is_foreign;              /* an older release has run since the state file was written */
+    int64_t imported_below;       /* Kafka may have compacted the log below it, so any gap there is legal */
+    bool has_lost_state;          /* the compaction file is missing, corrupt or older than the log */
+    bool ends_in_damage;          /* the last segment does */
+    bool had_epochs;              /* the epoch file had entries: a directory without a segment is then not a new one */
+    bool has_error;               /* `error` is filled */
+    bool is_changed;              /* names or sizes changed on disk: one sync of the directory is due */
+    bool is_snapshot_behind;      /* the producer state is made of an older snapshot than that of the end */
 };
 
-/** Whether a history entry records a deletion by retention or below the log start offset. */
-bool stele_recovery_is_front_deletion(const struct stele_history_event *event);
-/** Before the segments are opened: accounts for missing first segments, or for a log with none at all. Errors: those of
- * the vfs; NOT_FOUND (must_exist). */
-STELE_MUST_CHECK enum stele_err stele_recovery_find_missing(struct stele_recovery *rec);
+/** Before the segments are opened: loads rec->known, completes a set-aside or a deletion, and accounts for missing
+ * first segments, or for a log with none at all. Errors: those of the vfs; NOT_FOUND (must_exist). */
+STELE_MUST_CHECK enum stele_err stele_recovery_settle_front(struct stele_recovery *rec);
+/** At the end: writes log->state if it differs from the file. Errors: IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_recovery_store_state(struct stele_recovery *rec);
+/** Completes the set-aside that `state` records as synced. `files` is out of date afterwards. */
+STELE_MUST_CHECK enum stele_err stele_set_aside__finish(struct stele_found_files *files, struct stele_log_state *state);
 /** Whether sealed segment `at` of a replicated log has offsets of the next one, as when files of two copies are mixed.
  * Reads at most one index interval. */
 STELE_MUST_CHECK enum stele_err stele_recovery_overlaps(struct stele_recovery *rec, int at, bool *out_overlaps);
 /** Whether sealed segment `at` ends before the next one begins. Reads at most one index interval. */
 STELE_MUST_CHECK enum stele_err stele_recovery_is_short(struct stele_recovery *rec, int at, bool *out_is_short);
-/** Whether history says that a damaged range begins at `offset`. */
-bool stele_recovery_is_hinted(const struct stele_recovery *rec, int64_t offset);
-/** After the history is read: gives the log its compaction state, or concludes that it was lost or never existed. */
+/** Gives the log its compaction state, or concludes that it was lost or never existed. */
 void stele_recovery_take_compaction(struct stele_recovery *rec);
 /** Whether the offsets from `end_offset`, where the batches of segment `at` end, up to the next segment may be missing.
  */
