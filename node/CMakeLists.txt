@@ -161,14 +161,14 @@ stele_module(node
         partition/partition_name.c
         partition/partition_open.c
         partition/partition_read.c
-        partition/partition_repair.c
-        partition/partition_repair_prefix.c
         partition/partition_replica.c
         partition/partition_retention.c
         partition/partition_suspend.c
         partition/partition_truncate.c
         partition/partitions.c
         partition/producer_budget.c
+        partition/quarantine.c
+        partition/refetch.c
         partition/replica_fetcher.c
         partition/replica_session.c
         partition/scrubber.c

@@ -544,9 +544,9 @@ static void stop_shard(struct stele_task *task)
 {
     struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_shard, stop_task);
     stele_group_service_stop(shard->groups);
-    stele_peer_client_stop(shard);
     shard->is_stopping = true;
     stele_partitions_stop(shard);
+    stele_peer_client_stop(shard);
     struct stele_list *at = shard->sessions.next;
     while (at != &shard->sessions) {
         struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);

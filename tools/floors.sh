@@ -91,7 +91,7 @@ check_order node core metadata quorum partition controller broker coordinator ne
 
 while read -r file; do
     complain "$file includes the inside of a partition: use partition.h, partitions.h or operation.h"
-done < <(grep -rlE '^#include "node/partition/(partition_(struct|replica|integrity|repair)|replica_fetcher)\.h"' \
+done < <(grep -rlE '^#include "node/partition/(partition_(struct|replica|integrity)|quarantine|refetch|replica_fetcher)\.h"' \
     --include='*.[ch]' --exclude-dir=test --exclude-dir=partition node host cli)
 while read -r file; do
     complain "$file includes the inside of a node: use node/node.h"

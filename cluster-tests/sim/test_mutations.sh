@@ -70,6 +70,11 @@ table='
 37  file_loss         1    quick
 38  file_loss         1    quick
 39  file_loss         1    quick
+140 quarantine        1    quick
+141 quarantine        1    quick
+142 quarantine        1    quick
+143 quarantine        1    quick
+144 quarantine        1    quick
 160 log_choice        1    quick
 161 log_choice        1    quick
 162 log_choice        1    quick
@@ -84,8 +89,6 @@ table='
 46  compaction        1    quick
 47  compaction_rules  1    quick
 47  compaction        1    quick
-48  compacted_repair  1    quick
-49  compacted_repair  1    quick
 50  compacted_repair  1    quick
 51  group_model       50   quick
 52  group_model       50   quick
@@ -215,6 +218,7 @@ off() {
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
     compacted_repair) "$bin/compacted_repair_guarded" "$guard" ;;
+    quarantine) "$bin/quarantine_guarded" "$guard" ;;
     membership) "$bin/membership_guarded" "$guard" ;;
     esac >"$work/off" 2>&1 || true
     case $program in
@@ -222,7 +226,7 @@ off() {
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
     membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
     group_membership | group_migration | log_choice | salvage) ! grep -q FAILED "$work/off" || echo 1 ;;
-    node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
+    node_node | file_loss | compaction_rules | compaction | compacted_repair | quarantine) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | sed -n 1p ;;
     esac
 }
@@ -248,6 +252,7 @@ on() {
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
     compacted_repair) "$bin/compacted_repair_guarded" ;;
+    quarantine) [ -e "$work/quarantine" ] || { "$bin/quarantine_guarded" && touch "$work/quarantine"; } ;;
     membership) [ -e "$work/membership" ] || { "$bin/membership_guarded" && touch "$work/membership"; } ;;
     esac >"$work/on" 2>&1
 }
@@ -272,7 +277,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 77) $(seq 80 89) $(seq 100 115); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 144) $(seq 70 77) $(seq 80 89) $(seq 100 115); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -417,7 +417,7 @@ static void test_older_files_overlap_the_segments(void **unused)
 static bool is_victim_damaged(struct cluster_nodes *nodes)
 {
     (void)nodes;
-    return replica(victim) != NULL && stele_log_damaged_count(replica(victim)->log) > 0;
+    return replica(victim) != NULL && replica(victim)->is_damaged;
 }
 
 static bool has_fault_struck(struct cluster_nodes *nodes)
@@ -426,8 +426,8 @@ static bool has_fault_struck(struct cluster_nodes *nodes)
     return sim_disk_has_struck(server(victim)->disk) || server(victim)->state == SIM_SERVER_DOWN;
 }
 
-/* A repair writes far below the recovery point. If its sync fails or never runs, only the page cache has the batches.
- */
+/* A refetch writes far below the old recovery point. If a sync fails or never runs, only the page cache has the
+ * batches. */
 static void test_interrupted_repair_becomes_durable(void **unused)
 {
     (void)unused;

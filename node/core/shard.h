@@ -22,7 +22,6 @@ struct stele_group_service;
 struct stele_metadata_view;
 struct stele_node_context;
 struct stele_partition;
-struct stele_repairs;
 struct stele_scrubber;
 struct stele_slowlog;
 
@@ -146,7 +145,6 @@ struct stele_shard {
     struct stele_list wishes; /* under way (node/partition/isr_wish.h) */
     struct stele_replica_fetchers fetchers;
     struct stele_throttled throttled;
-    struct stele_repairs *repairs;      /* NULL: nothing was ever damaged */
     struct stele_list replica_sessions; /* of its connections (node/partition/replica_session.h) */
 
     struct stele_shard_producers producers;

@@ -107,8 +107,9 @@ struct stele_read_op {
     const char *rack;           /* of the consumer; "": none. With one a follower may be told, or be read from */
     int32_t last_fetched_epoch; /* of the record before; -1: do not look whether it is there still */
     int64_t doubted_offset;     /* where bytes from here did not check; -1: nowhere */
-    bool is_of_repair;          /* of a node: from the leader of the epoch it names it gets all that is in the log */
-    bool is_of_consumer;        /* batches without records are passed over, which raises `offset`, or listed as holes */
+    bool is_of_repair; /* of a coordinator, or a node of release 0.4 that repairs its copy: from the leader of the epoch
+                          it names it gets all that is in the log */
+    bool is_of_consumer; /* batches without records are passed over, which raises `offset`, or listed as holes */
 
     struct stele_slice slice; /* to be released on the partition's shard */
     struct stele_file *file;  /* of the slice */

@@ -1,5 +1,4 @@
 #include "node/partition/partition_integrity.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 
 #include "base/check.h"
@@ -56,6 +55,7 @@ enum stele_err stele_partition__state_error(const struct stele_partition *partit
 {
     switch (partition->state) {
     case STELE_PARTITION_OPENING:
+    case STELE_PARTITION_QUARANTINED:
         return STELE_LEADER_NOT_AVAILABLE;
     case STELE_PARTITION_OPEN:
         return STELE_OK;
@@ -222,7 +222,7 @@ void stele_partition__refuse_beyond(struct stele_partition *partition, int64_t o
 
 void stele_partition_fail(struct stele_partition *partition)
 {
-    if (partition->state != STELE_PARTITION_OPENING && partition->state != STELE_PARTITION_OPEN)
+    if (partition->state >= STELE_PARTITION_OFFLINE)
         return;
     if (partition->log != NULL && !partition->is_held &&
         !stele_log_dirs_is_offline(partition->shard->node->log_dirs, partition->dir) &&
@@ -236,7 +236,7 @@ void stele_partition_fail(struct stele_partition *partition)
     dir_state(partition)->has_failed_log = true;
     stele_timer_cancel(partition->shard->wheel, &partition->flush_timer);
     stele_timer_cancel(partition->shard->wheel, &partition->unlink_timer);
-    stele_repair_forget(partition);
+    stele_quarantine_stop(partition);
     stele_replica__end(partition);
     stele_partition__refuse_acks(partition, STELE_KAFKA_STORAGE_ERROR);
     stele_partition__wake_reads(partition);
@@ -472,6 +472,7 @@ void stele_partition__released(struct stele_partition *partition)
 {
     bool wants_flush = partition->wants_flush && partition->flush == NULL;
     partition->is_held = false;
+    stele_quarantine_look(partition);
     if (partition->state == STELE_PARTITION_OPEN) {
         partition->wants_flush = partition->wants_flush && !wants_flush;
         if (wants_flush)

@@ -11,8 +11,8 @@
  *  4. A produce is acknowledged after its directory's names are synced; what lies under a name that is not, counts as
  * not synced.
  * States: any -> REMOVED (its topic goes), OPENING -> OPEN | OFFLINE (open), OPEN -> OFFLINE (a failed write or sync),
- * OPEN -> OPENING (its log is closed for a repair, or was left half cut for want of memory or room), OPEN -> CLOSED
- * (stop). */
+ * OPEN -> OPENING (its log lost files, or was left half cut for want of memory or room), OPEN -> CLOSED (stop),
+ * OPENING | OPEN -> QUARANTINED -> OPENING | OPEN. */
 #ifndef STELE_NODE_PARTITION_H
 #define STELE_NODE_PARTITION_H
 
@@ -22,6 +22,7 @@
 enum stele_partition_life {
     STELE_PARTITION_OPENING,
     STELE_PARTITION_OPEN,
+    STELE_PARTITION_QUARANTINED, /* node/partition/quarantine.h */
     STELE_PARTITION_OFFLINE,
     STELE_PARTITION_CLOSED,
     STELE_PARTITION_REMOVED
@@ -43,7 +44,7 @@ struct stele_partition_setup {
     bool throttles[STELE_THROTTLE_SIDES];
     bool was_clean;
     int64_t recovery_point, log_start_offset, high_watermark; /* of the checkpoints */
-    bool is_at_start;                                         /* it was assigned to this node before the node started */
+    bool must_exist;                                          /* this node had created its log before it started */
     bool has_kept_cache;              /* the page cache has survived since `expected` was recorded */
     struct stele_log_extent expected; /* of the replica checkpoint */
 };

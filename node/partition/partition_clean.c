@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "node/partition/clean_queue.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
 
@@ -52,7 +51,7 @@ struct stele_clean_obstacle stele_partition__clean_obstacle(const struct stele_p
         return obstacle("disabled", "log.cleaner.enable is false on this node");
     if (node->limits.cleaner.threads == 0)
         return obstacle("paused", "log.cleaner.threads is 0 on this node");
-    if (partition->is_damaged || stele_repair_is_rebuilding(partition))
+    if (stele_partition__has_hole(partition))
         return obstacle_of(STELE_CLEAN_DAMAGED);
     if (partition->mover != NULL)
         return obstacle("moving", "the replica is being moved to another log directory");
@@ -128,7 +127,7 @@ static void resume_others(struct stele_partition *partition)
 {
     if (partition->state == STELE_PARTITION_OPEN && stele_log_is_failed(partition->log))
         stele_partition_fail(partition);
-    stele_repair_look(partition);
+    stele_quarantine_look(partition);
     if (partition->state == STELE_PARTITION_OPEN)
         stele_replica__cleaned(partition);
     if (partition->wants_retention && !partition->shard->is_stopping)

@@ -32,7 +32,6 @@ static enum stele_err describe_replicas(const struct stele_partition *partition,
 {
     const struct stele_leader *leader = &partition->replica.leader;
     struct stele_described_log *out = describe->out;
-    out->leader_id = partition->replica.leader_id;
     out->epoch_start_offset = -1;
     if (partition->replica.role != STELE_REPLICA_LEADER)
         return STELE_OK;
@@ -80,11 +79,27 @@ static enum stele_err describe_epochs(const struct stele_partition *partition, s
 static enum stele_err describe_for_election(const struct stele_partition *partition, struct stele_describe_op *describe)
 {
     struct stele_described_log *out = describe->out;
-    if (stele_log_damaged_count(partition->log) > 0) /* its high watermark was not restored at start-up */
-        out->high_watermark = stele_max_i64(
-            out->high_watermark, stele_min_i64(partition->open.expected.high_watermark, out->log_end_offset));
-    return stele_log_explain_damage(partition->log, &describe->explain) ? describe_epochs(partition, describe)
-                                                                        : STELE_NO_MEMORY;
+    const int64_t suspect = stele_log_suspect_offset(partition->log);
+    if (!stele_log_explain_damage(partition->log, &describe->explain))
+        return STELE_NO_MEMORY;
+    if (out->damaged_count == 0 && suspect >= 0) { /* a read met damage whose end is not known */
+        struct stele_described_damage *damage = stele_arena_alloc(describe->arena, sizeof(*damage));
+        if (damage == NULL)
+            return STELE_NO_MEMORY;
+        *damage = (struct stele_described_damage){.first_offset = suspect, .last_offset = suspect, .pos = -1};
+        out->damaged = damage;
+        out->damaged_count = 1;
+    }
+    if (partition->replica.role != STELE_REPLICA_LEADER)
+        out->refetch_end_offset = stele_log_aside(partition->log)->end_offset;
+    return describe_epochs(partition, describe);
+}
+
+/* An incomplete replica must not be taken for the ELR member that the controller still believes it to be. */
+static bool has_log_to_describe(const struct stele_partition *partition)
+{
+    return partition->state == STELE_PARTITION_OPEN || (partition->state == STELE_PARTITION_QUARANTINED &&
+                                                        partition->log != NULL && !partition->quarantine.is_incomplete);
 }
 
 static void describe_step(struct stele_partition *partition, struct stele_describe_op *describe);
@@ -94,7 +109,7 @@ static void describe_done(struct stele_job *job)
     struct stele_describe_op *describe = STELE_CONTAINER_OF(job, struct stele_describe_op, job);
     struct stele_partition *partition = describe->op.partition;
     partition->describe_count--;
-    if (partition->state == STELE_PARTITION_OPEN && !partition->shard->is_stopping) {
+    if (has_log_to_describe(partition) && !partition->shard->is_stopping) {
         describe_step(partition, describe);
     } else {
         stele_log_explain_drop(&describe->explain);
@@ -133,7 +148,9 @@ static void describe_closed(struct stele_partition *partition, struct stele_desc
     const char *why = partition->open_error.text;
     bool is_told = partition->state == STELE_PARTITION_OFFLINE && partition->log == NULL && why[0] != 0;
     (void)snprintf(text, sizeof(text), "%s%s",
-                   partition->state == STELE_PARTITION_OPENING   ? "it is being opened, or waits for room or memory"
+                   partition->state == STELE_PARTITION_OPENING ? "it is being opened, or waits for room or memory"
+                   : partition->state == STELE_PARTITION_QUARANTINED
+                       ? "it has lost records, and waits for the controller to remove it from the ISR"
                    : partition->state == STELE_PARTITION_OFFLINE ? "it is offline: "
                                                                  : "the node stops",
                    is_told ? why
@@ -154,13 +171,17 @@ static void describe_now(struct stele_op *op)
                                                   .leader_epoch = partition->replica.leader_epoch,
                                                   .leader_id = partition->replica.leader_id,
                                                   .epoch_start_offset = -1};
+    if (partition->state == STELE_PARTITION_QUARANTINED) { /* it takes no state */
+        describe->out->leader_epoch = partition->replica.state.leader_epoch;
+        describe->out->leader_id = partition->replica.state.leader_id;
+    }
     describe->out->directory = stele_arena_string(describe->arena, partition->path, strlen(partition->path));
     if (describe->out->directory == NULL) {
         describe->out->directory = "";
         stele_op__finish(op, STELE_NO_MEMORY);
         return;
     }
-    if (partition->state != STELE_PARTITION_OPEN) {
+    if (!has_log_to_describe(partition)) {
         describe_closed(partition, describe);
         return;
     }

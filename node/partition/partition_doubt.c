@@ -2,7 +2,6 @@
  * one that was sound not at once again. Who reads a log finds so what rotted since a start read it. */
 #include "base/check.h"
 #include "node/core/context.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 
 enum { PAUSE_MS = 1000 };
@@ -14,7 +13,7 @@ static void take(struct stele_partition *partition, enum stele_err err)
     if (stele_log_is_failed(partition->log))
         stele_partition_fail(partition);
     else if (err == STELE_DAMAGED_RANGE)
-        stele_repair_look(partition);
+        stele_quarantine_look(partition);
 }
 
 static void work(struct stele_job *job)

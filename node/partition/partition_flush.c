@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/clean_queue.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 
 enum { RETRY_MS = 100 };
@@ -53,6 +52,7 @@ void stele_partition__try_later(struct stele_partition *partition, struct stele_
 void stele_partition_hurry(struct stele_partition *partition)
 {
     stele_partition__cancel_cleaning(partition);
+    stele_quarantine_stop(partition);
     if (partition->mover != NULL)
         stele_mover_hurry(partition->mover);
     if (partition->state != STELE_PARTITION_OPEN)
@@ -142,7 +142,7 @@ void stele_partition__job_done(struct stele_partition *partition)
     STELE_ASSERT(partition->job_count > 0);
     struct stele_shard *shard = partition->shard;
     partition->job_count--;
-    stele_repair_job_ended(partition);
+    stele_quarantine_go_on(partition);
     stele_partition__fall_back_ended(partition);
     stele_partition__check_removed(partition);
     if (shard->is_stopping)

@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/isr_wish.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
@@ -65,23 +64,6 @@ static void step(struct stele_partition *partition, struct stele_follower_event 
     stele_follower_step(&partition->replica.follower, event, out_update);
 }
 
-/* Where what is damaged here begins: the leader must not count on it. */
-static void tell_damage(struct stele_partition *partition)
-{
-    struct stele_follower_update update;
-    struct stele_follower_event event = {.kind = STELE_FOLLOWER_DAMAGE,
-                                         .damaged_offset = stele_log_damage_offset(partition->log)};
-    step(partition, &event, &update);
-}
-
-void stele_replica__damage_changed(struct stele_partition *partition)
-{
-    if (partition->replica.role != STELE_REPLICA_FOLLOWER || partition->replica.cut != STELE_CUT_NONE)
-        return;
-    tell_damage(partition);
-    ask(partition, INT64_MIN);
-}
-
 /* Cuts. */
 
 static void drop_behind_cut(struct stele_partition *partition)
@@ -142,9 +124,7 @@ void stele_replica__cut_ended(struct stele_partition *partition, enum stele_err 
         if (replica->cut != STELE_CUT_MARKS)
             replica->mark_count = 0;
         replica->cut = STELE_CUT_NONE;
-        tell_damage(partition);
         enum stele_err err = take_behind_cut(partition);
-        stele_repair_look(partition);
         stele_replica__take_state(partition);
         if (err == STELE_OK)
             ask(partition, INT64_MIN);
@@ -297,6 +277,8 @@ static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, 
         stele_partition__correct_mtime(partition);
         stele_log_dirs_take(dirs, partition->dir, (int64_t)taken);
         STELE_METRIC_ADD(partition->shard->env->metrics, replication_received, taken);
+        if (stele_partition__is_refetching(partition))
+            STELE_METRIC_ADD(partition->shard->env->metrics, repaired_bytes, taken);
         stele_replica__appended(partition, (int64_t)taken);
         if (appended.wants_flush)
             stele_partition__flush(partition);
@@ -378,7 +360,6 @@ static void raise(struct stele_partition *partition, const struct stele_follower
         (void)err; /* the next answer says it again */
         partition->shard->is_changed = true;
         stele_partition__retain_soon(partition);
-        stele_repair_look(partition); /* what was damaged may be deleted */
     }
 }
 
@@ -469,9 +450,11 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
         stele_replica__lost(partition, ticket);
         return;
     }
-    if (answer->answer.err == STELE_OK)
+    if (answer->answer.err == STELE_OK && ticket->leader_epoch == replica->follower.leader_epoch) {
         replica->leader_end_offset = answer->answer.log_end_offset;
-    else
+        replica->leader_high_watermark = answer->answer.high_watermark;
+    }
+    if (answer->answer.err != STELE_OK)
         STELE_METRIC_ADD(partition->shard->env->metrics, replica_fetch_errors, 1);
     event.own_end = stele_replica__epoch_end(partition, answer->answer.diverging.epoch);
     event.records = stele_fetched_records_begin(ticket);
@@ -509,6 +492,7 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
     if (update.wants_sync)
         stele_partition__flush(partition);
     stele_partition__arm_flush(partition);
+    stele_refetch_look(partition);
     look_for_readers(partition);
     ask(partition, update.deadline_ms);
 }
@@ -529,7 +513,6 @@ void stele_replica__follow(struct stele_partition *partition, const struct stele
     struct stele_follower_update update;
     struct stele_follower_event event = {.kind = STELE_FOLLOWER_FOLLOW, .state = state};
     int32_t epoch = partition->replica.follower.leader_epoch;
-    tell_damage(partition);
     step(partition, &event, &update);
     bool is_newer = partition->replica.follower.leader_epoch != epoch;
     if (is_newer) {
@@ -575,6 +558,7 @@ void stele_replica__follow_synced(struct stele_partition *partition)
     step(partition, &event, &update);
     if (update.wants_sync)
         stele_partition__flush(partition);
+    stele_refetch_look(partition);
     if (update.wants_report || partition->replica.awaits_flush)
         ask(partition, INT64_MIN);
 }

@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/partition_clean.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "replication/guard.h"
 
@@ -115,7 +114,7 @@ static enum stele_err why_over(const struct stele_mover *mover)
     const struct stele_partition *partition = mover->partition;
     if (mover->is_cancelled || partition->shard->is_stopping || partition->shard->is_closed)
         return STELE_CANCELLED;
-    if (partition->state != STELE_PARTITION_OPEN || stele_repair_is_rebuilding(partition) ||
+    if (partition->state != STELE_PARTITION_OPEN || stele_partition__is_refetching(partition) ||
         stele_log_dirs_is_offline(partition->shard->node->log_dirs, mover->dir))
         return STELE_KAFKA_STORAGE_ERROR;
     return STELE_OK;
@@ -446,7 +445,7 @@ static bool copy_more(struct stele_mover *mover)
     if (mover->job_err != STELE_OK) {
         stele_slice_release(&mover->slice);
         if (mover->job_err == STELE_DAMAGED_RANGE)
-            stele_repair_look(partition);
+            stele_quarantine_look(partition);
         if (stele_log_is_failed(log))
             stele_partition_fail(partition); /* which looks at this again */
         else
@@ -563,7 +562,7 @@ static void step(struct stele_mover *mover)
     struct stele_partition *partition = mover->partition;
     int64_t now_ms = stele_env_mono_ms(shard_of(mover)->env);
     enum stele_err err = why_over(mover);
-    if (stele_repair_is_rebuilding(partition))
+    if (partition->state == STELE_PARTITION_QUARANTINED)
         stele_trace(partition->shard->env, STELE_TRACE_MOVE_FAILED, partition->name,
                     "its log is being repaired; request the move again afterwards", err, mover->copy_end, 0);
     if (err != STELE_OK) {

@@ -17,9 +17,9 @@
  * Invariants
  *  1. What the copy has are the log's bytes, from one of its batches on, up to the least offset that was cut.
  *  2. A mover counts as a job of its partition, from its arrival to its end.
- *  3. The log is neither cleaned nor rebuilt while it is copied: a mover waits for the end of the cleaner's pass and
- *     keeps further passes from starting, and ends when a repair replaces the log's prefix. The copy gets the log's
- *     compaction state. A copy of a compacted log is not resumed after a restart.
+ *  3. The log is not cleaned while it is copied: a mover waits for the end of the cleaner's pass and keeps further
+ *     passes from starting. The copy gets the log's compaction state. A copy of a compacted log is not resumed after a
+ *     restart. A replica that is quarantined, or has segments set aside, is not moved.
  * States: COPYING -> SWAPPING (closed; the control shard has it) -> OPENING -> ended, COPYING -> ended. */
 #ifndef STELE_NODE_PARTITION_MOVE_H
 #define STELE_NODE_PARTITION_MOVE_H

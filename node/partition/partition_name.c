@@ -77,17 +77,36 @@ static void name_work(struct stele_job *job)
     sync_parents(naming, job->env->vfs);
 }
 
+static void ignore(struct stele_partition *partition, enum stele_err err)
+{
+    (void)partition;
+    (void)err; /* the next round tries again */
+}
+
+/* Only the replica checkpoint tells a replica that has lost all its files from one that was never created. One round
+ * follows the last of the shard's new replicas. */
+static void record_soon(struct stele_shard *shard, struct stele_partition *const *partitions, int count)
+{
+    for (int i = 0; i < count && shard->naming.count == 0 && !shard->is_stopping; i++) {
+        struct stele_partition *partition = partitions[i];
+        if (partition->open.is_replicated && !partition->open.expected.is_known &&
+            stele_partition__checkpoint(partition, ignore))
+            return;
+    }
+}
+
 static void named(struct stele_partition *partition)
 {
     partition->is_naming = false;
     if (partition->name_err == STELE_OK) {
-        partition->is_named = true;
+        partition->is_named = partition->shard->is_changed = true;
         if (partition->log != NULL)
             stele_log_directory_synced(partition->log);
         stele_partition__advance(partition);
     } else if (partition->state != STELE_PARTITION_OPEN) {
         /* nobody waits for its names any more */
-    } else if (partition->name_err == STELE_NO_SPACE || partition->name_err == STELE_NO_MEMORY) {
+    } else if (partition->name_err == STELE_NO_SPACE || partition->name_err == STELE_NO_MEMORY ||
+               partition->name_err == STELE_NOT_FOUND) { /* a lost file is written again */
         partition->is_name_written = false;
         stele_partition__try_later(partition, &partition->unlink_timer, partition->name_err);
     } else {
@@ -95,7 +114,6 @@ static void named(struct stele_partition *partition)
                     "partition.metadata that could not be synced", 0, 0, 0);
         stele_partition_fail(partition);
     }
-    stele_partition__job_done(partition);
 }
 
 static void name_done(struct stele_job *job)
@@ -109,6 +127,9 @@ static void name_done(struct stele_job *job)
     stele_partition__name_others(shard);
     for (int i = 0; i < count; i++)
         named(partitions[i]);
+    record_soon(shard, partitions, count);
+    for (int i = 0; i < count; i++)
+        stele_partition__job_done(partitions[i]);
 }
 
 static void take_from(struct stele_naming *naming, struct stele_list *list)

@@ -4,7 +4,6 @@
 #include "node/partition/clean_queue.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_integrity.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/producer_budget.h"
 
@@ -14,7 +13,6 @@
 enum { OPEN_RETRY_MS = 500 };
 
 static void open_next(struct stele_shard *shard);
-static void use_opened(struct stele_partition *partition);
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wconversion"
@@ -83,25 +81,39 @@ static enum stele_err sync_opened(struct stele_partition *partition, struct stel
     return stele_log_is_failed(log) || (err != STELE_NO_SPACE && err != STELE_NO_MEMORY) ? err : STELE_OK;
 }
 
+/* Since the directory was listed. The file of an unnamed partition is written when its names are synced. */
+static bool has_lost_id(const struct stele_partition *partition, struct stele_env *env)
+{
+    struct stele_uuid topic_id;
+    return partition->is_named &&
+           stele_partition_metadata_read(env->vfs, env->mem, partition->path, &topic_id) == STELE_NOT_FOUND;
+}
+
 static void open_work(struct stele_job *job)
 {
     struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, open_job);
     struct stele_vfs *vfs = job->env->vfs;
     enum stele_err err = partition->is_unmade ? vfs->ops->mkdir(vfs, partition->path) : STELE_OK;
     partition->open_error.text[0] = 0;
-    if (partition->has_lost_files)
+    if (partition->has_lost_files || partition->sets_aside)
         err = stele_integrity_restore_directory(partition, job->env);
+    if (err == STELE_OK && partition->sets_aside)
+        err = stele_set_aside_run(job->env, partition->path, &partition->aside);
+    partition->open.is_suspect = partition->open.is_suspect && !(err == STELE_OK && partition->sets_aside);
+    partition->sets_aside = false; /* after an error, recovery completes it or finds the hole again */
     if (err == STELE_OK || err == STELE_EXISTS)
         err = stele_log_open(&partition->open, &partition->opened, &partition->report, &partition->open_error);
     if (err == STELE_OK) {
-        err = sync_opened(partition, vfs);
+        err = has_lost_id(partition, job->env) ? stele_integrity_restore_directory(partition, job->env) : STELE_OK;
+        if (err == STELE_OK)
+            err = sync_opened(partition, vfs);
         if (err != STELE_OK) { /* another try opens it anew */
             stele_log_free(partition->opened);
             partition->opened = NULL;
         }
     }
     partition->open_error.err = err;
-    partition->open.is_new = partition->open.is_new && err == STELE_OK; /* another try finds what this one left */
+    partition->open.is_new = false; /* another try finds what this one left */
 }
 
 /* Room or memory may be there again: the partition stays OPENING, and who asked is told what keeps it. */
@@ -113,15 +125,6 @@ static bool try_again(struct stele_partition *partition)
         return false;
     stele_shard_arm(shard, &partition->unlink_timer, stele_env_mono_ms(shard->env) + OPEN_RETRY_MS);
     return true;
-}
-
-static bool is_quarantined(struct stele_partition *partition)
-{
-    struct stele_shard *shard = partition->shard;
-    bool waits = stele_integrity_must_wait(partition);
-    if (waits)
-        stele_shard_arm(shard, &partition->unlink_timer, stele_env_mono_ms(shard->env) + OPEN_RETRY_MS);
-    return waits;
 }
 
 static void start_opening(struct stele_partition *partition)
@@ -144,11 +147,7 @@ static void start_opening(struct stele_partition *partition)
 void stele_partition__open_again(struct stele_partition *partition)
 {
     STELE_ASSERT(partition->state == STELE_PARTITION_OPENING);
-    if (partition->shard->is_stopping || partition->shard->is_closed || is_quarantined(partition))
-        return;
-    if (partition->opened != NULL)
-        use_opened(partition);
-    else
+    if (!partition->shard->is_stopping && !partition->shard->is_closed)
         start_opening(partition);
 }
 
@@ -176,17 +175,12 @@ static void use_config(struct stele_partition *partition, const struct stele_log
     stele_partition__arm_flush(partition);
 }
 
-static void use_opened(struct stele_partition *partition)
+void stele_partition__serve(struct stele_partition *partition)
 {
     struct stele_shard *shard = partition->shard;
-    partition->log = partition->opened;
-    partition->opened = NULL;
     partition->open.written_end = 0;
-    partition->has_lost_files = false;
     partition->has_kept_cache = false;
     partition->state = STELE_PARTITION_OPEN;
-    stele_log_attach(partition->log, shard->cache);
-    stele_log_join_pool(partition->log, &shard->producers.pool);
     shard->is_changed = true;
     if (!partition->is_named)
         stele_partition__name(partition);
@@ -200,6 +194,24 @@ static void use_opened(struct stele_partition *partition)
     stele_partition__arm_unlink(partition);
     if (stele_log_dirs_is_low(shard->node->log_dirs, partition->dir))
         stele_partition__retain_soon(partition);
+}
+
+static void take_opened(struct stele_partition *partition)
+{
+    struct stele_shard *shard = partition->shard;
+    partition->log = partition->opened;
+    partition->opened = NULL;
+    partition->open.must_exist = false;
+    partition->state = STELE_PARTITION_QUARANTINED;
+    if (partition->log != NULL) {
+        stele_log_attach(partition->log, shard->cache);
+        stele_log_join_pool(partition->log, &shard->producers.pool);
+    }
+    stele_integrity_check_opened(partition);
+    if (partition->quarantine.is_incomplete || stele_partition__has_hole(partition))
+        stele_quarantine_look(partition);
+    else
+        stele_partition__serve(partition);
 }
 
 static void open_done(struct stele_job *job)
@@ -219,15 +231,13 @@ static void open_done(struct stele_job *job)
                       (partition->open.must_exist || !partition->has_lost_files) &&
                       partition->state == STELE_PARTITION_OPENING;
     if (partition->open_error.err == STELE_OK || is_missing) {
-        partition->open.must_exist = false;
-        stele_integrity_check_opened(partition);
-        if (partition->is_quarantined)
-            stele_partition__open_again(partition);
-        else
-            use_opened(partition);
+        take_opened(partition);
     } else if (!try_again(partition)) {
         open_failed(partition);
     }
+    partition->job_count--;
+    stele_quarantine_go_on(partition); /* a leader with a hole serves before the node says that it is ready */
+    partition->job_count++;
     if (!partition->is_told)
         tell_opened(partition);
     open_next(shard);
@@ -295,7 +305,7 @@ static enum stele_err fill(struct stele_partition *partition, const struct stele
                                               .log_start_offset = setup->log_start_offset,
                                               .high_watermark = setup->high_watermark,
                                               .expected = setup->expected,
-                                              .must_exist = setup->is_at_start};
+                                              .must_exist = setup->must_exist};
     partition->has_kept_cache = setup->has_kept_cache;
     if (setup->has_kept_cache &&
         setup->state.replicas.count == 1) /* with other replicas, a lost tail is fetched again */
@@ -332,7 +342,9 @@ enum stele_err stele_partition_open(struct stele_node_context *node, const struc
     memcpy(partition->replica.is_throttled, setup->throttles, sizeof(setup->throttles));
     stele_list_init(&partition->opening_link);
     stele_list_init(&partition->name_link);
-    stele_list_init(&partition->repair_link);
+    stele_list_init(&partition->checkpoint_wait.link);
+    stele_quarantine_init(partition);
+    stele_refetch_init(partition);
     stele_list_init(&partition->scrub_link);
     stele_partition__init_timers(partition);
     stele_partition__init_cleaning(partition);
@@ -361,7 +373,7 @@ static void config_arrived(struct stele_task *task)
     struct stele_partition *partition = STELE_CONTAINER_OF(task, struct stele_partition, config_task);
     struct stele_shard *shard = partition->shard;
     memcpy(partition->replica.is_throttled, partition->throttles, sizeof(partition->throttles));
-    if (partition->state == STELE_PARTITION_OPENING) {
+    if (partition->state == STELE_PARTITION_OPENING || partition->state == STELE_PARTITION_QUARANTINED) {
         partition->next_config = partition->config;
         partition->has_next_config = true;
     } else if (partition->state == STELE_PARTITION_OPEN) {
@@ -411,7 +423,9 @@ void stele_partition_free(struct stele_partition *partition)
     stele_log_free(partition->opened);
     stele_log_free(partition->log);
     stele_list_remove(&partition->all);
-    stele_list_remove(&partition->repair_link);
+    stele_list_remove(&partition->checkpoint_wait.link);
+    stele_timer_cancel(shard->wheel, &partition->quarantine.timer);
+    stele_timer_cancel(shard->wheel, &partition->refetch.timer);
     stele_mem_free(mem, partition->unlink_bases);
     stele_mem_free(mem, partition->revokes);
     stele_mem_free(mem, partition->replica.behind_cut);
@@ -460,7 +474,8 @@ static void remove_arrived(struct stele_task *task)
     partition->state = STELE_PARTITION_REMOVED;
     stele_list_remove(&partition->scrub_link);
     stele_clean_queue_leave(partition);
-    stele_repair_forget(partition);
+    stele_quarantine_stop(partition);
+    stele_timer_cancel(shard->wheel, &partition->refetch.timer);
     stele_replica__end(partition);
     stele_partition__refuse_acks(partition, partition->remove_err);
     stele_partition__wake_reads(partition);
@@ -492,16 +507,24 @@ void stele_partition_close(struct stele_partition *partition)
     STELE_ASSERT(stele_partition_is_idle(partition));
     stele_timer_cancel(partition->shard->wheel, &partition->flush_timer);
     stele_timer_cancel(partition->shard->wheel, &partition->unlink_timer);
-    if (partition->state == STELE_PARTITION_OPENING) { /* it waited to be opened again */
+    if (partition->state >= STELE_PARTITION_OFFLINE)
+        return;
+    if (partition->log == NULL || partition->quarantine.is_incomplete) {
         partition->state = STELE_PARTITION_CLOSED;
         partition->shard->node->dirs[partition->dir].has_failed_log = true;
-    }
-    if (partition->state != STELE_PARTITION_OPEN)
+        stele_log_free(partition->log);
+        partition->log = NULL;
         return;
+    }
+    const bool keeps_points = partition->state == STELE_PARTITION_QUARANTINED;
     stele_replica__end(partition);
     enum stele_err err = stele_log_close(partition->log);
     partition->state = err == STELE_OK ? STELE_PARTITION_CLOSED : STELE_PARTITION_OFFLINE;
     if (err != STELE_OK || !partition->is_named)
         partition->shard->node->dirs[partition->dir].has_failed_log = true;
     partition->shard->is_changed = true;
+    if (keeps_points) {
+        stele_log_free(partition->log);
+        partition->log = NULL;
+    }
 }

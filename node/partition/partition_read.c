@@ -1,7 +1,6 @@
 /* Reads and lookups by time: what is in the page cache is answered at once, the rest is loaded by a job first. */
 #include "base/check.h"
 #include "node/core/context.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
 
@@ -235,7 +234,7 @@ static void read_hot(struct stele_partition *partition, struct stele_read_op *re
         stele_partition_fail(partition);
     if (err == STELE_DAMAGED_RANGE) {
         read->damaged_end_offset = stele_log_damage_end(partition->log, read->offset);
-        stele_repair_look(partition);
+        stele_quarantine_look(partition);
     }
     finish_read(partition, read, err);
 }

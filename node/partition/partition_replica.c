@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/isr_wish.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
@@ -186,18 +185,6 @@ static void raise_start(struct stele_partition *partition, int64_t offset)
         partition->shard->is_changed = true;
 }
 
-/* Followers cannot fetch past damage, and a trim cannot pass the high watermark: restore it as far as it was recorded.
- */
-static void allow_trim_of_damage(struct stele_partition *partition)
-{
-    struct stele_log *log = partition->log;
-    const int count = stele_log_damaged_count(log);
-    const int64_t damage_end = count > 0 ? stele_log_damaged(log, count - 1)->last_offset + 1 : 0;
-    const int64_t committed = stele_min_i64(damage_end, partition->open.expected.high_watermark);
-    if (committed > stele_log_high_watermark(log))
-        stele_log_set_high_watermark(log, committed);
-}
-
 static void lead(struct stele_partition *partition, const struct stele_partition_state *state)
 {
     struct stele_replica *replica = &partition->replica;
@@ -206,8 +193,8 @@ static void lead(struct stele_partition *partition, const struct stele_partition
     if (replica->role == STELE_REPLICA_FOLLOWER)
         stele_replica__unfollow(partition);
     raise_start(partition, state->start_offset);
-    if (replica->role != STELE_REPLICA_LEADER && state->is_recovering)
-        allow_trim_of_damage(partition);
+    if (replica->role != STELE_REPLICA_LEADER)
+        stele_refetch_interrupted(partition);
     /* What it has and readers did not see yet will become visible at once, whatever it is. */
     if (replica->role != STELE_REPLICA_LEADER &&
         stele_log_high_watermark(partition->log) < stele_log_end_offset(partition->log))
@@ -305,9 +292,8 @@ static void state_arrived(struct stele_task *task)
     struct stele_shard *shard = partition->shard;
     replica->state = replica->sent_state;
     replica->has_state = true;
+    stele_quarantine_look(partition);
     stele_replica__take_state(partition);
-    if (partition->state == STELE_PARTITION_OPENING && stele_timer_is_armed(&partition->unlink_timer))
-        stele_shard_arm(shard, &partition->unlink_timer, stele_env_mono_ms(shard->env)); /* a quarantine may end */
     task->run = state_home;
     stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], task);
 }
@@ -358,8 +344,8 @@ void stele_replica__init(struct stele_partition *partition, const struct stele_p
 void stele_replica__opened(struct stele_partition *partition)
 {
     stele_replica__configured(partition);
+    stele_quarantine_look(partition);
     stele_replica__take_state(partition);
-    stele_repair_look(partition);
 }
 
 void stele_replica__suspend(struct stele_partition *partition)
@@ -510,25 +496,20 @@ bool stele_replica__may_have_lost_epoch(const struct stele_partition *partition,
            stele_log_damage_end(partition->log, stele_min_i64(offset, end.end_offset) - 1) > 0;
 }
 
-/* The follower may have the only copy of what this leader lost. It keeps its records up to the end of the damaged
- * range, and waits until that range is repaired or deleted. */
-static struct stele_fetch_answer spare_lost_epoch(const struct stele_partition *partition,
-                                                  const struct stele_fetch_line *line, struct stele_fetch_answer answer)
+/* The follower may have the only copy of what this leader lost. It keeps its log until that range is restored or
+ * deleted. */
+static void spare_lost_epoch(const struct stele_partition *partition, const struct stele_fetch_line *line,
+                             struct stele_fetch_answer *answer)
 {
-    if (!stele_epoch_end_is_known(&answer.diverging) ||
+    if (!stele_epoch_end_is_known(&answer->diverging) ||
         !stele_replica__may_have_lost_epoch(partition, line->last_fetched_epoch, line->fetch_offset))
-        return answer;
-    if (line->fetch_offset > answer.diverging.end_offset) {
-        answer.diverging.epoch = line->last_fetched_epoch;
-    } else {
-        answer.err = STELE_DAMAGED_RANGE;
-        answer.diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
-    }
-    return answer;
+        return;
+    answer->err = STELE_DAMAGED_RANGE;
+    answer->diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
 }
 
 struct stele_fetch_answer stele_replica__look(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
-                                              const struct stele_fetch_line *line)
+                                              const struct stele_fetch_line *line, bool *out_is_due)
 {
     struct stele_leader_event event = {.kind = STELE_LEADER_FETCH,
                                        .now_ms = stele_env_mono_ms(partition->shard->env),
@@ -538,11 +519,14 @@ struct stele_fetch_answer stele_replica__look(struct stele_partition *partition,
                                        .line = *line,
                                        .epoch_end = stele_replica__epoch_end(partition, line->last_fetched_epoch),
                                        .is_at_first_batch = is_at_first_batch(partition, line->fetch_offset)};
-    return spare_lost_epoch(partition, line, stele_leader_look(&partition->replica.leader, &event));
+    struct stele_fetch_answer answer = stele_leader_look(&partition->replica.leader, &event);
+    *out_is_due = stele_leader_wakes_fetch(&partition->replica.leader, &event);
+    spare_lost_epoch(partition, line, &answer);
+    return answer;
 }
 
-struct stele_fetch_answer stele_replica__fetched(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
-                                                 const struct stele_fetch_line *line)
+void stele_replica__fetched(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
+                            const struct stele_fetch_line *line)
 {
     struct stele_leader_update update;
     struct stele_leader_event event = {.kind = STELE_LEADER_FETCH,
@@ -554,7 +538,6 @@ struct stele_fetch_answer stele_replica__fetched(struct stele_partition *partiti
     lead_step(partition, &event, &update);
     if (line->is_disk_full)
         stele_partition__retain_soon(partition);
-    return spare_lost_epoch(partition, line, update.answer);
 }
 
 /* The truncation that is under way is to drop every segment. In the middle of that there is none: then a start finds

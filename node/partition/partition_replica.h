@@ -56,11 +56,12 @@ struct stele_replica {
     int64_t read_ms;                 /* when a consumer last read from here */
     bool is_agreed; /* the leader of this epoch took the log's end for one of its own: below it both are the same */
     bool is_throttled[STELE_THROTTLE_SIDES];
-    bool awaits_flush;         /* flush.messages holds the next fetch back */
-    int64_t leader_end_offset; /* as the leader last said it; -1: it said nothing yet */
-    int64_t doubted_offset;    /* at which what the leader gave could not be used; -1: none */
-    int32_t kept_epoch;        /* the last leader epoch for which a refused truncation was logged; -1: none */
-    bool is_reporting;         /* a report is on its way to the controller (node/partition/isr_wish.h) */
+    bool awaits_flush;             /* flush.messages holds the next fetch back */
+    int64_t leader_end_offset;     /* as the leader last said it; -1: it said nothing yet */
+    int64_t leader_high_watermark; /* with it */
+    int64_t doubted_offset;        /* at which what the leader gave could not be used; -1: none */
+    int32_t kept_epoch;            /* the last leader epoch for which a refused truncation was logged; -1: none */
+    bool is_reporting;             /* a report is on its way to the controller (node/partition/isr_wish.h) */
 
     /* a cut that waits */
     enum stele_replica_cut cut;
@@ -114,12 +115,12 @@ struct stele_epoch_end stele_replica__epoch_end(const struct stele_partition *pa
  * caller has below `offset`, but a damaged range may hold it. The logs are then not known to diverge within the range.
  */
 bool stele_replica__may_have_lost_epoch(const struct stele_partition *partition, int32_t epoch, int64_t offset);
-/** A follower's fetch that waits, looked at again. */
+/** A follower's fetch that waits, looked at again. `*out_is_due`: it is answered even without records. */
 struct stele_fetch_answer stele_replica__look(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
-                                              const struct stele_fetch_line *line);
+                                              const struct stele_fetch_line *line, bool *out_is_due);
 /** A follower's fetch, the first time it is looked at. */
-struct stele_fetch_answer stele_replica__fetched(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
-                                                 const struct stele_fetch_line *line);
+void stele_replica__fetched(struct stele_partition *partition, int32_t node_id, int64_t node_epoch,
+                            const struct stele_fetch_line *line);
 
 /* Following (partition_follow.c). */
 
@@ -142,8 +143,6 @@ void stele_replica__read_from(struct stele_partition *partition);
 void stele_replica__follow_configured(struct stele_partition *partition, struct stele_follower_settings settings);
 /** Where the leader is to look at what it gives, with the question that is asked now; -1: nowhere. */
 int64_t stele_replica__doubted_offset(const struct stele_partition *partition);
-/** What is damaged of the log is another: the leader is told. */
-void stele_replica__damage_changed(struct stele_partition *partition);
 /** The log is to be closed and opened again: as if the replica had not begun, with the state that it has. */
 void stele_replica__suspend(struct stele_partition *partition);
 void stele_replica__init_following(struct stele_partition *partition);

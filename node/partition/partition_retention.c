@@ -1,6 +1,5 @@
 /* Deleting a partition's records: retention, DeleteRecords, and unlinking the files. */
 #include "node/core/context.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/replica_session.h"
 #include "replication/guard.h"
@@ -146,7 +145,7 @@ void stele_partition_retain(struct stele_partition *partition)
     if (has_deleted || has_rolled)
         partition->shard->is_changed = true;
     if (has_deleted) {
-        stele_repair_look(partition); /* what was damaged may be among it */
+        stele_quarantine_look(partition); /* what was damaged may be among it */
         stele_replica__synced(partition);
         stele_replica_watchers_wake(partition); /* they hear where it starts also when nothing is appended any more */
     }

@@ -8,6 +8,8 @@
 #include "node/partition/partition_clean.h"
 #include "node/partition/partition_move.h"
 #include "node/partition/partition_replica.h"
+#include "node/partition/quarantine.h"
+#include "node/partition/refetch.h"
 
 /** A shard's part of step 2 of a truncation (node/partition/operation.h). */
 struct stele_revoke {
@@ -100,22 +102,23 @@ struct stele_partition {
     void *open_arg;
 
     /* lost records or files (node/partition/partition_integrity.h) */
-    bool is_quarantined, has_lost_files;
-    bool has_kept_cache;     /* of its setup, until the log is first used */
-    int32_t closed_in_epoch; /* its leader epoch when the log was last closed */
+    bool has_lost_files;
+    bool has_kept_cache; /* of its setup, until the log is first used */
     struct stele_task reopen_task;
 
     struct stele_task failed_task; /* tells the control plane that it is offline, once */
     bool is_failed_told;
 
-    /* damage (node/partition/partition_repair.h) */
-    struct stele_list repair_link; /* of its shard's that are to be repaired */
-    int64_t repair_ms;             /* not before */
-    int32_t repair_tries;
-    bool is_damaged, is_suspended; /* its log is closed for it, or will be when nothing uses it any more */
-    bool is_damage_sent, is_damage_heard, is_damage_told, is_unrepaired_told;
-    bool sent_damage; /* the task's */
-    struct stele_task damage_task;
+    /* damage */
+    bool is_damaged; /* from a hole until the replica is back in the ISR */
+    struct stele_quarantine quarantine;
+    struct stele_refetch refetch;
+    bool sets_aside; /* the next open job does */
+    struct stele_set_aside aside;
+    struct stele_task checkpoint_task;
+    struct stele_checkpoint_wait checkpoint_wait;
+    enum stele_err checkpoint_err;
+    void (*checkpointed)(struct stele_partition *partition, enum stele_err err); /* NULL: no round is awaited */
     struct stele_log_doubt doubt; /* a batch that somebody could not use (node/partition/partition_doubt.c) */
     struct stele_job doubt_job;
     bool is_doubting;
@@ -137,6 +140,16 @@ struct stele_partition {
         int32_t sequence;
     } refused_batches[8];
 };
+
+static inline bool stele_partition__has_hole(const struct stele_partition *partition)
+{
+    return partition->log != NULL && stele_log_damage_offset(partition->log) >= 0;
+}
+
+static inline bool stele_partition__is_refetching(const struct stele_partition *partition)
+{
+    return partition->log != NULL && stele_log_aside(partition->log)->count > 0;
+}
 
 /** A range of it could not be read on its way into a socket: it is offline, as after any read that fails. */
 void stele_partition_unreadable(struct stele_partition *partition);
@@ -214,11 +227,15 @@ void stele_partition__space_changed(struct stele_partition *partition);
 void stele_partition__arm_flush(struct stele_partition *partition);
 /** Arms the timer of unlinking. */
 void stele_partition__arm_unlink(struct stele_partition *partition);
-/** Its log is to be closed and opened again: OPENING, and nobody uses the log any more when it is idle. What the
- * checkpoints say until then is what a start would go by. `written_end`: of struct stele_log_open. */
-void stele_partition__suspend(struct stele_partition *partition, int64_t written_end);
-/** That log goes, the partition being idle. */
-void stele_partition__drop_log(struct stele_partition *partition);
+/** OPEN -> QUARANTINED. */
+void stele_partition__quarantine(struct stele_partition *partition);
+/** QUARANTINED -> OPEN. */
+void stele_partition__serve(struct stele_partition *partition);
+/** Frees the log of an idle partition and opens it again, after setting segments aside if `aside` is not NULL. */
+void stele_partition__reopen(struct stele_partition *partition, const struct stele_set_aside *aside);
+/** Starts a round of checkpoints, which counts as a job, and then calls `done`. False: it awaits one already. */
+bool stele_partition__checkpoint(struct stele_partition *partition,
+                                 void (*done)(struct stele_partition *partition, enum stele_err err));
 /** Want of memory or room left its log FAILED: it is opened again, as often as it takes, as after a crash. */
 void stele_partition__fall_back(struct stele_partition *partition);
 /** A job of the partition has ended: when it was the last one that used such a log, that goes, and the next is opened.

@@ -2,8 +2,7 @@
  * as at a start, states and settings wait. */
 #include "base/check.h"
 #include "node/core/context.h"
-#include "node/partition/partition_repair.h"
-#include "node/partition/partition_struct.h"
+#include "node/partition/partition_integrity.h"
 
 /* What the checkpoints may say until it is open again, and what a start goes by. Of a log whose names are not synced
  * they say no more than before. */
@@ -33,6 +32,30 @@ static void take_points(struct stele_partition *partition)
     partition->has_next_config = false;
 }
 
+static void suspend(struct stele_partition *partition, enum stele_partition_life state)
+{
+    struct stele_shard *shard = partition->shard;
+    STELE_ASSERT(partition->state == STELE_PARTITION_OPEN);
+    take_points(partition);
+    partition->quarantine.fetched_epoch = partition->replica.leader_epoch;
+    partition->state = state;
+    stele_timer_cancel(shard->wheel, &partition->flush_timer);
+    stele_timer_cancel(shard->wheel, &partition->unlink_timer);
+    stele_partition__name_never(partition); /* when it is open again */
+    stele_replica__suspend(partition);
+    stele_partition__refuse_acks(partition, STELE_NOT_LEADER_OR_FOLLOWER);
+    stele_partition__wake_all_reads(partition);
+    if (partition->mover != NULL)
+        stele_mover_hurry(partition->mover); /* it is given up */
+}
+
+void stele_partition__quarantine(struct stele_partition *partition)
+{
+    partition->open.written_end = stele_log_end_offset(partition->log);
+    suspend(partition, STELE_PARTITION_QUARANTINED);
+    stele_integrity_log_hole(partition);
+}
+
 /* Where damage begins that is to be found again. */
 static void take_damage(struct stele_partition *partition)
 {
@@ -44,36 +67,26 @@ static void take_damage(struct stele_partition *partition)
     partition->open.suspect_offset = offset;
 }
 
-void stele_partition__suspend(struct stele_partition *partition, int64_t written_end)
+void stele_partition__reopen(struct stele_partition *partition, const struct stele_set_aside *aside)
 {
-    struct stele_shard *shard = partition->shard;
-    STELE_ASSERT(partition->state == STELE_PARTITION_OPEN);
-    take_points(partition);
-    partition->closed_in_epoch = partition->replica.leader_epoch;
-    partition->open.written_end = written_end;
-    partition->state = STELE_PARTITION_OPENING;
-    stele_timer_cancel(shard->wheel, &partition->flush_timer);
-    stele_timer_cancel(shard->wheel, &partition->unlink_timer);
-    stele_partition__name_never(partition); /* when it is open again */
-    stele_replica__suspend(partition);
-    stele_partition__refuse_acks(partition, STELE_NOT_LEADER_OR_FOLLOWER);
-    stele_partition__wake_all_reads(partition);
-    if (partition->mover != NULL)
-        stele_mover_hurry(partition->mover); /* it is given up */
-}
-
-void stele_partition__drop_log(struct stele_partition *partition)
-{
-    STELE_ASSERT(partition->state == STELE_PARTITION_OPENING && stele_partition_is_idle(partition));
+    STELE_ASSERT(stele_partition_is_idle(partition));
+    stele_quarantine_stop(partition);
+    if (partition->log != NULL)
+        take_damage(partition);
     stele_log_free(partition->log);
     partition->log = NULL;
+    partition->generation++;
+    partition->state = STELE_PARTITION_OPENING;
+    partition->sets_aside = aside != NULL;
+    if (aside != NULL)
+        partition->aside = *aside;
+    stele_partition__open_again(partition);
 }
 
 void stele_partition__fall_back(struct stele_partition *partition)
 {
-    stele_repair_leave(partition);
-    take_damage(partition);
-    stele_partition__suspend(partition, 0); /* what was not synced ends where the failure left it */
+    partition->open.written_end = 0; /* what was not synced ends where the failure left it */
+    suspend(partition, STELE_PARTITION_OPENING);
     partition->is_falling_back = true;
 }
 
@@ -83,6 +96,52 @@ void stele_partition__fall_back_ended(struct stele_partition *partition)
         !stele_partition_is_idle(partition))
         return;
     partition->is_falling_back = false;
-    stele_partition__drop_log(partition);
-    stele_partition__open_again(partition);
+    if (!partition->quarantine.is_incomplete) {
+        stele_partition__reopen(partition, NULL);
+        return;
+    }
+    take_damage(partition);
+    stele_log_free(partition->log);
+    partition->log = NULL;
+    partition->state = STELE_PARTITION_QUARANTINED;
+    stele_quarantine_look(partition);
+}
+
+static void checkpoint_home(struct stele_task *task)
+{
+    struct stele_partition *partition = STELE_CONTAINER_OF(task, struct stele_partition, checkpoint_task);
+    void (*done)(struct stele_partition *, enum stele_err) = partition->checkpointed;
+    partition->checkpointed = NULL;
+    done(partition, partition->checkpoint_err);
+    stele_partition__job_done(partition);
+}
+
+static void checkpoint_written(struct stele_checkpoint_wait *wait, enum stele_err err)
+{
+    struct stele_partition *partition = STELE_CONTAINER_OF(wait, struct stele_partition, checkpoint_wait);
+    struct stele_shard *shard = partition->shard;
+    partition->checkpoint_err = err;
+    partition->checkpoint_task.run = checkpoint_home;
+    stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &partition->checkpoint_task);
+}
+
+static void checkpoint_arrived(struct stele_task *task)
+{
+    struct stele_partition *partition = STELE_CONTAINER_OF(task, struct stele_partition, checkpoint_task);
+    const struct stele_cluster_hooks *hooks = &partition->shard->node->hooks;
+    partition->checkpoint_wait.done = checkpoint_written;
+    hooks->await_checkpoint(hooks->arg, &partition->checkpoint_wait);
+}
+
+bool stele_partition__checkpoint(struct stele_partition *partition,
+                                 void (*done)(struct stele_partition *partition, enum stele_err err))
+{
+    struct stele_shard *shard = partition->shard;
+    if (partition->checkpointed != NULL)
+        return false;
+    partition->checkpointed = done;
+    partition->job_count++;
+    partition->checkpoint_task.run = checkpoint_arrived;
+    stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &partition->checkpoint_task);
+    return true;
 }

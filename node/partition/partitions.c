@@ -3,7 +3,7 @@
 #include "node/partition/clean_queue.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_integrity.h"
-#include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
@@ -59,7 +59,6 @@ void stele_partitions_init(struct stele_shard *shard)
 void stele_partitions_free(struct stele_node_context *node)
 {
     for (int i = 0; i < node->shard_count; i++) {
-        stele_repairs_free(&node->shards[i]);
         stele_scrubber_free(&node->shards[i]);
         stele_replica_sessions_free(&node->shards[i]);
         stele_partition_forget_all(&node->shards[i]);
@@ -93,7 +92,6 @@ void stele_shard_begin_rounds(struct stele_shard *shard)
 void stele_partitions_stop(struct stele_shard *shard)
 {
     struct stele_partition *partition, *next;
-    stele_repairs_stop(shard);
     stele_clean_queue_stop(shard);
     stele_scrubber_stop(shard);
     stele_replica_fetchers_stop(shard);
@@ -240,7 +238,8 @@ struct stele_log_points *stele_partitions_points(struct stele_shard *shard, int 
         points->topic_id = partition->key.topic_id;
         points->extent = partition->open.expected;
         ++*out_count;
-        if (partition->log != NULL && partition->state != STELE_PARTITION_OPENING) {
+        if (partition->log != NULL && partition->state != STELE_PARTITION_OPENING &&
+            partition->state != STELE_PARTITION_QUARANTINED) {
             stele_points_take(points, partition->log);
             stele_replica__cap_points(partition, points);
             if (!partition->is_named) /* a recovery point says that the names are synced */
@@ -296,7 +295,7 @@ void stele_partitions_visit(const struct stele_shard *shard,
             status.cleaning = &partition->cleaning.choice;
             status.is_cleaning = stele_partition__is_cleaning(partition);
             status.is_clean_queued = stele_clean_queue_holds(partition);
-            status.is_uncleanable = partition->cleaning.failures > 0 || partition->is_damaged;
+            status.is_uncleanable = partition->cleaning.failures > 0 || stele_partition__has_hole(partition);
         }
         visit(arg, &status);
     }

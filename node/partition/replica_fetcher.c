@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/partition_struct.h"
+#include "replication/guard.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -252,8 +253,11 @@ static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica
     struct stele_follower_question question;
     struct stele_log_view view = stele_replica__view(partition);
     if (partition->replica.cut != STELE_CUT_NONE || stele_replica__is_held_back(partition) ||
-        !stele_follower_fetch(&partition->replica.follower, stele_env_mono_ms(shard->env), &view, &question) ||
-        is_said(line, &question))
+        !stele_follower_fetch(&partition->replica.follower, stele_env_mono_ms(shard->env), &view, &question))
+        return;
+    if (stele_partition__is_refetching(partition) && STELE_GUARD(144)) /* invariant 3 of refetch.h */
+        question.line.damaged_offset = question.line.fetch_offset;
+    if (is_said(line, &question))
         return;
     line->sent = question.line;
     line->is_used_up = false;
@@ -410,11 +414,6 @@ static void kick(struct stele_replica_fetcher *fetcher)
 void stele_replica_fetchers_init(struct stele_shard *shard)
 {
     stele_list_init(&shard->fetchers.all);
-}
-
-struct stele_link_group *stele_replica_fetchers_group(struct stele_shard *shard)
-{
-    return stele_peer_lane(shard, STELE_LANE_REPLICA);
 }
 
 static struct stele_replica_fetcher *fetcher_to(struct stele_shard *shard, int32_t node_id)

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "node/core/context.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
 
@@ -169,7 +168,7 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
     entry->entry.max_bytes = in->max_bytes;
     entry->awaits_line = false;
     if (partition->replica.role == STELE_REPLICA_LEADER) {
-        (void)stele_replica__fetched(partition, part->question.node_id, part->question.node_epoch, &line);
+        stele_replica__fetched(partition, part->question.node_id, part->question.node_epoch, &line);
         if (in->doubted_offset >= 0)
             stele_partition_doubt(partition, in->doubted_offset);
     }
@@ -331,7 +330,7 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
     if (stele_log_is_failed(partition->log))
         stele_partition_fail(partition);
     if (err == STELE_DAMAGED_RANGE)
-        stele_repair_look(partition);
+        stele_quarantine_look(partition);
     if (err != STELE_OK && err != STELE_NO_MEMORY)
         look->answer.err = err == STELE_IO || err == STELE_OFFLINE ? STELE_KAFKA_STORAGE_ERROR : err;
 }
@@ -346,12 +345,13 @@ static struct look look_at(struct stele_replica_part *part, struct stele_replica
     look.answer.err = stele_partition__state_error(entry->partition);
     if (look.answer.err != STELE_OK)
         return look;
-    look.answer = stele_replica__look(entry->partition, part->question.node_id, part->question.node_epoch, &in->line);
+    look.answer = stele_replica__look(entry->partition, part->question.node_id, part->question.node_epoch, &in->line,
+                                      &look.has_reason);
     if (look.answer.err != STELE_OK || stele_epoch_end_is_known(&look.answer.diverging))
         return look;
     read(part, &look, bytes_left, is_first);
-    look.has_reason = look.answer.err != STELE_OK || look.hold != NULL || look.answer.gap_end_offset > 0 ||
-                      look.answer.high_watermark > in->line.known_high_watermark ||
+    look.has_reason = look.has_reason || look.answer.err != STELE_OK || look.hold != NULL ||
+                      look.answer.gap_end_offset > 0 ||
                       (in->sent_start_offset >= 0 && look.answer.log_start_offset != in->sent_start_offset);
     return look;
 }

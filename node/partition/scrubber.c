@@ -1,6 +1,6 @@
 #include "node/partition/scrubber.h"
 
-#include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 #include "storage/log/log_scrub.h"
 
 enum {
@@ -129,7 +129,7 @@ static void take_result(struct stele_scrubber *scrubber, struct stele_partition 
     if (stele_log_is_failed(partition->log))
         stele_partition_fail(partition);
     else if (err == STELE_DAMAGED_RANGE)
-        stele_repair_look(partition);
+        stele_quarantine_look(partition);
     else if (err == STELE_IO && has_other_in_sync(partition)) /* the last copy goes on serving what it can */
         stele_partition_unreadable(partition);
 }

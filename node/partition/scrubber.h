@@ -1,4 +1,4 @@
-/* Verifies every replica of a data shard in the background, and hands corrupt batches to the repair.
+/* Verifies every replica of a data shard in the background, and records corrupt batches as damage.
  *
  * A pass takes the replicas that have committed records, one after another, each up to the high watermark that it had
  * when the pass began. A shard runs one job at a time, and all shards share log.scrub.io.max.bytes.per.second.

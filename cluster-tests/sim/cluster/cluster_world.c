@@ -208,7 +208,7 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
                                      : CLUSTER_POINT_CLEANED);
     if (event->kind == STELE_TRACE_CLEANER_FAILED)
         cluster_reach(node->run, CLUSTER_POINT_CLEAN_FAILED);
-    if (event->kind == STELE_TRACE_REPLICA_REBUILT)
+    if (event->kind == STELE_TRACE_REPLICA_SET_ASIDE)
         cluster_reach(node->run, CLUSTER_POINT_REBUILT);
     if (event->kind == STELE_TRACE_REPLICA_REFILLS) {
         cluster_reach(node->run, CLUSTER_POINT_REFILLED);
