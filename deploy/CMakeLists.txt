@@ -1,14 +1,11 @@
 # What `cmake --install` puts under a prefix: programs, libstele (shared, static, header, pkg-config, CMake package),
-# manual pages, completion, examples.
+# the manual, manual pages, completion, examples. Without STELE_BUILD_PROGRAMS, only libstele.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-add_library(stele_client_host OBJECT ${PROJECT_SOURCE_DIR}/host/client/client_host.c)
-target_link_libraries(stele_client_host PRIVATE stele_flags stele::host)
-
 set(map ${CMAKE_CURRENT_SOURCE_DIR}/libstele.map)
-add_library(stele_shared SHARED $<TARGET_OBJECTS:stele_client> $<TARGET_OBJECTS:stele_client_host>)
-target_link_libraries(stele_shared PRIVATE stele::host)
+add_library(stele_shared SHARED $<TARGET_OBJECTS:stele_client> $<TARGET_OBJECTS:stele_host_client>)
+target_link_libraries(stele_shared PRIVATE stele::proto PkgConfig::EVENT PkgConfig::OPENSSL)
 # nodelete: a thread that resolves a name can outlive its client, and so a dlclose.
 target_link_options(stele_shared PRIVATE -Wl,--version-script=${map} -Wl,--as-needed -Wl,-z,nodelete)
 if(NOT STELE_SANITIZE) # a sanitizer's symbols are the program's
@@ -30,12 +27,12 @@ set(object ${CMAKE_CURRENT_BINARY_DIR}/libstele.o)
 add_custom_command(OUTPUT ${static}
     COMMAND ${CMAKE_COMMAND} -E make_directory ${PROJECT_BINARY_DIR}/lib
     COMMAND ${CMAKE_C_COMPILER} -r -nostdlib -o ${object} $<TARGET_OBJECTS:stele_client>
-        $<TARGET_OBJECTS:stele_client_host> -Wl,--start-group $<TARGET_FILE:stele_host> $<TARGET_FILE:stele_proto>
+        $<TARGET_OBJECTS:stele_host_client> -Wl,--start-group $<TARGET_FILE:stele_proto>
         $<TARGET_FILE:proto_messages> $<TARGET_FILE:stele_base> -Wl,--end-group
     COMMAND ${CMAKE_OBJCOPY} --localize-hidden ${object}
     COMMAND ${CMAKE_COMMAND} -E rm -f ${static}
     COMMAND ${CMAKE_AR} rcs ${static} ${object}
-    DEPENDS stele_client stele_client_host stele_host stele_proto proto_messages stele_base
+    DEPENDS stele_client stele_host_client $<TARGET_OBJECTS:stele_host_client> stele_proto proto_messages stele_base
     COMMAND_EXPAND_LISTS VERBATIM)
 add_custom_target(stele_static ALL DEPENDS ${static})
 add_library(stele_archive INTERFACE)
@@ -44,8 +41,6 @@ target_include_directories(stele_archive INTERFACE ${public_headers})
 target_link_libraries(stele_archive INTERFACE ${static} PkgConfig::EVENT PkgConfig::PROTOBUF_C PkgConfig::ISAL
     PkgConfig::ZLIB PkgConfig::LZ4 PkgConfig::ZSTD PkgConfig::OPENSSL ${SNAPPY_LIBRARY} -pthread)
 add_library(stele::stele_static ALIAS stele_archive)
-
-add_custom_target(stele_product DEPENDS steled stele stele_shared stele_static)
 
 foreach(dir LIBDIR INCLUDEDIR)
     if(IS_ABSOLUTE ${CMAKE_INSTALL_${dir}})
@@ -60,7 +55,6 @@ configure_package_config_file(stele-config.cmake.in ${CMAKE_CURRENT_BINARY_DIR}/
 write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/stele-config-version.cmake
     COMPATIBILITY SameMajorVersion)
 
-install(TARGETS steled stele RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(TARGETS stele_shared EXPORT stele-targets LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(EXPORT stele-targets NAMESPACE stele:: DESTINATION ${package})
 install(FILES ${static} DESTINATION ${CMAKE_INSTALL_LIBDIR})
@@ -68,6 +62,18 @@ install(FILES ${PROJECT_SOURCE_DIR}/client/stele.h DESTINATION ${CMAKE_INSTALL_I
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/stele.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/stele-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/stele-config-version.cmake
     DESTINATION ${package})
+
+if(STELE_HAS_PROGRAMS)
+    add_custom_target(stele_product DEPENDS steled stele stele_shared stele_static)
+endif()
+if(NOT STELE_BUILD_PROGRAMS)
+    return()
+endif()
+
+install(TARGETS steled stele RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+install(FILES ${PROJECT_SOURCE_DIR}/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs
+    FILES_MATCHING PATTERN *.md PATTERN *.png PATTERN *.svg PATTERN man EXCLUDE PATTERN __pycache__ EXCLUDE)
 install(FILES ${PROJECT_SOURCE_DIR}/proto/stele.proto DESTINATION ${CMAKE_INSTALL_DATADIR}/stele)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/examples/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(FILES ${CMAKE_CURRENT_SOURCE_DIR}/steled.conf.example DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -20,12 +20,17 @@ fi
 
 mkdir "$work/stele"
 cp -r "$root/deploy/debian" "$work/stele"
+# Whoever builds the packages maintains them. The variables are those of Debian's own tools.
+name=${DEBFULLNAME:-$(git -C "$root" config user.name || id -un)}
+maintainer="$name <${DEBEMAIL:-$(git -C "$root" config user.email || echo "$(id -un)@$(uname -n)")}>"
+control=$(<"$root/deploy/debian/control")
+echo "${control/@MAINTAINER@/"$maintainer"}" >"$work/stele/debian/control"
 cat >"$work/stele/debian/changelog" <<END
 stele ($version) unstable; urgency=medium
 
   * Built from the source tree. Its commits describe the changes.
 
- -- $(sed -n 's/^Maintainer: //p' "$root/deploy/debian/control")  $(date -R -d "@$seconds")
+ -- $maintainer  $(date -R -d "@$seconds")
 END
 # Nothing is compiled here, so build-essential is not needed.
 if ! (cd "$work/stele" && DEB_BUILD_OPTIONS=noautodbgsym dpkg-buildpackage --build=binary --no-sign --no-check-builddeps) \

@@ -1,7 +1,45 @@
+# The part that libstele needs. It must not use the node.
+add_library(stele_host_client OBJECT
+    client/client_host.c
+    client/client_thread.c
+    disk/io_watch.c
+    net/conn_limits.c
+    net/lookup.c
+    net/tcp.c
+    net/tcp_dial.c
+    net/tcp_listen.c
+    net/tcp_move.c
+    net/tcp_read.c
+    net/tcp_slots.c
+    net/tcp_tls.c
+    net/tcp_tls_handshake.c
+    net/tcp_tls_records.c
+    system/clock.c
+    system/crypto.c
+    system/heap.c
+    system/jobs.c
+    system/log_limits.c
+    system/log_output.c
+    system/log_sink.c
+    system/loop.c
+    system/password_file.c
+    system/thread.c
+    tls/tls.c
+    tls/tls_client.c
+    tls/tls_failure.c
+    tls/tls_load.c
+    tls/tls_name.c
+    tls/tls_pkcs12.c
+    tls/tls_store.c)
+target_link_libraries(stele_host_client PRIVATE stele_flags PUBLIC stele::proto PkgConfig::EVENT PkgConfig::OPENSSL)
+
+if(NOT STELE_HAS_PROGRAMS)
+    return()
+endif()
+
 stele_module(host
     SOURCES
-        client/client_host.c
-        client/client_thread.c
+        $<TARGET_OBJECTS:stele_host_client>
         client/doctor_run.c
         config/config.c
         config/config_dirs.c
@@ -13,7 +51,6 @@ stele_module(host
         disk/cache_id.c
         disk/dirty_files.c
         disk/io_errors.c
-        disk/io_watch.c
         disk/map_guard.c
         disk/spare_space.c
         disk/vfs_posix.c
@@ -21,41 +58,13 @@ stele_module(host
         http/http_console.c
         http/http_head.c
         http/http_login.c
-        net/conn_limits.c
-        net/lookup.c
-        net/tcp.c
-        net/tcp_dial.c
-        net/tcp_listen.c
-        net/tcp_move.c
-        net/tcp_read.c
-        net/tcp_slots.c
-        net/tcp_tls.c
-        net/tcp_tls_handshake.c
-        net/tcp_tls_records.c
         server.c
-        system/clock.c
         system/container.c
-        system/crypto.c
         system/fd_budget.c
-        system/heap.c
-        system/jobs.c
-        system/log_limits.c
-        system/log_output.c
-        system/log_sink.c
-        system/loop.c
         system/notify.c
         system/own_place.c
-        system/password_file.c
         system/process_stats.c
-        system/thread.c
-        tls/tls.c
-        tls/tls_client.c
-        tls/tls_failure.c
-        tls/tls_load.c
-        tls/tls_name.c
         tls/tls_node.c
-        tls/tls_pkcs12.c
-        tls/tls_store.c
     DEPS stele::node stele::client stele::console stele::doctor PkgConfig::EVENT PkgConfig::OPENSSL)
 
 add_executable(steled steled.c)

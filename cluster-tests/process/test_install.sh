@@ -13,7 +13,7 @@ make -s -C "$root" install PREFIX="$work/first" >"$work/install.log" 2>&1 || { c
 mv "$work/first" "$work/prefix"
 prefix=$work/prefix
 lib=$(dirname "$(find "$prefix" -name libstele.a)")
-for file in bin/steled bin/stele include/stele.h share/doc/stele/examples/produce.c share/doc/stele/steled.conf.example; do
+for file in bin/steled bin/stele include/stele.h share/doc/stele/examples/produce.c share/doc/stele/{steled.conf.example,docs/settings.md}; do
     [ -f "$prefix/$file" ] || die "$file is not installed"
 done
 for file in "$root"/docs/man/*.1; do

@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # A CMake project fetches Stele from a local git URL, links the shared and the static library, and uses a running node.
-# Stele adds no tests, no cmocka, no compiler flags and no private headers to that project.
+# Stele adds no tests, no cmocka, no compiler flags and no private headers to that project. It compiles and
+# installs only the library.
+#   test_subproject.sh [DIRECTORY OF THE PROGRAMS]
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+bin=${1:-$root/build/bin}
 work=$(mktemp -d)
 node=''
 trap '[ -z "$node" ] || { kill "$node"; wait "$node"; } || true; rm -rf "$work"' EXIT
@@ -42,7 +45,15 @@ grep -oE " -I${out}[^ ]*" <<<"$commands" | cut -c 4- | while read -r directory; 
 done
 ! objdump -p "$out/consume" | grep 'NEEDED *libstele' || die "stele::stele_static links the shared library"
 
-bin=$out/_deps/stele-build/bin
+compiled=$(cd "$out/_deps/stele-build" && find . -name '*.c.o')
+! grep -vE '^\./(base|proto|client|host/CMakeFiles/stele_host_client.dir)/' <<<"$compiled" || die "more than libstele is built"
+echo "compiled $(wc -l <<<"$compiled") files"
+[ "$(wc -l <<<"$compiled")" -le 160 ] || die "libstele needs more than 160 files"
+cmake --install "$out" --prefix "$work/prefix" >/dev/null
+[ -n "$(find "$work/prefix" -name libstele.so.0)" ] || die "the parent's programs are installed without libstele"
+! find "$work/prefix" -not -type d -printf '%P\n' | grep -vE '^(lib[^/]*|include)/' || die "more than libstele is installed"
+make -C "$out" help | grep -xF '... steled' >/dev/null || die "the parent cannot build steled on request"
+
 mkfifo "$work/ready"
 "$bin/steled" --data "$work/data" --listen 127.0.0.1:0 >"$work/ready" &
 node=$!
