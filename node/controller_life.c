@@ -174,7 +174,7 @@ static void take_part(struct stele_controller *control)
                                        .self = {.node_id = file->node_id, .directory_id = file->directory_id},
                                        .cluster_id = file->cluster_id};
     for (int i = 0; i < file->peers.count; i++)
-        start.peers.ids[start.peers.count++] = i + 1;
+        start.peers.ids[start.peers.count++] = stele_peer_list_id(&file->peers, i);
     if (!stele_log_dirs_identity(control->node->log_dirs, &properties))
         stele_log_dirs_set_id(control->node->log_dirs, 0, &file->directory_id);
     if (control->begin.history_count == 0) /* it was not formed when the log was read: the log is empty */

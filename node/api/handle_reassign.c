@@ -89,8 +89,7 @@ static enum stele_err change_one(struct reassign *reassign, const struct stele_r
         err = stele_placement_check(reassign->nodes, reassign->node_count, asked->replicas,
                                     (int32_t)asked->replica_count, &change.target);
     if (err == STELE_OK)
-        err =
-            stele_cordon_check_replicas(&turn->active->mlog->image, &change.target, &partition->state.replicas, error);
+        err = stele_cordon_check_replicas(turn->active, &change.target, &partition->state.replicas, error);
     if (err == STELE_OK)
         err = stele_active_change(turn, topic, asked->partition, &change, NULL, &outcome);
     partition->is_in_turn = err == STELE_OK && outcome.changed != 0;

@@ -18,8 +18,9 @@ static void find_address(const struct stele_broker *broker, const struct stele_i
         stele_address_join(member->listeners[i].host, member->listeners[i].port, out_address);
         return;
     }
-    if (member->node_id >= 1 && member->node_id <= list->count)
-        memcpy(out_address, list->addresses[member->node_id - 1], STELE_ADDRESS_BYTES);
+    const int index = stele_peer_list_find(list, member->node_id);
+    if (index >= 0)
+        memcpy(out_address, list->addresses[index], STELE_ADDRESS_BYTES);
 }
 
 /* Equal numbers, equal racks. */

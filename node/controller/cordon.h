@@ -10,13 +10,17 @@
 enum { STELE_FEATURE_CORDON = 6 };
 
 bool stele_node_is_cordoned(const struct stele_image *image, int32_t node_id);
+/** Whether `member` has process.roles=controller, and so never gets replicas. Its registration shows that by having
+ * only the controller listener, where `node`, the one that asks, has a listener for clients or no broker role. */
+bool stele_node_is_only_controller(const struct stele_node_context *node, const struct stele_image_member *member);
 /** Checks a change of any setting for what a cordon needs. Errors: INVALID_CONFIG. */
 STELE_MUST_CHECK enum stele_err stele_cordon_check_setting(const struct stele_active *active,
                                                            enum stele_subject_kind kind,
                                                            const struct stele_altered_setting *setting,
                                                            struct stele_error *error);
-/** Checks that `replicas` add no cordoned node to `present`. Errors: INVALID_REPLICA_ASSIGNMENT. */
-STELE_MUST_CHECK enum stele_err stele_cordon_check_replicas(const struct stele_image *image,
+/** Checks that `replicas` add no cordoned node or dedicated controller to `present`. Errors:
+ * INVALID_REPLICA_ASSIGNMENT. */
+STELE_MUST_CHECK enum stele_err stele_cordon_check_replicas(const struct stele_active *active,
                                                             const struct stele_node_set *replicas,
                                                             const struct stele_node_set *present,
                                                             struct stele_error *error);

@@ -12,6 +12,7 @@ struct candidates {
     struct stele_placement_node *nodes;
     int32_t count, active_count;
     int32_t cordoned_count, cordoned_id; /* nodes that were left out for a cordon, and one of them */
+    int32_t controller_count;            /* nodes that were left out as dedicated controllers */
 };
 
 static bool is_alone(const struct stele_topic_make *make)
@@ -36,7 +37,8 @@ static bool is_any_with_room(const struct stele_topic_make *make)
     const struct stele_image *image = &make->active->mlog->image;
     const struct stele_image_member *member = image->members;
     while (member != NULL && (member->is_fenced || member->is_shutting_down || !has_room(make, member) ||
-                              stele_node_is_cordoned(image, member->node_id)))
+                              stele_node_is_cordoned(image, member->node_id) ||
+                              stele_node_is_only_controller(make->active->node, member)))
         member = member->next;
     return member != NULL;
 }
@@ -56,6 +58,10 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool is_ass
     }
     const bool avoids_full = is_any_with_room(make);
     for (; member != NULL && out->count < STELE_NODES_MAX; member = member->next) {
+        if (!is_assigned && stele_node_is_only_controller(make->active->node, member)) {
+            out->controller_count++;
+            continue;
+        }
         if (!is_assigned && stele_node_is_cordoned(&make->active->mlog->image, member->node_id)) {
             out->cordoned_count++;
             out->cordoned_id = member->node_id;
@@ -102,8 +108,7 @@ static enum stele_err take_assignment(struct stele_topic_make *make, const struc
         return stele_error_set(&make->error, err,
                                "partition %d: the replicas must be 1 to %d different registered nodes",
                                (int)assigned->partition, STELE_REPLICAS_MAX);
-    err = stele_cordon_check_replicas(&make->active->mlog->image, &replicas, &(struct stele_node_set){.count = 0},
-                                      &make->error);
+    err = stele_cordon_check_replicas(make->active, &replicas, &(struct stele_node_set){.count = 0}, &make->error);
     if (err != STELE_OK)
         return err;
     if (make->replication_factor < 0)
@@ -163,7 +168,8 @@ static int32_t factor_of(const struct stele_topic_make *make, const struct stele
 /* Who votes and is not there yet, or just leaves, comes before long: to wait helps. */
 static enum stele_err check_factor(struct stele_topic_make *make, const struct candidates *candidates)
 {
-    int32_t factor = make->replication_factor, voters = stele_quorum_voters(&make->active->mlog->quorum)->count;
+    int32_t factor = make->replication_factor,
+            voters = stele_quorum_voters(&make->active->mlog->quorum)->count - candidates->controller_count;
     const int32_t known = candidates->count + candidates->cordoned_count;
     int32_t count = is_alone(make) || voters < known ? known : voters;
     if (factor < 1 || factor > count || factor > STELE_REPLICAS_MAX)

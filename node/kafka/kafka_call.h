@@ -40,6 +40,8 @@ STELE_MUST_CHECK bool stele_kafka_count_partitions(struct kafka_call *kafka, con
 
 /** Whether a native Metadata response lists the node. */
 bool stele_kafka_is_listed(const struct stele_metadata_response *native, int32_t node_id);
+/** The cluster id for Kafka's clients: advertised.cluster.id, or that of the native response. */
+const char *stele_kafka_cluster_id(const struct stele_server_call *call, const struct stele_metadata_response *native);
 /** A listed node for clients to send admin requests to. Every node forwards them. */
 int32_t stele_kafka_controller_id(const struct stele_metadata_response *native);
 

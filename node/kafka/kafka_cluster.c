@@ -15,7 +15,7 @@ static void respond_cluster(struct stele_server_call *call)
     const struct stele_nodes *known = stele_shard_view(call->shard)->nodes;
     size_t count = 0;
     bool has_memory = KAFKA_ARRAY(kafka->arena, response->brokers, native->node_count + (size_t)known->count);
-    response->cluster_id = native->cluster_id;
+    response->cluster_id = stele_kafka_cluster_id(call, native);
     response->controller_id = stele_kafka_controller_id(native);
     if (request->include_cluster_authorized_operations)
         response->cluster_authorized_operations = stele_kafka_cluster_operations(kafka);

@@ -14,6 +14,12 @@ bool stele_kafka_is_listed(const struct stele_metadata_response *native, int32_t
     return false;
 }
 
+const char *stele_kafka_cluster_id(const struct stele_server_call *call, const struct stele_metadata_response *native)
+{
+    const char *advertised = stele_settings_text(call->shard->node->options.settings, "advertised.cluster.id");
+    return advertised[0] != 0 ? advertised : native->cluster_id;
+}
+
 int32_t stele_kafka_controller_id(const struct stele_metadata_response *native)
 {
     return stele_kafka_is_listed(native, native->controller_id) ? native->controller_id : native->nodes->node_id;
@@ -92,7 +98,7 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_metadata_
         response->brokers[i] = (struct kafka_metadata_response_brokers){node->node_id, node->host, node->port,
                                                                         stele_kafka_message(node->rack)};
     }
-    response->cluster_id = native->cluster_id;
+    response->cluster_id = stele_kafka_cluster_id(kafka->call, native);
     response->controller_id = stele_kafka_controller_id(native);
     if (request->include_cluster_authorized_operations)
         response->cluster_authorized_operations = stele_kafka_cluster_operations(kafka);

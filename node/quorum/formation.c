@@ -29,9 +29,14 @@ bool stele_formation_is_wanted(const struct stele_formation *formation)
     return formation->file.peers.count > 0;
 }
 
+static int32_t id_at(const struct stele_formation *formation, int index)
+{
+    return stele_peer_list_id(&formation->file.peers, index);
+}
+
 static bool is_listed(const struct stele_formation *formation)
 {
-    return formation->file.node_id >= 1 && formation->file.node_id <= formation->file.peers.count;
+    return stele_peer_list_find(&formation->file.peers, formation->file.node_id) >= 0;
 }
 
 /* What the disk knows against what the settings say. */
@@ -89,7 +94,8 @@ static void cancel_requests(struct stele_formation *formation)
 {
     for (int i = 0; i < STELE_VOTERS_MAX; i++) {
         if (formation->heard[i].is_asking)
-            stele_link_cancel(&stele_peers_find(formation->peers, i + 1)->control, &formation->heard[i].call);
+            stele_link_cancel(&stele_peers_find(formation->peers, formation->heard[i].asked_id)->control,
+                              &formation->heard[i].call);
         formation->heard[i].is_asking = false;
     }
 }
@@ -162,11 +168,12 @@ static bool voters_heard(const struct stele_formation *formation, struct stele_v
     out_voters->count = formation->file.peers.count;
     for (int i = 0; i < formation->file.peers.count; i++) {
         const struct stele_formation_heard *heard = &formation->heard[i];
-        bool is_self = i + 1 == formation->file.node_id;
+        bool is_self = id_at(formation, i) == formation->file.node_id;
         if (!is_self && !heard->is_heard)
             return false;
-        out_voters->keys[i] = (struct stele_replica_key){
-            .node_id = i + 1, .directory_id = is_self ? formation->file.directory_id : heard->directory_id};
+        out_voters->keys[i] =
+            (struct stele_replica_key){.node_id = id_at(formation, i),
+                                       .directory_id = is_self ? formation->file.directory_id : heard->directory_id};
     }
     return is_listed(formation);
 }
@@ -196,7 +203,11 @@ static struct stele_uuid cluster_of(const struct stele_formation *formation, con
 static void told_trouble(struct stele_formation *formation, int32_t node_id, const char *where, enum trouble trouble,
                          const char *text)
 {
-    int *told = node_id >= 1 && node_id <= STELE_VOTERS_MAX ? &formation->heard[node_id - 1].trouble : NULL;
+    /* With ids from 1, the unused entries serve the next ids, so that a node that wants to join is reported once too.
+     */
+    const struct stele_peer_list *list = &formation->file.peers;
+    const int index = list->has_ids ? stele_peer_list_find(list, node_id) : node_id > 0 ? node_id - 1 : -1;
+    int *told = index >= 0 && index < STELE_VOTERS_MAX ? &formation->heard[index].trouble : NULL;
     if (trouble != FINE && (told == NULL || *told != (int)trouble))
         stele_trace(formation->shard->env, trouble == REFUSES ? STELE_TRACE_PEER_REFUSES : STELE_TRACE_PEER_REFUSED,
                     where, text, node_id, 0, 0);
@@ -206,14 +217,15 @@ static void told_trouble(struct stele_formation *formation, int32_t node_id, con
 
 static const char *address_of(const struct stele_formation *formation, int32_t node_id)
 {
-    return node_id >= 1 && node_id <= formation->file.peers.count ? formation->file.peers.addresses[node_id - 1] : "?";
+    const int index = stele_peer_list_find(&formation->file.peers, node_id);
+    return index >= 0 ? formation->file.peers.addresses[index] : "?";
 }
 
 static const struct stele_formation_heard *somebody_formed(const struct stele_formation *formation)
 {
     for (int i = 0; i < formation->file.peers.count; i++) {
         const struct stele_formation_heard *heard = &formation->heard[i];
-        if (i + 1 != formation->file.node_id && heard->is_heard && heard->stage == STELE_FORM_FORMED)
+        if (id_at(formation, i) != formation->file.node_id && heard->is_heard && heard->stage == STELE_FORM_FORMED)
             return heard;
     }
     return NULL;
@@ -222,7 +234,7 @@ static const struct stele_formation_heard *somebody_formed(const struct stele_fo
 /* Invariant 7. */
 static bool may_name_another_node(const struct stele_formation *formation)
 {
-    return formation->file.peers.count == 1 && stele_peers_find(formation->peers, 1) != NULL &&
+    return formation->file.peers.count == 1 && stele_peers_find(formation->peers, id_at(formation, 0)) != NULL &&
            !formation->heard[0].is_self;
 }
 
@@ -242,10 +254,11 @@ static void advance_empty(struct stele_formation *formation)
     struct stele_uuid cluster_id = cluster_of(formation, &voters);
     for (int i = 0; i < voters.count; i++) {
         const struct stele_formation_heard *heard = &formation->heard[i];
-        if (i + 1 == formation->file.node_id || heard->stage == STELE_FORM_EMPTY)
+        if (id_at(formation, i) == formation->file.node_id || heard->stage == STELE_FORM_EMPTY)
             continue;
         if (!stele_uuid_equal(&heard->cluster_id, &cluster_id)) {
-            told_trouble(formation, i + 1, address_of(formation, i + 1), OTHER_DISK, troubles[OTHER_DISK]);
+            told_trouble(formation, id_at(formation, i), address_of(formation, id_at(formation, i)), OTHER_DISK,
+                         troubles[OTHER_DISK]);
             return;
         }
     }
@@ -261,7 +274,7 @@ static void advance_forming(struct stele_formation *formation)
     bool is_ready = true, is_formed = false;
     for (int i = 0; i < file->peers.count; i++) {
         const struct stele_formation_heard *heard = &formation->heard[i];
-        if (i + 1 == file->node_id)
+        if (id_at(formation, i) == file->node_id)
             continue;
         bool is_same = heard->is_heard && heard->stage != STELE_FORM_EMPTY &&
                        stele_uuid_equal(&heard->cluster_id, &file->cluster_id);
@@ -269,7 +282,8 @@ static void advance_forming(struct stele_formation *formation)
         is_formed = is_formed || (is_same && heard->stage == STELE_FORM_FORMED);
         is_ready = is_ready && is_same && is_disk;
         if (heard->is_heard && !is_disk)
-            told_trouble(formation, i + 1, address_of(formation, i + 1), OTHER_DISK, troubles[OTHER_DISK]);
+            told_trouble(formation, id_at(formation, i), address_of(formation, id_at(formation, i)), OTHER_DISK,
+                         troubles[OTHER_DISK]);
     }
     if (!is_ready && !is_formed)
         return;
@@ -319,9 +333,10 @@ static enum trouble hear(struct stele_formation *formation, const struct said *s
     if (is_formed_elsewhere || (file->stage == STELE_FORM_FORMED && said->stage == STELE_FORM_FORMING &&
                                 !stele_uuid_equal(&cluster_id, &file->cluster_id)))
         return OTHER_CLUSTER;
-    if (said->node_id < 1 || said->node_id > file->peers.count)
+    const int index = stele_peer_list_find(&file->peers, said->node_id);
+    if (index < 0)
         return FINE; /* one that comes to the cluster and never formed it */
-    struct stele_formation_heard *heard = &formation->heard[said->node_id - 1];
+    struct stele_formation_heard *heard = &formation->heard[index];
     heard->is_heard = true;
     heard->directory_id = *said->directory_id;
     heard->stage = said->stage;
@@ -350,7 +365,7 @@ static void form_done(struct stele_call *call, enum stele_err err, const struct 
 {
     struct stele_formation_heard *heard = STELE_CONTAINER_OF(call, struct stele_formation_heard, call);
     struct stele_formation *formation = heard->formation;
-    int32_t node_id = (int32_t)(heard - formation->heard) + 1;
+    int32_t node_id = heard->asked_id;
     heard->is_asking = false;
     if (err != STELE_OK || formation->is_ended)
         return;
@@ -405,6 +420,7 @@ static void ask(struct stele_formation *formation, struct stele_formation_heard 
                                                   .address = address,
                                                   .is_id_explicit = is_id_explicit(formation)}};
     heard->formation = formation;
+    heard->asked_id = peer->node_id;
     heard->call.done = form_done;
     heard->is_asking = stele_peers_call(peer, &heard->call, &request) == STELE_OK;
 }
@@ -414,15 +430,17 @@ static void tell_silent(struct stele_formation *formation)
 {
     for (int i = 0; i < formation->file.peers.count; i++) {
         const struct stele_formation_heard *heard = &formation->heard[i];
-        const struct stele_peer *peer = stele_peers_find(formation->peers, i + 1);
-        if ((i + 1 == formation->file.node_id && !may_name_another_node(formation)) || heard->is_heard || peer == NULL)
+        const struct stele_peer *peer = stele_peers_find(formation->peers, id_at(formation, i));
+        if ((id_at(formation, i) == formation->file.node_id && !may_name_another_node(formation)) || heard->is_heard ||
+            peer == NULL)
             continue;
         const char *text = heard->is_self
                                ? "this node listens there: in a new cluster, --node is its position in --peers"
                            : heard->trouble != FINE ? troubles[heard->trouble]
                            : peer->is_up            ? "it does not respond"
                                          : "it cannot be reached: check that it is running, and check --peers";
-        stele_trace(formation->shard->env, STELE_TRACE_PEER_SILENT, address_of(formation, i + 1), text, i + 1, 0, 0);
+        stele_trace(formation->shard->env, STELE_TRACE_PEER_SILENT, address_of(formation, id_at(formation, i)), text,
+                    id_at(formation, i), 0, 0);
     }
 }
 
@@ -436,7 +454,7 @@ static void round_fired(struct stele_timer *timer)
         tell_silent(formation);
     }
     for (int i = 0; i < formation->file.peers.count; i++) {
-        struct stele_peer *peer = stele_peers_find(formation->peers, i + 1);
+        struct stele_peer *peer = stele_peers_find(formation->peers, id_at(formation, i));
         if (peer != NULL && !formation->heard[i].is_asking && !formation->heard[i].is_self && !formation->is_writing)
             ask(formation, &formation->heard[i], peer);
     }

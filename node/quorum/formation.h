@@ -12,7 +12,7 @@
  *  4. EMPTY -> FORMED(id) without voters when a peer is FORMED(id): the node comes to a cluster that is there, as an
  *     observer. Disks that were wiped never make a second cluster beside the one they were of.
  *  5. FORMING and FORMED are never taken back.
- *  6. The file holds the list that formed the cluster, so a position in it is always a node id. An EMPTY node may join
+ *  6. The file holds the list that formed the cluster, so each entry has its node id. An EMPTY node may join
  *     with another list; it stores the original one. If the cluster knows its id at another address, the operator must
  *     have chosen that id.
  *  7. A list of one address forms a cluster only if that address is this node's. Otherwise it names a node to join.
@@ -33,6 +33,7 @@ struct stele_formation_heard {
     int trouble; /* what of it was traced last; 0: nothing */
     struct stele_call call;
     struct stele_formation *formation;
+    int32_t asked_id; /* the node to which `call` went; a node that joins replaces its list meanwhile */
 };
 
 struct stele_formation {
@@ -42,7 +43,7 @@ struct stele_formation {
     struct stele_formation_file file;  /* as it is on the disk; no peers: a node that is alone */
     struct stele_peer_list configured; /* the `peers` setting */
     bool is_begun;
-    struct stele_formation_heard heard[STELE_VOTERS_MAX]; /* of node i + 1 */
+    struct stele_formation_heard heard[STELE_VOTERS_MAX]; /* by index in `file.peers` */
     struct stele_timer timer;
     int64_t tell_ms; /* when it is told next whom this node waits for */
     struct stele_job job;

@@ -73,7 +73,7 @@ static bool read_voters(struct stele_text_scan line, struct stele_formation_file
         if (file->voters.count == file->peers.count)
             return false;
         struct stele_replica_key *key = &file->voters.keys[file->voters.count++];
-        key->node_id = file->voters.count;
+        key->node_id = stele_peer_list_id(&file->peers, file->voters.count - 1);
         if (stele_uuid_parse(word, bytes, &key->directory_id) != STELE_OK)
             return false;
     }

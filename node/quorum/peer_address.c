@@ -39,9 +39,10 @@ static bool voter_address(const struct stele_metadata_log *mlog, int32_t node_id
 
 static bool listed_address(const struct stele_peer_list *list, int32_t node_id, char out_address[STELE_ADDRESS_BYTES])
 {
-    if (node_id < 1 || node_id > list->count)
+    const int index = stele_peer_list_find(list, node_id);
+    if (index < 0)
         return false;
-    memcpy(out_address, list->addresses[node_id - 1], STELE_ADDRESS_BYTES);
+    memcpy(out_address, list->addresses[index], STELE_ADDRESS_BYTES);
     return true;
 }
 

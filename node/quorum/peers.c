@@ -446,8 +446,8 @@ static void make_listed_peers(struct stele_peers *peers)
     stele_peers_own_address(peers, own);
     for (int i = 0; i < list->count; i++) {
         bool may_be_other = peers->cluster_id[0] == 0 && strcmp(list->addresses[i], own) != 0 && STELE_GUARD(106);
-        if (i + 1 != peers->shard->node->node_id || may_be_other)
-            make_peer(peers, &peers->items[peers->count++], i + 1, list->addresses[i]);
+        if (stele_peer_list_id(list, i) != peers->shard->node->node_id || may_be_other)
+            make_peer(peers, &peers->items[peers->count++], stele_peer_list_id(list, i), list->addresses[i]);
     }
 }
 
