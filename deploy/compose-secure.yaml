@@ -9,14 +9,19 @@ x-environment: &environment
   STELED_SUPER_USERS: User:node;User:admin
   STELED_HTTP_SSL_ENABLE: "true"
   STELE_PROFILE: /etc/stele/node.properties # for the health check
+# The group of the credentials file, which is 0 inside a rootless container.
+x-groups: &groups ["${STELE_GROUP:?run deploy/secure.sh}", "root"]
 
 services:
   node1:
     environment: *environment
+    group_add: *groups
     volumes: ["${STELE_SECRETS:?run deploy/secure.sh}/node1:/etc/stele:ro"]
   node2:
     environment: *environment
+    group_add: *groups
     volumes: ["${STELE_SECRETS:?run deploy/secure.sh}/node2:/etc/stele:ro"]
   node3:
     environment: *environment
+    group_add: *groups
     volumes: ["${STELE_SECRETS:?run deploy/secure.sh}/node3:/etc/stele:ro"]

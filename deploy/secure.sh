@@ -42,6 +42,7 @@ create_secrets() {
         profile node >"$node/node.properties"
         # The container's user must read its mount. On the host, the directory above keeps other users out.
         chmod -R a+rX "$node"
+        chmod o-r "$node/credentials" # the container's user joins this file's group
     done
     rm request extensions
 }
@@ -54,7 +55,15 @@ else
     die "Docker Compose is not installed; on Debian, run tools/deps.sh docker"
 fi
 # A project of its own has volumes of its own, so that `docker compose up` never serves this data in plaintext.
-compose+=(-p "${COMPOSE_PROJECT_NAME:-stele-secure}" -f "$root/compose.yaml" -f "$root/deploy/compose-secure.yaml")
+project=${COMPOSE_PROJECT_NAME:-stele-secure}
+compose+=(-p "$project" -f "$root/compose.yaml" -f "$root/deploy/compose-secure.yaml")
+
+if [ "${1:-up}" = up ]; then
+    holder=$(docker ps --format '{{.Label "com.docker.compose.project"}}|{{.Names}}|{{.Ports}}' |
+        awk -F '|' -v own="$project" -v ports=":${STELE_PORTS}[1-6]->" '$1 != own && $3 ~ ports && !found++ {print $2}')
+    [ -z "$holder" ] || die "container $holder uses the ports ${STELE_PORTS}1 to ${STELE_PORTS}6; stop the plaintext" \
+        "cluster first with 'docker compose down', or choose other ports with STELE_PORTS"
+fi
 
 if [ ! -e "$STELE_SECRETS" ]; then
     command -v openssl >/dev/null || die "openssl is not installed; on Debian, run apt-get install openssl"
@@ -66,6 +75,8 @@ if [ ! -e "$STELE_SECRETS" ]; then
 fi
 [ -f "$STELE_SECRETS/admin.properties" ] ||
     die "$STELE_SECRETS was not created by this script; set STELE_SECRETS to a directory that does not exist yet"
+STELE_GROUP=$(stat -c %g "$STELE_SECRETS/node1/credentials")
+export STELE_GROUP
 
 if [ $# -gt 0 ]; then
     "${compose[@]}" "$@"

@@ -86,6 +86,9 @@ docker exec "$project" stele topic list | grep greetings >/dev/null || die "the 
 stops "$project"
 docker rm "$project" >/dev/null
 docker volume rm "$project" >/dev/null
+docker run --detach --name "$project" "$STELE_IMAGE" --listen :9092 >/dev/null
+await 60 "the health check does not follow --listen" is_healthy "$project"
+docker rm --force --volumes "$project" >/dev/null
 is_lone=
 echo "alone: healthy, its data outlives the container"
 

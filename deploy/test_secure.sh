@@ -26,6 +26,10 @@ are_healthy() {
 }
 as_alice() { "$stele" -X sasl.username=alice -X "sasl.password.file=$work/alice.password" "$@"; }
 
+docker run --detach --name "$COMPOSE_PROJECT_NAME" --publish "127.0.0.1:${STELE_PORTS}2:7835" "$STELE_IMAGE" >/dev/null
+refused "stop the plaintext cluster first" "$here/secure.sh"
+docker rm --force --volumes "$COMPOSE_PROJECT_NAME" >/dev/null
+
 "$here/secure.sh" >"$work/said" 2>&1 || die "secure.sh failed"
 [ "$(stat -c %a "$STELE_SECRETS")" = 700 ] || die "other users can read the secrets"
 await "the containers are not healthy" are_healthy
@@ -47,5 +51,6 @@ await "alice cannot consume" as_alice consume orders --group billing --to end
 grep -qx "a long password" "$work/said" || die "the record is gone"
 "$here/secure.sh" logs >"$work/said" 2>&1
 if grep -qFf <(cat "$STELE_SECRETS"/*.password "$STELE_SECRETS"/node1/*.password) "$work/said"; then die "a password is in the log"; fi
+if grep -q "has mode\|subjectAltName" "$work/said"; then die "a file of secure.sh causes a warning"; fi
 if grep -q "open beyond" "$work/said"; then die "a SASL listener is reported as open"; fi
 echo "secured: the administrator's user may use only its topic, also after a restart"

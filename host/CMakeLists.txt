@@ -43,7 +43,9 @@ stele_module(host
         client/doctor_run.c
         config/config.c
         config/config_dirs.c
+        config/config_env.c
         config/config_file.c
+        config/config_image.c
         config/config_kafka.c
         config/config_kraft.c
         config/config_sasl.c
@@ -54,6 +56,7 @@ stele_module(host
         disk/map_guard.c
         disk/spare_space.c
         disk/vfs_posix.c
+        health.c
         http/http.c
         http/http_console.c
         http/http_head.c

@@ -2,6 +2,7 @@
 #include "host/config/config.h"
 #include "host/disk/io_errors.h"
 #include "host/disk/vfs_posix.h"
+#include "host/health.h"
 #include "host/server.h"
 #include "host/system/container.h"
 #include "host/system/heap.h"
@@ -21,23 +22,25 @@
 
 static const char synopsis[] =
     "steled [--config FILE] [--data DIR] [--listen HOST:PORT] [--peers HOST:PORT,... [--node K]] [--set KEY=VALUE]... "
-    "[--check]";
+    "[--kafka-image] [--check | --health]";
 
 /* The help and the manual page are made of these. */
 static const struct {
     const char *option, *meaning;
 } option_rows[] = {
-    {"--config FILE",
-     "settings as Java properties, such as Kafka's server.properties (deploy/steled.conf.example lists them)"},
+    {"--config FILE", "settings as Java properties, such as Kafka's server.properties (--settings-example prints one)"},
     {"--data DIR", "the log directory; short for --set log.dirs=DIR"},
     {"--listen HOST:PORT",
      "the address to listen on; port 0 picks a free port; short for --set listeners=PLAINTEXT://HOST:PORT"},
     {"--peers HOST:PORT,...",
      "the nodes that form a cluster, the same list on each; later, its current nodes; short for --set peers=..."},
     {"--node K", "this node's position in --peers, from 1; by default the entry that is an address of this machine"},
-    {"--set KEY=VALUE", "one setting; docs/settings.md lists them"},
+    {"--set KEY=VALUE", "one setting; --settings-reference lists them"},
     {"STELED_KEY=VALUE", "the same in the environment, dots as underscores: STELED_LOG_DIRS=/data"},
     {"--check", "report every error and warning of the settings, and exit"},
+    {"--kafka-image", "obey the KAFKA_ variables and CLUSTER_ID, with the defaults of the image apache/kafka"},
+    {"--health",
+     "check the running node that wrote the file named by STELE_READY_FILE, as the image's health check does"},
 };
 
 static const struct {
@@ -100,7 +103,8 @@ struct steled {
     struct stele_heap heap;
     struct stele_vfs *vfs;
     struct stele_settings *settings;
-    struct stele_node_config config; /* fills `settings` */
+    struct stele_node_config config;   /* fills `settings` */
+    const struct stele_log_sink *sink; /* while it serves */
     bool check_only;
 };
 
@@ -192,6 +196,8 @@ static int run_special(struct steled *steled, const char *option)
         return print_page(steled, strcmp(option, "--settings-example") == 0);
     if (strcmp(option, "--metrics-reference") == 0)
         return print_metrics();
+    if (strcmp(option, "--health") == 0)
+        return stele_health_check();
     if (strcmp(option, "--help") == 0)
         print_usage();
     else if (strcmp(option, "--version") == 0)
@@ -207,6 +213,8 @@ static int run_special(struct steled *steled, const char *option)
  * it, so that the later ones win. */
 static int parse(struct steled *steled, int argc, char **argv)
 {
+    for (int i = 1; i < argc; i++)
+        steled->config.is_kafka_image |= strcmp(argv[i], "--kafka-image") == 0;
     for (int pass = 0; pass < 2; pass++) {
         if (pass == 1)
             stele_config_read_environment(&steled->config, environ);
@@ -214,10 +222,9 @@ static int parse(struct steled *steled, int argc, char **argv)
             int code = run_special(steled, argv[i]);
             if (code >= 0)
                 return code;
-            if (strcmp(argv[i], "--check") == 0) {
-                steled->check_only = true;
+            steled->check_only |= strcmp(argv[i], "--check") == 0;
+            if (strcmp(argv[i], "--check") == 0 || strcmp(argv[i], "--kafka-image") == 0)
                 continue;
-            }
             if (i + 1 == argc || argv[i][0] != '-') {
                 stele_config_report(&steled->config, STELE_LEVEL_ERROR, argv[i], "%s; see steled --help",
                                     argv[i][0] == '-' ? "unknown, or its value is missing"
@@ -241,8 +248,12 @@ static int parse(struct steled *steled, int argc, char **argv)
 
 static void print_ready(void *arg, const char *addresses)
 {
-    (void)arg;
+    const struct steled *steled = arg;
+    stele_health_ready(steled->settings, addresses, steled->sink);
     printf("ready %s\n", addresses);
+    if (steled->config.is_kafka_image) /* the phrases that the Testcontainers modules wait for */
+        printf("[KafkaServer id=%d] started: Kafka Server started, Transitioning from RECOVERY to RUNNING (Stele %s)\n",
+               (int)stele_settings_int(steled->settings, "node.id"), STELE_VERSION);
     fflush(stdout);
     stele_notify("READY=1\nSTATUS=serving");
 }
@@ -310,8 +321,14 @@ static int serve(struct steled *steled)
     static struct stele_log_output output; /* its thread can outlast this call */
     static struct stele_log_limits limits = {.lock = PTHREAD_MUTEX_INITIALIZER};
     static struct stele_log_sink sink = {.output = &output, .limits = &limits, .level_min = STELE_LEVEL_INFO};
-    struct stele_server_options options = {
-        .mem = &steled->mem, .vfs = steled->vfs, .settings = steled->settings, .sink = &sink, .ready = print_ready};
+    struct stele_server_options options = {.mem = &steled->mem,
+                                           .vfs = steled->vfs,
+                                           .settings = steled->settings,
+                                           .sink = &sink,
+                                           .ready = print_ready,
+                                           .arg = steled};
+    steled->sink = &sink;
+    stele_health_starting();
     stele_log_output_init(&output, STDERR_FILENO);
     stele_vfs_posix_on_error(steled->vfs, log_io_error, &sink);
     steled->mem.machine_bytes = stele_max_i64(sysconf(_SC_PHYS_PAGES), 0) / 4 * 3 * sysconf(_SC_PAGESIZE);

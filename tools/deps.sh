@@ -10,7 +10,8 @@
 #   bench    test, and Go to build the NATS server
 #   compat   test, and what builds and runs the suites of Kafka clients
 #   chaos    build, and the network, disk and Kafka tools of the fault-injection harness
-#   docker   chaos, and what deploy/test.sh needs
+#   image    build, and the tools inside the image for Kafka's users
+#   docker   chaos, image, and what deploy/test.sh needs
 set -euo pipefail
 
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev libssl-dev
@@ -23,6 +24,7 @@ scripting=(python3-venv)
 command -v npm >/dev/null || scripting+=(npm)
 lint=("${test[@]}" "${scripting[@]}" clang-format clang-tidy shellcheck)
 faults=(git iproute2 nftables e2fsprogs mount openssl python3-confluent-kafka)
+image=(busybox netcat-openbsd)
 browser=(chromium chromium-driver python3-selenium)
 full=("${lint[@]}" "${faults[@]}" "${browser[@]}" clang libclang-rt-dev debhelper)
 
@@ -43,12 +45,13 @@ compat)
     command -v go >/dev/null || want+=(golang-go)
     ;;
 chaos) want=("${build[@]}" "${faults[@]}") ;;
+image) want=("${build[@]}" "${image[@]}") ;;
 docker)
-    want=("${build[@]}" "${faults[@]}" debootstrap slirp4netns)
+    want=("${build[@]}" "${faults[@]}" "${image[@]}" debootstrap slirp4netns)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
-*) echo "usage: deps.sh build|dev|test|lint|full|long|package|bench|compat|chaos|docker" >&2 && exit 2 ;;
+*) echo "usage: deps.sh build|dev|test|lint|full|long|package|bench|compat|chaos|image|docker" >&2 && exit 2 ;;
 esac
 
 missing=()

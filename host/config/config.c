@@ -8,7 +8,6 @@
 #include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
 
-#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -55,6 +54,30 @@ static const char *syntax_hint(const char *value)
     return strstr(value, "${") != NULL ? "; variables are not expanded" : "";
 }
 
+static bool is_of_variable(const char *origin)
+{
+    return strncmp(origin, STELE_ORIGIN_OF_VARIABLE, strlen(STELE_ORIGIN_OF_VARIABLE)) == 0;
+}
+
+/* No message repeats a value, which could be a password. */
+enum stele_err stele_config__set(struct stele_node_config *config, struct stele_settings *settings, const char *name,
+                                 const char *value, const char *origin, struct stele_error *error)
+{
+    const struct stele_setting_row *row = find_row(name);
+    char number[STELE_SETTING_NUMBER_BYTES], hidden[300] = "";
+    const char *in_force = NULL;
+    (void)stele_settings_in_force(settings, row, number, &in_force);
+    if (is_of_variable(origin) && in_force != NULL && !is_of_variable(in_force))
+        (void)snprintf(hidden, sizeof(hidden), "%s", in_force);
+    const enum stele_err err = stele_settings_set(settings, name, value, origin, error);
+    (void)stele_settings_in_force(settings, row, number, &in_force);
+    if (hidden[0] != 0 && is_of_variable(in_force))
+        stele_config_report(config, STELE_LEVEL_WARN, NULL,
+                            "%s overrides %s of %s: change or unset the variable to use the file's value", origin, name,
+                            hidden);
+    return err;
+}
+
 void stele_config_take(struct stele_node_config *config, const char *name, const char *value, const char *origin)
 {
     struct stele_error error = {.text = ""};
@@ -63,37 +86,10 @@ void stele_config_take(struct stele_node_config *config, const char *name, const
         return;
     if (find_row(name) == NULL)
         stele_config__take_foreign(config, name, value, origin);
-    else if (stele_settings_set(config->settings, name, value, origin, &error) != STELE_OK)
+    else if (stele_config__set(config, config->settings, name, value, origin, &error) != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s%s", error.text, hint);
     else if (hint[0] != 0 && strcmp(find_row(name)->name, "log.dirs") != 0) /* which has a check of its own */
         stele_config_report(config, STELE_LEVEL_WARN, origin, "%s=%.100s is taken literally%s", name, value, hint);
-}
-
-/* What Kubernetes sets in every container of a namespace that has a service called steled. */
-static bool is_of_service(const char *name, const char *value)
-{
-    static const char host[] = "service.host", port[] = "service.port", link[] = "port.";
-    return strcmp(name, host) == 0 || strncmp(name, port, sizeof(port) - 1) == 0 ||
-           strncmp(name, link, sizeof(link) - 1) == 0 || (strcmp(name, "port") == 0 && strstr(value, "://") != NULL);
-}
-
-void stele_config_read_environment(struct stele_node_config *config, char *const *variables)
-{
-    enum { PREFIX_BYTES = sizeof("STELED_") - 1 };
-    for (char *const *at = variables; *at != NULL; at++) {
-        char name[128], origin[160];
-        const char *equals = strchr(*at, '=');
-        if (equals == NULL || strncmp(*at, "STELED_", PREFIX_BYTES) != 0 ||
-            (size_t)(equals - *at) >= sizeof(name) + PREFIX_BYTES)
-            continue;
-        size_t count = 0;
-        for (const char *c = *at + PREFIX_BYTES; c < equals; c++)
-            name[count++] = (char)(*c == '_' ? '.' : tolower((unsigned char)*c));
-        name[count] = 0;
-        (void)snprintf(origin, sizeof(origin), "environment variable %.*s", (int)(equals - *at), *at);
-        if (!is_of_service(name, equals + 1))
-            stele_config_take(config, name, equals + 1, origin);
-    }
 }
 
 /* Checks of several settings together. */
@@ -138,7 +134,7 @@ static void check_addresses(struct stele_node_config *config)
     if (err == STELE_OK && peers.count > 0 && !stele_settings_is_set(config->settings, "node.id"))
         err = stele_own_place(&peers, &listeners, &place, &error);
     if (place > 0) {
-        (void)snprintf(number, sizeof(number), "%d", (int)place);
+        (void)snprintf(number, sizeof(number), "%d", (int)stele_peer_list_id(&peers, place - 1));
         stele_config_take(config, "node.id", number, STELE_ORIGIN_OF_PEERS);
         err = stele_listeners_read(config->settings, &listeners, &error);
     }
@@ -190,6 +186,8 @@ void stele_config_finish(struct stele_node_config *config)
 {
     struct stele_error error = {.text = ""};
     check_node_id(config);
+    if (config->is_kafka_image)
+        stele_config__fit_kafka_image(config);
     stele_config__map_kraft(config);
     check_addresses(config);
     if (stele_conn_limits_check(config->settings, &error) != STELE_OK)

@@ -5,6 +5,10 @@
 
 #include "base/settings.h"
 #include "base/trace.h"
+#include "node/core/listeners.h"
+
+/** How the origin of a value from the environment begins; the variable's name follows. */
+#define STELE_ORIGIN_OF_VARIABLE "environment variable "
 
 enum { STELE_CONFIG_ERRORS_MAX = 100 }; /* further errors are counted but not reported */
 
@@ -13,6 +17,7 @@ struct stele_node_config {
     /* Receives one printable line. The level is ERROR, WARN or INFO. */
     void (*report)(void *arg, enum stele_trace_level level, const char *text);
     void *arg;
+    bool is_kafka_image;    /* the settings were written for apache/kafka (docs/kafka-image.md) */
     int errors;             /* the node must not start unless it is 0 */
     int lookup_errors;      /* those of them that a name lookup caused, so that another start may succeed */
     bool keeps_backslashes; /* a file was read as release 0.3 read it */
@@ -22,7 +27,8 @@ struct stele_node_config {
 void stele_config_take(struct stele_node_config *config, const char *name, const char *value, const char *origin);
 /** Takes every property of a file or pipe, of at most 1 MiB. */
 void stele_config_read_file(struct stele_node_config *config, struct stele_mem *mem, const char *path);
-/** Takes the variables that begin with STELED_. `variables` is as `environ`. */
+/** Takes the variables that begin with STELED_, after those with KAFKA_ if `is_kafka_image`. `variables` is as
+ * `environ`. */
 void stele_config_read_environment(struct stele_node_config *config, char *const *variables);
 /** After the last source: derives the settings that follow from others, and checks them together. May look up names. */
 void stele_config_finish(struct stele_node_config *config);
@@ -35,6 +41,18 @@ void stele_config_report(struct stele_node_config *config, enum stele_trace_leve
 
 /** Where the value in force of a setting was given; NULL for a default. */
 const char *stele_config__origin(const struct stele_node_config *config, const char *name);
+/** Sets a value in `settings`, which are the node's or a scope's, and warns if a variable hides a line of the file. */
+STELE_MUST_CHECK enum stele_err stele_config__set(struct stele_node_config *config, struct stele_settings *settings,
+                                                  const char *name, const char *value, const char *origin,
+                                                  struct stele_error *error);
+/** Applies the defaults of the image for Kafka's users, before the KRaft settings are mapped. */
+void stele_config__fit_kafka_image(struct stele_node_config *config);
+bool stele_config__has_role(const struct stele_node_config *config, const char *role);
+/** Whether a setting chooses the inter-broker listener. */
+bool stele_config__names_peer_listener(const struct stele_node_config *config);
+/** The first of controller.listener.names; NULL if `listeners` lack it. */
+const struct stele_listener *stele_config__controller_listener(const struct stele_node_config *config,
+                                                               const struct stele_listeners *listeners);
 /** Reports a name that is none of Stele's settings: as ignored, as unsupported or as a typo. */
 void stele_config__take_foreign(struct stele_node_config *config, const char *name, const char *value,
                                 const char *origin);

@@ -2,6 +2,7 @@
 #include "host/config/config.h"
 #include "node/core/settings.h"
 
+#include <fnmatch.h>
 #include <string.h>
 #include <strings.h>
 
@@ -36,6 +37,43 @@ static bool is_of_security(const char *name)
             return true;
     }
     return false;
+}
+
+static bool matches_any(const char *name, const char *const *patterns, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (fnmatch(patterns[i], name, 0) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Confluent's stock file turns features off and sizes the internal topics of others, which asks for no protection. */
+static bool asks_for_nothing(const char *name, const char *value)
+{
+    static const char *const switches[] = {"*.enable", "*.enabled", "*.feature", "*.validation"};
+    static const char *const sizes[] = {"*.topic.replicas", "*.topic.replication.factor", "*.topic.partitions",
+                                        "*.metadata.replication.factor"};
+    return value[0] == 0 || matches_any(name, sizes, STELE_ARRAY_LEN(sizes)) ||
+           (strcasecmp(value, "false") == 0 && matches_any(name, switches, STELE_ARRAY_LEN(switches)));
+}
+
+static void take_confluent(struct stele_node_config *config, const char *name, const char *value, const char *origin)
+{
+    static const char *const security[] = {"*auth*",  "*rbac*",     "*audit*",  "*encrypt*",           "*fips*",
+                                           "*token*", "*password*", "*secret*", "*.metadata.server.*", "*.ldap.*",
+                                           "*.tls.*", "*.mtls.*",   "*tenant*", "*.schema.validation*"};
+    static const char *const durability[] = {"*.tier.*", "*durability*", "*.placement.*", "*.observer*",
+                                             "*.isr*",   "*insync*",     "*flush*",       "*.backup*"};
+    const bool is_secure = is_of_security(name) || matches_any(name, security, STELE_ARRAY_LEN(security));
+    if ((is_secure || matches_any(name, durability, STELE_ARRAY_LEN(durability))) && !asks_for_nothing(name, value))
+        stele_config_report(config, STELE_LEVEL_ERROR, origin,
+                            "%.150s is refused: this %s setting of Confluent Platform is not supported; remove it only "
+                            "if the node may serve without it",
+                            name, is_secure ? "security" : "durability");
+    else
+        stele_config_report(config, STELE_LEVEL_INFO, origin, "%.150s is ignored: it belongs to Confluent Platform",
+                            name);
 }
 
 static void keep_nearer(const char *name, const char *candidate, const char **inout_nearest)
@@ -91,7 +129,15 @@ static void refuse_unknown(struct stele_node_config *config, const char *name, c
         if (stele_setting_name_distance(name, kafka_settings[i].name) <= TYPO_EDITS_MAX)
             keep_nearer(name, kafka_settings[i].name, &nearest);
     }
-    if (of_topic != NULL)
+    const bool may_protect = is_of_security(name) ||
+                             (is_of_security(nearest) && stele_setting_name_distance(name, nearest) <= TYPO_EDITS_MAX);
+    const bool is_of_client = strcmp(name, "security.protocol") == 0 || strcmp(name, "sasl.mechanism") == 0;
+    /* Kafka ignores what it does not know, and the variables of its containers rely on that. */
+    if (config->is_kafka_image && common == NULL && (!may_protect || is_of_client))
+        stele_config_report(config, STELE_LEVEL_WARN, origin,
+                            "%.100s is ignored: there is no such node setting; the nearest is '%s'", name,
+                            of_topic != NULL ? of_topic->name : nearest);
+    else if (of_topic != NULL)
         stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s is a topic setting; a node's default for it is '%s'",
                             name, of_topic->name);
     else if (common != NULL)
@@ -116,7 +162,9 @@ void stele_config__take_foreign(struct stele_node_config *config, const char *na
     const struct kafka_setting *known = kafka_settings, *end = known + STELE_ARRAY_LEN(kafka_settings);
     while (known < end && strcmp(known->name, name) != 0)
         known++;
-    if (known == end)
+    if (fnmatch("confluent.*", name, 0) == 0)
+        take_confluent(config, name, value, origin);
+    else if (known == end)
         refuse_unknown(config, name, origin);
     else if (known->only == NULL) /* brokers that shared a ZooKeeper would each run alone */
         stele_config_report(config, strcmp(name, "zookeeper.connect") == 0 ? STELE_LEVEL_WARN : STELE_LEVEL_INFO,

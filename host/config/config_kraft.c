@@ -1,11 +1,9 @@
 /* Kafka's KRaft settings in Stele's terms. Stele has one listener for all traffic between nodes, and the addresses of
- * Kafka's quorum name the controller listener, so that becomes the peer listener. A node's id is its place in `peers`.
- */
+ * Kafka's quorum name the controller listener, so that becomes the peer listener. */
 #include "host/config/config.h"
 #include "host/system/own_place.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -28,9 +26,26 @@ static bool is_given(const struct stele_node_config *config, const char *name)
     return stele_settings_text(config->settings, name)[0] != 0;
 }
 
-static bool has_role(const struct stele_node_config *config, const char *role)
+bool stele_config__has_role(const struct stele_node_config *config, const char *role)
 {
     return !is_given(config, ROLES) || strstr(stele_settings_text(config->settings, ROLES), role) != NULL;
+}
+
+bool stele_config__names_peer_listener(const struct stele_node_config *config)
+{
+    return is_given(config, PEER_NAME) || is_given(config, "security.inter.broker.protocol");
+}
+
+const struct stele_listener *stele_config__controller_listener(const struct stele_node_config *config,
+                                                               const struct stele_listeners *listeners)
+{
+    const char *name = stele_settings_text(config->settings, CONTROLLER_NAMES);
+    const size_t bytes = strcspn(name, ", \t");
+    for (int i = 0; i < listeners->count; i++) {
+        if (strlen(listeners->items[i].name) == bytes && strncasecmp(listeners->items[i].name, name, bytes) == 0)
+            return &listeners->items[i];
+    }
+    return NULL;
 }
 
 /* Marks the controller listener as the peer listener. */
@@ -38,22 +53,19 @@ static void take_controller_listener(struct stele_node_config *config, struct st
 {
     const char *name = stele_settings_text(config->settings, CONTROLLER_NAMES);
     const char *origin = stele_config__origin(config, CONTROLLER_NAMES);
-    const struct stele_listener *before = stele_listeners_peer(listeners), *found = NULL;
-    size_t bytes = strcspn(name, ", \t");
-    for (int i = 0; i < listeners->count; i++) {
-        struct stele_listener *listener = &listeners->items[i];
-        listener->is_peer = strlen(listener->name) == bytes && strncasecmp(listener->name, name, bytes) == 0;
-        found = listener->is_peer ? listener : found;
-    }
+    const struct stele_listener *before = stele_listeners_peer(listeners);
+    const struct stele_listener *found = stele_config__controller_listener(config, listeners);
+    for (int i = 0; i < listeners->count; i++)
+        listeners->items[i].is_peer = &listeners->items[i] == found;
     if (found == NULL) {
         stele_config_report(
             config, STELE_LEVEL_ERROR, origin,
             CONTROLLER_NAMES
             ": every node needs this listener, also one with process.roles=broker: add %.*s://HOST:PORT to listeners",
-            (int)bytes, name);
+            (int)strcspn(name, ", \t"), name);
         return;
     }
-    const bool is_chosen = is_given(config, PEER_NAME) || is_given(config, "security.inter.broker.protocol");
+    const bool is_chosen = stele_config__names_peer_listener(config);
     if (is_chosen && ((before->has_tls && !found->has_tls) || (before->has_sasl && !found->has_sasl)))
         stele_config_report(
             config, STELE_LEVEL_ERROR, origin,
@@ -67,50 +79,14 @@ static void take_controller_listener(struct stele_node_config *config, struct st
     stele_config_take(config, PEER_NAME, found->name, origin);
 }
 
-/* One ID@HOST:PORT, which must end with a comma or the text. */
-static bool parse_voter(const char *item, long *out_id, char out_address[STELE_ADDRESS_BYTES])
-{
-    char *at = NULL;
-    *out_id = strtol(item, &at, 10);
-    if (at == item || *at != '@' || *out_id < 0 || *out_id > INT32_MAX)
-        return false;
-    return snprintf(out_address, STELE_ADDRESS_BYTES, "%.*s", (int)strcspn(at + 1, ","), at + 1) < STELE_ADDRESS_BYTES;
-}
-
-/* Writes the voters' addresses in the order of their ids. A node that is its own only voter may have any id. */
-static bool order_voters(struct quorum *quorum, char out_peers[STELE_PEERS_TEXT_BYTES])
+/* Unlike peers, the voters must have their ids. */
+static bool has_voter_ids(const struct quorum *quorum)
 {
     const char *text = stele_settings_text(quorum->config->settings, VOTERS);
-    struct stele_peer_list ordered = {.count = 1};
-    for (const char *at = text; *at != 0; at++)
-        ordered.count += *at == ',';
-    if (ordered.count > STELE_VOTERS_MAX) {
-        stele_config_report(quorum->config, STELE_LEVEL_ERROR, quorum->origin, VOTERS ": there may be at most %d",
-                            (int)STELE_VOTERS_MAX);
-        return false;
-    }
-    for (int i = 0; i < ordered.count; i++, text += strcspn(text, ",") + 1) {
-        char address[STELE_ADDRESS_BYTES];
-        long id = 0;
-        if (!parse_voter(text, &id, address) || address[0] == 0) {
-            stele_config_report(quorum->config, STELE_LEVEL_ERROR, quorum->origin,
-                                VOTERS ": '%.*s' is not ID@HOST:PORT", (int)strcspn(text, ","), text);
-            return false;
-        }
-        long place = ordered.count == 1 && id == quorum->node_id ? 1 : id;
-        if (place < 1 || place > ordered.count || ordered.addresses[place - 1][0] != 0) {
-            stele_config_report(quorum->config, STELE_LEVEL_ERROR, quorum->origin,
-                                VOTERS ": the ids must run from 1 to %d, each once, and %ld does not fit: renumber the "
-                                       "voters and their node.id",
-                                ordered.count, id);
-            return false;
-        }
-        memcpy(ordered.addresses[place - 1], address, sizeof(address));
-        if (id == quorum->node_id)
-            quorum->own_place = (int)place;
-    }
-    stele_peer_list_text(&ordered, out_peers);
-    return true;
+    if (strchr(text, '@') == NULL)
+        stele_config_report(quorum->config, STELE_LEVEL_ERROR, quorum->origin, VOTERS ": '%.*s' is not ID@HOST:PORT",
+                            (int)strcspn(text, ","), text);
+    return strchr(text, '@') != NULL;
 }
 
 /* Sets `*out_unknown` if the host cannot be looked up. */
@@ -173,6 +149,17 @@ static void advertise_own_address(const struct quorum *quorum, const struct stel
     stele_config_take(quorum->config, "advertised.listeners", after, quorum->origin);
 }
 
+/* Brokers cannot join a node that is alone. A dedicated controller expects them, and a container of Kafka's may. */
+static bool runs_alone(const struct quorum *quorum)
+{
+    char host[STELE_HOST_BYTES];
+    int32_t port = 0;
+    if (quorum->list.count > 1 || quorum->own_place == 0 || !stele_config__has_role(quorum->config, "broker"))
+        return false;
+    return !quorum->config->is_kafka_image || stele_address_split(quorum->list.addresses[0], host, &port) != STELE_OK ||
+           stele_host_is_loopback(host);
+}
+
 /* `listeners` is NULL if they are invalid. */
 static void take_quorum(struct stele_node_config *config, const struct stele_listeners *listeners)
 {
@@ -187,10 +174,10 @@ static void take_quorum(struct stele_node_config *config, const struct stele_lis
         stele_config_report(config, STELE_LEVEL_INFO, quorum.origin, "%s is ignored: peers is set", quorum.setting);
         return;
     }
-    if (has_voters && !order_voters(&quorum, peers))
+    if (has_voters && !has_voter_ids(&quorum))
         return;
-    if (stele_peer_list_parse(has_voters ? peers : stele_settings_text(config->settings, SERVERS), &quorum.list,
-                              &error) != STELE_OK) {
+    if (stele_peer_list_parse(stele_settings_text(config->settings, quorum.setting), &quorum.list, &error) !=
+        STELE_OK) {
         stele_config_report(config, STELE_LEVEL_ERROR, quorum.origin, "%s, read as %s", quorum.setting, error.text);
         return;
     }
@@ -199,31 +186,53 @@ static void take_quorum(struct stele_node_config *config, const struct stele_lis
                             quorum.setting);
         return;
     }
+    if (has_voters)
+        quorum.own_place = stele_peer_list_find(&quorum.list, quorum.node_id) + 1;
     if (listeners == NULL || (!has_voters && !place_among_servers(&quorum, listeners)))
         return;
-    if (quorum.own_place > 0 && !has_role(config, "controller"))
+    if (quorum.own_place > 0 && !stele_config__has_role(config, "controller"))
         stele_config_report(config, STELE_LEVEL_ERROR, stele_config__origin(config, ROLES),
                             ROLES "=broker, but %s makes this node a voter: add the role controller, or change node.id",
                             quorum.setting);
+    if (has_voters && quorum.own_place == 0 && quorum.list.has_ids && stele_config__has_role(config, "controller"))
+        stele_config_report(config, STELE_LEVEL_ERROR, quorum.origin,
+                            VOTERS " does not list node.id=%d: correct the id, or set " ROLES "=broker to join as an "
+                                   "observer",
+                            quorum.node_id);
     advertise_own_address(&quorum, stele_listeners_peer(listeners));
+    if (quorum.list.count == 1 && quorum.own_place == 1) { /* a bootstrap server has no id of its own */
+        quorum.list.has_ids = quorum.node_id != 1;
+        quorum.list.ids[0] = quorum.node_id;
+    }
     stele_peer_list_text(&quorum.list, peers);
-    if (quorum.list.count > 1 || quorum.own_place == 0)
+    if (!runs_alone(&quorum))
         stele_config_take(config, "peers", peers, quorum.origin);
+}
+
+/* The other nodes know a dedicated controller by its one listener (node/controller/cordon.h). */
+static void check_dedicated_controller(struct stele_node_config *config, const struct stele_listeners *listeners)
+{
+    const char *origin = stele_config__origin(config, ROLES);
+    if (!is_given(config, VOTERS) && !is_given(config, SERVERS) && !is_given(config, "peers"))
+        stele_config_report(config, STELE_LEVEL_ERROR, origin,
+                            ROLES "=controller needs a quorum: set " VOTERS ", or add the role broker");
+    else if (!is_given(config, CONTROLLER_NAMES) || listeners->count > 1)
+        stele_config_report(config, STELE_LEVEL_ERROR, origin,
+                            ROLES "=controller needs exactly one listener, which " CONTROLLER_NAMES
+                                  " names: remove the others, or add the role broker");
 }
 
 void stele_config__map_kraft(struct stele_node_config *config)
 {
     struct stele_listeners listeners;
     bool has_listeners = stele_listeners_read(config->settings, &listeners, NULL) == STELE_OK; /* reported later */
-    if (!has_role(config, "broker"))
-        stele_config_report(
-            config, STELE_LEVEL_ERROR, stele_config__origin(config, ROLES),
-            ROLES "=controller is not supported, because every node stores partitions: write broker,controller");
+    if (!stele_config__has_role(config, "broker") && has_listeners)
+        check_dedicated_controller(config, &listeners);
     if (has_listeners && is_given(config, CONTROLLER_NAMES))
         take_controller_listener(config, &listeners);
     if (is_given(config, VOTERS) || is_given(config, SERVERS))
         take_quorum(config, has_listeners ? &listeners : NULL);
-    else if (!has_role(config, "controller") && !is_given(config, "peers"))
+    else if (!stele_config__has_role(config, "controller") && !is_given(config, "peers"))
         stele_config_report(config, STELE_LEVEL_ERROR, stele_config__origin(config, ROLES),
                             ROLES "=broker needs a quorum to join: set " VOTERS ", or add the role controller");
 }

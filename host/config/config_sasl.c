@@ -7,21 +7,57 @@
 #include "node/metadata/authorizer.h"
 
 #include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+static bool has_users(const struct stele_node_config *config)
+{
+    return stele_settings_text(config->settings, "sasl.credentials.file")[0] != 0;
+}
+
+/* The way out for a node that should authenticate its peers or clients, and does not. */
+static const char *sasl_advice(const struct stele_node_config *config)
+{
+    const char *origin = stele_config__origin(config, "listeners");
+    if (origin != NULL && strcmp(origin, "--listen") == 0)
+        return "--listen HOST:PORT means plaintext and replaces the configured listeners, so leave it out or write "
+               "--listen SASL_SSL://HOST:PORT";
+    return "use the protocol SASL_SSL";
+}
 
 /* Only a warning, because the other nodes' lists decide. A certificate's principal is not checked. */
 static void check_super_users(struct stele_node_config *config, const struct stele_listener *peer,
                               const struct stele_login_config *login)
 {
+    const char *origin = stele_config__origin(config, "super.users");
     char principal[STELE_USER_BYTES_MAX + 8];
     if (stele_settings_text(config->settings, "authorizer.class.name")[0] == 0 ||
         stele_settings_text(config->settings, "peers")[0] == 0 || (peer->has_tls && !peer->has_sasl))
         return;
     (void)snprintf(principal, sizeof(principal), "User:%s", peer->has_sasl ? login->own.user : "ANONYMOUS");
-    if (!stele_is_super_user(stele_settings_text(config->settings, "super.users"), principal))
-        stele_config_report(config, STELE_LEVEL_WARN, stele_config__origin(config, "super.users"),
+    if (stele_is_super_user(stele_settings_text(config->settings, "super.users"), principal))
+        return;
+    if (peer->has_sasl)
+        stele_config_report(config, STELE_LEVEL_WARN, origin,
                             "super.users lacks %s, as which the nodes connect, so they will deny each other: add it "
                             "on every node, with a semicolon between principals",
                             principal);
+    else
+        stele_config_report(config, STELE_LEVEL_WARN, origin,
+                            "the nodes connect to listener %s without authentication and are no super users, so they "
+                            "will deny each other: %s",
+                            peer->name, sasl_advice(config));
+}
+
+static void check_mode(struct stele_node_config *config)
+{
+    const char *path = stele_settings_text(config->settings, "sasl.credentials.file");
+    struct stat file;
+    if (stat(path, &file) == 0 && S_ISREG(file.st_mode) && (file.st_mode & (S_IROTH | S_IWOTH)) != 0)
+        stele_config_report(config, STELE_LEVEL_WARN, stele_config__origin(config, "sasl.credentials.file"),
+                            "sasl.credentials.file has mode %03o, so every user of this machine can %s its passwords: "
+                            "run chmod o-rw %.300s",
+                            (unsigned)(file.st_mode & 0777), (file.st_mode & S_IROTH) != 0 ? "read" : "replace", path);
 }
 
 void stele_config__check_sasl(struct stele_node_config *config)
@@ -37,10 +73,11 @@ void stele_config__check_sasl(struct stele_node_config *config)
     struct stele_env env = {.ops = &ops, .mem = &mem, .vfs = stele_vfs_posix_new(&mem)};
     if (env.vfs == NULL || stele_login_config_load(&login, &env, config->settings, &listeners, 1, &error) != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
-    else if (login.mechanisms == 0 && (stele_settings_text(config->settings, "sasl.credentials.file")[0] != 0 ||
-                                       stele_settings_is_set(config->settings, "sasl.enabled.mechanisms")))
-        stele_config_report(config, STELE_LEVEL_WARN, NULL,
-                            "sasl.* is set, but no listener asks for a password: give one the protocol SASL_SSL");
+    else if (login.mechanisms == 0 &&
+             (has_users(config) || stele_settings_is_set(config->settings, "sasl.enabled.mechanisms")))
+        stele_config_report(config, STELE_LEVEL_WARN, NULL, "sasl.* is set, but no listener asks for a password: %s",
+                            sasl_advice(config));
+    check_mode(config);
     if (config->errors == 0)
         check_super_users(config, stele_listeners_peer(&listeners), &login);
     stele_login_config_deinit(&login, &mem);

@@ -41,7 +41,7 @@ bool stele_config__take_scoped(struct stele_node_config *config, const char *nam
     if (setting == NULL)
         return false;
     struct stele_settings *values = stele_settings_scope(config->settings, scope);
-    if (values == NULL || stele_settings_set(values, setting, value, origin, &error) != STELE_OK)
+    if (values == NULL || stele_config__set(config, values, setting, value, origin, &error) != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s", error.text);
     return true;
 }
@@ -125,6 +125,18 @@ static void check_listeners(struct stele_node_config *config, const struct stele
         check_overrides(config, &http, true);
 }
 
+/* Warnings, because a client may skip the check, or reach the node by another name. */
+static void check_certificate_names(struct stele_node_config *config, const struct stele_listeners *listeners,
+                                    const struct stele_node_tls *tls)
+{
+    for (int i = 0; i < listeners->count; i++) {
+        struct stele_error warning;
+        if (stele_node_tls_of(tls, i) != NULL && stele_tls_name_warning(stele_node_tls_of(tls, i), &warning))
+            stele_config_report(config, STELE_LEVEL_WARN, NULL, "listener %s: %s", listeners->items[i].name,
+                                warning.text);
+    }
+}
+
 void stele_config__check_tls(struct stele_node_config *config)
 {
     struct stele_listeners listeners;
@@ -140,5 +152,7 @@ void stele_config__check_tls(struct stele_node_config *config)
     stele_mem_init(&mem, stele_heap_source(), 0);
     if (stele_node_tls_new(&mem, config->settings, &listeners, &tls, &error) != STELE_OK)
         stele_config_report(config, STELE_LEVEL_ERROR, NULL, "%s", error.text);
+    else
+        check_certificate_names(config, &listeners, tls);
     stele_node_tls_free(tls);
 }

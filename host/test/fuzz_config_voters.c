@@ -1,4 +1,5 @@
-/* Any text as controller.quorum.voters: it is refused, or becomes valid peers. */
+/* Any text as controller.quorum.voters: it is refused, or becomes valid peers. It is also a variable and the advertised
+ * listeners of the image for Kafka's users. */
 #include "base/check.h"
 #include "base/test/support.h"
 #include "host/config/config.h"
@@ -30,6 +31,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     stele_config_take(&config, "controller.quorum.voters", text, "fuzz");
     stele_config__map_kraft(&config);
     STELE_ASSERT(stele_peer_list_parse(stele_settings_text(config.settings, "peers"), &peers, NULL) == STELE_OK);
+    config.is_kafka_image = true;
+    stele_config_take(&config, "advertised.listeners", text, "fuzz");
+    stele_config_read_environment(&config, (char *[]){text, NULL});
+    stele_config__fit_kafka_image(&config);
     stele_settings_free(config.settings);
     STELE_ASSERT(stele_mem_is_empty(&memory.mem));
     return 0;

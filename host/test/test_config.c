@@ -13,6 +13,8 @@
 static struct stele_test_mem memory;
 static struct stele_node_config config;
 static char reports[1 << 16], work[64];
+static bool is_kafka_image;
+static char *variables[32];
 
 /* A machine without a resolver. */
 int real_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
@@ -45,10 +47,12 @@ static int load_with(const char *text, const char *name, const char *value)
     FILE *file = fopen("f", "w");
     assert_true(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
     stele_settings_free(config.settings);
-    config = (struct stele_node_config){.settings = stele_settings_new(&memory.mem, rows, count), .report = keep};
+    config = (struct stele_node_config){
+        .settings = stele_settings_new(&memory.mem, rows, count), .report = keep, .is_kafka_image = is_kafka_image};
     reports[0] = 0;
     stele_config_read_file(&config, &memory.mem, "f");
     assert_int_equal(unlink("f"), 0);
+    stele_config_read_environment(&config, variables);
     if (name != NULL)
         stele_config_take(&config, name, value, "--set");
     stele_config_finish(&config);
@@ -58,6 +62,21 @@ static int load_with(const char *text, const char *name, const char *value)
 static int load(const char *text)
 {
     return load_with(text, NULL, NULL);
+}
+
+/* As `load`, with the variables of `environment`, which has one a line. */
+static int load_in(bool is_image, const char *text, const char *environment)
+{
+    char copy[2000], *rest = NULL;
+    size_t count = 0;
+    (void)snprintf(copy, sizeof(copy), "%s", environment);
+    for (char *line = strtok_r(copy, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
+        variables[count++] = line;
+    is_kafka_image = is_image;
+    const int errors = load(text);
+    is_kafka_image = false;
+    memset((void *)variables, 0, sizeof(variables));
+    return errors;
 }
 
 static void assert_reported(const char *text)
@@ -198,14 +217,23 @@ static void test_kraft_voters(void **state)
     assert_accepted(KRAFT THREE "node.id=1\npeers=x:1");
     assert_value("peers", "x:1");
 
+    assert_accepted(KRAFT "node.id=0\ncontroller.quorum.voters=1@b:1,0@a:1");
+    assert_value("peers", "0@a:1,1@b:1");
+    assert_value("advertised.listeners", "CONTROLLER://a:1");
+    assert_accepted("process.roles=controller\nlisteners=C://:1\ncontroller.listener.names=C\nnode.id=100\n"
+                    "controller.quorum.voters=100@a:1");
+    assert_value("peers", "100@a:1");
+    assert_accepted("peers=7@a:1,0@127.0.0.1:1");
+    assert_value("node.id", "0");
+
     assert_refused(KRAFT THREE, "set node.id");
     assert_refused(KRAFT THREE "node.id=2\nprocess.roles=broker", "makes this node a voter");
-    assert_refused(KRAFT THREE "node.id=2\nprocess.roles=controller", "every node stores partitions");
+    assert_refused(KRAFT THREE "node.id=2\nprocess.roles=controller", "needs exactly one listener");
+    assert_refused("process.roles=controller", "needs a quorum");
     assert_refused(KRAFT "process.roles=broker", "needs a quorum to join");
     assert_refused(THREE "node.id=4\ncontroller.listener.names=C", "add C://HOST:PORT to listeners");
-    assert_refused(KRAFT "node.id=1\ncontroller.quorum.voters=0@a:1,1@b:1", "from 1 to 2, each once, and 0 does not");
-    assert_refused(KRAFT "node.id=1\ncontroller.quorum.voters=1@a:1,1@b:1", "each once");
-    assert_refused(KRAFT "node.id=1\ncontroller.quorum.voters=5@a:1", "5 does not fit");
+    assert_refused(KRAFT "node.id=1\ncontroller.quorum.voters=1@a:1,1@b:1", "id 1 appears twice");
+    assert_refused(KRAFT "node.id=1\ncontroller.quorum.voters=5@a:1", "does not list node.id=1");
     assert_refused(KRAFT "controller.quorum.voters=a:1", "'a:1' is not ID@HOST:PORT");
     assert_refused(KRAFT "controller.quorum.voters=1@a", "'a' is no address");
 }
@@ -308,10 +336,126 @@ static void test_warnings_about_security(void **state)
     assert_accepted("listeners=TLS://:1\nlistener.security.protocol.map=TLS:PLAINTEXT,CONTROLLER:SSL");
     assert_string_equal(reports, "");
     assert_accepted(CLUSTER "super.users=User:ANONYMOUS,User:admin");
-    assert_reported("WARN f:3: super.users lacks User:ANONYMOUS");
+    assert_reported("WARN f:3: the nodes connect to listener PLAINTEXT without authentication");
+    assert_null(strstr(reports, "add it"));
+    stele_config_take(&config, "listeners", "127.0.0.1:7835", "--listen");
+    stele_config_finish(&config);
+    assert_reported("deny each other: --listen HOST:PORT means plaintext");
     assert_accepted(CLUSTER "super.users=User:ANONYMOUS;User:admin");
     assert_string_equal(reports, "");
 #undef CLUSTER
+}
+
+static void test_credentials_that_others_can_read(void **state)
+{
+    static const char text[] = "listeners=SASL_PLAINTEXT://:1\nsasl.credentials.file=users";
+    FILE *file = fopen("users", "w");
+    (void)state;
+    assert_true(file != NULL && fputs("node=a long password\n", file) >= 0 && fclose(file) == 0);
+    assert_int_equal(chmod("users", 0644), 0);
+    assert_accepted(text);
+    assert_reported("WARN f:2: sasl.credentials.file has mode 644, so every user of this machine can read");
+    assert_int_equal(chmod("users", 0640), 0);
+    assert_accepted(text);
+    assert_string_equal(reports, "");
+    assert_int_equal(unlink("users"), 0);
+}
+
+static void test_confluent_settings(void **state)
+{
+    static const char *const refused[][2] = {{"confluent.authorizer.access.rule.providers=hunter2", "security"},
+                                             {"confluent.metadata.server.listeners=hunter2", "security"},
+                                             {"confluent.security.event.logger.enable=true", "security"},
+                                             {"confluent.tier.enable=true", "durability"},
+                                             {"confluent.log.placement.constraints={}", "durability"}};
+    (void)state;
+    assert_accepted("confluent.balancer.enable=true\nconfluent.license=hunter2\nconfluent.tier.enable=False\n"
+                    "confluent.security.event.logger.exporter.kafka.topic.replicas=1");
+    assert_reported("INFO f:1: confluent.balancer.enable is ignored: it belongs to Confluent Platform");
+    assert_null(strstr(reports, "hunter2"));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(refused); i++) {
+        assert_refused(refused[i][0], "setting of Confluent Platform is not supported");
+        assert_reported(refused[i][1]);
+        assert_null(strstr(reports, "hunter2"));
+    }
+}
+
+static void test_variables(void **state)
+{
+    (void)state;
+    assert_int_equal(load_in(false, "log.dir=/a\nlog.retention.ms=9\nssl.key.password=hunter2",
+                             "STELED_LOG_DIRS=/b\nSTELED_LOG_RETENTION_HOURS=1\nSTELED_SSL_KEY_PASSWORD=hunter2\n"
+                             "STELED_NUM_PARTITIONS=2\nSTELED_PORT=tcp://a:1\nSTELED_HEADLESS_SERVICE_HOST=a"),
+                     0);
+    assert_value("log.dirs", "/b");
+    assert_reported("WARN environment variable STELED_LOG_DIRS overrides log.dirs of f:1");
+    assert_reported("STELED_SSL_KEY_PASSWORD overrides ssl.key.password of f:3");
+    assert_true(strstr(reports, "hunter2") == NULL && strstr(reports, "HOURS") == NULL &&
+                strstr(reports, "NUM_") == NULL);
+
+    assert_int_equal(load_in(false, "", "KAFKA_NODE_ID=5\nKAFKA_SSL_KEY_PASSWORD=hunter2\nCLUSTER_ID=x"), 0);
+    assert_false(stele_settings_is_set(config.settings, "node.id"));
+    assert_reported("WARN KAFKA_ variables are ignored");
+    assert_reported(": KAFKA_NODE_ID, KAFKA_SSL_KEY_PASSWORD\n");
+    assert_int_equal(load_in(false, "", "KAFKA_PORT=tcp://a:1"), 0);
+    assert_reported("INFO KAFKA_ variables are ignored");
+}
+
+static void test_variables_of_kafka_image(void **state)
+{
+    (void)state;
+    assert_int_equal(
+        load_in(true, "", "CLUSTER_ID=x\nKAFKA_HEAP_OPTS=-Xmx1G\nKAFKA_JMX_PORT=1\nKAFKA_SSL_SERVICE_HOST=a"), 0);
+    assert_string_equal(reports,
+                        "INFO these variables are ignored, because there is no JVM: KAFKA_HEAP_OPTS, KAFKA_JMX_PORT\n");
+    assert_value("advertised.cluster.id", "x");
+    assert_value("listeners", "PLAINTEXT://:9092");
+    assert_value("advertised.listeners", "PLAINTEXT://localhost:9092");
+    assert_value("log.dirs", "/tmp/kraft-combined-logs");
+    assert_int_equal(stele_settings_int(config.settings, "group.initial.rebalance.delay.ms"), 0);
+
+    assert_int_equal(load_in(true, "num.partitions=2",
+                             "STELED_BROKER_RACK=b\nKAFKA_BROKER_RACK=a\nKAFKA_NUM_PARTITIONS= 3 \nKAFKA_A__B___C_D=1\n"
+                             "KAFKA_ADVERTISED_LISTENERS=A://[::1]:1,B://b:2\nKAFKA_SECURITY_PROTOCOL=SSL"),
+                     0);
+    assert_value("broker.rack", "b");
+    assert_value("num.partitions", "3");
+    assert_value("listeners", "A://:1,B://:2");
+    assert_value("log.dirs", "/tmp/kafka-logs");
+    assert_reported("WARN environment variable KAFKA_A__B___C_D: a_b-c.d is ignored");
+    assert_int_equal(load_in(true, "",
+                             "KAFKA_SASL_KERBEROS_SERVICE_NAME=k\nKAFKA_AUTHORISER_CLASS_NAME=a\n"
+                             "KAFKA_DELETE_TOPIC_ENABLE=false\nKAFKA_NUM_PARTITIONS=many"),
+                     4);
+}
+
+static void test_quorums_of_kafka_image(void **state)
+{
+    (void)state;
+    assert_int_equal(load_in(true, KRAFT "node.id=0\ncontroller.quorum.voters=0@localhost:9093", ""), 0);
+    assert_value("peers", "");
+    assert_int_equal(load_in(true, KRAFT "node.id=0\ncontroller.quorum.voters=0@a:9093", ""), 0);
+    assert_value("peers", "0@a:9093");
+    assert_int_equal(load_in(true,
+                             THREE "node.id=4\nprocess.roles=broker\ncontroller.listener.names=C\n"
+                                   "listeners=A://:1\nadvertised.listeners=A://d:1",
+                             ""),
+                     0);
+    assert_value("listeners", "A://:1,C://:0");
+    assert_value("advertised.listeners", "A://d:1,C://d:0");
+    assert_value("inter.broker.listener.name", "C");
+    assert_int_equal(load_in(true,
+                             THREE "node.id=1\nprocess.roles=controller\ncontroller.listener.names=C\n"
+                                   "listeners=C://:9093\ninter.broker.listener.name=A",
+                             ""),
+                     0);
+    assert_int_equal(load_in(true,
+                             THREE "node.id=1\nlisteners=SSL://:1,C://:2\ncontroller.listener.names=C\n"
+                                   "inter.broker.listener.name=SSL",
+                             ""),
+                     1);
+    assert_value("listener.security.protocol.map", "SSL:SSL,C:SSL");
+    assert_reported("TLS needs ssl.keystore.location");
 }
 
 static int enter(void **state)
@@ -345,6 +489,11 @@ int main(void)
         cmocka_unit_test(test_backslashes_of_release_0_3),
         cmocka_unit_test(test_warnings),
         cmocka_unit_test(test_warnings_about_security),
+        cmocka_unit_test(test_credentials_that_others_can_read),
+        cmocka_unit_test(test_confluent_settings),
+        cmocka_unit_test(test_variables),
+        cmocka_unit_test(test_variables_of_kafka_image),
+        cmocka_unit_test(test_quorums_of_kafka_image),
     };
     return cmocka_run_group_tests(tests, enter, leave);
 }

@@ -1,5 +1,6 @@
 #include "host/tls/tls_struct.h"
 
+#include "base/address.h"
 #include "host/system/clock.h"
 
 #include <openssl/x509v3.h>
@@ -118,6 +119,30 @@ static bool covers(const struct stele_tls_loaded *loaded, const char *host)
     const int of_ip = X509_check_ip_asc(certificate, host, 0); /* -2: it is no IP address */
     return (of_ip != -2 ? of_ip : X509_check_host(certificate, host, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL)) ==
            1;
+}
+
+bool stele_tls_name_warning(const struct stele_tls *tls, struct stele_error *out_warning)
+{
+    const struct stele_tls_options *options = &tls->options;
+    const X509 *certificate = SSL_CTX_get0_certificate(tls->loaded.context);
+    const char *who = options->connects ? "other nodes and clients" : "clients";
+    if (certificate == NULL || options->skips_host_check)
+        return false;
+    const bool has_names = X509_get_ext_by_NID(certificate, NID_subject_alt_name, -1) >= 0;
+    if (!stele_host_is_any(options->host) && !covers(&tls->loaded, options->host))
+        (void)stele_error_set(out_warning, STELE_INVALID_CONFIG,
+                              "the certificate in %.200s %s %.100s, so %s will reject it: add that host to its "
+                              "subjectAltName",
+                              options->certificate.path, has_names ? "is not valid for" : "has no subjectAltName for",
+                              options->host, who);
+    else if (!has_names)
+        (void)stele_error_set(out_warning, STELE_INVALID_CONFIG,
+                              "the certificate in %.200s has no subjectAltName, so %s may reject it: issue it with "
+                              "each host name and IP address of this node",
+                              options->certificate.path, who);
+    else
+        return false;
+    return true;
 }
 
 /* A mistake would show only at the next connection, possibly days later. */

@@ -51,6 +51,9 @@ STELE_MUST_CHECK enum stele_err stele_tls_new(struct stele_mem *mem, const struc
 /** After the nets that use it. NULL is fine. */
 void stele_tls_free(struct stele_tls *tls);
 struct stele_tls_status stele_tls_status(struct stele_tls *tls);
+/** Whether peers that check host names would reject a node's certificate; `out_warning` then says why. Not while
+ * another thread may reload it. */
+bool stele_tls_name_warning(const struct stele_tls *tls, struct stele_error *out_warning);
 
 /** Loads the files again if they have changed; open connections keep their certificates. A node waits until two calls
  * in a row see the same files, so that a certificate and its key can be replaced one after the other.

@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# The image for Kafka's users, started by the Testcontainers modules for Java and Python, by compose files of the kinds
+# that Kafka has as examples, and without any setting. Needs root, installs Docker if it is missing, and runs a daemon of
+# its own (private-docker.sh). It prints the time of each first group read.
+#   test_kafka_image.sh [DIRECTORY OF THE PROGRAMS]     without it, the image is built from the source in Docker
+set -euo pipefail
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+root=$(dirname "$here")
+files=$here/kafka/test clients=$root/build/testcontainers
+[ "$(id -u)" = 0 ] || { echo "needs root" && exit 77; }
+if [ -z "${STELE_UPLINK:-}" ]; then
+    { "$root/tools/deps.sh" docker && "$root/tools/deps.sh" bench; } >/dev/null 2>&1 || { echo "needs Docker, Maven and venv" && exit 77; }
+    if ! cat "$files"/{pom.xml,requirements.txt} | cmp -s - "$clients/versions"; then
+        rm -rf "$clients"
+        python3 -m venv "$clients/venv"
+        "$clients/venv/bin/pip" install --quiet --disable-pip-version-check --requirement "$files/requirements.txt"
+        mvn --quiet --file "$files/pom.xml" dependency:copy-dependencies -DoutputDirectory="$clients/jars"
+        cat "$files"/{pom.xml,requirements.txt} >"$clients/versions"
+    fi
+    exec "$here/private-docker.sh" "$here/test_kafka_image.sh" "$@"
+fi
+work=$(mktemp -d)
+die() {
+    docker ps --all --quiet | xargs -r -n 1 docker logs --tail 15
+    echo "test_kafka_image: $*" && exit 1
+}
+# await WHAT COMMAND...
+await() {
+    local deadline=$((SECONDS + 120))
+    until "${@:2}" >"$work/said" 2>&1; do
+        [ $SECONDS -lt $deadline ] || die "$1: $(cat "$work/said")"
+        sleep 0.2
+    done
+}
+how=(docker-compose)
+! docker compose version >/dev/null 2>&1 || how=(docker compose)
+compose() { "${how[@]}" -p "$kind" -f "$files/$kind.yaml" "$@"; }
+inside() { docker exec "$(compose ps -q "$1")" "${@:2}"; }
+are_ready() { for service; do inside "$service" steled --health || return 1; done; }
+use() { "$clients/venv/bin/python" "$files/test_containers.py" "$@" || die "the Python client fails"; }
+up() { compose up --detach >"$work/said" 2>&1 || die "$kind: $(cat "$work/said")"; }
+down() { compose down --volumes >/dev/null 2>&1; }
+
+if [ $# -gt 0 ]; then
+    "$here/image.sh" "$1" kafka >/dev/null
+else
+    "$here/base-image.sh"
+    DOCKER_BUILDKIT=0 docker build --quiet -f "$here/Dockerfile" --target kafka -t stele-kafka "$root" >/dev/null
+fi
+ip link set "$STELE_UPLINK" down # nothing is downloaded from here on
+docker tag stele-kafka stele-kafka:8.0.0
+echo "image: $(docker image inspect --format '{{.Size}}' stele-kafka | awk '{printf "%.1f MB", $1 / 1e6}')"
+
+docker run --detach --name plain --publish 127.0.0.1:9092:9092 stele-kafka >/dev/null
+await "a node without settings is not ready" docker exec plain steled --health
+use localhost:9092 1
+docker stop plain >/dev/null
+[ "$(docker inspect --format '{{.State.ExitCode}}' plain)" = 0 ] || die "SIGTERM does not stop the node cleanly"
+docker rm --volumes plain >/dev/null
+
+kind=single
+up
+[ "$(docker wait "$(compose ps -q topics)")" = 0 ] || die "the set-up service fails"
+use 127.0.0.1:17851 1
+compose kill broker >/dev/null 2>&1
+compose down >/dev/null 2>&1
+up
+[ "$(inside broker kafka-console-consumer.sh --bootstrap-server broker:9094 --topic greetings --from-beginning \
+    --max-messages 1)" = hello ] || die "the volume does not keep the record"
+down
+
+kind=combined
+up
+await "the combined nodes are not ready" are_ready node{0,1,2}
+use 127.0.0.1:17851 0 1 2
+down
+
+kind=isolated
+up
+await "the controllers and brokers are not ready" are_ready node{1..6}
+use 127.0.0.1:17852 4 5 6
+inside node4 kafka-topics.sh --bootstrap-server node4:9094 --create --topic wide --partitions 6 --replication-factor 3
+compose restart node5 >/dev/null 2>&1 # its listener for other nodes gets another port
+is_in_sync() { inside node4 stele -b node4:9094 topic describe --ailing -o json >"$work/ailing" && ! grep '"partition":' "$work/ailing"; }
+await "the restarted broker is not ready" are_ready node5
+await "the restarted broker does not rejoin its ISRs" is_in_sync
+down
+
+# Ryuk and the start-up checks need images from a registry. The daemon's end removes what a failure leaves.
+export TESTCONTAINERS_RYUK_DISABLED=true TESTCONTAINERS_CHECKS_DISABLE=true TESTCONTAINERS_HOST_OVERRIDE=127.0.0.1
+export TESTCONTAINERS_CONNECTION_MODE=docker_host
+use
+# Debian 12's engine is older than the API version that the Java module asks for.
+java -XX:TieredStopAtLevel=1 -Dapi.version="$(docker version --format '{{.Server.APIVersion}}')" \
+    -Dorg.slf4j.simpleLogger.defaultLogLevel=error -cp "$clients/jars/*" "$files/Containers.java" || die "the Java test fails"
+echo "test_kafka_image: ok"
