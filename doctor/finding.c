@@ -174,9 +174,13 @@ void stele_rule_cause(struct stele_survey *survey, struct stele_finding *finding
 void stele_subjects_add(struct stele_survey *survey, struct stele_subjects *subjects, const char *name,
                         int32_t partition)
 {
-    if (subjects->count < STELE_SUBJECTS_MAX)
-        subjects->names[subjects->count] =
-            partition < 0 ? name : stele_rule_text(survey, "%s/%d", name, (int)partition);
+    const bool is_internal = strncmp(name, "__", 2) == 0;
+    const size_t at = is_internal ? subjects->count : subjects->user_count;
+    if (at < STELE_SUBJECTS_MAX) {
+        memmove(subjects->names + at + 1, subjects->names + at, (STELE_SUBJECTS_MAX - 1 - at) * sizeof(name));
+        subjects->names[at] = partition < 0 ? name : stele_rule_text(survey, "%s/%d", name, (int)partition);
+        subjects->user_count += !is_internal;
+    }
     subjects->count++;
 }
 

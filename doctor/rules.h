@@ -90,8 +90,9 @@ const char *stele_rule_join(struct stele_survey *survey, const char *list, const
 struct stele_subjects {
     const char *names[STELE_SUBJECTS_MAX];
     size_t count;
+    size_t user_count; /* of `names`, those at the front that are not internal topics */
 };
-/** Adds "name", or "name/partition" unless `partition` is negative. */
+/** Adds "name", or "name/partition" unless `partition` is negative. Internal topics go behind all others. */
 void stele_subjects_add(struct stele_survey *survey, struct stele_subjects *subjects, const char *name,
                         int32_t partition);
 
