@@ -1,4 +1,5 @@
 /* Walks the batches that a consumer holds ready. */
+#include "client/admin_select.h"
 #include "client/consumer_internal.h"
 
 #include "base/check.h"
@@ -209,10 +210,19 @@ bool stele_record_view_header(const struct stele_record_view *view, size_t index
 {
     struct stele_record_header header;
     size_t pos = 0;
-    for (size_t i = 0; i <= index; i++) {
+    for (size_t i = 0; i < index; i++) {
         if (!stele_record_header_next(view->internal, &pos, &header))
             return false;
     }
+    return stele_client__next_header(view, &pos, out_key, out_key_bytes, out_value, out_value_bytes);
+}
+
+bool stele_client__next_header(const struct stele_record_view *record, size_t *inout_position, const char **out_key,
+                               size_t *out_key_bytes, const void **out_value, size_t *out_value_bytes)
+{
+    struct stele_record_header header;
+    if (!stele_record_header_next(record->internal, inout_position, &header))
+        return false;
     *out_key = (const char *)header.key;
     *out_key_bytes = (size_t)header.key_bytes;
     *out_value = header.value;

@@ -8,12 +8,17 @@ add_custom_command(OUTPUT ${embedded}
 stele_module(console
     SOURCES
         api.c
+        api_acls.c
         api_cluster.c
         api_groups.c
         api_records.c
+        api_search.c
+        api_topic_list.c
         api_topics.c
         host_check.c
         query.c
+        record_list.c
+        record_match.c
         ${embedded}
     DEPS stele::json)
 

@@ -8,12 +8,22 @@
 enum { LIMIT_DEFAULT = 50, RESPONSE_BYTES_MAX = 8 << 20 };
 
 static const struct stele_console_route routes[] = {
-    {"/api/cluster", false, stele_console_cluster}, {"/api/quorum", false, stele_console_quorum},
-    {"/api/doctor", false, stele_console_doctor},   {"/api/metrics", false, stele_console_metrics},
-    {"/api/topics", false, stele_console_topics},   {"/api/partitions", false, stele_console_partitions},
-    {"/api/log", false, stele_console_log},         {"/api/groups", false, stele_console_groups},
-    {"/api/group", false, stele_console_group},     {"/api/positions", false, stele_console_positions},
-    {"/api/records", true, stele_console_records},
+    {.path = "/api/cluster", .run = stele_console_cluster},
+    {.path = "/api/quorum", .run = stele_console_quorum},
+    {.path = "/api/doctor", .run = stele_console_doctor},
+    {.path = "/api/metrics", .run = stele_console_metrics},
+    {.path = "/api/disks", .run = stele_console_disks},
+    {.path = "/api/acls", .run = stele_console_acls},
+    {.path = "/api/topics", .run = stele_console_topics},
+    {.path = "/api/settings", .run = stele_console_settings},
+    {.path = "/api/partitions", .run = stele_console_partitions},
+    {.path = "/api/log", .run = stele_console_log},
+    {.path = "/api/groups", .run = stele_console_groups},
+    {.path = "/api/group", .run = stele_console_group},
+    {.path = "/api/positions", .run = stele_console_positions},
+    {.path = "/api/records", .shows_records = true, .run = stele_console_records},
+    {.path = "/api/ranges", .shows_records = true, .run = stele_console_ranges},
+    {.path = "/api/search", .shows_records = true, .is_scan = true, .run = stele_console_search},
 };
 
 const struct stele_console_route *stele_console_route(const char *path)
@@ -49,6 +59,13 @@ bool stele_console_matches_partition(const struct stele_console_call *call, cons
         return true;
     (void)snprintf(name, sizeof(name), "%s-%d", topic, (int)partition);
     return stele_console_matches(call, name);
+}
+
+struct stele_result stele_console_need_topic(const struct stele_console_call *call)
+{
+    if (call->query->topic[0] == 0)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the parameter topic is required");
+    return (struct stele_result){.code = 0};
 }
 
 struct stele_result stele_console_need_partition(const struct stele_console_call *call)

@@ -13,6 +13,7 @@ struct stele_console_call;
 struct stele_console_route {
     const char *path;
     bool shows_records;
+    bool is_scan; /* it keeps a thread busy, so the host admits only a few at a time */
     struct stele_result (*run)(struct stele_console_call *call);
 };
 

@@ -1,5 +1,6 @@
-/* The cluster's nodes, its quorum, the doctor's report, and the counters for the charts. */
+/* The cluster's nodes, its quorum, the doctor's report, the disks, and the counters for the charts. */
 #include "client/admin_select.h"
+#include "client/client_internal.h"
 #include "console/call.h"
 #include "json/cluster.h"
 
@@ -63,34 +64,72 @@ static bool is_charted(const char *name)
     return false;
 }
 
-static void add_node(struct stele_console_call *call, cJSON *list, const struct stele_member_description *member)
+/* Adds what one node has reported to its row. `node` is NULL if it did not respond. */
+typedef void node_view(struct stele_console_call *call, cJSON *row, const struct stele_node_description *node);
+
+static void add_counters(struct stele_console_call *call, cJSON *row, const struct stele_node_description *node)
 {
     struct stele_document *document = call->document;
-    struct stele_node_description *node = NULL;
-    struct stele_result result = member->is_fenced
-                                     ? (struct stele_result){.code = STELE_UNREACHABLE, .text = "the node is fenced"}
-                                     : stele_console_need_time(call);
-    if (result.code == 0)
-        result = stele_client__node_metrics(call->client, member->node_id, METRICS_TIMEOUT_MS, &node);
-    cJSON *row = stele_document_row(document, list);
-    stele_document_number(document, row, "node", member->node_id);
-    stele_document_text(document, row, "error", node == NULL ? result.text : NULL);
     stele_document_known(document, row, "uptime_ms", node == NULL ? -1 : node->uptime_ms);
     cJSON *metrics = stele_document_object(document, row, "metrics");
     for (size_t i = 0; node != NULL && i < node->metric_count; i++) {
         if (is_charted(node->metrics[i]->name))
             stele_document_number(document, metrics, node->metrics[i]->name, node->metrics[i]->value);
     }
+}
+
+static void add_directories(struct stele_console_call *call, cJSON *row, const struct stele_node_description *node)
+{
+    struct stele_placed_replicas *placed = NULL;
+    cJSON *list = stele_document_list(call->document, row, "directories");
+    if (node != NULL && stele_console_need_time(call).code == 0) /* without the replicas, the size is null */
+        (void)stele_replicas_describe(call->client, node->node_id, NULL, &placed);
+    for (size_t d = 0; node != NULL && d < node->directory_count; d++) {
+        int64_t bytes = placed != NULL && !node->directories[d]->is_offline ? 0 : -1;
+        for (size_t i = 0; placed != NULL && bytes >= 0 && i < placed->replica_count; i++) {
+            if (strcmp(placed->replicas[i]->directory, node->directories[d]->path) == 0)
+                bytes += stele_max_i64(placed->replicas[i]->bytes, 0);
+        }
+        stele_document_known(call->document, stele_json_directory(call->document, list, node->directories[d]), "bytes",
+                             bytes);
+    }
+    stele_placed_replicas_free(placed);
+}
+
+static void add_node(struct stele_console_call *call, cJSON *list, const struct stele_member_description *member,
+                     node_view *view)
+{
+    struct stele_node_description *node = NULL;
+    struct stele_result result =
+        member->is_fenced ? stele_client__failure(STELE_UNREACHABLE, "the node is fenced%s",
+                                                  member->is_disk_hung ? " because a disk does not respond" : "")
+                          : stele_console_need_time(call);
+    if (result.code == 0)
+        result = stele_client__node_metrics(call->client, member->node_id, METRICS_TIMEOUT_MS, &node);
+    cJSON *row = stele_document_row(call->document, list);
+    stele_document_number(call->document, row, "node", member->node_id);
+    stele_document_text(call->document, row, "error", node == NULL ? result.text : NULL);
+    view(call, row, node);
     stele_node_description_free(node);
 }
 
-struct stele_result stele_console_metrics(struct stele_console_call *call)
+static struct stele_result add_nodes(struct stele_console_call *call, node_view *view)
 {
     struct stele_cluster_description *cluster = NULL;
     struct stele_result result = stele_cluster_describe(call->client, true, &cluster);
     cJSON *list = stele_document_list(call->document, call->document->root, "nodes");
     for (size_t i = 0; result.code == 0 && i < cluster->member_count; i++)
-        add_node(call, list, cluster->members[i]);
+        add_node(call, list, cluster->members[i], view);
     stele_cluster_description_free(cluster);
     return result;
+}
+
+struct stele_result stele_console_metrics(struct stele_console_call *call)
+{
+    return add_nodes(call, add_counters);
+}
+
+struct stele_result stele_console_disks(struct stele_console_call *call)
+{
+    return add_nodes(call, add_directories);
 }

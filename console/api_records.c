@@ -1,17 +1,11 @@
 /* A page of a partition's records: from an offset or a time on, or the last ones before an offset or the end. */
 #include "client/client_internal.h"
 #include "console/call.h"
-#include "json/record.h"
-
-#include <stdlib.h>
-#include <string.h>
+#include "console/record_list.h"
 
 enum {
-    LIST_FIELD_BYTES = 1024,
     SINGLE_FIELD_BYTES = 256 << 10, /* with limit=1 */
-    HEADERS_MAX = 64,
-    PAGE_BYTES = 2 << 20, /* no further record is added beyond this */
-    WAIT_MS = 20,         /* how soon a read notices that only gaps and markers are left */
+    WAIT_MS = 20,                   /* how soon a read notices that only gaps and markers are left */
     SEARCH_GROWTH = 8,
 };
 
@@ -58,58 +52,28 @@ static int64_t find_start(struct reader *reader, int64_t end)
     return reader->log_start;
 }
 
-struct text {
-    char *bytes;
-    size_t count, capacity;
-    bool is_short;
-};
-
-static void put(void *arg, const void *bytes, size_t count)
-{
-    struct text *text = arg;
-    if (!text->is_short && count > text->capacity - text->count) {
-        size_t capacity = 2 * (text->count + count);
-        char *larger = realloc(text->bytes, capacity);
-        text->is_short = larger == NULL;
-        text->bytes = larger != NULL ? larger : text->bytes;
-        text->capacity = capacity;
-    }
-    if (text->is_short || count == 0)
-        return;
-    memcpy(text->bytes + text->count, bytes, count);
-    text->count += count;
-}
-
 static void add_records(struct reader *reader, int64_t start, int64_t end)
 {
     struct stele_console_call *call = reader->call;
     struct stele_document *document = call->document;
     struct stele_record_view record;
-    struct text text = {.bytes = NULL};
-    const struct stele_json_writer writer = {.put = put,
-                                             .arg = &text,
-                                             .field_bytes_max =
-                                                 call->limit == 1 ? SINGLE_FIELD_BYTES : LIST_FIELD_BYTES,
-                                             .headers_max = HEADERS_MAX};
+    struct stele_record_list list = {.field_bytes_max =
+                                         call->limit == 1 ? SINGLE_FIELD_BYTES : STELE_RECORD_LIST_FIELD_BYTES};
     int64_t next_offset = start;
     reader->result = stele_consumer_assign(reader->consumer, reader->partition, start);
-    put(&text, "[", 1);
-    for (int64_t count = 0; count < call->limit && text.count < PAGE_BYTES; count++) {
+    while (!stele_record_list_is_full(&list, call->limit)) {
         if (!next(reader, end, &record)) {
             next_offset = end;
             break;
         }
-        put(&text, ",", count > 0);
-        stele_json_record(&writer, call->query->topic, &record);
+        stele_record_list_add(&list, call->query->topic, &record);
         next_offset = record.offset + 1;
     }
-    put(&text, "]", sizeof("]"));
-    document->is_short |= text.is_short || cJSON_AddRawToObject(document->root, "records", text.bytes) == NULL;
+    stele_record_list_finish(&list, document);
     stele_document_number(document, document->root, "first_offset", start);
     stele_document_number(document, document->root, "next_offset", next_offset);
     stele_document_number(document, document->root, "log_start_offset", reader->log_start);
     stele_document_number(document, document->root, "high_watermark", reader->high_watermark);
-    free(text.bytes);
 }
 
 static int64_t offset_at(struct reader *reader, int64_t time_ms)

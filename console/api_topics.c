@@ -1,57 +1,26 @@
-/* Pages of topics, of partitions, and of one partition's segments. */
+/* A topic's settings, and pages of partitions and of one partition's segments. */
 #include "client/admin_select.h"
 #include "client/client_internal.h"
 #include "console/call.h"
 #include "json/logs.h"
+#include "json/settings.h"
 #include "json/topics.h"
 
 #include <string.h>
 
 enum { EVENTS_MAX = 50, EPOCHS_MAX = 1000 };
 
-static bool is_offline(const struct stele_partition_description *partition)
+struct stele_result stele_console_settings(struct stele_console_call *call)
 {
-    return partition->leader_id < 0;
-}
-
-static bool is_under_replicated(const struct stele_partition_description *partition)
-{
-    return partition->isr_count < partition->replica_count;
-}
-
-static void add_topic(struct stele_document *document, cJSON *list, const struct stele_topic_description *topic)
-{
-    const struct stele_topic_info info = {.name = topic->name,
-                                          .topic_id = topic->topic_id,
-                                          .partition_count = (int32_t)topic->partition_count,
-                                          .is_internal = topic->is_internal};
-    int64_t offline = 0, under_replicated = 0;
-    for (size_t i = 0; i < topic->partition_count; i++) {
-        offline += is_offline(topic->partitions[i]);
-        under_replicated += is_under_replicated(topic->partitions[i]);
-    }
-    cJSON *row = stele_json_topic_listing(document, list, &info);
-    stele_document_known(document, row, "replication_factor",
-                         topic->partition_count > 0
-                             ? (int64_t)(topic->partitions[0]->replica_count - topic->partitions[0]->adding_count)
-                             : -1);
-    stele_document_number(document, row, "offline_partitions", offline);
-    stele_document_number(document, row, "under_replicated_partitions", under_replicated);
-}
-
-struct stele_result stele_console_topics(struct stele_console_call *call)
-{
-    struct stele_topic_descriptions *topics = NULL;
-    struct stele_result result = stele_topic_describe(call->client, NULL, &topics);
-    cJSON *list = stele_document_list(call->document, call->document->root, "topics");
-    for (size_t i = 0; result.code == 0 && i < topics->topic_count; i++) {
-        const struct stele_topic_description *topic = topics->topics[i];
-        if ((!topic->is_internal || call->query->internal == 1) && stele_console_matches(call, topic->name) &&
-            stele_console_count(call))
-            add_topic(call->document, list, topic);
-    }
-    stele_console_add_page(call);
-    stele_topic_descriptions_free(topics);
+    struct stele_config *config = NULL;
+    struct stele_result result = stele_console_need_topic(call);
+    if (result.code == 0)
+        result = stele_config_describe(call->client, STELE_CONFIG_TOPIC, call->query->topic, NULL,
+                                       STELE_CONFIG_WITH_DOC, &config);
+    cJSON *list = stele_document_list(call->document, call->document->root, "settings");
+    for (size_t i = 0; config != NULL && i < config->setting_count; i++)
+        stele_json_setting(call->document, list, config->settings[i], config->settings[i]->warning);
+    stele_config_free(config);
     return result;
 }
 
@@ -73,19 +42,17 @@ static bool is_selected(const struct stele_console_call *call, const struct stel
     for (size_t i = 0; i < partition->replica_count; i++)
         is_on_node = is_on_node || partition->replicas[i] == query->node;
     return is_on_node && (query->partition < 0 || query->partition == partition->partition) &&
-           (strcmp(query->state, "offline") != 0 || is_offline(partition)) &&
-           (strcmp(query->state, "under-replicated") != 0 || is_under_replicated(partition)) &&
+           (strcmp(query->state, "offline") != 0 || stele_console_is_offline(partition)) &&
+           (strcmp(query->state, "under-replicated") != 0 || stele_console_is_under_replicated(partition)) &&
            stele_console_matches_partition(call, topic->name, partition->partition);
 }
 
 static void select_page(struct stele_console_call *call, const struct stele_topic_descriptions *topics,
-                        struct page *page)
+                        bool is_internal, struct page *page)
 {
-    /* A search for trouble includes the internal topics, as the cluster's counts do. */
-    bool with_internal = call->query->internal == 1 || call->query->topic[0] != 0 || call->query->state[0] != 0;
     for (size_t t = 0; t < topics->topic_count; t++) {
         const struct stele_topic_description *topic = topics->topics[t];
-        for (size_t p = 0; p < topic->partition_count && (with_internal || !topic->is_internal); p++) {
+        for (size_t p = 0; p < topic->partition_count && topic->is_internal == is_internal; p++) {
             if (!is_selected(call, topic, topic->partitions[p]) || !stele_console_count(call))
                 continue;
             page->rows[page->count].topic = topic;
@@ -119,7 +86,10 @@ static void add_partitions(struct stele_console_call *call, const struct stele_t
     struct stele_log_descriptions *logs = NULL;
     struct page page = {.count = 0};
     const char *only = call->query->topic[0] != 0 ? call->query->topic : NULL;
-    select_page(call, topics, &page);
+    select_page(call, topics, false, &page);
+    /* A search for trouble includes the internal topics, as the cluster's counts do. */
+    if (call->query->internal == 1 || only != NULL || call->query->state[0] != 0)
+        select_page(call, topics, true, &page);
     if (page.count > 0 && stele_console_need_time(call).code == 0) /* without the logs, offsets and lag are null */
         (void)stele_client__selected_logs(call->client, only, is_on_page, &page, &logs);
     cJSON *list = stele_document_list(call->document, call->document->root, "topics"), *partitions = NULL;

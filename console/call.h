@@ -22,10 +22,22 @@ void stele_console_add_page(struct stele_console_call *call);
 bool stele_console_matches(const struct stele_console_call *call, const char *name);
 /** The same for TOPIC-PARTITION. */
 bool stele_console_matches_partition(const struct stele_console_call *call, const char *topic, int32_t partition);
+/** Fails unless the request names a topic. */
+struct stele_result stele_console_need_topic(const struct stele_console_call *call);
 /** Fails unless the request names a topic and a partition. */
 struct stele_result stele_console_need_partition(const struct stele_console_call *call);
 /** Fails if the request is out of time. Check it before each further call to the cluster. */
 struct stele_result stele_console_need_time(const struct stele_console_call *call);
+
+static inline bool stele_console_is_offline(const struct stele_partition_description *partition)
+{
+    return partition->leader_id < 0;
+}
+
+static inline bool stele_console_is_under_replicated(const struct stele_partition_description *partition)
+{
+    return partition->isr_count < partition->replica_count;
+}
 
 /* The handlers. Each fills the document's root. */
 struct stele_result stele_console_cluster(struct stele_console_call *call);
@@ -39,5 +51,10 @@ struct stele_result stele_console_groups(struct stele_console_call *call);
 struct stele_result stele_console_group(struct stele_console_call *call);
 struct stele_result stele_console_positions(struct stele_console_call *call);
 struct stele_result stele_console_records(struct stele_console_call *call);
+struct stele_result stele_console_ranges(struct stele_console_call *call);
+struct stele_result stele_console_search(struct stele_console_call *call);
+struct stele_result stele_console_settings(struct stele_console_call *call);
+struct stele_result stele_console_disks(struct stele_console_call *call);
+struct stele_result stele_console_acls(struct stele_console_call *call);
 
 #endif

@@ -4,7 +4,13 @@
 
 #include "base/err.h"
 
-enum { STELE_CONSOLE_TEXT_BYTES = 256, STELE_CONSOLE_LIMIT_MAX = 200 };
+enum { STELE_CONSOLE_TEXT_BYTES = 256, STELE_CONSOLE_LIMIT_MAX = 200, STELE_CONSOLE_RANGES_MAX = 32 };
+
+/** The offsets from `start` to before `end`. */
+struct stele_console_range {
+    int32_t partition;
+    int64_t start, end;
+};
 
 /** A parameter that is absent or empty is "" or -1. */
 struct stele_console_query {
@@ -12,10 +18,16 @@ struct stele_console_query {
     char group[STELE_CONSOLE_TEXT_BYTES];
     char filter[STELE_CONSOLE_TEXT_BYTES];
     char state[STELE_CONSOLE_TEXT_BYTES];
+    char sort[STELE_CONSOLE_TEXT_BYTES];
+    char key[STELE_CONSOLE_TEXT_BYTES], text[STELE_CONSOLE_TEXT_BYTES], header[STELE_CONSOLE_TEXT_BYTES];
     int64_t partition, node;      /* at most INT32_MAX */
     int64_t internal;             /* 1: include internal topics */
     int64_t first, limit;         /* the page of a list; limit is 1 to STELE_CONSOLE_LIMIT_MAX */
     int64_t offset, before, time; /* where to read records */
+    int64_t until;                /* the latest timestamp that a search accepts */
+    /* Of ranges=PARTITION:START-END,... No range is empty, and no partition comes twice. */
+    struct stele_console_range ranges[STELE_CONSOLE_RANGES_MAX];
+    size_t range_count;
 };
 
 /** Decodes `count` bytes of application/x-www-form-urlencoded text, without the question mark.

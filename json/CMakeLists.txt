@@ -1,9 +1,11 @@
 stele_module(json
     SOURCES
+        acls.c
         cluster.c
         groups.c
         logs.c
         record.c
+        settings.c
         topics.c
         tree.c
     DEPS stele::client PkgConfig::CJSON)

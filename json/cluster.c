@@ -105,3 +105,18 @@ void stele_json_quorum(struct stele_document *document, const struct stele_quoru
     for (size_t i = 0; i < quorum->member_count; i++)
         add_quorum_member(document, list, quorum, quorum->members[i]);
 }
+
+cJSON *stele_json_directory(struct stele_document *document, cJSON *list,
+                            const struct stele_directory_description *directory)
+{
+    cJSON *row = stele_document_row(document, list);
+    stele_document_text(document, row, "path", directory->path);
+    stele_document_text(document, row, "state",
+                        directory->is_offline ? "offline"
+                        : directory->is_full  ? "full"
+                                              : "well");
+    stele_document_number(document, row, "free_bytes", directory->free_bytes);
+    stele_document_number(document, row, "reserve_bytes", directory->reserve_bytes);
+    stele_document_number(document, row, "partitions", directory->partition_count);
+    return row;
+}

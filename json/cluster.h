@@ -10,5 +10,8 @@ void stele_json_cluster(struct stele_document *document, const struct stele_clus
                         const struct stele_topic_descriptions *topics);
 /** Fills the document's root. */
 void stele_json_quorum(struct stele_document *document, const struct stele_quorum_description *quorum);
+/** Appends a log directory, as in `stele node status`, to `list`. Returns the row. */
+cJSON *stele_json_directory(struct stele_document *document, cJSON *list,
+                            const struct stele_directory_description *directory);
 
 #endif

@@ -15,7 +15,7 @@ complain() { echo "floors: $*"; bad=1; }
 declare -A below=(
     [base]="base" [proto]="base proto" [storage]="base proto storage" [replication]="base replication"
     [coordinator]="base proto coordinator" [client]="base proto client" [doctor]="base proto doctor"
-    [json]="base client json" [console]="base client json console"
+    [json]="base proto client json" [console]="base client json console"
     [node]="base proto storage replication coordinator node"
     [host]="base proto storage replication coordinator client doctor console node host"
     [cli]="base proto storage client doctor json node host cli")

@@ -3,20 +3,7 @@
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "proto/acl.h"
-
-static void put_acl(struct stele_document *document, cJSON *list, const struct stele_acl *acl)
-{
-    cJSON *row = stele_document_row(document, list);
-    stele_document_text(document, row, "permission", acl->permission == STELE_ACL_ALLOW ? "allow" : "deny");
-    stele_document_text(document, row, "principal", acl->principal);
-    stele_document_text(document, row, "host", acl->host);
-    stele_document_text(document, row, "operation", stele_operation_name((enum stele_operation)acl->operation));
-    stele_document_text(document, row, "resource_type",
-                        stele_resource_type_name((enum stele_resource_type)acl->resource_type));
-    stele_document_text(document, row, "pattern_type",
-                        acl->pattern_type == STELE_ACL_PREFIXED ? "prefixed" : "literal");
-    stele_document_text(document, row, "name", acl->name);
-}
+#include "json/acls.h"
 
 static void view_table(const struct stele_cli *cli, const cJSON *root)
 {
@@ -53,7 +40,7 @@ static int add(const struct stele_cli *cli, struct stele_client *client, const s
 {
     const struct stele_result result = stele_acl_create(client, set->acls, set->count);
     for (size_t i = 0; i < set->count; i++)
-        put_acl(document, list, &set->acls[i]);
+        stele_json_acl(document, list, &set->acls[i]);
     return stele_cli_report_controlled(cli, &result);
 }
 
@@ -61,7 +48,7 @@ static size_t take_acls(struct stele_document *document, cJSON *list, struct ste
 {
     const size_t count = acls != NULL ? acls->acl_count : 0;
     for (size_t i = 0; i < count; i++)
-        put_acl(document, list, acls->acls[i]);
+        stele_json_acl(document, list, acls->acls[i]);
     stele_acls_free(acls);
     return count;
 }
@@ -117,7 +104,7 @@ static int explain(const struct stele_cli *cli, struct stele_client *client, con
     if (decision != NULL)
         put_reason(document, decision);
     if (decision != NULL && decision->acl != NULL)
-        put_acl(document, list, decision->acl);
+        stele_json_acl(document, list, decision->acl);
     stele_acl_decision_free(decision);
     return stele_cli_report(cli, &result);
 }

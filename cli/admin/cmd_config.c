@@ -6,6 +6,7 @@
 #include "cli/common/format.h"
 #include "cli/common/options.h"
 #include "host/system/clock.h"
+#include "json/settings.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -97,16 +98,7 @@ static void add_setting(struct stele_document *document, cJSON *list, const stru
 {
     char measured[STELE_RATES_TEXT_BYTES] = "";
     bool is_measured = rates != NULL && stele_rates_warning(rates, setting->name, measured);
-    const char *warning = is_measured ? measured : setting->warning;
-    cJSON *row = stele_document_row(document, list);
-    stele_document_text(document, row, "name", setting->name);
-    stele_document_text(document, row, "value", setting->value);
-    stele_document_text(document, row, "origin", stele_cli_origin_name(setting->origin));
-    stele_document_text(document, row, "origin_detail", setting->origin_detail);
-    stele_document_text(document, row, "default", setting->default_value);
-    stele_document_flag(document, row, "dynamic", setting->is_dynamic);
-    stele_document_text(document, row, "doc", setting->doc[0] == 0 ? NULL : setting->doc);
-    stele_document_text(document, row, "warning", warning[0] == 0 ? NULL : warning);
+    stele_json_setting(document, list, setting, is_measured ? measured : setting->warning);
 }
 
 static void add_settings(struct stele_document *document, cJSON *list, const struct stele_config *found,

@@ -3,16 +3,11 @@
 #include "base/types.h"
 
 #include "cli/common/format.h"
+#include "json/settings.h"
 
 #include <string.h>
 
 enum { TEXT_BYTES = 1600 };
-
-const char *stele_cli_origin_name(int origin)
-{
-    static const char *const names[] = {"default", "start", "cluster", "node", "topic"};
-    return origin >= 0 && origin < (int)STELE_ARRAY_LEN(names) ? names[origin] : "unknown";
-}
 
 static void describe(const struct stele_config_shadow *shadow, bool is_set, char out_text[TEXT_BYTES])
 {
@@ -68,7 +63,7 @@ void stele_shadows_add(struct stele_document *document, cJSON *row, const struct
         cJSON *item = stele_document_row(document, list);
         stele_document_text(document, item, "name", shadow->name);
         stele_document_text(document, item, "value", shadow->value);
-        stele_document_text(document, item, "origin", stele_cli_origin_name(shadow->origin));
+        stele_document_text(document, item, "origin", stele_json_origin_name(shadow->origin));
         stele_document_text(document, item, "origin_detail", shadow->origin_detail);
         stele_document_text(document, item, "subject", shadow->subject);
         stele_document_number(document, item, "more_topics", shadow->more_topics);

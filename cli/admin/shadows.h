@@ -12,7 +12,4 @@ void stele_shadows_warn(const struct stele_config_shadows *shadows, bool is_set)
 void stele_shadows_add(struct stele_document *document, cJSON *row, const struct stele_config_shadows *shadows,
                        const char *name, bool is_set);
 
-/** Returns the static name of a STELE_CONFIG_OF_ value. */
-const char *stele_cli_origin_name(int origin);
-
 #endif

@@ -1,6 +1,7 @@
 /* node: status and the slowest requests. */
 #include "cli/common/document.h"
 #include "cli/common/options.h"
+#include "json/cluster.h"
 
 struct node {
     struct stele_cli_words words;
@@ -52,18 +53,8 @@ static void add_node(struct stele_document *document, const struct stele_node_de
                          node->memory_limit_bytes == 0 ? -1 : node->memory_limit_bytes);
     stele_document_number(document, root, "longest_stall_us", node->longest_stall_us);
     cJSON *directories = stele_document_list(document, root, "directories");
-    for (size_t i = 0; i < node->directory_count; i++) {
-        const struct stele_directory_description *directory = node->directories[i];
-        cJSON *row = stele_document_row(document, directories);
-        stele_document_text(document, row, "path", directory->path);
-        stele_document_text(document, row, "state",
-                            directory->is_offline ? "offline"
-                            : directory->is_full  ? "full"
-                                                  : "well");
-        stele_document_number(document, row, "free_bytes", directory->free_bytes);
-        stele_document_number(document, row, "reserve_bytes", directory->reserve_bytes);
-        stele_document_number(document, row, "partitions", directory->partition_count);
-    }
+    for (size_t i = 0; i < node->directory_count; i++)
+        (void)stele_json_directory(document, directories, node->directories[i]);
     cJSON *metrics = stele_document_list(document, root, "metrics");
     for (size_t i = 0; i < node->metric_count; i++) {
         cJSON *row = stele_document_row(document, metrics);

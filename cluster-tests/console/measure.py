@@ -13,7 +13,7 @@ PARTITIONS, RUNS = 10_000, 5
 REQUESTS = [
     "cluster", "doctor", "metrics", "topics", "partitions?topic=wide&first=9950", "partitions?filter=wide-99",
     "log?topic=wide&partition=9999", "positions?topic=wide&partition=9999", "records?topic=wide&partition=9999",
-    "groups", "group?group=readers",
+    "groups", "group?group=readers", "groups?topic=wide", "topics?sort=-bytes", "disks", "ranges?topic=wide",
 ]  # fmt: skip
 
 

@@ -6,7 +6,7 @@ from harness import Cluster, Unavailable
 
 
 def produce(cluster: Cluster, topic: str, records: list[dict[str, Any]]) -> None:
-    """Each record has the keyword arguments of confluent_kafka's Producer.produce, and goes to partition 0."""
+    """Each record has the keyword arguments of confluent_kafka's Producer.produce, and by default goes to partition 0."""
     try:
         from confluent_kafka import Producer
     except ImportError:
@@ -14,6 +14,6 @@ def produce(cluster: Cluster, topic: str, records: list[dict[str, Any]]) -> None
     errors: list[object] = []
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
     for record in records:
-        producer.produce(topic, partition=0, on_delivery=lambda error, _: errors.append(error), **record)
+        producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **{"partition": 0, **record})
     producer.flush(60)
     assert errors == [None] * len(records), errors

@@ -102,6 +102,84 @@ def pages_records(cluster: Cluster) -> None:
     assert offsets(node, "topic=state&before=502&limit=2") == [1, 501]
 
 
+def search(node: Node, topic: str, conditions: str, limit: int = 50) -> list[tuple[int, int]]:
+    """Runs a search to its end, as the page does. Returns the partition and offset of each match."""
+    start = "".join(f"&{pair}" for pair in conditions.split("&") if pair.startswith("time="))
+    ranges = api(node, f"ranges?topic={topic}{start}")["ranges"]
+    found = []
+    while ranges := [one for one in ranges if one["start"] < one["end"]]:
+        text = ",".join("{partition}:{start}-{end}".format(**one) for one in ranges[:32])
+        step = api(node, f"search?topic={topic}&ranges={text}&limit={limit}&{conditions}")
+        assert len(step["records"]) <= limit
+        found += [(record["partition"], record["offset"]) for record in step["records"]]
+        for one, offset in zip(ranges, step["next_offsets"], strict=False):
+            one["start"] = offset
+    return sorted(found)
+
+
+def searches_records(cluster: Cluster) -> None:
+    node = cluster[1]
+    cluster.create_topic("orders", 3, {"retention.ms": -1})
+    assert search(node, "orders", "") == []
+    produce(cluster, "orders", [
+        {"partition": 0, "timestamp": 1000, "key": "ada", "value": "Tea"},
+        {"partition": 0, "timestamp": 5000, "key": "adam", "value": None, "headers": [("a=b", "c"), ("null", None)]},
+        {"partition": 0, "timestamp": 2000, "key": None, "value": b"\xff\0green tea"},
+        {"partition": 2, "timestamp": 3000, "key": "ada", "value": "é", "headers": [("trace", "x"), ("trace", "TEA")]},
+    ])  # fmt: skip
+    everything = [(0, 0), (0, 1), (0, 2), (2, 0)]
+    for conditions, expected in [
+        ("", everything), ("key=ada", [(0, 0), (2, 0)]), ("key=ADA", []), ("text=tEa", [(0, 0), (0, 2), (2, 0)]),
+        ("text=dam", [(0, 1)]), ("text=%C3%A9", [(2, 0)]), ("header=trace", [(2, 0)]), ("header=trac", []),
+        ("header=trace=TEA", [(2, 0)]), ("header=trace=T", []), ("header=a=b=c", [(0, 1)]), ("header=null", [(0, 1)]),
+        ("header=null=", []), ("key=ada&text=tea&header=trace", [(2, 0)]), ("time=3000", [(0, 1), (2, 0)]),
+        ("time=2000&until=3000", [(0, 2), (2, 0)]), ("time=5001", []),
+    ]:  # fmt: skip
+        assert search(node, "orders", conditions) == expected, conditions
+    assert search(node, "orders", "", limit=1) == everything
+    step = api(node, "search?topic=orders&ranges=0:0-2")
+    assert (step["next_offsets"], step["scanned_records"], step["scanned_bytes"]) == ([2], 2, 10), step
+    cluster.stele("topic", "trim", "orders/0", "--before", "latest")
+    step = api(node, "search?topic=orders&ranges=0:0-3")
+    assert (step["records"], step["next_offsets"], step["stalled"]) == ([], [3], None), step
+    for path, status in [("search?topic=orders", 400), ("search?topic=orders&ranges=3:0-1", 404), ("ranges?topic=x", 404)]:
+        api(node, path, status)
+
+    # A range beyond the end keeps its step waiting, so the third search finds two under way.
+    waiting = [connect(node.http_address) for _ in range(3)]
+    for connection in waiting:
+        connection.sendall(b"GET /api/search?topic=orders&ranges=1:0-1 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    responses = sorted(connection.makefile("rb").read() for connection in waiting)
+    assert [response.split()[1] for response in responses] == [b"200", b"200", b"429"], responses
+    assert b'"stalled":"' in responses[0] and b"at most 2 searches" in responses[2]
+    assert search(node, "orders", "") == [(2, 0)]
+
+    for topic, partitions, value in [("Big", 1, "x" * 9999), ("many", 2, "1\n2\n3")]:
+        cluster.create_topic(topic, partitions)
+        cluster.stele("produce", topic, stdin=value)
+    for topic in ["Big", "many"]:
+        cluster.stele("consume", topic, "--group", "both", "-n", 1)
+    for query, expected in [
+        ("internal=1", ["Big", "many", "orders", "__consumer_offsets"]), ("sort=-name", ["orders", "many", "Big"]),
+        ("internal=1&sort=partitions", ["Big", "many", "orders", "__consumer_offsets"]),
+        ("sort=-bytes&limit=1", ["Big"]), ("sort=-records&first=1", ["Big", "orders"]), ("first=9", []),
+    ]:  # fmt: skip
+        assert [topic["name"] for topic in api(node, f"topics?{query}")["topics"]] == expected, query
+    assert "sort must be" in api(node, "topics?sort=size", 400)["error"]
+    big, many, _ = api(node, "topics")["topics"]
+    assert (big["bytes"], many["records"]) == (cluster.json("log", "explain", "Big/0")["logs"][0]["bytes"], 3)
+    assert api(node, "partitions?internal=1")["topics"][-1]["name"] == "__consumer_offsets"
+    lags = {topic: [g["lag_records"] for g in api(node, f"groups?topic={topic}")["groups"]] for topic in ["Big", "many", "orders"]}
+    assert lags == {"Big": [0], "many": [2], "orders": []}, lags
+    described = cluster.json("config", "describe", "--topic", "orders")["settings"]
+    assert [(s["name"], s["value"], s["origin"]) for s in api(node, "settings?topic=orders")["settings"]] == [
+        (s["name"], s["value"], s["origin"]) for s in described
+    ]
+    (disk,) = api(node, "disks")["nodes"][0]["directories"]
+    assert disk["bytes"] == sum(topic["bytes"] for topic in api(node, "topics?internal=1")["topics"]), disk
+    assert api(node, "acls") == {"acls": [], "authorizer": False, "first": 0, "total": 0}
+
+
 def checks_the_host_and_hides_records(cluster: Cluster) -> None:
     node, records = cluster[1], "/api/records?topic=orders&partition=0"
     cluster.create_topic("orders")
@@ -110,6 +188,7 @@ def checks_the_host_and_hides_records(cluster: Cluster) -> None:
     def shows_records(**headers: str) -> bool:
         response, body = request(node, records, **headers)
         assert response.status == 200 or (response.status == 403 and "http.console.records" in body), body
+        assert ("secret" in request(node, "/api/search?topic=orders&ranges=0:0-1", **headers)[1]) == ("secret" in body)
         return "secret" in body
 
     for path in ["/", "/assets/app.js", "/api/topics", records]:
@@ -167,6 +246,6 @@ def starts_lazily_and_stays_bounded(cluster: Cluster) -> None:
 
 
 SETTINGS = {"log.cleaner.backoff.ms": 100, "offsets.topic.num.partitions": 1}
-ON_ONE_NODE = [shares_its_json_with_the_command_line, pages_records, checks_the_host_and_hides_records]
+ON_ONE_NODE = [shares_its_json_with_the_command_line, pages_records, searches_records, checks_the_host_and_hides_records]
 run_test(*ON_ONE_NODE, size=1, settings=SETTINGS)
 run_test(starts_lazily_and_stays_bounded, start=False)

@@ -88,6 +88,45 @@ def records(cluster: Cluster, page: Browser) -> None:
     page.see("just now")
 
 
+def search(cluster: Cluster, page: Browser) -> None:
+    cluster.stele("produce", "wide", "-K", ":", stdin="".join(f"k{n}:row {n}\n" for n in range(300)))
+    page.open(cluster[1], "topics")
+    page.click("Records")
+    page.column("Topics", 4, ["300", "64"])
+    page.click("Search")
+    page.see("A record must meet every condition")
+    page.type("/", "ROW 29", ENTER)
+    page.see("Complete.11 found in 300 records", ".progress")
+    assert sorted(row[3] for row in page.rows("Matches")) == ["k29", *[f"k{n}" for n in range(290, 300)]]
+
+    page.open(cluster[1], "topics/wide/search?text=row")
+    page.see("Paused at the limit", ".progress")
+    assert len(page.rows("Matches")) == 100
+    # The next step gets no response, so the search is still running when it is cancelled.
+    page.run("window.realFetch = fetch; window.fetch = () => new Promise(() => {})")
+    page.click("Continue")
+    page.click("Cancel")
+    page.see("Cancelled.100 found", ".progress")
+    page.run("window.fetch = window.realFetch")
+    for text in ["200 found", "Complete.300 found"]:
+        page.until("a pause", lambda: "Continue" in page.texts(".progress button"))
+        page.click("Continue")
+        page.see(text, ".progress")
+    assert len({row[3] for row in page.rows("Matches")}) == 300
+
+    page.open(cluster[1], f"topics/orders/search?header={quote(f'name{MARKUP}')}")
+    page.click("60")
+    page.see(f"header{MARKUP}", "dl")
+    page.column("Matches", 4, [f"value{MARKUP}"])
+    assert_markup_stayed_text(page)
+
+    page.click("Settings")
+    page.type("/", "retention.ms")
+    page.until("the setting", lambda: ["retention.ms", "-1", "unlimited", "This topic"] in [row[:4] for row in page.rows("Effective settings")])
+    page.click("ACLs")
+    page.see("This node has no authorizer")
+
+
 def groups_and_segments(cluster: Cluster, page: Browser) -> None:
     page.open(cluster[3], "groups")
     page.see("There are no consumer groups yet")
@@ -109,6 +148,10 @@ def groups_and_segments(cluster: Cluster, page: Browser) -> None:
         page.see(text, ".drawing")
     assert page.run("return document.querySelector('line.start').getAttribute('x1')") == "25%"
     assert_markup_stayed_text(page)
+    page.click("orders")
+    page.see("Retention timeunlimited")
+    page.open(cluster[3], "topics/orders/groups")
+    page.column("Groups", 0, [GROUP, "slow"])
     consumer.terminate()
     consumer.wait()
 
@@ -120,6 +163,12 @@ def charts(cluster: Cluster, page: Browser) -> None:
     page.see("KiB/s", 'section[aria-label="Throughput"] .legend.series0')
     page.see("s", 'section[aria-label="Request latency"] .legend.series1 strong')
     assert page.texts('section[aria-label="Throughput"] path.line')
+    page.open(cluster[1], "topics?sort=-rate")
+    page.column("Topics", 0, ["wide", "orders"])
+    page.see("KiB/s", "tbody")
+    page.click("Topic")
+    page.column("Topics", 0, ["orders", "wide"])
+    page.see("KiB/s", "tbody")
     load.kill()
 
 
@@ -130,6 +179,10 @@ def outages(cluster: Cluster, page: Browser) -> None:
     page.column("Nodes", 1, ["Online", "Online", "Fenced"])
     page.open(cluster[1])
     page.see("Node 3 does not respond", ".finding")
+    page.see("Affects orders/0, orders/1, wide/0", ".finding")
+    page.click("Disks")
+    page.column("Log directories", 0, ["Node 1", "Node 2"])
+    page.see("Node 3 is not shown")
     page.open(cluster[1], "topics/orders?state=under-replicated")
     page.column("Partitions", 1, ["Under-replicated"] * 2)
     assert page.texts(".replica.out") == ["3", "3"]
@@ -148,7 +201,7 @@ def outages(cluster: Cluster, page: Browser) -> None:
 
 def pages(cluster: Cluster) -> None:
     with browser(cluster) as page:
-        for part in [lists, records, groups_and_segments, charts, outages]:
+        for part in [lists, records, search, groups_and_segments, charts, outages]:
             part(cluster, page)
 
 

@@ -62,10 +62,17 @@ def check_console(node):
     assert status == 200 and "shop.orders" in body and "payroll" not in body, body
     assert "payroll" in console(node, "/api/topics", "admin:admin-secret")[1]
     assert console(node, "/api/records?topic=shop.orders&partition=0", "alice:secret")[0] == 200
-    for path in ("cluster", "doctor", "records?topic=payroll&partition=0"):
+    for path in (
+        "cluster", "doctor", "disks", "acls", "records?topic=payroll&partition=0", "ranges?topic=payroll",
+        "search?topic=payroll&ranges=0:0-1", "settings?topic=payroll", "settings?topic=shop.orders",
+    ):  # fmt: skip
         status, body = console(node, f"/api/{path}", "alice:secret")
         assert status == 403 and "not authorized" in json.loads(body)["error"], (path, body)
     assert console(node, "/api/doctor", "admin:admin-secret")[0] == 200
+    assert json.loads(console(node, "/api/topics?sort=-bytes", "alice:secret")[1])["topics"][0]["records"] == 4
+    assert '"value":"x"' in console(node, "/api/search?topic=shop.orders&ranges=0:0-1", "alice:secret")[1]
+    acls = json.loads(console(node, "/api/acls?filter=billing", "admin:admin-secret")[1])["acls"]
+    assert [(acl["principal"], acl["operation"]) for acl in acls] == [("User:alice", "Read")], acls
     assert "there is no such topic" in console(node, "/api/partitions?topic=nope", "admin:admin-secret")[1]
 
 
@@ -88,6 +95,8 @@ def rights_are_granted_and_revoked(cluster):
     for partition in range(4):  # some of these connections move to the other shard
         alice.stele("produce", "shop.orders", "-p", partition)
     alice.denied("needs Read on the topic", "consume", "shop.orders", "--to", "end")
+    status, body = console(cluster[1], "/api/search?topic=shop.orders&ranges=0:0-1", "alice:secret")
+    assert status == 403 and "Read" in body, body
     alice.denied("User:alice needs Describe on group billing", "consume", "shop.orders", "--group", "billing")
     assert [topic["name"] for topic in json.loads(alice.stele("topic", "list", "-o", "json").stdout)["topics"]] == ["shop.orders"]
 

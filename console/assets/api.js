@@ -24,13 +24,15 @@ const polls = new Map();
 export const polling = { isPaused: false, onResponse() {} };
 
 /**
- * @param {Poll} poll
+ * One request, without polling.
+ * @param {string} url
+ * @param {AbortSignal} abort
  * @returns {Promise<Source<unknown>>}
  */
-async function request(poll) {
+export async function request(url, abort) {
   try {
-    const signal = AbortSignal.any([poll.abort.signal, AbortSignal.timeout(TIMEOUT_MS)]);
-    const response = await fetch(poll.url, { signal });
+    const signal = AbortSignal.any([abort, AbortSignal.timeout(TIMEOUT_MS)]);
+    const response = await fetch(url, { signal });
     const isJson = response.headers.get('Content-Type') === 'application/json';
     const body = isJson ? await response.json() : (await response.text()).trim();
     return response.ok ? { value: body } : { error: isJson ? body.error : body, status: response.status };
@@ -43,7 +45,7 @@ async function request(poll) {
 async function refresh(poll) {
   const startMs = performance.now();
   poll.dueMs = Infinity;
-  const source = await request(poll);
+  const source = await request(poll.url, poll.abort.signal);
   if (poll.abort.signal.aborted) return;
   const isOutage = source.status === 0 || (source.status ?? 0) >= 500;
   poll.source = isOutage && !poll.isNew ? { ...poll.source, ...source } : source;

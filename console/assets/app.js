@@ -1,20 +1,37 @@
 // Chooses the page for the address, and renders it after every change of the address or the data.
 
+import { aclsPage } from './acls.js';
 import { dropUnused, isLoading, polling, refreshAll, watch } from './api.js';
+import { disksPage } from './disks.js';
 import { h, patch } from './dom.js';
 import { groupPage, groupsPage } from './groups.js';
 import { metricsPage } from './metrics.js';
 import { overviewPage } from './overview.js';
 import { partitionPage } from './partition.js';
 import { recordsPage } from './records.js';
-import { href, hrefWith, route } from './route.js';
+import { href, hrefWith, queryString, route } from './route.js';
+import { dropUnusedSearch, searchAction, searchPage } from './search.js';
+import { topicGroupsPage, topicSettingsPage } from './topic.js';
 import { partitionsPage, topicsPage } from './topics.js';
 import { empty, heading, link, notice } from './widgets.js';
 
 /** @import {Child} from './dom.js' */
 
 const TYPING_MS = 200;
-const SECTIONS = { '': 'Overview', topics: 'Topics', partitions: 'Partitions', groups: 'Groups', metrics: 'Metrics' };
+const SECTIONS = {
+  '': 'Overview',
+  topics: 'Topics',
+  partitions: 'Partitions',
+  groups: 'Groups',
+  disks: 'Disks',
+  acls: 'ACLs',
+  metrics: 'Metrics',
+};
+const TOPIC_PAGES = new Map([
+  ['search', searchPage],
+  ['groups', topicGroupsPage],
+  ['settings', topicSettingsPage],
+]);
 
 const header = /** @type {HTMLElement} */ (document.querySelector('header'));
 const main = /** @type {HTMLElement} */ (document.querySelector('main'));
@@ -28,6 +45,8 @@ let typingTimer = 0;
 function page(path) {
   const [section, name, partition, view] = path;
   const isPartition = section === 'topics' && /^\d+$/.test(partition);
+  const topicPage = section === 'topics' && path.length === 3 && TOPIC_PAGES.get(partition);
+  if (topicPage) return topicPage(name);
   if (path.length === 0) return overviewPage();
   if (section === 'topics' && path.length === 1) return topicsPage();
   if (section === 'topics' && path.length === 2) return partitionsPage(name);
@@ -35,6 +54,8 @@ function page(path) {
   if (isPartition && path.length === 4 && view === 'records') return recordsPage(name, Number(partition));
   if (section === 'partitions' && path.length === 1) return partitionsPage();
   if (section === 'groups' && path.length <= 2) return path.length === 1 ? groupsPage() : groupPage(name);
+  if (section === 'disks' && path.length === 1) return disksPage();
+  if (section === 'acls' && path.length === 1) return aclsPage();
   if (section === 'metrics' && path.length === 1) return metricsPage();
   return [heading('Page not found'), empty('The console has no such page. ', link('Go to the overview.', []))];
 }
@@ -84,6 +105,7 @@ function render() {
   patch(header, h('header', {}, navigation(path[0] ?? '')));
   patch(main, h('main', {}, banner(), h('div.page', { 'data-key': shownPath }, page(path))));
   dropUnused();
+  dropUnusedSearch();
   main.ariaBusy = String(isLoading());
   document.title = `${main.querySelector('h1')?.textContent} · Stele`;
   return isNewPage;
@@ -117,6 +139,9 @@ header.addEventListener('click', ({ target }) => {
 // A link to the present address, such as "Latest", reloads its data.
 main.addEventListener('click', ({ target }) => {
   if (target instanceof HTMLAnchorElement && target.href === location.href) refreshAll();
+  if (!(target instanceof HTMLElement) || !target.dataset.search) return;
+  searchAction(target.dataset.search);
+  render();
 });
 
 main.addEventListener('input', ({ target }) => {
@@ -126,10 +151,23 @@ main.addEventListener('input', ({ target }) => {
   typingTimer = setTimeout(() => location.replace(address), TYPING_MS);
 });
 
-// A form goes to the address in its data-target, in which "{}" stands for the value of its only input.
+/** @param {HTMLFormElement} form of a search; its inputs become the parameters of the address in data-page */
+function submitSearch(form) {
+  const values = [...form.querySelectorAll('input')].map(({ name, type, value, valueAsNumber }) => [
+    name,
+    type === 'text' || value === '' ? value : valueAsNumber,
+  ]);
+  searchAction('forget');
+  const before = location.hash;
+  location.hash = form.dataset.page + queryString({ ...Object.fromEntries(values), run: 1 });
+  if (location.hash === before) render();
+}
+
+// Any other form goes to the address in its data-target, in which "{}" stands for the value of its only input.
 main.addEventListener('submit', (event) => {
   event.preventDefault();
   const form = /** @type {HTMLFormElement} */ (event.target);
+  if (form.dataset.page) return submitSearch(form);
   const input = /** @type {HTMLInputElement} */ (form.querySelector('input'));
   location.hash = form.dataset.target?.replace('%7B%7D', String(input.valueAsNumber)) ?? '';
 });

@@ -76,6 +76,14 @@ export function time(ms) {
 }
 
 /**
+ * The value of a datetime-local input, in UTC.
+ * @param {number} ms
+ */
+export function timeInput(ms) {
+  return time(ms).replace(' ', 'T').slice(0, 19);
+}
+
+/**
  * "0-3, 7" for 0, 1, 2, 3 and 7.
  * @param {number[]} numbers
  */

@@ -19,7 +19,7 @@ import {
   tiles,
 } from './widgets.js';
 
-/** @import {Group, Responses} from './types.js' */
+/** @import {Group, GroupListing, Responses} from './types.js' */
 
 /** @param {string} state of a group or a member */
 function stateBadge(state) {
@@ -38,6 +38,27 @@ function lagCell(rows) {
   ];
 }
 
+/**
+ * @param {GroupListing[]} groups
+ * @param {import('./dom.js').Child} none
+ */
+export function groupTable(groups, none) {
+  return table(
+    groups,
+    [
+      ['Group', (group) => link(group.name, ['groups', group.name]), 'name'],
+      ['State', (group) => stateBadge(group.state)],
+      ['Members', (group) => format.count(group.members), 'number'],
+      ['Partitions', (group) => format.count(group.offsets), 'number'],
+      ['Lag (records)', lagCell(groups), 'number'],
+      ['Lag (time)', (group) => format.seconds(group.lag_seconds), 'number'],
+      ['Coordinator', (group) => group.coordinator !== null && `Node ${group.coordinator}`],
+    ],
+    none,
+    (group) => group.name,
+  );
+}
+
 export function groupsPage() {
   const { filter: text, first } = route().parameters;
   const source = watch('api/groups', { filter: text, first }, 3000);
@@ -49,25 +70,7 @@ export function groupsPage() {
     heading('Consumer groups'),
     card(
       'Groups',
-      [
-        loaded(source, ({ groups }) =>
-          table(
-            groups,
-            [
-              ['Group', (group) => link(group.name, ['groups', group.name]), 'name'],
-              ['State', (group) => stateBadge(group.state)],
-              ['Members', (group) => format.count(group.members), 'number'],
-              ['Partitions', (group) => format.count(group.offsets), 'number'],
-              ['Lag (records)', lagCell(groups), 'number'],
-              ['Lag (time)', (group) => format.seconds(group.lag_seconds), 'number'],
-              ['Coordinator', (group) => group.coordinator !== null && `Node ${group.coordinator}`],
-            ],
-            none,
-            (group) => group.name,
-          ),
-        ),
-        pager(source.value),
-      ],
+      [loaded(source, ({ groups }) => groupTable(groups, none)), pager(source.value)],
       filter('Filter groups'),
     ),
   ];

@@ -30,6 +30,7 @@ export function partitionHeading(topic, partition, state = null) {
       {},
       h('a', { href: href(path), 'aria-current': !isRecords && 'page' }, 'Log'),
       h('a', { href: href([...path, 'records']), 'aria-current': isRecords && 'page' }, 'Records'),
+      h('a', { href: href(['topics', topic, 'search']) }, 'Search'),
     ),
   );
 }

@@ -59,7 +59,7 @@ function indented(text) {
  * @param {Pair} pair
  * @param {'key' | 'value'} field
  */
-function preview(pair, field) {
+export function preview(pair, field) {
   const base64 = pair[`${field}_base64`];
   if (base64 !== undefined) return [badge('binary'), ' ', hex(decode(base64).subarray(0, PREVIEW_CHARACTERS / 3))];
   return pair[field]?.slice(0, PREVIEW_CHARACTERS) || h('em.muted', {}, pair[field] === null ? 'null' : 'empty');
@@ -90,7 +90,7 @@ function content(pair, field) {
  * @param {LogRecord | undefined} record
  * @param {string} offset
  */
-function recordView(record, offset) {
+export function recordView(record, offset) {
   if (String(record?.offset) !== offset || !record) return empty(`The partition has no record at offset ${offset}.`);
   const more = (record.header_count ?? 0) - record.headers.length;
   return h(
@@ -172,7 +172,7 @@ export function recordsPage(topic, partition) {
   const title = partitionHeading(topic, partition);
   if (source.status === 403) return [title, loaded(source, () => null)];
   const isLatest = !offset && !time;
-  const timeValue = time ? format.time(Number(time)).replace(' ', 'T').slice(0, 19) : '';
+  const timeValue = time ? format.timeInput(Number(time)) : '';
   return [
     title,
     h(

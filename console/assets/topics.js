@@ -4,9 +4,12 @@ import { watch } from './api.js';
 import { h } from './dom.js';
 import * as format from './format.js';
 import { hrefWith, route } from './route.js';
-import { badge, button, card, choice, filter, heading, link, loaded, pager, table } from './widgets.js';
+import { topicHeading, topicSummary } from './topic.js';
+import { badge, button, card, choice, filter, heading, link, loaded, pager, sorter, table } from './widgets.js';
 
 /** @import {Partition, Topic, TopicListing} from './types.js' */
+
+const RATE_SECONDS_MAX = 30;
 
 /** @param {TopicListing} topic */
 function topicState({ name, offline_partitions: offline, under_replicated_partitions: underReplicated }) {
@@ -17,9 +20,49 @@ function topicState({ name, offline_partitions: offline, under_replicated_partit
   return link(badge(text, 'warning'), ['topics', name], { state: 'under-replicated' });
 }
 
+/** @type {{atMs: number, topics: TopicListing[]}} the last response */
+let sample = { atMs: 0, topics: [] };
+
+/**
+ * Gives the topics of a new response their rates since the one before, unless the node has measured them.
+ * @param {TopicListing[]} topics
+ */
+function addRates(topics) {
+  if (topics === sample.topics) return;
+  const seconds = (performance.now() - sample.atMs) / 1000;
+  for (const topic of topics) {
+    const earlier = sample.topics.find(({ id }) => id === topic.id);
+    // The counters of different leaders cannot be compared.
+    const isComparable =
+      earlier?.leader_epochs === topic.leader_epochs &&
+      earlier.measured_partitions === topic.measured_partitions &&
+      earlier.appended_bytes <= topic.appended_bytes;
+    if (!isComparable || topic.bytes === null || seconds > RATE_SECONDS_MAX) continue;
+    topic.bytes_per_second ??= (topic.appended_bytes - earlier.appended_bytes) / seconds;
+    topic.records_per_second ??= (topic.appended_records - earlier.appended_records) / seconds;
+  }
+  sample = { atMs: performance.now(), topics };
+}
+
+/**
+ * Marks a sum that lacks the partitions without a responding leader.
+ * @param {TopicListing} topic
+ * @param {string} text
+ */
+function sum({ measured_partitions: measured, partitions }, text) {
+  if (measured === 0 || measured === partitions) return text;
+  return h('span', { title: `${measured} of ${partitions} partitions` }, `≥ ${text}`);
+}
+
+/** @param {TopicListing} topic */
+function byteRate({ bytes_per_second: rate }) {
+  return rate === undefined ? format.count(null) : `${format.bytes(rate)}/s`;
+}
+
 export function topicsPage() {
-  const { filter: text, first, internal } = route().parameters;
-  const source = watch('api/topics', { filter: text, first, internal }, 5000);
+  const { filter: text, first, internal, sort } = route().parameters;
+  const source = watch('api/topics', { filter: text, first, internal, sort }, 3000);
+  if (source.value) addRates(source.value.topics);
   const none =
     text || first
       ? 'No topic matches.'
@@ -34,13 +77,25 @@ export function topicsPage() {
             topics,
             [
               [
-                'Topic',
+                sorter('Topic', 'name', false),
                 (topic) => [link(topic.name, ['topics', topic.name]), topic.internal && [' ', badge('internal')]],
               ],
               ['State', topicState],
-              ['Partitions', (topic) => format.count(topic.partitions), 'number'],
-              ['Replication factor', (topic) => format.count(topic.replication_factor), 'number'],
-              ['Records', (topic) => link('Browse', ['topics', topic.name, 0, 'records']), 'number'],
+              [sorter('Partitions', 'partitions'), (topic) => format.count(topic.partitions), 'number'],
+              ['Replicas', (topic) => format.count(topic.replication_factor), 'number'],
+              [sorter('Records', 'records'), (topic) => sum(topic, format.count(topic.records)), 'number'],
+              [sorter('Size', 'bytes'), (topic) => sum(topic, format.bytes(topic.bytes)), 'number'],
+              [sorter('Produced', 'rate'), byteRate, 'number'],
+              ['Records/s', (topic) => format.amount(topic.records_per_second ?? null), 'number'],
+              [
+                'Read',
+                (topic) => [
+                  link('Browse', ['topics', topic.name, 0, 'records']),
+                  ' · ',
+                  link('Search', ['topics', topic.name, 'search']),
+                ],
+                'number',
+              ],
             ],
             none,
             (topic) => topic.name,
@@ -105,7 +160,7 @@ export function partitionsPage(topic) {
   const source = watch('api/partitions', { topic, filter: text, first, state, node, internal }, 3000);
   const settings = topic ? (source.value?.topics[0]?.settings ?? []) : [];
   return [
-    topic ? heading(topic, link('Topics', ['topics'])) : heading(node ? `Partitions on node ${node}` : 'Partitions'),
+    topic ? [topicHeading(topic), topicSummary(topic)] : heading(node ? `Partitions on node ${node}` : 'Partitions'),
     settings.length > 0 &&
       h(
         'p.settings',

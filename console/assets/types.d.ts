@@ -57,6 +57,24 @@ export interface NodeMetrics {
   metrics: Record<string, number>;
 }
 
+export interface Directory {
+  path: string;
+  state: string;
+  partitions: number;
+  bytes: Known;
+  free_bytes: number;
+  reserve_bytes: number;
+}
+export interface Acl {
+  permission: string;
+  principal: string;
+  host: string;
+  operation: string;
+  resource_type: string;
+  pattern_type: string;
+  name: string;
+}
+
 export interface TopicListing {
   name: string;
   internal: boolean;
@@ -64,6 +82,22 @@ export interface TopicListing {
   replication_factor: Known;
   offline_partitions: number;
   under_replicated_partitions: number;
+  id: string;
+  measured_partitions: number;
+  bytes: Known;
+  records: Known;
+  appended_bytes: number;
+  appended_records: number;
+  leader_epochs: number;
+  bytes_per_second?: number;
+  records_per_second?: number;
+}
+export interface Setting {
+  name: string;
+  value: string | null;
+  origin: string;
+  doc: string | null;
+  warning: string | null;
 }
 export interface Partition {
   partition: number;
@@ -171,6 +205,7 @@ export interface Pair {
   value_bytes?: number;
 }
 export interface LogRecord extends Pair {
+  partition: number;
   offset: number;
   timestamp: number;
   headers: Pair[];
@@ -194,9 +229,20 @@ export interface Responses {
   'api/partitions': Page & { topics: Topic[] };
   'api/log': Page & { logs: Log[] };
   'api/positions': { groups: Position[]; unchecked_groups: number };
-  'api/groups': Page & { groups: GroupListing[] };
+  'api/groups': Page & { groups: GroupListing[]; unchecked_groups: number };
   'api/group': Page & { groups: Group[]; rebalances: Rebalance[] };
   'api/records': Records;
+  'api/ranges': { ranges: { partition: number; start: Known; end: Known; error: string | null }[] };
+  'api/search': {
+    records: LogRecord[];
+    next_offsets: number[];
+    scanned_records: number;
+    scanned_bytes: number;
+    stalled: string | null;
+  };
+  'api/settings': { settings: Setting[] };
+  'api/disks': { nodes: { node: number; error: string | null; directories: Directory[] }[] };
+  'api/acls': Page & { acls: Acl[]; authorizer: boolean };
 }
 
 /** The last response to a request. A value stays when a later refresh fails. */

@@ -96,7 +96,7 @@ export function loaded({ value, error, status }, view) {
 /**
  * @template Row
  * @param {Row[]} rows
- * @param {[string, (row: Row) => Child, string?][]} columns the heading, the cell, and a class such as "number"
+ * @param {[Child, (row: Row) => Child, string?][]} columns the heading, the cell, and a class such as "number"
  * @param {Child} none is shown if there are no rows
  * @param {(row: Row) => string | number} [key] keeps a row's elements when rows before it come or go
  */
@@ -111,6 +111,25 @@ export function table(rows, columns, none, key) {
     ),
   );
   return h('div.scroll', {}, h('table', {}, h('thead', {}, h('tr', {}, head)), h('tbody', {}, body)));
+}
+
+/**
+ * A column heading that sorts by `name`, and the other way round when it is clicked again.
+ * @param {string} title
+ * @param {string} name
+ * @param {boolean} isDescendingFirst
+ */
+export function sorter(title, name, isDescendingFirst = true) {
+  const present = route().parameters.sort ?? 'name';
+  const isDescending = present === `-${name}`;
+  const isPresent = isDescending || present === name;
+  const sort = (isPresent ? !isDescending : isDescendingFirst) ? `-${name}` : name;
+  const order = isDescending ? 'descending' : 'ascending';
+  return h(
+    `a.sorter.${isPresent ? order : ''}`,
+    { href: hrefWith({ sort, first: null }), title: isPresent ? `Sorted in ${order} order` : 'Sort by this column' },
+    title,
+  );
 }
 
 /**

@@ -23,12 +23,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
         check(error.text[0] != 0);
         return 0;
     }
-    const char *texts[] = {query.topic, query.group, query.filter, query.state};
+    const char *texts[] = {query.topic, query.group, query.filter, query.state,
+                           query.sort,  query.key,   query.text,   query.header};
     for (size_t i = 0; i < STELE_ARRAY_LEN(texts); i++)
         check(memchr(texts[i], 0, STELE_CONSOLE_TEXT_BYTES) != NULL);
     check(strpbrk(query.topic, "\"\\/<") == NULL);
     check(query.limit == -1 || (query.limit >= 1 && query.limit <= STELE_CONSOLE_LIMIT_MAX));
     check(query.partition >= -1 && query.partition <= INT32_MAX && query.first >= -1 && query.first <= INT32_MAX);
-    check(query.offset >= -1 && query.before >= -1 && query.time >= -1);
+    check(query.offset >= -1 && query.before >= -1 && query.time >= -1 && query.until >= -1);
+    check(query.range_count <= STELE_CONSOLE_RANGES_MAX);
+    for (size_t i = 0; i < query.range_count; i++)
+        check(query.ranges[i].partition >= 0 && query.ranges[i].start >= 0 &&
+              query.ranges[i].start < query.ranges[i].end);
     return 0;
 }

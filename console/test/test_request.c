@@ -2,6 +2,7 @@
 #include "base/test/support.h"
 #include "console/host_check.h"
 #include "console/query.h"
+#include "console/record_match.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -47,6 +48,12 @@ static void test_a_bad_query_names_its_fault(void **state)
         {"offset=1e3", "whole number"},
         {"offset=9223372036854775808", "whole number"},
         {"partition=2147483648", "to 2147483647"},
+        {"ranges=0", "ranges must be"},
+        {"ranges=0:1", "ranges must be"},
+        {"ranges=0:1-1", "ranges must be"},
+        {"ranges=0:1-2,", "ranges must be"},
+        {"ranges=0:1-2,0:3-4", "ranges must be"},
+        {"ranges=2147483648:1-2", "ranges must be"},
     };
     struct stele_console_query query;
     struct stele_error error;
@@ -69,6 +76,36 @@ static void test_the_longest_group_id_fits(void **state)
     assert_int_equal(strlen(query.group), 255);
     (void)snprintf(text, sizeof(text), "group=%0256d", 0);
     assert_int_equal(read_query(text, &query, &error), STELE_INVALID_ARGUMENT);
+}
+
+static void test_a_search_step_has_at_most_32_ranges(void **state)
+{
+    struct stele_console_query query;
+    struct stele_error error;
+    char text[2048] = "ranges=2147483647%3A7-9223372036854775807";
+    (void)state;
+    for (int i = 1; i <= STELE_CONSOLE_RANGES_MAX; i++) {
+        assert_ok(read_query(text, &query, &error));
+        assert_int_equal(query.range_count, i);
+        assert_true(query.ranges[0].partition == INT32_MAX && query.ranges[0].start == 7);
+        assert_true(query.ranges[i - 1].end == INT64_MAX);
+        (void)snprintf(text + strlen(text), sizeof(text) - strlen(text), ",%d:9223372036854775806-9223372036854775807",
+                       i);
+    }
+    assert_int_equal(read_query(text, &query, &error), STELE_INVALID_ARGUMENT);
+}
+
+static void test_text_is_found_at_every_position(void **state)
+{
+    static char bytes[8300];
+    (void)state;
+    for (size_t at = 0; at + 4 <= sizeof(bytes); at += at % 4096 < 4070 ? 11 : 1) {
+        memset(bytes, 0, sizeof(bytes));
+        memcpy(bytes + at, "Te\xc3\x84", 5 - (at + 4 == sizeof(bytes)));
+        assert_true(stele_console_contains(bytes, at + 4, "tE\xc3\x84"));
+        assert_false(stele_console_contains(bytes, at + 3, "tE\xc3\x84"));
+        assert_false(stele_console_contains(bytes, sizeof(bytes), "te\xc3\xa4"));
+    }
 }
 
 static void test_only_addresses_and_listed_names_are_hosts(void **state)
@@ -105,6 +142,8 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_query_is_decoded),
                                        cmocka_unit_test(test_a_bad_query_names_its_fault),
                                        cmocka_unit_test(test_the_longest_group_id_fits),
+                                       cmocka_unit_test(test_a_search_step_has_at_most_32_ranges),
+                                       cmocka_unit_test(test_text_is_found_at_every_position),
                                        cmocka_unit_test(test_only_addresses_and_listed_names_are_hosts)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

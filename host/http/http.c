@@ -94,6 +94,8 @@ static const char *reason_of(int status)
         return "URI Too Long";
     case 431:
         return "Request Header Fields Too Large";
+    case 429:
+        return "Too Many Requests";
     case 503:
         return "Service Unavailable";
     case 505:

@@ -21,6 +21,8 @@
 /* A request starts no call to the cluster after REQUEST_MS, which includes its wait for a thread. */
 enum { REQUEST_MS = 8000, DOCTOR_TIMEOUT_MS = 3000 };
 #define CALL_TIMEOUT_MS "3000"
+/* Searches leave the other threads to the pages. */
+enum { SCANS_MAX = 2 };
 
 struct stele_http_console {
     struct stele_env *env;
@@ -34,6 +36,7 @@ struct stele_http_console {
     struct stele_jobs *jobs; /* NULL until the first API request */
     struct stele_list pending;
     int pending_count, pending_max, threads;
+    int scan_count; /* of the pending requests */
 };
 
 struct pending {
@@ -144,6 +147,7 @@ static void respond_json(const struct stele_http_console *console, const struct 
 static void pending_free(struct pending *pending)
 {
     pending->console->pending_count--;
+    pending->console->scan_count -= pending->request.route->is_scan;
     stele_list_remove(&pending->link);
     free(pending->response.json);
     stele_wipe(&pending->credentials, sizeof(pending->credentials));
@@ -182,6 +186,7 @@ static const char *start(struct stele_http_console *console, const struct stele_
                                 .arg = arg};
     stele_list_push(&console->pending, &pending->link);
     console->pending_count++;
+    console->scan_count += request->route->is_scan;
     stele_jobs_start(console->jobs, &pending->job);
     return NULL;
 }
@@ -205,6 +210,10 @@ static struct stele_console_response admit(struct stele_http_console *console, c
         return stele_console_refusal(400, error.text);
     if (console->login.is_needed && !stele_http_login_read(&console->login, head, &credentials))
         return stele_console_refusal(401, "sign in with the name and password of a user of this cluster");
+    if (request.route->is_scan && console->scan_count >= SCANS_MAX) {
+        stele_wipe(&credentials, sizeof(credentials));
+        return stele_console_refusal(429, "this node runs at most 2 searches at a time; try again");
+    }
     const char *why = start(console, &request, &credentials, done, arg);
     stele_wipe(&credentials, sizeof(credentials));
     return why != NULL ? stele_console_refusal(503, why) : (struct stele_console_response){.status = 0};

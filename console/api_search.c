@@ -1,0 +1,165 @@
+/* Searching a topic's records. The node keeps no state: the caller gets the offsets to scan from /api/ranges, and then
+ * has /api/search scan them in bounded steps. A caller that stops has cancelled the search. */
+#include "base/check.h"
+#include "client/client_internal.h"
+#include "console/call.h"
+#include "console/record_list.h"
+#include "console/record_match.h"
+
+enum {
+    STEP_MS = 500,
+    STALL_MS = 3000, /* a step that has read nothing waits this long, which covers a failover */
+    STEP_BYTES = 32 << 20,
+    WAIT_MS = 20,
+};
+
+/* Ranges */
+
+/* `found` is NULL if the search has no earliest time. */
+static void add_range(struct stele_document *document, cJSON *list, const struct stele_log_description *log,
+                      const struct stele_offset_found *found)
+{
+    const char *error = log->code != 0 ? log->text : found != NULL && found->code != 0 ? found->text : NULL;
+    const int64_t end = log->high_watermark;
+    const int64_t start = found == NULL ? log->log_start_offset : found->offset < 0 ? end : found->offset;
+    cJSON *row = stele_document_row(document, list);
+    stele_document_number(document, row, "partition", log->partition);
+    stele_document_known(document, row, "start", error == NULL ? stele_min_i64(start, end) : -1);
+    stele_document_known(document, row, "end", error == NULL ? end : -1);
+    stele_document_text(document, row, "error", error);
+}
+
+struct stele_result stele_console_ranges(struct stele_console_call *call)
+{
+    const struct stele_console_query *query = call->query;
+    struct stele_log_descriptions *logs = NULL;
+    struct stele_offsets *offsets = NULL;
+    struct stele_result result = stele_console_need_topic(call);
+    if (result.code == 0)
+        result = stele_topic_logs(call->client, query->topic, (int32_t)query->partition, 0, &logs);
+    if (result.code == 0 && query->time >= 0)
+        result = stele_console_need_time(call);
+    if (result.code == 0 && query->time >= 0)
+        result = stele_topic_offsets(call->client, query->topic, query->time, &offsets);
+    cJSON *list = stele_document_list(call->document, call->document->root, "ranges");
+    for (size_t i = 0; result.code == 0 && logs != NULL && i < logs->log_count; i++) {
+        const size_t partition = (size_t)logs->logs[i]->partition;
+        add_range(call->document, list, logs->logs[i],
+                  offsets != NULL && partition < offsets->partition_count ? offsets->partitions[partition] : NULL);
+    }
+    stele_offsets_free(offsets);
+    stele_log_descriptions_free(logs);
+    return result;
+}
+
+/* One step of a search */
+
+struct step {
+    struct stele_console_call *call;
+    struct stele_consumer *consumer;
+    struct stele_record_list matches;
+    int64_t next[STELE_CONSOLE_RANGES_MAX]; /* for each range of the query; it never decreases */
+    size_t open_count;                      /* ranges that have not reached their end */
+    int64_t records, bytes;                 /* scanned; the bytes of keys and values */
+    bool has_advanced;
+};
+
+static void advance(struct step *step, size_t index, int64_t offset)
+{
+    const struct stele_console_range *range = &step->call->query->ranges[index];
+    offset = stele_min_i64(offset, range->end);
+    if (offset <= step->next[index])
+        return;
+    step->next[index] = offset;
+    step->has_advanced = true;
+    if (offset == range->end) {
+        stele_consumer_unassign(step->consumer, range->partition);
+        step->open_count--;
+    }
+}
+
+/* Follows the consumer over compacted gaps, transaction markers and deleted records. */
+static void advance_all(struct step *step)
+{
+    const struct stele_console_query *query = step->call->query;
+    for (size_t i = 0; i < query->range_count; i++)
+        advance(step, i, stele_consumer_position(step->consumer, query->ranges[i].partition));
+}
+
+static void scan_record(struct step *step, const struct stele_record_view *record)
+{
+    const struct stele_console_query *query = step->call->query;
+    size_t index = 0;
+    while (index < query->range_count && query->ranges[index].partition != record->partition)
+        index++;
+    STELE_ASSERT(index < query->range_count);
+    if (record->offset >= step->next[index] && record->offset < query->ranges[index].end) {
+        step->records++;
+        step->bytes += (int64_t)(record->key_bytes + record->value_bytes);
+        if (stele_console_record_matches(query, record))
+            stele_record_list_add(&step->matches, query->topic, record);
+    }
+    advance(step, index, record->offset + 1);
+}
+
+static struct stele_result scan(struct step *step)
+{
+    struct stele_console_call *call = step->call;
+    const int64_t start_ms = stele_client__now_ms(call->client);
+    while (step->open_count > 0 && step->bytes < STEP_BYTES &&
+           !stele_record_list_is_full(&step->matches, call->limit) &&
+           stele_client__now_ms(call->client) - start_ms < (step->has_advanced ? STEP_MS : STALL_MS) &&
+           !call->request->is_late(call->request)) {
+        struct stele_record_view record;
+        const struct stele_result result = stele_consumer_next(step->consumer, WAIT_MS, &record);
+        if (result.code == 0)
+            scan_record(step, &record);
+        else if (result.code == STELE_REQUEST_TIMED_OUT)
+            advance_all(step);
+        else
+            return result;
+    }
+    return (struct stele_result){.code = 0};
+}
+
+static void add_progress(const struct step *step)
+{
+    struct stele_document *document = step->call->document;
+    const struct stele_result status = stele_consumer_status(step->consumer);
+    cJSON *list = stele_document_list(document, document->root, "next_offsets");
+    for (size_t i = 0; i < step->call->query->range_count; i++)
+        stele_document_number(document, list, NULL, step->next[i]);
+    stele_document_number(document, document->root, "scanned_records", step->records);
+    stele_document_number(document, document->root, "scanned_bytes", step->bytes);
+    stele_document_text(document, document->root, "stalled",
+                        step->has_advanced ? NULL
+                        : status.code != 0 ? status.text
+                                           : "the leader returned no records in time");
+}
+
+struct stele_result stele_console_search(struct stele_console_call *call)
+{
+    static const struct stele_setting settings[] = {{"auto.offset.reset", "earliest"},
+                                                    {"max.partition.fetch.bytes", "262144"},
+                                                    {"fetch.max.bytes", "2097152"},
+                                                    {NULL, NULL}};
+    const struct stele_console_query *query = call->query;
+    struct step step = {
+        .call = call, .matches.field_bytes_max = STELE_RECORD_LIST_FIELD_BYTES, .open_count = query->range_count};
+    if (query->topic[0] == 0 || query->range_count == 0)
+        return stele_client__failure(STELE_INVALID_ARGUMENT,
+                                     "the parameters topic and ranges are required; /api/ranges lists the offsets");
+    struct stele_result result;
+    step.consumer = stele_consumer_new(call->client, query->topic, settings, &result);
+    for (size_t i = 0; result.code == 0 && i < query->range_count; i++) {
+        step.next[i] = query->ranges[i].start;
+        result = stele_consumer_assign(step.consumer, query->ranges[i].partition, step.next[i]);
+    }
+    if (result.code == 0)
+        result = scan(&step);
+    stele_record_list_finish(&step.matches, call->document);
+    if (result.code == 0)
+        add_progress(&step);
+    stele_consumer_free(step.consumer);
+    return result;
+}

@@ -1,0 +1,26 @@
+/* The member "records" of a response, with the limits of docs/console.md. */
+#ifndef STELE_CONSOLE_RECORD_LIST_H
+#define STELE_CONSOLE_RECORD_LIST_H
+
+#include "client/stele.h"
+#include "json/tree.h"
+
+enum { STELE_RECORD_LIST_FIELD_BYTES = 1024 };
+
+struct stele_record_list {
+    size_t field_bytes_max; /* a longer key, value or header is truncated */
+
+    /* Private; zero at first. */
+    char *text;
+    size_t bytes, capacity;
+    int64_t count;
+    bool is_short;
+};
+
+/** Whether the list has `limit` records, or as many bytes as a response should have. */
+bool stele_record_list_is_full(const struct stele_record_list *list, int64_t limit);
+void stele_record_list_add(struct stele_record_list *list, const char *topic, const struct stele_record_view *record);
+/** Adds the list to the document's root, and frees it. A failed allocation sets the document's is_short. */
+void stele_record_list_finish(struct stele_record_list *list, struct stele_document *document);
+
+#endif
