@@ -172,6 +172,7 @@ stele_module(node
         partition/replica_fetcher.c
         partition/replica_session.c
         partition/scrubber.c
+        partition/start_sync.c
         quorum/clock_monitor.c
         quorum/formation.c
         quorum/formation_file.c

@@ -425,6 +425,12 @@ void stele_follower_step(struct stele_follower *follower, const struct stele_fol
     stele_follower_check(follower);
 }
 
+/* Invariant 9. A leader accepts a log without epochs only if it is empty, and such a log has deleted all its files. */
+static int64_t durable_start(const struct stele_log_view *log)
+{
+    return log->start_offset - (log->last_epoch >= 0 && STELE_GUARD(164) ? log->unsynced_deletions : 0);
+}
+
 bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const struct stele_log_view *log,
                           struct stele_follower_question *out_question)
 {
@@ -444,7 +450,7 @@ bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const
         .last_fetched_epoch = log->last_epoch,
         .fetch_offset = log->end_offset,
         .synced_offset = log->synced_offset,
-        .log_start_offset = log->start_offset,
+        .log_start_offset = durable_start(log),
         .damaged_offset = follower->damaged_offset,
         .known_high_watermark = follower->is_read_from ? log->high_watermark : STELE_HIGH_WATERMARK_NO_WAKE,
         .cleaned_offset = log->cleaned_offset,

@@ -17,6 +17,7 @@
  *  6. Metadata alone names the leader. A leader epoch never falls.
  *  7. Committed records are truncated only if the metadata records an unclean election since they were committed.
  *  8. Those of replication/compaction.h.
+ *  9. A fetch reports a log start offset only once it is on disk, because the leader acknowledges deletions by it.
  *
  * While the node itself leads, the owner feeds it nothing: the next FOLLOW is of a newer epoch.
  *

@@ -275,7 +275,8 @@ STELE_MUST_CHECK enum stele_err stele_leader_latest_offset(struct stele_leader *
  * OFFSET_OUT_OF_RANGE. */
 STELE_MUST_CHECK enum stele_err stele_leader_delete_to(const struct stele_leader *leader, int64_t offset,
                                                        int64_t *out_start_offset);
-/** The smallest start of all replicas that live; -1 while one's is not known. A deletion is done when it reaches it. */
+/** The smallest start of all replicas that live; -1 while one's is not known. A deletion is done when it reaches it,
+ * and the owner has synced this log's start. Followers report theirs only when it is synced. */
 int64_t stele_leader_low_watermark(const struct stele_leader *leader);
 
 /** How far replicas.ids[index] has cleaned, as far as it has told this leader in its present life. */

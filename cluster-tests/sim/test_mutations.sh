@@ -75,6 +75,7 @@ table='
 142 quarantine        1    quick
 143 quarantine        1    quick
 144 quarantine        1    quick
+164 file_loss         1    quick
 160 log_choice        1    quick
 161 log_choice        1    quick
 162 log_choice        1    quick

@@ -518,6 +518,37 @@ static void test_only_replica(void **unused)
     }
 }
 
+/* The trim ends inside a segment, so only a checkpoint records it. The node that acknowledged it does not return. */
+static void test_acknowledged_trim_survives_a_power_loss(void **unused)
+{
+    (void)unused;
+    static const int64_t offsets[] = {5, 47, 85};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(offsets); i++) {
+        set_up(3, 0);
+        assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "true"));
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        const struct stele_delete_records_partition part = {.topic_id = topic_id, .offset = offsets[i]};
+        const struct stele_request request = {
+            .header.api = STELE_API_DELETE_RECORDS,
+            .body.delete_records = {.timeout_ms = 1000, .partitions = &part, .partition_count = 1}};
+        if (i == 1) { /* a follower cannot write the checkpoint at first */
+            static const char pattern[] = "*log-start-offset-checkpoint*";
+            sim_disk_break(server(others[1])->disk, pattern, SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+            assert_int_equal(cluster_nodes_ask(&cluster, victim, &request)->body.delete_records.results[0].err,
+                             STELE_REQUEST_TIMED_OUT);
+            sim_disk_mend(server(others[1])->disk, pattern);
+        }
+        assert_ok(cluster_nodes_ask(&cluster, victim, &request)->body.delete_records.results[0].err);
+        kill_all(SIM_DEATH_POWER_ADVERSARIAL);
+        sim_server_start(server(controller));
+        sim_server_start(server(others[1]));
+        cluster_nodes_run(&cluster, (int64_t)20 * SECOND_US);
+        assert_int_equal(stele_log_start_offset(replica(controller)->log), part.offset);
+        assert_int_equal(stele_log_start_offset(replica(others[1])->log), part.offset);
+        tear_down();
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -526,6 +557,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_recovers_when_all_members_are_back),
         cmocka_unit_test(test_follower_keeps_committed_records),
         cmocka_unit_test(test_deleted_records_stay_deleted),
+        cmocka_unit_test(test_acknowledged_trim_survives_a_power_loss),
         cmocka_unit_test(test_fetches_before_the_loss_are_fenced),
         cmocka_unit_test(test_older_file_with_truncated_records),
         cmocka_unit_test(test_follower_keeps_an_epoch_that_the_leader_lost),

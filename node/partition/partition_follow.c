@@ -22,6 +22,27 @@ static void retry_later(struct stele_partition *partition, int64_t after_ms)
     stele_shard_arm(shard, &partition->replica.fetch_timer, stele_env_mono_ms(shard->env) + after_ms);
 }
 
+static void ask(struct stele_partition *partition, int64_t deadline_ms);
+
+static void start_synced(struct stele_start_sync *sync)
+{
+    struct stele_partition *partition = partition_of(STELE_CONTAINER_OF(sync, struct stele_replica, start_sync));
+    if (!partition->shard->is_stopping)
+        ask(partition, INT64_MIN);
+    stele_partition__job_done(partition);
+}
+
+/* The leader acknowledges a deletion when the followers report it, which they do once it is on disk. */
+static void sync_start(struct stele_partition *partition)
+{
+    struct stele_replica *replica = &partition->replica;
+    if (stele_start_sync_begin(&replica->start_sync, partition->shard, partition->log, partition->dir, start_synced))
+        partition->job_count++;
+    else if (replica->start_sync.retry_ms > stele_env_mono_ms(partition->shard->env) &&
+             !stele_timer_is_armed(&replica->fetch_timer))
+        stele_shard_arm(partition->shard, &replica->fetch_timer, replica->start_sync.retry_ms);
+}
+
 /* Asks when the machine wants to. */
 static void ask(struct stele_partition *partition, int64_t deadline_ms)
 {
@@ -29,6 +50,7 @@ static void ask(struct stele_partition *partition, int64_t deadline_ms)
     if (replica->role != STELE_REPLICA_FOLLOWER || replica->cut != STELE_CUT_NONE ||
         replica->follower.state != STELE_FOLLOWER_FETCHING)
         return;
+    sync_start(partition);
     if (!stele_replica_fetcher_join(partition, replica->follower.leader_id))
         retry_later(partition, RETRY_MS);
     else if (deadline_ms == INT64_MIN)

@@ -27,6 +27,7 @@ struct stele_log_view stele_replica__view(const struct stele_partition *partitio
         /* Bytes under a name that is not synced are as good as not synced. */
         .synced_offset = partition->is_named ? stele_log_recovery_point(log) : start_offset,
         .high_watermark = stele_log_high_watermark(log),
+        .unsynced_deletions = stele_start_sync_lag(&partition->replica.start_sync, log),
         .last_epoch = stele_epoch_cache_latest(stele_log_epochs(log)),
         .is_disk_full = stele_log_dirs_is_measured_full(partition->shard->node->log_dirs, partition->dir)};
     stele_replica__view_compaction(partition, &view);

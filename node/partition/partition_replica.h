@@ -15,6 +15,7 @@
 #include "base/timing_wheel.h"
 #include "node/core/throttle.h"
 #include "node/partition/operation.h"
+#include "node/partition/start_sync.h"
 #include "replication/fetch_session.h"
 #include "replication/follower.h"
 #include "replication/leader.h"
@@ -75,6 +76,7 @@ struct stele_replica {
     struct stele_compaction_update *marks_update; /* NULL: `marks_job` does not run */
     struct stele_job marks_job;
     int64_t told_recovery_point, told_log_start, told_high_watermark;
+    struct stele_start_sync start_sync;
 
     /* a state on its way here; the first three are the control shard's, the next two whoever's has the task */
     bool is_state_sent, has_next_state;
