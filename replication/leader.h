@@ -28,7 +28,8 @@
  *    reason a follower that may join is looked for after every event, not only after its fetch.
  *  - Records of earlier epochs that end where the leader's log begins are not believed: there is nothing to validate
  *    them by, and a replica that joined with them could lead by what was never committed.
- *  - A follower that reports damage is proposed for removal at once, named so that it does not become eligible.
+ *  - A follower that reports damage (one of release 0.4, or one that has set segments aside) is proposed for removal at
+ *    once, named so that it does not become eligible.
  *  - A replica on a full disk is in the ISR only while fewer than min.insync.replicas members have room. A leader on a
  *    full disk asks the controller to elect a member that has room and every record. */
 #ifndef STELE_REPLICATION_LEADER_H

@@ -81,10 +81,8 @@ static void test_question(void **state)
     assert_int_equal(fixture.question.line.damaged_offset, -1);
     assert_true(fixture.question.line.known_high_watermark == STELE_HIGH_WATERMARK_NO_WAKE);
     step(&fixture, (struct stele_follower_event){.kind = STELE_FOLLOWER_READERS, .is_read_from = true});
-    step(&fixture, (struct stele_follower_event){.kind = STELE_FOLLOWER_DAMAGE, .damaged_offset = 4});
     assert_true(ask(&fixture));
     assert_int_equal(fixture.question.line.known_high_watermark, 5);
-    assert_int_equal(fixture.question.line.damaged_offset, 4);
     follow(&fixture, STELE_NO_NODE, 6, 10);
     assert_true(fixture.update.stops);
     assert_false(ask(&fixture));
