@@ -148,9 +148,6 @@ STELE_MUST_CHECK enum stele_err stele_registry_apply_flags(struct stele_registry
                                                            const struct stele_heartbeat_verdict *flags, int64_t now_ms);
 void stele_registry_apply_removal(struct stele_registry *registry, int32_t node_id);
 
-/** As `from`, without sessions: for who takes back what was not committed. Errors: NO_MEMORY; nothing changed. */
-STELE_MUST_CHECK enum stele_err stele_registry_copy(struct stele_registry *registry, const struct stele_registry *from);
-
 /* The active controller. */
 
 /** This controller is the active one from now on: 4.3.8, 4.3.16. */
