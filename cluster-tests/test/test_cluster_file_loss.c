@@ -518,6 +518,47 @@ static void test_only_replica(void **unused)
     }
 }
 
+/* Both replicas stop, the leader last, and the victim returns alone with a hole. */
+static void return_with_a_hole(int victim_place)
+{
+    set_up(2, victim_place);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "unclean.leader.election.enable", victim_place == 1 ? "true" : "false"));
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    stop_node(others[1]);
+    stop_node(others[0]);
+    lose(SIM_LOSS_MIDDLE_HALVED);
+    sim_server_start(server(victim));
+    cluster_nodes_run(&cluster, (int64_t)20 * SECOND_US);
+}
+
+static void test_only_an_operator_elects_a_follower_with_a_hole(void **unused)
+{
+    (void)unused;
+    const struct stele_partition_name name = {"t", 0};
+    const struct stele_request request = {
+        .header.api = STELE_API_ELECT_LEADERS,
+        .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
+    return_with_a_hole(1);
+    assert_true(is_leaderless(&cluster));
+    assert_int_equal(partition()->last_leader_id, others[0]);
+    assert_ok(ask(&request)->body.elect_leaders.results[0].err);
+    assert_int_equal(partition()->leader_id, victim);
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    tear_down();
+}
+
+static void test_last_leader_with_a_hole_leads_again(void **unused)
+{
+    (void)unused;
+    return_with_a_hole(0);
+    assert_int_equal(partition()->leader_id, victim);
+    assert_int_equal(partition()->unclean_epoch, 0);
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    tear_down();
+}
+
 /* The trim ends inside a segment, so only a checkpoint records it. The node that acknowledged it does not return. */
 static void test_acknowledged_trim_survives_a_power_loss(void **unused)
 {
@@ -557,6 +598,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_recovers_when_all_members_are_back),
         cmocka_unit_test(test_follower_keeps_committed_records),
         cmocka_unit_test(test_deleted_records_stay_deleted),
+        cmocka_unit_test(test_only_an_operator_elects_a_follower_with_a_hole),
+        cmocka_unit_test(test_last_leader_with_a_hole_leads_again),
         cmocka_unit_test(test_acknowledged_trim_survives_a_power_loss),
         cmocka_unit_test(test_fetches_before_the_loss_are_fenced),
         cmocka_unit_test(test_older_file_with_truncated_records),
