@@ -278,7 +278,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 144) $(seq 70 77) $(seq 80 89) $(seq 100 115); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 144) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 160 164); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -251,7 +251,7 @@ static void test_follower_keeps_committed_records(void **unused)
     tear_down();
 }
 
-/* The leader deleted records and lost its tail. The follower that wins had not checkpointed the deletion. */
+/* The leader deleted records and lost its tail. The follower that wins had not heard of the deletion. */
 static void test_deleted_records_stay_deleted(void **unused)
 {
     (void)unused;
@@ -260,9 +260,12 @@ static void test_deleted_records_stay_deleted(void **unused)
     const struct stele_delete_records_partition part = {.topic_id = topic_id, .offset = 75};
     const struct stele_request request = {
         .header.api = STELE_API_DELETE_RECORDS,
-        .body.delete_records = {.timeout_ms = 3000, .partitions = &part, .partition_count = 1}};
-    assert_ok(cluster_nodes_ask(&cluster, victim, &request)->body.delete_records.results[0].err);
+        .body.delete_records = {.timeout_ms = 1000, .partitions = &part, .partition_count = 1}};
+    cut(victim, controller, true);
+    assert_int_equal(cluster_nodes_ask(&cluster, victim, &request)->body.delete_records.results[0].err,
+                     STELE_REQUEST_TIMED_OUT);
     kill_all(SIM_DEATH_KILL);
+    cut(victim, controller, false);
     lose(SIM_LOSS_LAST_SEGMENT);
     server(victim)->mounts++;
     server(controller)->mounts++;
