@@ -120,7 +120,7 @@ static const struct stele_replica_log *best_intact(struct stele_node_set set, co
     return best != NULL ? best : fallback;
 }
 
-/* Rules 1 to 4. */
+/* Rules 1 to 3. */
 static const struct stele_replica_log *best_log(const struct stele_partition_state *state,
                                                 const struct stele_replica_log *logs, int32_t count, bool *out_is_clean)
 {
@@ -144,7 +144,7 @@ static const struct stele_replica_log *best_log(const struct stele_partition_sta
             best = log;
     }
     *out_is_clean = is_clean;
-    return is_intact(best) ? best : best_intact(state->last_known_elr, logs, count, best->high_watermark, best);
+    return best;
 }
 
 /* Rule 4: the state in which incomplete ELR members are only last known members. */
@@ -175,18 +175,33 @@ static const struct stele_replica_log *damaged_last_leader(const struct stele_pa
     const bool is_eligible = stele_node_set_has(&state->elr, log->node_id);
     if (!is_eligible && is_intact(best))
         return NULL;
-    return log->end_offset >= (is_eligible ? best->high_watermark : best->end_offset) || !STELE_GUARD(162) ? log : NULL;
+    const int64_t needed = is_eligible ? best->high_watermark : best->end_offset;
+    const bool is_shorter = log->end_offset < needed || (is_empty(log) && !is_empty(best));
+    return is_shorter && STELE_GUARD(162) ? NULL : log;
 }
 
-/* The highest log start offset of the replicas that share the chosen log's history. */
-static int64_t deleted_below(const struct stele_partition_state *state, const struct stele_replica_log *logs,
-                             int32_t count, const struct stele_replica_log *chosen)
+/* Rule 6: whether a replica has set aside records of which `log` has none. */
+static bool lacks_set_aside(const struct stele_replica_log *log, const struct stele_replica_log *logs, int32_t count)
 {
+    for (int32_t i = 0; i < count; i++) {
+        if (logs[i].is_refetching && readable_end(log) <= logs[i].end_offset)
+            return true;
+    }
+    return false;
+}
+
+/* The highest log start offset of the replicas that share the chosen log's history. A clean election takes it
+ * only from members, so that a replica that was out of sync cannot make it delete records. */
+static int64_t deleted_below(const struct stele_partition_state *state, const struct stele_replica_log *logs,
+                             int32_t count, const struct stele_log_choice *choice)
+{
+    const struct stele_replica_log *chosen = choice->log;
     int64_t offset = chosen->start_offset;
     for (int32_t i = 0; i < count; i++) {
         const int32_t node_id = logs[i].node_id;
-        if (!predates_unclean_election(state, &logs[i]) || state->unclean_epoch == 0 ||
-            stele_node_set_has(&state->elr, node_id) || stele_node_set_has(&state->last_known_elr, node_id))
+        const bool shares_history = !predates_unclean_election(state, &logs[i]) || state->unclean_epoch == 0;
+        if ((shares_history && !choice->is_clean) || stele_node_set_has(&state->elr, node_id) ||
+            stele_node_set_has(&state->last_known_elr, node_id))
             offset = stele_max_i64(offset, logs[i].start_offset);
     }
     return stele_min_i64(offset, chosen->end_offset);
@@ -199,6 +214,11 @@ struct stele_log_choice stele_log_choose(const struct stele_partition_state *sta
     const struct stele_partition_state demoted = demote_incomplete(state, logs, count);
     struct stele_log_choice choice = {.log = NULL};
     choice.log = best_log(&demoted, logs, count, &choice.is_clean);
+    if (!is_intact(choice.log)) {
+        const bool is_eligible = stele_node_set_has(&state->elr, choice.log->node_id);
+        const int64_t committed = stele_max_i64(choice.log->high_watermark, is_eligible ? readable_end(choice.log) : 0);
+        choice.log = best_intact(demoted.last_known_elr, logs, count, committed, choice.log);
+    }
     const bool is_settled = choice.is_clean || (is_intact(choice.log) && !must_wait(&demoted, logs, count, choice.log));
     const struct stele_replica_log *last = is_settled ? NULL : damaged_last_leader(state, logs, count, choice.log);
     if (last != NULL) {
@@ -210,9 +230,10 @@ struct stele_log_choice stele_log_choose(const struct stele_partition_state *sta
         (choice.log->is_refetching || (choice.log->is_damaged && state->last_leader_id != STELE_NO_NODE));
     if (is_barred && consent == STELE_CONSENT_SETTING)
         choice.log = best_intact(state->replicas, logs, count, 0, choice.log);
+    const bool may_lose_more =
+        (STELE_GUARD(34) && must_wait(&demoted, logs, count, choice.log)) || lacks_set_aside(choice.log, logs, count);
     choice.needs_operator =
-        (is_barred && !is_intact(choice.log)) || (!choice.is_clean && consent == STELE_CONSENT_NONE &&
-                                                  STELE_GUARD(34) && must_wait(&demoted, logs, count, choice.log));
-    choice.start_offset = STELE_GUARD(35) ? deleted_below(state, logs, count, choice.log) : 0;
+        (is_barred && !is_intact(choice.log)) || (!choice.is_clean && consent == STELE_CONSENT_NONE && may_lose_more);
+    choice.start_offset = STELE_GUARD(35) ? deleted_below(state, logs, count, &choice) : 0;
     return choice;
 }

@@ -6,10 +6,13 @@
  * 2. Prefer a log that extends that one. This loses nothing, and it covers an ELR member that was rolled back.
  * 3. In an unclean election, prefer a log with committed records that the choice lacks, unless the reverse holds too.
  * 4. A log is incomplete if it has a hole or is still refetching. It does not count as an ELR member, and it gives way
- *    to an intact last known member that reaches its high watermark.
+ *    to an intact last known member that reaches its high watermark. If it is in the ELR, that member must reach its
+ *    end, because its high watermark can lag.
  * 5. Only an operator elects an incomplete log. The exception is the last leader, if no intact log can be elected and
- *    its own has not become shorter: it served around its hole before, and its followers can catch up and take over.
+ *    its own has not become shorter or wholly unreadable: it served around its hole before, and its followers can
+ *    catch up and take over.
  *    If the state does not name the last leader, a log with a hole is elected once every replica has responded.
+ * 6. An unclean election needs consent if its log has nothing of what another replica has yet to refetch.
  */
 #ifndef STELE_REPLICATION_LOG_CHOICE_H
 #define STELE_REPLICATION_LOG_CHOICE_H
