@@ -49,8 +49,6 @@ stele_module(storage
         log/log_trim.c
         log/producer_pool.c
         log/producer_state.c
-        log/repair.c
-        log/repair_prefix.c
         log/retention.c
         log/swap.c
         log/swap_writer.c
@@ -113,8 +111,6 @@ stele_test(test/test_recover.c DEPS stele_log_world)
 stele_test(test/test_recover_failures.c DEPS stele_log_world)
 stele_test(test/test_recover_files.c DEPS stele_log_world)
 stele_test(test/test_recover_state.c DEPS stele_log_world)
-stele_test(test/test_repair.c DEPS stele_log_world)
-stele_test(test/test_repair_prefix.c DEPS stele_log_world)
 stele_test(test/test_resync.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_retention.c DEPS stele::storage)
 stele_test(test/test_rot.c DEPS stele_log_world)
@@ -123,6 +119,17 @@ target_sources(storage_salvage PRIVATE inspect/salvage_plan.c inspect/salvage_sc
 target_compile_definitions(storage_salvage PRIVATE STELE_MUTATIONS)
 stele_test(test/test_segment.c DEPS stele_storage_test_support)
 stele_test(test/test_set_aside.c DEPS stele_log_world)
+# Two tests with the guards of storage that can be switched off (base/guard.h), for cluster-tests/sim/test_mutations.sh.
+if(STELE_DCHECKS AND NOT STELE_SANITIZE)
+    add_library(stele_storage_guarded OBJECT log/log.c log/log_doubt.c log/log_read.c log/log_trim.c recovery/recover.c
+        recovery/recover_missing.c recovery/recover_scan.c recovery/set_aside.c)
+    target_compile_definitions(stele_storage_guarded PUBLIC STELE_MUTATIONS)
+    target_link_libraries(stele_storage_guarded PRIVATE stele_flags stele::storage)
+    foreach(name rot set_aside)
+        add_executable(${name}_guarded test/test_${name}.c)
+        target_link_libraries(${name}_guarded PRIVATE stele_flags stele_storage_guarded stele_log_world)
+    endforeach()
+endif()
 stele_test(test/test_swap.c DEPS stele_log_world)
 stele_test(test/test_txn_index.c DEPS stele_storage_test_support)
 stele_test(test/test_validate.c DEPS stele::storage)

@@ -168,6 +168,20 @@ table='
 113 disks             1    quick
 114 disks             1    quick
 115 disks             1    quick
+120 set_aside         1    quick
+121 set_aside         1    quick
+122 set_aside         1    quick
+123 set_aside         1    quick
+124 set_aside         1    quick
+125 set_aside         1    quick
+126 set_aside         1    quick
+127 set_aside         1    quick
+128 set_aside         1    quick
+129 rot               1    quick
+130 rot               1    quick
+131 rot               1    quick
+132 rot               1    quick
+133 rot               1    quick
 180 salvage           1    quick
 181 salvage           1    quick
 182 salvage           1    quick
@@ -215,6 +229,7 @@ off() {
     node_node) "$bin/node_node_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
+    set_aside | rot) "$bin/${program}_guarded" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
@@ -225,7 +240,7 @@ off() {
     case $program in
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
-    membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
+    set_aside | rot | membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
     group_membership | group_migration | log_choice | salvage) ! grep -q FAILED "$work/off" || echo 1 ;;
     node_node | file_loss | compaction_rules | compaction | compacted_repair | quarantine) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | sed -n 1p ;;
@@ -248,6 +263,7 @@ on() {
     membership_model | log_choice) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
+    set_aside | rot) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
     salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;
@@ -278,7 +294,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 144) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 160 164); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 144) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 133) $(seq 160 164); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

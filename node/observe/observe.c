@@ -154,7 +154,8 @@ static void take_partition(void *arg, const struct stele_partition_status *parti
         topic->partitions++;
     if (partition->log == NULL)
         return;
-    int64_t bytes = stele_log_bytes(partition->log), segments = stele_log_segment_count(partition->log);
+    int64_t bytes = stele_log_bytes(partition->log) + stele_log_aside(partition->log)->bytes,
+            segments = stele_log_segment_count(partition->log);
     views->log_bytes += bytes;
     views->log_segments += segments;
     if (topic != NULL) {

@@ -79,7 +79,7 @@ static enum stele_err describe_epochs(const struct stele_partition *partition, s
 static enum stele_err describe_for_election(const struct stele_partition *partition, struct stele_describe_op *describe)
 {
     struct stele_described_log *out = describe->out;
-    const int64_t suspect = stele_log_suspect_offset(partition->log);
+    const int64_t suspect = stele_log_damage_offset(partition->log);
     if (!stele_log_explain_damage(partition->log, &describe->explain))
         return STELE_NO_MEMORY;
     if (out->damaged_count == 0 && suspect >= 0) { /* a read met damage whose end is not known */

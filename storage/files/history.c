@@ -1,5 +1,6 @@
 #include "storage/files/history.h"
 
+#include "storage/files/resync.h"
 #include "storage/files/text_scan.h"
 
 #include <stdio.h>
@@ -181,7 +182,7 @@ enum stele_err stele_history_read(struct stele_env *env, const char *dir,
     struct stele_history_event event;
     enum stele_err err = stele_path_join(path, dir, STELE_HISTORY_FILE);
     if (err == STELE_OK)
-        err = stele_vfs_read_whole(env->vfs, env->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX * 2, &text, &count);
+        err = stele_stored_read_whole(env->vfs, env->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX * 2, &text, &count);
     if (err == STELE_NOT_FOUND)
         return STELE_OK;
     if (err != STELE_OK)

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 8 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
+enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 10 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
 
 _Static_assert(sizeof(struct stele_log_state) == FIELD_COUNT * sizeof(int64_t), "a slot stores every field");
 
@@ -60,8 +60,7 @@ enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, stru
                                                   stele_log_state_parse(bytes + SLOT_BYTES, &slots[1]);
     *out_state = slots[slots[1].generation > slots[0].generation];
     if (valid_count < 2) {
-        (void)stele_log_state_add_damage(out_state, 0, out_state->first_base); /* a deletion may have left holes */
-        out_state->first_base = -1;
+        out_state->may_be_old = valid_count;
         out_state->aside_copy = 0;
     }
     return err == STELE_NOT_FOUND || err == STELE_CORRUPT ? STELE_OK : err;
@@ -85,11 +84,12 @@ enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir, str
 {
     struct stele_file *file = NULL;
     uint8_t bytes[2 * SLOT_BYTES];
-    const bool is_new = state->generation == 0;
-    enum stele_err err =
-        open_file(vfs, dir, STELE_OPEN_WRITE | STELE_OPEN_CREATE | (is_new ? STELE_OPEN_TRUNCATE : 0), &file);
+    int64_t size = 0;
+    const unsigned truncates = state->generation == 0 ? STELE_OPEN_TRUNCATE : 0; /* it may be unreadable */
+    enum stele_err err = open_file(vfs, dir, STELE_OPEN_WRITE | STELE_OPEN_CREATE | truncates, &file);
     if (err != STELE_OK)
         return err;
+    const bool is_new = vfs->ops->size(file, &size) == STELE_OK ? size < (int64_t)sizeof(bytes) : truncates != 0;
     state->generation++;
     stele_log_state_encode(state, bytes);
     memcpy(bytes + SLOT_BYTES, bytes, SLOT_BYTES);

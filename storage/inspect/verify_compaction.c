@@ -25,7 +25,7 @@ enum stele_err stele_verify__compaction_load(struct stele_verifying *v)
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "the state of the offsets below %lld was lost",
                             (long long)v->compaction.lost_below);
     v->report->files += err == STELE_OK;
-    const bool is_front_known = state.first_base >= 0 && !stele_history_is_foreign(v->env, v->dir);
+    const bool is_front_known = state.first_base >= 0 && !state.may_be_old && !stele_history_is_foreign(v->env, v->dir);
     v->deleted_base = is_front_known ? state.first_base - 1 : INT64_MAX;
     /* Kafka keeps no such file, and a log that its cleaner checkpoint names may have gaps anywhere. */
     v->allows_any_gap =

@@ -18,7 +18,6 @@ enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_lo
     log->env = open->env;
     log->config = open->config;
     log->last_snapshot = -1;
-    log->suspect_offset = -1;
     log->state = STELE_LOG_STATE_NONE;
     log->compaction.state = STELE_COMPACTION_NONE;
     log->opened_point = open->recovery_point;
@@ -148,16 +147,9 @@ enum stele_err stele_log__write_state(struct stele_log *log, bool syncs)
     return stele_log_state_write(log->env->vfs, log->dir, &log->state, syncs);
 }
 
-enum stele_err stele_log__remember_damage(struct stele_log *log, int64_t first, int64_t end, int64_t bytes)
+int64_t stele_log__bound(const struct stele_log *log, int at)
 {
-    if (!stele_log_state_is_damaged(&log->state, first, end)) {
-        STELE_METRIC_ADD(log->env->metrics, log_damaged_ranges, 1);
-        stele_log__note(log, STELE_HISTORY_DAMAGE, first, bytes, STELE_REASON_DAMAGE);
-    }
-    log->suspect_offset = log->suspect_offset < 0 ? first : stele_min_i64(log->suspect_offset, first);
-    if (stele_log_state_add_damage(&log->state, first, end) && stele_log__write_state(log, true) == STELE_IO)
-        return stele_log__fail(log, STELE_IO, "damage that could not be recorded");
-    return STELE_DAMAGED_RANGE;
+    return at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : log->log_end_offset;
 }
 
 void stele_log__note_event(struct stele_log *log, const struct stele_history_event *event)
@@ -458,14 +450,9 @@ const struct stele_damaged_range *stele_log_damaged(const struct stele_log *log,
     return &log->damaged[index];
 }
 
-int64_t stele_log_suspect_offset(const struct stele_log *log)
-{
-    return log->suspect_offset >= log->log_start_offset ? log->suspect_offset : -1;
-}
-
 int64_t stele_log_damage_offset(const struct stele_log *log)
 {
-    int64_t offset = stele_log_suspect_offset(log);
+    int64_t offset = -1;
     for (int i = 0; i < log->damaged_count; i++) {
         int64_t first_offset = stele_max_i64(log->damaged[i].first_offset, log->log_start_offset);
         offset = offset < 0 ? first_offset : stele_min_i64(offset, first_offset);

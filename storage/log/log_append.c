@@ -120,8 +120,8 @@ static enum stele_err take_all(struct appending *a)
     return STELE_OK;
 }
 
-enum stele_err stele_log__read_control(struct stele_env *env, const uint8_t *batch,
-                                       const struct stele_batch_header *header, struct stele_control *out_control)
+static enum stele_err read_control(struct stele_env *env, const uint8_t *batch, const struct stele_batch_header *header,
+                                   struct stele_control *out_control)
 {
     struct stele_record_walker walker;
     struct stele_record record;
@@ -154,7 +154,7 @@ static enum stele_err check_producers(struct appending *a, struct stele_duplicat
         struct stele_control *control = has_control(header) ? &log->controls[i] : NULL;
         enum stele_err err = STELE_OK;
         if (control != NULL)
-            err = stele_log__read_control(log->env, at, header, control);
+            err = read_control(log->env, at, header, control);
         if (err == STELE_OK)
             err = stele_producers_check(log->producers, header, control, a->in->origin, &is_duplicate, out_duplicate);
         if (err == STELE_OK && !is_duplicate)
@@ -281,8 +281,11 @@ static enum stele_err roll_to(struct stele_log *log, int64_t base_offset, enum s
         err = stele_history_create(log->env, log->dir);
     /* From now on a segment can be deleted, and the file that records it must not need space then. */
     if (err == STELE_OK && (log->state.generation == 0 || base_offset < log->state.first_roll)) {
-        log->state.first_roll = stele_min_i64(log->state.first_roll, base_offset);
-        err = stele_log__write_state(log, false);
+        const int64_t first_roll = log->state.first_roll;
+        log->state.first_roll = stele_min_i64(first_roll, base_offset);
+        err = stele_log__write_state(log, true);
+        if (err != STELE_OK)
+            log->state.first_roll = first_roll;
     }
     if (err == STELE_OK && (log->is_first_unnamed || needs_history)) /* the new name must not outlive these */
         err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);

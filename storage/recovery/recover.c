@@ -11,8 +11,9 @@
 #include "storage/recovery/recover.h"
 
 #include "base/check.h"
+#include "base/guard.h"
+#include "storage/files/checkpoint.h"
 #include "storage/files/resync.h"
-#include "storage/log/repair_prefix.h"
 
 #include <string.h>
 
@@ -225,6 +226,16 @@ static enum stele_err load_epochs(struct stele_recovery *rec, int count)
         stele_epoch_cache_clear(&log->epochs);
     rec->had_epochs = log->epochs.count > 0 || err == STELE_CORRUPT;
     is_bad = err == STELE_CORRUPT;
+    /* A batch that contradicts a file with the right checksum is corrupt itself. */
+    if (STELE_GUARD(131) && log->epochs.count > 0 &&
+        stele_epoch_cache_checksum(&log->epochs) == rec->known.epochs_checksum) {
+        err = STELE_OK;
+        for (int i = 0; i < log->epochs.count && err == STELE_OK; i++)
+            err = stele_epoch_cache_assign(&rec->epochs, log->epochs.entries[i].epoch,
+                                           log->epochs.entries[i].start_offset);
+        if (err != STELE_OK || log->epochs.entries[0].start_offset <= rec->start)
+            return err;
+    }
     err = is_bad ? STELE_OK : are_epochs_wrong(rec, count, &is_bad);
     if (err == STELE_OK && !is_bad && !rec->open->was_clean)
         err = is_any_entry_wrong(rec, count < log->segment_count ? log->segments[count]->base_offset : rec->start,
@@ -432,27 +443,17 @@ static enum stele_err go_on_after_damage(struct stele_recovery *rec)
     struct stele_log *log = rec->log;
     int last = log->segment_count - 1;
     int64_t next = stele_max_i64(stele_max_i64(rec->known_end, rec->end), stele_max_i64(rec->point, rec->start));
+    for (int i = 0; i < rec->known.damage_count; i++)
+        next = stele_max_i64(next, rec->known.damage[i].end);
     struct stele_damaged_range range = {.first_offset = rec->end,
                                         .last_offset = next - 1,
                                         .pos = rec->ends_in_damage ? rec->damage_pos : log->segments[last]->bytes,
                                         .end_pos = INT64_MAX};
-    if (range.last_offset < range.first_offset)
-        range.last_offset = range.first_offset; /* bytes that name no offset: one at least is lost to them */
+    STELE_ASSERT(next > rec->end);
     enum stele_err err = stele_recovery_damage(rec, last, &range);
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, log->segments[last], "it cannot be closed behind its damage");
     return roll_at(rec, range.last_offset + 1, STELE_REASON_DAMAGE);
-}
-
-/* Of a log that has no segment left. If records are lost, the repair begins with the batch that holds the log start
- * offset, which may begin below it. */
-static int64_t first_base(const struct stele_recovery *rec)
-{
-    const struct stele_log_extent *expected = &rec->open->expected;
-    const bool has_lost_records = expected->is_known && rec->point > rec->start;
-    return has_lost_records && expected->first_base < rec->start && rec->point - expected->first_base <= INT32_MAX
-               ? expected->first_base
-               : rec->start;
 }
 
 static enum stele_err settle_end(struct stele_recovery *rec)
@@ -469,7 +470,7 @@ static enum stele_err settle_end(struct stele_recovery *rec)
     if (log->segment_count == 0) {
         bool was_changed = rec->is_changed;
         stele_epoch_cache_clear(&log->epochs);
-        err = new_segment(rec, first_base(rec));
+        err = new_segment(rec, rec->start);
         if (err != STELE_OK)
             return err;
         log->is_first_unnamed = rec->open->is_new;
@@ -570,6 +571,23 @@ static enum stele_err check_before(struct stele_recovery *rec, int *inout_first)
     return STELE_OK;
 }
 
+/* The sync of the directory for the epochs also covers the snapshots that the scan has replaced. */
+static enum stele_err end_rescan(const struct stele_log *log)
+{
+    struct stele_vfs *vfs = log->env->vfs;
+    char path[STELE_PATH_BYTES], *text = NULL;
+    size_t count = 0;
+    enum stele_err err = stele_epoch_cache_text(&log->epochs, &text, &count);
+    if (err == STELE_OK)
+        err = stele_vfs_replace(vfs, log->dir, STELE_LEADER_EPOCH_FILE, text, count);
+    stele_mem_free(log->env->mem, text);
+    if (err == STELE_OK)
+        err = stele_path_join(path, log->dir, STELE_RESCAN_FILE);
+    if (err == STELE_OK)
+        err = vfs->ops->unlink(vfs, path);
+    return err == STELE_NO_SPACE ? STELE_OK : err; /* a full disk must not keep the log closed */
+}
+
 static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
 {
     struct stele_log *log = rec->log;
@@ -598,12 +616,16 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
         err = heal_sealed(rec, &first, &is_clean);
     if (err == STELE_OK && log->segment_count > 0)
         err = is_clean ? load_clean(rec, &is_clean) : stele_recovery_scan_from(rec, first);
-    if (err == STELE_OK && is_clean && rec->end > rec->start)
+    if (err == STELE_OK && is_clean && rec->end > rec->start &&
+        (rec->epochs.count == 0 || rec->epochs.entries[0].start_offset > rec->start))
         err = check_clean_epochs(rec);
     if (err == STELE_OK)
         err = settle_end(rec);
     if (err == STELE_OK)
         err = stele_recovery_check_compaction(rec);
+    if (err == STELE_OK && rec->is_mixed && rec->end > rec->start) /* the range takes no bytes of a segment */
+        err = stele_recovery_cover(
+            rec, 0, &(struct stele_damaged_range){.first_offset = rec->start, .last_offset = rec->end - 1});
     if (err == STELE_OK)
         err = settle_epochs(rec);
     if (err == STELE_OK)
@@ -613,7 +635,7 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
     if (err == STELE_OK)
         err = stele_recovery_store_state(rec);
     if (err == STELE_OK && rec->files.needs_rescan)
-        err = stele_prefix_rescanned(log);
+        err = end_rescan(log);
     if (err == STELE_OK && rec->is_changed) {
         err = rec->env->vfs->ops->sync_dir(rec->env->vfs, open->dir);
         log->is_first_unnamed = false;
@@ -662,8 +684,10 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
         .known = STELE_LOG_STATE_NONE,
     };
     stele_found_files_init(&rec.files, open->env, open->dir);
+    stele_epoch_cache_init(&rec.epochs, open->env->mem);
     stele_scan_init(&rec.scan, open->env->mem);
     enum stele_err err = open_log(&rec);
+    stele_epoch_cache_deinit(&rec.epochs);
     stele_scan_deinit(&rec.scan);
     stele_found_files_deinit(&rec.files);
     if (err != STELE_OK) {

@@ -24,12 +24,14 @@ struct stele_recovery {
     bool is_migrated;             /* `known` was rebuilt from the history */
     bool is_foreign;              /* an older release has run since the state file was written */
     int64_t imported_below;       /* Kafka may have compacted the log below it, so any gap there is legal */
-    bool has_lost_state;          /* the compaction file is missing, corrupt or older than the log */
-    bool ends_in_damage;          /* the last segment does */
-    bool had_epochs;              /* the epoch file had entries: a directory without a segment is then not a new one */
-    bool has_error;               /* `error` is filled */
-    bool is_changed;              /* names or sizes changed on disk: one sync of the directory is due */
-    bool is_snapshot_behind;      /* the producer state is made of an older snapshot than that of the end */
+    struct stele_epoch_cache epochs; /* the file's, if its checksum is known and right; otherwise empty */
+    bool is_mixed;                   /* segments of two copies overlap */
+    bool has_lost_state;             /* the compaction file is missing, corrupt or older than the log */
+    bool ends_in_damage;             /* the last segment does */
+    bool had_epochs;         /* the epoch file had entries: a directory without a segment is then not a new one */
+    bool has_error;          /* `error` is filled */
+    bool is_changed;         /* names or sizes changed on disk: one sync of the directory is due */
+    bool is_snapshot_behind; /* the producer state is made of an older snapshot than that of the end */
 };
 
 /** Before the segments are opened: loads rec->known, completes a set-aside or a deletion, and accounts for missing
@@ -73,6 +75,9 @@ STELE_MUST_CHECK enum stele_err stele_recovery_rebuild_epochs(struct stele_recov
 /** Records a damaged range of segment `at`, whose base is filled in. */
 STELE_MUST_CHECK enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at,
                                                       const struct stele_damaged_range *range);
+/** Records `range` in place of the ranges inside it, and keeps the ranges ascending. */
+STELE_MUST_CHECK enum stele_err stele_recovery_cover(struct stele_recovery *rec, int at,
+                                                     const struct stele_damaged_range *range);
 /** Deletes segments from `from` on, the last first, because of `reason`. */
 STELE_MUST_CHECK enum stele_err stele_recovery_delete_from(struct stele_recovery *rec, int from,
                                                            enum stele_reason reason);

@@ -80,8 +80,7 @@ int64_t stele_recovery_next_base(const struct stele_recovery *rec)
     return entry == NULL ? -1 : stele_max_i64(entry->next_offset, rec->end);
 }
 
-/* Records `range` in place of the ranges inside it, and keeps the ranges ascending. */
-static enum stele_err cover(struct stele_recovery *rec, int at, const struct stele_damaged_range *range)
+enum stele_err stele_recovery_cover(struct stele_recovery *rec, int at, const struct stele_damaged_range *range)
 {
     struct stele_log *log = rec->log;
     const int count = log->damaged_count;
@@ -117,7 +116,7 @@ static enum stele_err check_listed(struct stele_recovery *rec, const struct stel
                                               .last_offset = entry->next_offset - 1,
                                               .pos = exists ? 0 : seg->bytes,
                                               .end_pos = INT64_MAX};
-    return cover(rec, at, &range);
+    return stele_recovery_cover(rec, at, &range);
 }
 
 /* Lists the gaps between the imported segments, for the day that the log gets a state file. */
@@ -183,8 +182,9 @@ enum stele_err stele_recovery_check_compaction(struct stele_recovery *rec)
     file->lost_below = stele_min_i64(file->lost_below, rec->end);
     /* No read can run into a prefix, so the range takes no bytes of a segment. */
     if (file->lost_below > rec->start)
-        err = cover(rec, stele_log__floor(rec->log, rec->start),
-                    &(struct stele_damaged_range){.first_offset = rec->start, .last_offset = file->lost_below - 1});
+        err = stele_recovery_cover(
+            rec, stele_log__floor(rec->log, rec->start),
+            &(struct stele_damaged_range){.first_offset = rec->start, .last_offset = file->lost_below - 1});
     for (int i = 0; i < file->count && err == STELE_OK; i++)
         err = check_listed(rec, &file->segments[i]);
     if (err == STELE_OK && rec->has_lost_state && file->lost_below > rec->start)

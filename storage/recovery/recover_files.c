@@ -13,7 +13,6 @@
 #include "storage/files/history.h"
 #include "storage/files/log_state.h"
 #include "storage/files/resync.h"
-#include "storage/log/repair_prefix.h"
 #include "storage/segment/scan.h"
 #include "storage/segment/segment.h"
 
@@ -403,7 +402,7 @@ static enum stele_err file_crc(struct stele_found_files *files, const char *path
     *out_crc = 0;
     for (int64_t pos = 0; pos < bytes && err == STELE_OK; pos += STELE_SCAN_BUFFER_BYTES) {
         const size_t count = (size_t)stele_min_i64(bytes - pos, STELE_SCAN_BUFFER_BYTES);
-        err = stele_file_read(file, buffer, count, pos);
+        err = stele_stored_read(file, buffer, count, pos);
         if (err == STELE_OK)
             *out_crc = stele_crc32c(*out_crc, buffer, count);
     }

@@ -5,6 +5,9 @@
 
 #include "storage/files/compaction_file.h"
 
+/* An empty file by which release 0.4 asks for a scan of the whole log, after it has replaced its first segments. */
+#define STELE_RESCAN_FILE "stele-rescan"
+
 /* The files of one base offset. */
 struct stele_found_segment {
     int64_t base_offset;
@@ -21,7 +24,7 @@ struct stele_found_files {
     int snapshot_count, snapshot_capacity;
     bool has_history, has_state, has_epochs, has_compaction, has_aside;
     struct stele_compaction_file compaction; /* generation 0: the file is missing or corrupt */
-    bool needs_rescan;                       /* the mark of repair_prefix.h */
+    bool needs_rescan;                       /* STELE_RESCAN_FILE exists */
     bool has_failed_sync;                    /* the mark of resync.h */
     char (*leftovers)[64];                   /* names to be unlinked or renamed */
     int leftover_count, leftover_capacity;

@@ -15,11 +15,15 @@ static void migrate_event(void *arg, const struct stele_history_event *event)
     struct stele_recovery *rec = arg;
     struct stele_log_state *state = &rec->known;
     const bool is_front = rec->files.count == 0 || event->offset <= rec->files.segments[0].base_offset;
-    if (event->kind == STELE_HISTORY_DAMAGE && event->offset < INT64_MAX) {
+    const int64_t last_base = rec->files.count == 0 ? 0 : rec->files.segments[rec->files.count - 1].base_offset;
+    if (event->offset < 0 || event->offset == INT64_MAX)
+        return;
+    if (event->kind == STELE_HISTORY_DAMAGE) {
         const int64_t last = is_front ? stele_max_i64(event->offset, rec->start) : event->offset;
         (void)stele_log_state_add_damage(state, event->offset, last + 1);
     } else if (event->kind == STELE_HISTORY_REPAIR && event->reason != STELE_REASON_REPAIRED) {
-        (void)stele_log_state_add_damage(state, event->offset, event->bytes); /* that field is the end offset here */
+        const int64_t end = stele_min_i64(event->bytes, stele_max_i64(rec->point, last_base)); /* an offset here */
+        (void)stele_log_state_add_damage(state, event->offset, stele_max_i64(end, event->offset + 1));
     } else if (event->kind == STELE_HISTORY_CUT) {
         (void)stele_log_state_keep_damage(state, 0, event->offset);
         state->first_base = is_front ? -1 : state->first_base;
@@ -29,7 +33,7 @@ static void migrate_event(void *arg, const struct stele_history_event *event)
         state->first_roll = stele_min_i64(state->first_roll, event->offset);
     } else if (event->kind == STELE_HISTORY_DELETE && event->reason != STELE_REASON_TRUNCATED &&
                event->reason != STELE_REASON_AFTER_CUT) {
-        state->first_base = event->end_offset > 0 ? event->end_offset : -1;
+        state->first_base = event->end_offset > 0 && event->end_offset <= last_base ? event->end_offset : -1;
     }
 }
 
@@ -49,8 +53,11 @@ static enum stele_err migrate(struct stele_recovery *rec)
     if (rec->files.count > 0) /* a crash may have brought back only some segments of a deletion */
         (void)stele_log_state_add_damage(state, rec->files.segments[0].base_offset,
                                          stele_max_i64(state->first_base, stored.first_base));
+    if (!rec->is_foreign && state->first_base >= 0)
+        state->first_base = stele_max_i64(state->first_base, stored.first_base);
     /* A state file is emptied when the disk is too full for it, and then for the history too. */
-    if (!rec->open->is_replicated || (rec->files.has_state && !rec->is_foreign) || err != STELE_OK)
+    if (!rec->open->is_replicated || (rec->files.has_state && stored.generation == 0 && !rec->is_foreign) ||
+        err != STELE_OK)
         state->first_base = -1;
     return err == STELE_TOO_LARGE || err == STELE_CORRUPT ? STELE_OK : err;
 }
@@ -60,7 +67,8 @@ static enum stele_err load_state(struct stele_recovery *rec)
     const struct stele_found_files *files = &rec->files;
     enum stele_err err = files->has_state ? stele_log_state_read(rec->env->vfs, files->dir, &rec->known) : STELE_OK;
     rec->is_foreign = STELE_GUARD(123) && files->has_history && stele_history_is_foreign(rec->env, files->dir);
-    if (err == STELE_OK && files->has_history && (rec->known.generation == 0 || rec->is_foreign))
+    if (err == STELE_OK &&
+        (rec->known.may_be_old || rec->is_foreign || (files->has_history && rec->known.generation == 0)))
         err = migrate(rec);
     return err == STELE_OK
                ? err

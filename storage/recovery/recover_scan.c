@@ -26,15 +26,17 @@ enum join {
 struct segment_scan {
     struct stele_recovery *rec;
     struct stele_segment *seg;
-    struct stele_producers *producers; /* NULL: not wanted */
-    int at;                            /* index of the segment */
-    int64_t expected;                  /* offset after the last sound batch */
-    int64_t bad_pos;                   /* of what did not check; -1 none */
-    int64_t gap_pos;                   /* of a valid batch that was refused because it leaves a gap; -1 none */
-    bool is_rebuilding;                /* indexes */
-    int txn_count;                     /* entries of the transaction index that the batches so far agree with */
-    bool is_txn_changed;               /* the index was not what the batches say */
-    bool is_main;                      /* part of the scan that decides about the log's end: epochs, gaps and cuts */
+    struct stele_producers *producers;  /* NULL: not wanted */
+    int at;                             /* index of the segment */
+    int64_t expected;                   /* offset after the last sound batch */
+    int32_t epoch;                      /* of that batch; -1 not known */
+    int64_t bad_pos;                    /* of what did not check; -1 none */
+    int64_t gap_pos;                    /* of a valid batch that was refused because it leaves a gap; -1 none */
+    int64_t skipped_bytes, skipped_end; /* of the batch at bad_pos if only its offset or epoch is wrong; otherwise 0 */
+    bool is_rebuilding;                 /* indexes */
+    int txn_count;                      /* entries of the transaction index that the batches so far agree with */
+    bool is_txn_changed;                /* the index was not what the batches say */
+    bool is_main;                       /* part of the scan that decides about the log's end: epochs, gaps and cuts */
 };
 
 static enum stele_err read_control(struct stele_recovery *rec, const struct stele_scanned *batch,
@@ -123,20 +125,81 @@ static enum stele_err apply_producer(struct stele_recovery *rec, struct stele_pr
     return STELE_OK;
 }
 
-/* What a batch must be to follow the last one. In the scan of the tail it must also be of no older epoch: bytes of an
- * earlier life of the file, before a truncation, may lie behind a lost write. */
+/* In known damage too: a log must not be cut at damage that an earlier start kept. After an unclean start the points
+ * may be lower than they were. */
+static bool is_below_point(const struct stele_recovery *rec, int64_t offset)
+{
+    int64_t wanted = stele_max_i64(offset, rec->start); /* what the log's start passed is nobody's loss */
+    return wanted < rec->point || (STELE_GUARD(122) && stele_log_state_is_damaged(&rec->known, wanted, wanted + 1));
+}
+
+/* The file of epochs is written before the recovery point passes an epoch. */
+static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele_batch_header *header)
+{
+    return (rec->open->was_clean || header->base_offset < rec->open->recovery_point) &&
+           stele_epoch_cache_contradicts(&rec->epochs, header->base_offset, header->partition_leader_epoch);
+}
+
+/* The header after `batch` of segment `at`, also in the next segment. False if there is none. */
+static bool header_after(const struct stele_log *log, int at, const struct stele_scanned *batch,
+                         struct stele_batch_header *out)
+{
+    int64_t bytes = 0;
+    enum stele_err err = stele_segment_header_at(log->segments[at], batch->pos + batch->bytes, out, &bytes);
+    if (err == STELE_END && at + 1 < log->segment_count)
+        err = stele_segment_header_at(log->segments[at + 1], 0, out, &bytes);
+    return err == STELE_OK;
+}
+
+/* No CRC covers an epoch. One that has grown shows when the next batch, which is no torn write, goes on with one
+ * between `before` and it. */
+static bool has_raised_epoch(const struct stele_recovery *rec, int at, const struct stele_scanned *batch,
+                             int32_t before)
+{
+    const struct stele_batch_header *header = &batch->header;
+    struct stele_batch_header next;
+    return header->partition_leader_epoch > before && header_after(rec->log, at, batch, &next) &&
+           next.base_offset > header->base_offset && is_below_point(rec, stele_batch_last_offset(header)) &&
+           next.partition_leader_epoch >= stele_max_i64(before, 0) &&
+           next.partition_leader_epoch < header->partition_leader_epoch && !has_wrong_epoch(rec, &next);
+}
+
+/* No CRC covers a base offset. A corrupt one shows when what comes after the batch fits its true place. */
+static bool has_moved(const struct segment_scan *scan, const struct stele_scanned *batch)
+{
+    const struct stele_log *log = scan->rec->log;
+    const int64_t end = scan->expected + batch->header.last_offset_delta + 1;
+    struct stele_batch_header next;
+    if (batch->header.base_offset == scan->expected)
+        return false;
+    if (header_after(log, scan->at, batch, &next))
+        return next.base_offset == end;
+    return scan->at + 1 < log->segment_count ? log->segments[scan->at + 1]->base_offset == end
+                                             : end >= scan->rec->point;
+}
+
+/* What a batch must be to follow the last one. It must also be of no older epoch: bytes of an earlier life of the file,
+ * before a truncation, may lie behind a lost write. */
 static bool follows(const struct segment_scan *scan, const struct stele_batch_header *header)
 {
-    const struct stele_batch_order order = {.next_offset = scan->expected,
-                                            .gaps_below = scan->rec->log->compaction.state.gaps_below,
-                                            .epoch = scan->is_main ? scan->rec->last_epoch : -1};
-    return stele_batch_place(&order, header) == STELE_BATCH_FOLLOWS &&
+    const struct stele_batch_order order = {
+        .next_offset = scan->expected, .gaps_below = scan->rec->log->compaction.state.gaps_below, .epoch = scan->epoch};
+    return stele_batch_place(&order, header) == STELE_BATCH_FOLLOWS && !has_wrong_epoch(scan->rec, header) &&
            stele_batch_last_offset(header) - scan->seg->base_offset <= INT32_MAX;
 }
 
 /* Where the epoch of a batch starts if it is a new one. A gap at the start of the log belongs to the first epoch. */
-static int64_t epoch_start(const struct stele_log *log, int at, int64_t pos, const struct stele_batch_header *header)
+static int64_t epoch_start(const struct stele_recovery *rec, int at, int64_t pos,
+                           const struct stele_batch_header *header)
 {
+    const struct stele_log *log = rec->log;
+    const int32_t epoch = header->partition_leader_epoch;
+    /* Its first batches may be damaged. */
+    for (int i = 0; i < rec->epochs.count && epoch > stele_epoch_cache_latest(&log->epochs); i++) {
+        const int64_t start = rec->epochs.entries[i].start_offset;
+        if (rec->epochs.entries[i].epoch == epoch && start < header->base_offset && stele_log__is_damaged(log, start))
+            return start;
+    }
     const bool is_first = at == 0 && pos == 0 && log->epochs.count == 0;
     return is_first ? log->segments[0]->base_offset : header->base_offset;
 }
@@ -167,7 +230,12 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
 {
     struct stele_recovery *rec = scan->rec;
     const struct stele_batch_header *header = &batch->header;
-    enum stele_err err = follows(scan, header) ? check_after_gap(scan, batch) : STELE_CORRUPT;
+    const bool is_valid = follows(scan, header) && !has_raised_epoch(rec, scan->at, batch, scan->epoch);
+    enum stele_err err = is_valid ? check_after_gap(scan, batch) : STELE_CORRUPT;
+    if (err == STELE_CORRUPT && (header->base_offset == scan->expected || has_moved(scan, batch))) {
+        scan->skipped_bytes = batch->bytes;
+        scan->skipped_end = scan->expected + header->last_offset_delta + 1;
+    }
     if (err == STELE_CORRUPT && header->base_offset > scan->expected &&
         header->partition_leader_epoch >= rec->last_epoch)
         scan->gap_pos = batch->pos;
@@ -183,12 +251,13 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
         return err;
     if (scan->is_main && header->partition_leader_epoch >= 0) {
         err = stele_epoch_cache_assign(&rec->log->epochs, header->partition_leader_epoch,
-                                       epoch_start(rec->log, scan->at, batch->pos, header));
+                                       epoch_start(rec, scan->at, batch->pos, header));
         if (err != STELE_OK)
             return err;
     }
     if (scan->is_main)
         rec->last_epoch = header->partition_leader_epoch;
+    scan->epoch = header->partition_leader_epoch;
     scan->expected = stele_batch_last_offset(header) + 1;
     return STELE_OK;
 }
@@ -198,7 +267,7 @@ static enum stele_err learn_known_end(struct segment_scan *scan, int64_t *out_en
 {
     struct stele_scan *reader = &scan->rec->scan;
     struct stele_scanned batch;
-    int64_t end = scan->expected;
+    int64_t end = stele_max_i64(scan->expected, scan->skipped_end);
     for (;;) {
         enum stele_err err = stele_scan_next(reader, &batch);
         if (err == STELE_CORRUPT && stele_scan_skip(reader))
@@ -215,14 +284,6 @@ static enum stele_err learn_known_end(struct segment_scan *scan, int64_t *out_en
     return STELE_OK;
 }
 
-/* Or in known damage: a log must not be cut at damage that an earlier start kept. After an unclean start the points may
- * be lower than they were. */
-static bool is_below_point(const struct stele_recovery *rec, int64_t offset)
-{
-    int64_t wanted = stele_max_i64(offset, rec->start); /* what the log's start passed is nobody's loss */
-    return wanted < rec->point || (STELE_GUARD(122) && stele_log_state_is_damaged(&rec->known, wanted, wanted + 1));
-}
-
 /* What lies behind an invalid batch is wanted only where that is damage, and not a torn tail. */
 static bool may_go_on_at(const struct segment_scan *scan, int64_t offset)
 {
@@ -237,7 +298,7 @@ static enum stele_err find_behind(struct segment_scan *scan, struct stele_scanne
     int64_t bound = scan->at + 1 < log->segment_count ? log->segments[scan->at + 1]->base_offset : INT64_MAX;
     if (bound <= scan->expected || !may_go_on_at(scan, scan->expected + 1))
         return STELE_END;
-    rec->scan.pos = scan->bad_pos; /* a batch that checked, but for its place, was passed */
+    rec->scan.pos = scan->bad_pos + scan->skipped_bytes; /* a batch that checked, but for its place, was passed */
     enum stele_err err = stele_scan_resync(&rec->scan, scan->expected + 1);
     if (err == STELE_OK)
         err = stele_scan_next(&rec->scan, out_batch);
@@ -257,7 +318,7 @@ static enum stele_err resume(struct segment_scan *scan, struct stele_file *file)
     struct stele_scanned batch;
     enum stele_err err = find_behind(scan, &batch);
     if (err == STELE_END) {
-        err = stele_scan_start(&rec->scan, file, scan->bad_pos, scan->seg->bytes);
+        err = stele_scan_start(&rec->scan, file, scan->bad_pos + scan->skipped_bytes, scan->seg->bytes);
         return err == STELE_OK ? STELE_CORRUPT : err;
     }
     if (err != STELE_OK)
@@ -272,8 +333,9 @@ static enum stele_err resume(struct segment_scan *scan, struct stele_file *file)
     if (err != STELE_OK)
         return err;
     scan->bad_pos = -1;
+    scan->skipped_bytes = scan->skipped_end = 0;
     scan->expected = batch.header.base_offset;
-    return take_batch(scan, &batch);
+    return stele_scan_start(&rec->scan, file, batch.pos, scan->seg->bytes);
 }
 
 static enum stele_err read_batches(struct segment_scan *scan, struct stele_file *file)
@@ -289,6 +351,9 @@ static enum stele_err read_batches(struct segment_scan *scan, struct stele_file 
             err = take_batch(scan, &batch);
         if (err == STELE_CORRUPT && scan->bad_pos < 0)
             scan->bad_pos = batch.pos;
+        /* Nobody knows what an unreadable sector held, so it is never cut as a torn tail. */
+        if (STELE_GUARD(132) && err == STELE_CORRUPT && rec->scan.has_met_unreadable && scan->expected >= rec->start)
+            rec->point = stele_max_i64(rec->point, scan->expected + 1);
         if (err == STELE_CORRUPT)
             err = resume(scan, file);
     }
@@ -326,6 +391,8 @@ static enum stele_err scan_segment(struct segment_scan *scan)
     struct stele_file *file = NULL;
     enum stele_err err = STELE_OK;
     scan->bad_pos = scan->gap_pos = -1;
+    scan->epoch = scan->is_main ? rec->last_epoch : -1;
+    rec->scan.has_met_unreadable = false;
     seg->joint_count = 0;
     if (scan->is_rebuilding)
         err = stele_segment_restart_indexes(seg);
@@ -362,7 +429,6 @@ enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at, const s
     int64_t bytes = stele_min_i64(range->end_pos, seg->bytes) - range->pos;
     damaged.first_offset = stele_max_i64(stele_log__gap_start(log, range->first_offset), rec->start);
     damaged.segment_base = seg->base_offset;
-    damaged.pos_offset = range->first_offset;
     /* Below the start nobody can ask for it, but later starts must know where the segment goes on. */
     bool is_passed = range->last_offset < rec->start;
     if (is_passed && range->end_pos == INT64_MAX)
@@ -464,17 +530,9 @@ static enum stele_err cut_rest(struct stele_recovery *rec, struct stele_segment 
     return err;
 }
 
-/* Whether `seg` has the last batch of the segment before it too, and so the same records up to there. */
-static bool has_last_batch(const struct stele_recovery *rec, struct stele_segment *seg)
-{
-    struct stele_batch_header header;
-    int64_t pos = 0;
-    return stele_segment_find(seg, rec->end - 1, &pos, &header) == STELE_OK &&
-           stele_batch_last_offset(&header) + 1 == rec->end && header.partition_leader_epoch == rec->last_epoch;
-}
-
 /* Segment `at` begins before the one before it ends: a truncation that did not become durable left one of the two. A
- * batch is known by its offset and epoch, so the newer epoch tells which. */
+ * batch is known by its offset and epoch, so the newer epoch tells which. If they hold committed records, files of two
+ * copies were mixed, and a replica that can refetch trusts none of them. */
 static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum join *out_join)
 {
     struct stele_log *log = rec->log;
@@ -485,10 +543,15 @@ static enum stele_err settle_overlap(struct stele_recovery *rec, int at, enum jo
     if (err != STELE_OK && err != STELE_END && err != STELE_CORRUPT)
         return stele_recovery_fail(rec, err, seg, "it cannot be read");
     bool is_stale = err != STELE_OK || header.partition_leader_epoch < rec->last_epoch;
-    /* Files of an older copy may split the same records differently. What this leaves missing is refilled. */
-    bool is_copy = err == STELE_OK && rec->open->is_replicated && header.base_offset == seg->base_offset &&
-                   is_below_point(rec, rec->end) && (!is_stale || has_last_batch(rec, seg));
-    if (is_copy || (!is_stale && header.partition_leader_epoch > rec->last_epoch)) {
+    if (STELE_GUARD(133) && err == STELE_OK && rec->open->is_replicated && is_below_point(rec, seg->base_offset)) {
+        rec->is_mixed = true;
+        rec->last_epoch = -1;
+        stele_producers_clear(log->producers, seg->base_offset);
+        stele_epoch_cache_truncate_from_end(&log->epochs, seg->base_offset);
+        *out_join = JOIN_ON;
+        return STELE_OK;
+    }
+    if (!is_stale && header.partition_leader_epoch > rec->last_epoch) {
         int64_t cut = before->bytes;
         err = stele_segment_truncate(before, seg->base_offset);
         cut -= before->bytes;
@@ -547,7 +610,7 @@ static enum stele_err settle_bad(struct segment_scan *scan, enum join *out_join)
     /* What joins here decides, and that is none which begins before this one ends. */
     while (next < rec->log->segment_count && rec->log->segments[next]->base_offset < scan->expected) {
         err = settle_overlap(rec, next, out_join);
-        if (err != STELE_OK || *out_join == JOIN_AGAIN)
+        if (err != STELE_OK || *out_join != JOIN_GONE)
             return err;
     }
     *out_join = JOIN_ON;
@@ -753,7 +816,7 @@ enum stele_err stele_recovery_scan_one(struct stele_recovery *rec, int at, bool 
                                         .end_pos = INT64_MAX};
     if (range.first_offset <= range.last_offset && (is_gap || scan.bad_pos >= 0))
         err = stele_recovery_damage(rec, at, &range);
-    else if (scan.bad_pos >= 0 && at + 1 < log->segment_count) /* no offset is missing: of before a repair */
+    else if (scan.bad_pos >= 0 && at + 1 < log->segment_count) /* no offset is missing */
         err = cut_rest(rec, scan.seg, scan.expected, scan.bad_pos);
     if (err == STELE_OK && rebuild)
         err = stele_segment_seal(scan.seg);
@@ -782,9 +845,11 @@ static enum stele_err assign_epochs(struct stele_recovery *rec, int at)
         if (err != STELE_OK || batch.header.base_offset < end || batch.header.base_offset >= bound)
             break;
         end = stele_batch_last_offset(&batch.header) + 1;
-        if (batch.header.partition_leader_epoch > stele_epoch_cache_latest(&rec->log->epochs))
+        const int32_t latest = stele_epoch_cache_latest(&rec->log->epochs);
+        if (batch.header.partition_leader_epoch > latest && !has_wrong_epoch(rec, &batch.header) &&
+            !has_raised_epoch(rec, at, &batch, latest))
             err = stele_epoch_cache_assign(&rec->log->epochs, batch.header.partition_leader_epoch,
-                                           epoch_start(log, at, batch.pos, &batch.header));
+                                           epoch_start(rec, at, batch.pos, &batch.header));
     }
     stele_cached_file_unpin(seg->file);
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
@@ -821,7 +886,11 @@ static enum stele_err read_tail(struct stele_recovery *rec, struct stele_segment
         if (err != STELE_OK)
             break;
         int64_t last = stele_batch_last_offset(&batch.header);
-        if (batch.header.base_offset < end || (is_first && entry->pos > 0 && last != entry->offset) ||
+        const struct stele_batch_order order = {end, rec->log->compaction.state.gaps_below, -1};
+        const bool is_placed = is_first && entry->pos > 0
+                                   ? last == entry->offset
+                                   : stele_batch_place(&order, &batch.header) == STELE_BATCH_FOLLOWS;
+        if (!is_placed || has_wrong_epoch(rec, &batch.header) ||
             (batch.pos - entry->pos > 4 * rec->log->config.index_interval_bytes &&
              !stele_offset_index_is_full(&seg->offsets)))
             err = STELE_CORRUPT;

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #define SEGMENT_SUFFIX ".log.aside-"
+#define KEPT_SUFFIX ".kept"
 #define COMPACTION_PREFIX STELE_COMPACTION_FILE ".aside-"
 
 bool stele_aside_name_parse(const char *name, struct stele_aside_name *out)
@@ -23,16 +24,18 @@ bool stele_aside_name_parse(const char *name, struct stele_aside_name *out)
         return false;
     copy += strlen(SEGMENT_SUFFIX);
     const char *dash = strchr(copy, '-');
-    return dash != NULL && stele_text_number(copy, (size_t)(dash - copy), &out->copy) &&
-           stele_text_number(dash + 1, strlen(dash + 1), &out->end_offset) && out->copy > 0 && out->copy < INT32_MAX &&
-           out->end_offset >= out->base_offset;
+    const char *end = copy + strcspn(copy, ".");
+    out->is_kept = strcmp(end, KEPT_SUFFIX) == 0;
+    return dash != NULL && dash < end && (out->is_kept || *end == 0) &&
+           stele_text_number(copy, (size_t)(dash - copy), &out->copy) &&
+           stele_text_number(dash + 1, (size_t)(end - dash - 1), &out->end_offset) && out->copy > 0 &&
+           out->copy < INT32_MAX && out->end_offset >= out->base_offset;
 }
 
 struct stele_set_aside stele_set_aside_plan(const struct stele_log *log, bool wants_all)
 {
-    const int64_t suspect = stele_log_suspect_offset(log);
     bool is_all = wants_all || log->has_lost_file || log->segment_count == 0;
-    int64_t from = suspect < 0 || is_all ? INT64_MAX : log->segments[stele_log__floor(log, suspect)]->base_offset;
+    int64_t from = INT64_MAX;
     for (int i = 0; i < log->damaged_count && !is_all; i++) {
         const struct stele_damaged_range *range = &log->damaged[i];
         from = stele_min_i64(from, range->segment_base);
@@ -50,7 +53,7 @@ struct listing {
     struct stele_vfs *vfs;
     const char *dir;
     int64_t release_offset, last_copy;
-    bool has_unlinked;
+    bool retires, has_changed;
     struct stele_log_aside left;
 };
 
@@ -61,41 +64,56 @@ static enum stele_err see_name(void *arg, const char *text)
     struct stele_log_aside *left = &listing->left;
     struct stele_aside_name name;
     struct stele_stat stat;
-    char path[STELE_PATH_BYTES];
+    char path[STELE_PATH_BYTES], kept[STELE_PATH_BYTES + sizeof(KEPT_SUFFIX)];
     const bool is_segment = stele_aside_name_parse(text, &name);
-    if (!is_segment && (left->count > 0 || strncmp(text, COMPACTION_PREFIX, strlen(COMPACTION_PREFIX)) != 0))
+    const bool is_kept = is_segment && (name.is_kept || listing->retires);
+    if (!is_segment && (listing->last_copy > 0 || strncmp(text, COMPACTION_PREFIX, strlen(COMPACTION_PREFIX)) != 0))
         return STELE_OK;
     enum stele_err err = stele_path_join(path, listing->dir, text);
-    if (err == STELE_OK &&
+    if (err == STELE_OK && !is_kept &&
         (!is_segment || (STELE_GUARD(128) ? name.end_offset : name.base_offset) <= listing->release_offset)) {
-        listing->has_unlinked = true;
+        listing->has_changed = true;
         return listing->vfs->ops->unlink(listing->vfs, path);
     }
     if (err == STELE_OK)
         err = listing->vfs->ops->stat(listing->vfs, path, &stat);
     if (err != STELE_OK)
         return err;
+    left->bytes += stat.bytes;
+    listing->last_copy = stele_max_i64(listing->last_copy, name.copy);
+    if (is_kept) {
+        (void)snprintf(kept, sizeof(kept), "%s" KEPT_SUFFIX, path);
+        return name.is_kept ? STELE_OK : listing->vfs->ops->rename(listing->vfs, path, kept);
+    }
     if (left->count++ == 0) {
         left->first_offset = name.base_offset;
         left->release_offset = name.end_offset;
     }
-    left->bytes += stat.bytes;
     left->end_offset = stele_max_i64(left->end_offset, name.end_offset);
     left->release_offset = stele_min_i64(left->release_offset, name.end_offset);
-    listing->last_copy = stele_max_i64(listing->last_copy, name.copy);
     return STELE_OK;
+}
+
+/* A caller that wants a change gets a sync in any case: an earlier attempt may have failed before its own. */
+static enum stele_err visit(struct listing listing, struct stele_log_aside *out_left)
+{
+    enum stele_err err = listing.vfs->ops->list(listing.vfs, listing.dir, see_name, &listing);
+    if (err == STELE_OK && (listing.has_changed || listing.release_offset >= 0))
+        err = listing.vfs->ops->sync_dir(listing.vfs, listing.dir);
+    if (err == STELE_OK)
+        *out_left = listing.left;
+    return err;
 }
 
 enum stele_err stele_set_aside_release(struct stele_env *env, const char *dir, int64_t offset,
                                        struct stele_log_aside *out_left)
 {
-    struct listing listing = {.vfs = env->vfs, .dir = dir, .release_offset = offset};
-    enum stele_err err = env->vfs->ops->list(env->vfs, dir, see_name, &listing);
-    if (err == STELE_OK && (listing.has_unlinked || offset >= 0))
-        err = env->vfs->ops->sync_dir(env->vfs, dir);
-    if (err == STELE_OK)
-        *out_left = listing.left;
-    return err;
+    return visit((struct listing){.vfs = env->vfs, .dir = dir, .release_offset = offset}, out_left);
+}
+
+enum stele_err stele_set_aside_retire(struct stele_env *env, const char *dir, struct stele_log_aside *out_left)
+{
+    return visit((struct listing){.vfs = env->vfs, .dir = dir, .retires = true}, out_left);
 }
 
 void stele_set_aside_released(struct stele_log *log, const struct stele_log_aside *left)
@@ -170,7 +188,7 @@ enum stele_err stele_set_aside__finish(struct stele_found_files *files, struct s
     if (err == STELE_OK)
         err = stele_set_aside_release(files->env, files->dir, -1, &aside);
     if (err == STELE_OK && (aside.count == 0 || aside.first_offset > event.offset))
-        err = move_segment(files, &(struct stele_aside_name){event.offset, name.copy, name.end_offset}, false);
+        err = move_segment(files, &(struct stele_aside_name){event.offset, name.copy, name.end_offset, false}, false);
     while (err == STELE_OK && files->snapshot_count > 0 &&
            files->snapshots[files->snapshot_count - 1] > state->aside_from)
         err = stele_found_files_drop_snapshot(files, files->snapshot_count - 1);
@@ -211,7 +229,8 @@ enum stele_err stele_set_aside_run(struct stele_env *env, const char *dir, const
         state.aside_from = state.aside_copy > 0 ? stele_min_i64(state.aside_from, from) : from;
         state.aside_copy = state.aside_copy > 0 ? state.aside_copy : listing.last_copy + 1;
         state.aside_end = plan->end_offset;
-        state.first_base = plan->is_all ? plan->offset : state.first_base;
+        state.first_base = plan->is_all ? plan->offset : state.may_be_old ? -1 : state.first_base;
+        state.may_be_old = 0;
         err = stele_log_state_write(env->vfs, dir, &state, true);
     }
     if (err == STELE_OK)

@@ -11,8 +11,8 @@
  * with the partition, which release 0.4 would not do with a sub-directory.
  *
  * While such a segment exists, the checkpoints may still describe the old log. stele_log_open then believes none of
- * them above the lowest BASE, and ignores `was_clean`, `expected` and `must_exist`. So release everything before the
- * replica is relied on again. */
+ * them above the lowest BASE, and ignores `was_clean`, `expected` and `must_exist`. So release or retire everything
+ * before the replica is relied on again. */
 #ifndef STELE_STORAGE_SET_ASIDE_H
 #define STELE_STORAGE_SET_ASIDE_H
 
@@ -38,12 +38,18 @@ STELE_MUST_CHECK enum stele_err stele_set_aside_run(struct stele_env *env, const
  * is set on success. Errors: IO, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_set_aside_release(struct stele_env *env, const char *dir, int64_t offset,
                                                         struct stele_log_aside *out_left);
+/** Keeps the set-aside segments for the operator, by appending ".kept" to their names (job; the log may be open). For
+ * a replica that leads before it has refetched them, once the checkpoints describe the new log. They then count only in
+ * `bytes`, and no release deletes them. Otherwise as stele_set_aside_release. */
+STELE_MUST_CHECK enum stele_err stele_set_aside_retire(struct stele_env *env, const char *dir,
+                                                       struct stele_log_aside *out_left);
 /** Tells the open log what a release has left. The end of the refetch goes into its history. */
 void stele_set_aside_released(struct stele_log *log, const struct stele_log_aside *left);
 
 /** The parts of the name of a set-aside segment. */
 struct stele_aside_name {
     int64_t base_offset, copy, end_offset;
+    bool is_kept;
 };
 /** False for any other name. */
 bool stele_aside_name_parse(const char *name, struct stele_aside_name *out);

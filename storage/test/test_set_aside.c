@@ -106,6 +106,24 @@ static void test_second_set_aside_keeps_the_first_copy(void **state)
     assert_int_equal(release(w, 12), 3);
 }
 
+static void test_retired_segments_stay_and_checkpoints_count_again(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_aside left;
+    fill(w);
+    corrupt(w, 9);
+    set_aside(w, false);
+    refetch(w, 12);
+    world_checkpoint(w);
+    assert_ok(stele_set_aside_retire(&w->test.env, WORLD_DIR, &left));
+    assert_true(left.count == 0 && left.bytes > 0);
+    corrupt(w, 11);
+    world_check_damaged(w, 11, 11);
+    set_aside(w, false);
+    assert_int_equal(release(w, INT64_MAX), 0);
+    assert_true(world_has(w, world_file(7, ".log.aside-1-14.kept")));
+}
+
 static void test_cleaned_log_goes_whole(void **state)
 {
     struct log_world *w = *state;
@@ -286,6 +304,19 @@ static void test_single_replica_tells_a_loss_from_retention(void **state)
     world_check_damaged(w, 7, 13);
 }
 
+static void test_state_that_is_removed_under_an_open_log_returns(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    retain(w, 1300);
+    world_drop(w);
+    world_delete(w, world_file(7, ".log"));
+    w->open.is_replicated = false;
+    world_open(w);
+    world_check_damaged(w, 7, 13);
+}
+
 static void test_corrupt_state_loses_nothing(void **state)
 {
     struct log_world *w = *state;
@@ -329,6 +360,28 @@ static void test_state_is_stale_after_a_rollback(void **state)
     }
 }
 
+/* Release 0.4 was stopped while it wrote another replica's batches over a corrupt range above its checkpoints. */
+static void test_an_old_splice_is_damage(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_flip(w, world_file(7, ".log"), world_pos(w, 10, 7) + 70);
+    append_history(w, "1 damage 9 168 DAMAGE\n1 repair 9 11 DAMAGE\n");
+    world_reopen(w, 0, 0);
+    assert_int_equal(stele_log_end_offset(w->log), END);
+    world_check_damaged(w, 10, 10);
+}
+
+/* Otherwise a first segment that is lost after a power loss would pass for deleted. */
+static void test_state_is_durable_after_the_first_roll(void **state)
+{
+    struct log_world *w = *state;
+    assert_ok(world_vfs(w)->ops->sync_dir(world_vfs(w), "/"));
+    world_open(w);
+    world_append(w, 8, 0);
+    assert_true(sim_disk_is_durable(w->disk, world_path(STELE_LOG_STATE_FILE).text, 0, 1024));
+}
+
 static void try_restart(struct log_world *w)
 {
     assert_true(stele_log_restart_at(w->log, 30) == STELE_OK || sim_disk_has_struck(w->disk));
@@ -352,11 +405,19 @@ static void test_crash_in_a_restart(void **state)
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
 
-int main(void)
+/* An argument switches that guard off (base/guard.h). */
+int main(int argc, char **argv)
 {
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
     const struct CMUnitTest tests[] = {
         TEST(test_refetch_from_the_first_damage),
         TEST(test_second_set_aside_keeps_the_first_copy),
+        TEST(test_retired_segments_stay_and_checkpoints_count_again),
         TEST(test_cleaned_log_goes_whole),
         TEST(test_lost_files_take_the_whole_log),
         TEST(test_crash_in_a_set_aside),
@@ -364,9 +425,12 @@ int main(void)
         TEST(test_crash_in_a_deletion),
         TEST(test_history_deletes_nothing),
         TEST(test_single_replica_tells_a_loss_from_retention),
+        TEST(test_state_that_is_removed_under_an_open_log_returns),
         TEST(test_corrupt_state_loses_nothing),
         TEST(test_state_is_stale_after_a_rollback),
         TEST(test_crash_in_a_restart),
+        TEST(test_an_old_splice_is_damage),
+        TEST(test_state_is_durable_after_the_first_roll),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

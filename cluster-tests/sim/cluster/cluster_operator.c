@@ -117,15 +117,6 @@ static bool is_nowhere_else(struct cluster *run, struct cluster_topic *topic, in
     return true;
 }
 
-static void note_next_batch(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
-{
-    struct stele_damaged_range *range = arg;
-    (void)bytes;
-    (void)count;
-    if (header != NULL && header->base_offset > range->first_offset)
-        range->last_offset = stele_min_i64(range->last_offset, header->base_offset - 1);
-}
-
 /* The leader's first damaged range that no other replica has. False: there is none, or a replica is down. */
 static bool first_lost_range(struct cluster *run, struct cluster_topic *topic, int32_t partition,
                              struct stele_damaged_range *out_range)
@@ -137,14 +128,7 @@ static bool first_lost_range(struct cluster *run, struct cluster_topic *topic, i
         if (is_nowhere_else(run, topic, partition, leader, out_range))
             return true;
     }
-    if (log == NULL || stele_log_suspect_offset(log) < 0)
-        return false;
-    /* The node cannot tell where this corruption ends. An operator asks `stele dump --verify`. */
-    *out_range = (struct stele_damaged_range){.first_offset = stele_log_suspect_offset(log),
-                                              .last_offset = stele_log_end_offset(log) - 1};
-    cluster_log_each(run->nodes[leader->of->shard->node->node_id - 1].server.disk, stele_log_dir(log), note_next_batch,
-                     out_range);
-    return is_nowhere_else(run, topic, partition, leader, out_range);
+    return false;
 }
 
 /* Followers cannot pass a lost range, so the ISR may be too small for the high watermark to reach its end, and records
