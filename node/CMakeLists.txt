@@ -147,7 +147,8 @@ stele_module(node
         partition/fetch_hold.c
         partition/internal_log.c
         partition/isr_wish.c
-        partition/partition.c
+        partition/partition_check.c
+        partition/partition_checkpoint.c
         partition/partition_clean.c
         partition/partition_clean_describe.c
         partition/partition_describe.c
@@ -156,23 +157,31 @@ stele_module(node
         partition/partition_follow.c
         partition/partition_handle.c
         partition/partition_integrity.c
+        partition/partition_lead.c
+        partition/partition_life.c
+        partition/partition_mailbox.c
         partition/partition_marks.c
         partition/partition_move.c
         partition/partition_name.c
         partition/partition_open.c
+        partition/partition_owner.c
+        partition/partition_points.c
+        partition/partition_produce.c
         partition/partition_read.c
         partition/partition_replica.c
         partition/partition_retention.c
-        partition/partition_suspend.c
+        partition/partition_trim.c
         partition/partition_truncate.c
+        partition/partition_view.c
+        partition/partition_waiters.c
         partition/partitions.c
         partition/producer_budget.c
         partition/quarantine.c
         partition/refetch.c
         partition/replica_fetcher.c
         partition/replica_session.c
+        partition/replica_watchers.c
         partition/scrubber.c
-        partition/start_sync.c
         quorum/clock_monitor.c
         quorum/formation.c
         quorum/formation_file.c

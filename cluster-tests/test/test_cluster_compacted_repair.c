@@ -195,7 +195,7 @@ static bool has_cleaned(struct cluster_nodes *nodes)
 
 static bool has_no_tombstones(struct cluster_nodes *nodes)
 {
-    return has_cleaned(nodes) && replica(awaited)->job_count == 0 && state_of(awaited)->tombstone_horizon > 0 &&
+    return has_cleaned(nodes) && replica(awaited)->owner.job_count == 0 && state_of(awaited)->tombstone_horizon > 0 &&
            read_files(awaited).tombstones == 0;
 }
 
@@ -226,7 +226,7 @@ static bool is_refetching(struct cluster_nodes *nodes)
 static bool is_rebuilt(struct cluster_nodes *nodes)
 {
     return traced[STELE_TRACE_REPLICA_REPAIRED] > 0 && is_whole(nodes) && replica(victim) != NULL &&
-           replica(victim)->state == STELE_PARTITION_OPEN && !replica(victim)->is_damaged;
+           replica(victim)->state == STELE_PARTITION_OPEN && !replica(victim)->quarantine.is_damaged;
 }
 
 static bool is_down(struct cluster_nodes *nodes)
@@ -478,7 +478,7 @@ static void test_peer_is_damaged_too(void **unused)
 
 static bool is_damaged(struct cluster_nodes *nodes)
 {
-    return is_led(nodes) && replica(victim)->is_damaged;
+    return is_led(nodes) && replica(victim)->quarantine.is_damaged;
 }
 
 static void test_only_replica_names_the_range(void **unused)

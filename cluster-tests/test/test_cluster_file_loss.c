@@ -420,7 +420,7 @@ static void test_older_files_overlap_the_segments(void **unused)
 static bool is_victim_damaged(struct cluster_nodes *nodes)
 {
     (void)nodes;
-    return replica(victim) != NULL && replica(victim)->is_damaged;
+    return replica(victim) != NULL && replica(victim)->quarantine.is_damaged;
 }
 
 static bool has_fault_struck(struct cluster_nodes *nodes)

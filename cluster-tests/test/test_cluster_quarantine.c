@@ -87,7 +87,7 @@ static void rot(int32_t node_id, int segment)
 static void note_aside(void *arg, const char *name)
 {
     struct stele_aside_name parts;
-    if (stele_aside_name_parse(name, &parts))
+    if (stele_aside_name_parse(name, &parts) && !parts.is_kept)
         *(unsigned *)arg |= 1U << (parts.base_offset / SEGMENT_RECORDS);
 }
 
@@ -97,6 +97,18 @@ static unsigned aside_of(int32_t node_id)
     unsigned segments = 0;
     sim_disk_peek_names(server(node_id)->disk, dir, note_aside, &segments);
     return segments;
+}
+
+static void count_kept(void *arg, const char *name)
+{
+    *(int *)arg += strstr(name, ".kept") != NULL;
+}
+
+static int kept_of(int32_t node_id)
+{
+    int count = 0;
+    sim_disk_peek_names(server(node_id)->disk, dir, count_kept, &count);
+    return count;
 }
 
 static bool has_set_aside(struct cluster_nodes *nodes)
@@ -110,7 +122,8 @@ static bool is_healed(struct cluster_nodes *nodes)
     bool is_so = is_whole(nodes);
     for (int32_t i = 0; is_so && i < partition()->replicas.count; i++) {
         const int32_t id = partition()->replicas.ids[i];
-        is_so = replica(id) != NULL && replica(id)->state == STELE_PARTITION_OPEN && !replica(id)->is_damaged;
+        is_so =
+            replica(id) != NULL && replica(id)->state == STELE_PARTITION_OPEN && !replica(id)->quarantine.is_damaged;
     }
     return is_so;
 }
@@ -120,7 +133,7 @@ static void expect_healed(int64_t start_offset)
     cluster_nodes_until(&cluster, is_healed, "every replica is intact and in the ISR");
     for (int32_t i = 0; i < partition()->replicas.count; i++) {
         const int32_t id = partition()->replicas.ids[i];
-        assert_int_equal(aside_of(id), 0);
+        assert_int_equal(aside_of(id) + (unsigned)kept_of(id), 0);
         for (int64_t offset = start_offset; offset < END; offset += RECORDS) {
             struct cluster_log_place place = {.is_known = false};
             struct stele_batch_header header;
@@ -137,6 +150,14 @@ static void restart(int32_t node_id, enum sim_death death)
     cluster_nodes_start(&cluster);
 }
 
+static void unlink_file(int32_t node_id, const char *in, const char *name)
+{
+    struct stele_vfs *vfs = sim_disk_vfs(server(node_id)->disk);
+    char path[STELE_PATH_BYTES];
+    assert_ok(stele_path_join(path, in, name));
+    assert_ok(vfs->ops->unlink(vfs, path));
+}
+
 static void throttle(const char *rate)
 {
     assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "follower.replication.throttled.replicas", "*"));
@@ -151,7 +172,7 @@ static void test_refetches_from_the_damage_on(void **unused)
         victim = is_leader ? leader : victim;
         const int64_t bytes = stele_log_segment(replica(victim)->log, 0)->bytes;
         rot(victim, 4);
-        cluster_nodes_until(&cluster, has_set_aside, "it has set segments aside");
+        cluster_nodes_run(&cluster, SECOND_US);
         assert_int_not_equal(partition()->leader_id, victim);
         expect_healed(0);
         assert_int_equal(metric(victim, "stele_repaired_ranges_total"), 1);
@@ -290,8 +311,35 @@ static void test_forced_leader_keeps_its_old_segments(void **unused)
         assert_ok(put_sized(-1, RECORDS, 100));
     assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.ms", "1"));
     cluster_nodes_run(&cluster, CHECKPOINT_US);
-    assert_int_equal(aside_of(victim), 1 << 3 | 1 << 4 | 1 << 5);
+    assert_int_equal(kept_of(victim), 3);
+    assert_int_equal(metric(victim, "stele_damaged_partitions"), 0);
     end();
+}
+
+/* Both replicas lose the end of the log, and only the set-aside segments still have it. */
+static void test_shorter_leader_replaces_nothing(void **unused)
+{
+    (void)unused;
+    for (int restarts = 0; restarts <= 1; restarts++) {
+        set_up(2);
+        throttle("100");
+        rot(victim, 1);
+        cluster_nodes_until(&cluster, has_set_aside, "it has set segments aside");
+        if (restarts)
+            restart(victim, SIM_DEATH_KILL);
+        kill_node(leader, SIM_DEATH_KILL);
+        unlink_file(leader, dir, "00000000000000000075.log");
+        unlink_file(leader, "a", STELE_REPLICA_CHECKPOINT_FILE);
+        unlink_file(leader, "a", "replication-offset-checkpoint");
+        unlink_file(leader, "a", "recovery-point-offset-checkpoint");
+        cluster_nodes_start(&cluster);
+        throttle(NULL);
+        cluster_nodes_until(&cluster, is_healed, "both are in the ISR");
+        assert_int_equal(stele_log_end_offset(replica(leader)->log), END - SEGMENT_RECORDS);
+        assert_in_range(kept_of(victim), 1, restarts ? 1 : SEGMENTS);
+        assert_int_equal(traced[STELE_TRACE_REPLICA_UNREPAIRED], 1);
+        end();
+    }
 }
 
 static void test_crash_at_every_step(void **unused)
@@ -319,14 +367,6 @@ static void test_crash_at_every_step(void **unused)
 }
 
 /* Directories. */
-
-static void unlink_file(int32_t node_id, const char *in, const char *name)
-{
-    struct stele_vfs *vfs = sim_disk_vfs(server(node_id)->disk);
-    char path[STELE_PATH_BYTES];
-    assert_ok(stele_path_join(path, in, name));
-    assert_ok(vfs->ops->unlink(vfs, path));
-}
 
 static void test_killed_while_created_is_not_lost(void **unused)
 {
@@ -381,6 +421,17 @@ static void test_id_lost_after_the_listing_is_restored(void **unused)
     end();
 }
 
+static void test_id_lost_under_an_open_log_is_restored(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    unlink_file(leader, dir, STELE_PARTITION_METADATA_FILE);
+    cluster_nodes_run(&cluster, 2 * SECOND_US);
+    expect_id();
+    assert_int_equal(partition()->leader_id, leader);
+    end();
+}
+
 static void test_last_copy_without_an_id_is_kept(void **unused)
 {
     (void)unused;
@@ -403,8 +454,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_stays_out_until_all_is_released),
         cmocka_unit_test(test_leader_dies_during_the_refetch),
         cmocka_unit_test(test_forced_leader_keeps_its_old_segments),
+        cmocka_unit_test(test_shorter_leader_replaces_nothing),
         cmocka_unit_test(test_killed_while_created_is_not_lost),
         cmocka_unit_test(test_id_lost_after_the_listing_is_restored),
+        cmocka_unit_test(test_id_lost_under_an_open_log_is_restored),
         cmocka_unit_test(test_last_copy_without_an_id_is_kept),
 #ifndef STELE_MUTATIONS
         cmocka_unit_test(test_crash_at_every_step),

@@ -145,7 +145,7 @@ static void fill(uint64_t seed)
 
 static bool is_repaired(struct cluster_nodes *nodes)
 {
-    return is_whole(nodes) && replica(others[1]) != NULL && !replica(others[1])->is_damaged;
+    return is_whole(nodes) && replica(others[1]) != NULL && !replica(others[1])->quarantine.is_damaged;
 }
 
 static void read_all_from(int32_t node_id)

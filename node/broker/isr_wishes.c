@@ -4,6 +4,7 @@
 #include "node/broker/broker.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition.h"
+#include "replication/election.h"
 
 enum { RETRY_MS = 50, TELL_FAILED_MS = 500, PARTITIONS_MAX = 10000, ARENA_BYTES_MAX = 64 << 20 };
 
@@ -326,9 +327,35 @@ static void partition_damaged(void *arg, struct stele_partition *partition)
     post(wishes);
 }
 
+/* A report that the image has overtaken could remove a replica that has refilled and rejoined by the time it is sent.
+ */
+static bool is_overtaken(const struct stele_isr_wishes *wishes, const struct stele_isr_wish *wish)
+{
+    const struct stele_image_partition *known = stele_image_partition_of(
+        stele_image_topic_of(&wishes->broker->mlog->image, &wish->key.topic_id), wish->key.number);
+    return known != NULL && known->state.leader_epoch != wish->change.leader_epoch &&
+           !stele_partition_relies_on(&known->state, wishes->broker->node->node_id);
+}
+
 void stele_isr_wishes_look(struct stele_isr_wishes *wishes)
 {
-    if (wishes->broker != NULL && !stele_list_is_empty(&wishes->failed))
+    if (wishes->broker == NULL)
+        return;
+    for (struct stele_list *at = wishes->damaged.next; at != &wishes->damaged;) {
+        struct stele_local *local = STELE_CONTAINER_OF(at, struct stele_local, damaged_link);
+        at = at->next;
+        if (!is_damage_to_be_told(wishes, local))
+            stele_list_remove(&local->damaged_link);
+    }
+    for (struct stele_list *at = wishes->waiting.next; at != &wishes->waiting;) {
+        struct stele_isr_wish *wish = wish_at(at);
+        at = at->next;
+        if (wish->report != STELE_REPORT_INCOMPLETE || !is_overtaken(wishes, wish))
+            continue;
+        stele_list_remove(&wish->held);
+        stele_isr_wish_answer(wish, &(struct stele_isr_answer){.err = STELE_OK});
+    }
+    if (!stele_list_is_empty(&wishes->failed))
         post(wishes);
 }
 

@@ -143,8 +143,9 @@ static void take_partition(void *arg, const struct stele_partition_status *parti
     struct stele_topic_view *topic = observation->topics_max > 0 ? topic_of(observation, partition->topic) : NULL;
     views->partitions++;
     views->partitions_offline += partition->state == STELE_PARTITION_OFFLINE;
-    views->partitions_opening +=
-        partition->state == STELE_PARTITION_OPENING || partition->state == STELE_PARTITION_QUARANTINED;
+    views->partitions_opening += partition->state == STELE_PARTITION_OPENING ||
+                                 partition->state == STELE_PARTITION_DRAINING ||
+                                 partition->state == STELE_PARTITION_QUARANTINED;
     views->produce_waiters += partition->produce_waiters;
     views->fetch_waiters += partition->fetch_waiters;
     stele_observe__replica(observation, partition);

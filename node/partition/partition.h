@@ -10,9 +10,7 @@
  * so that nobody reads what a crash may take back.
  *  4. A produce is acknowledged after its directory's names are synced; what lies under a name that is not, counts as
  * not synced.
- * States: any -> REMOVED (its topic goes), OPENING -> OPEN | OFFLINE (open), OPEN -> OFFLINE (a failed write or sync),
- * OPEN -> OPENING (its log lost files, or was left half cut for want of memory or room), OPEN -> CLOSED (stop),
- * OPENING | OPEN -> QUARANTINED -> OPENING | OPEN. */
+ * States and their changes: partition_owner.h. */
 #ifndef STELE_NODE_PARTITION_H
 #define STELE_NODE_PARTITION_H
 
@@ -20,10 +18,11 @@
 #include "storage/log/log.h"
 
 enum stele_partition_life {
-    STELE_PARTITION_OPENING,
+    STELE_PARTITION_OPENING, /* it has no log: a job opens it, or it waits for room or memory */
     STELE_PARTITION_OPEN,
+    STELE_PARTITION_DRAINING,    /* its log lost files or was left half cut, and is dropped when nothing uses it */
     STELE_PARTITION_QUARANTINED, /* node/partition/quarantine.h */
-    STELE_PARTITION_OFFLINE,
+    STELE_PARTITION_OFFLINE,     /* from here on, it does not serve again in this life of the node */
     STELE_PARTITION_CLOSED,
     STELE_PARTITION_REMOVED
 };

@@ -79,17 +79,8 @@ static enum stele_err describe_epochs(const struct stele_partition *partition, s
 static enum stele_err describe_for_election(const struct stele_partition *partition, struct stele_describe_op *describe)
 {
     struct stele_described_log *out = describe->out;
-    const int64_t suspect = stele_log_damage_offset(partition->log);
     if (!stele_log_explain_damage(partition->log, &describe->explain))
         return STELE_NO_MEMORY;
-    if (out->damaged_count == 0 && suspect >= 0) { /* a read met damage whose end is not known */
-        struct stele_described_damage *damage = stele_arena_alloc(describe->arena, sizeof(*damage));
-        if (damage == NULL)
-            return STELE_NO_MEMORY;
-        *damage = (struct stele_described_damage){.first_offset = suspect, .last_offset = suspect, .pos = -1};
-        out->damaged = damage;
-        out->damaged_count = 1;
-    }
     if (partition->replica.role != STELE_REPLICA_LEADER)
         out->refetch_end_offset = stele_log_aside(partition->log)->end_offset;
     return describe_epochs(partition, describe);
@@ -108,7 +99,7 @@ static void describe_done(struct stele_job *job)
 {
     struct stele_describe_op *describe = STELE_CONTAINER_OF(job, struct stele_describe_op, job);
     struct stele_partition *partition = describe->op.partition;
-    partition->describe_count--;
+    partition->waiters.describe_count--;
     if (has_log_to_describe(partition) && !partition->shard->is_stopping) {
         describe_step(partition, describe);
     } else {
@@ -125,6 +116,7 @@ static void describe_step(struct stele_partition *partition, struct stele_descri
     struct stele_shard *shard = partition->shard;
     bool waits = false;
     enum stele_err err = stele_log_explain_step(partition->log, &describe->explain, &waits);
+    stele_partition__check_log(partition);
     if (!waits) {
         if (err == STELE_OK)
             err = describe_replicas(partition, describe);
@@ -135,29 +127,27 @@ static void describe_step(struct stele_partition *partition, struct stele_descri
         stele_op__finish(&describe->op, err);
         return;
     }
-    partition->describe_count++;
+    partition->waiters.describe_count++;
     describe->job = (struct stele_job){.work = describe_work, .done = describe_done, .lane = shard->node};
-    partition->job_count++;
-    shard->env->ops->job(shard->env, &describe->job);
+    stele_partition__run(partition, &describe->job);
 }
 
 /* A partition that is not open tells where it lies and why it is not. */
 static void describe_closed(struct stele_partition *partition, struct stele_describe_op *describe)
 {
     char text[STELE_ERROR_TEXT_BYTES + 64];
-    const char *why = partition->open_error.text;
-    bool is_told = partition->state == STELE_PARTITION_OFFLINE && partition->log == NULL && why[0] != 0;
-    (void)snprintf(text, sizeof(text), "%s%s",
-                   partition->state == STELE_PARTITION_OPENING ? "it is being opened, or waits for room or memory"
-                   : partition->state == STELE_PARTITION_QUARANTINED
-                       ? "it has lost records, and waits for the controller to remove it from the ISR"
-                   : partition->state == STELE_PARTITION_OFFLINE ? "it is offline: "
-                                                                 : "the node stops",
-                   is_told ? why
-                   : partition->state == STELE_PARTITION_OFFLINE
-                       ? "a call to its disk failed; the node's log says which"
-                       : "");
-    describe->out->message = stele_arena_string(describe->arena, text, strlen(text));
+    const char *why = "the node stops", *error = partition->opening.error.text;
+    if (partition->state == STELE_PARTITION_OFFLINE) {
+        (void)snprintf(
+            text, sizeof(text), "it is offline: %s",
+            partition->log == NULL && error[0] != 0 ? error : "a call to its disk failed; the node's log says which");
+        why = text;
+    } else if (partition->state == STELE_PARTITION_QUARANTINED) {
+        why = "it has lost records, and waits for the controller to remove it from the ISR";
+    } else if (partition->state < STELE_PARTITION_OFFLINE) {
+        why = "it is being opened, or waits for room or memory";
+    }
+    describe->out->message = stele_arena_string(describe->arena, why, strlen(why));
     if (describe->out->message == NULL)
         describe->out->message = "";
     stele_op__finish(&describe->op, stele_partition__state_error(partition));

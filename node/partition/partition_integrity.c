@@ -3,6 +3,7 @@
 #include "node/core/context.h"
 #include "replication/election.h"
 #include "replication/guard.h"
+#include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 
@@ -38,9 +39,9 @@ void stele_integrity_log_hole(const struct stele_partition *partition)
  * Not even a power loss leaves a gap between two adjacent valid batches; a lost compaction state does. */
 static bool was_cut_at_a_hole(const struct stele_partition *partition)
 {
-    const struct stele_recovery_report *report = &partition->report;
+    const struct stele_recovery_report *report = &partition->opening.report;
     return report->is_cut_at_gap ||
-           (partition->has_kept_cache && report->cut_offset >= 0 && report->segments_deleted > 0);
+           (partition->opening.has_kept_cache && report->cut_offset >= 0 && report->segments_deleted > 0);
 }
 
 /* False if the log reaches as far as it did. Otherwise `cause` says how it falls short. */
@@ -58,7 +59,7 @@ static bool falls_short(const struct stele_partition *partition, char cause[CAUS
                        (long long)end_offset, (long long)expected->end_offset);
     else if (partition->open.is_replicated && was_cut_at_a_hole(partition))
         (void)snprintf(cause, CAUSE_BYTES, "it was cut at offset %lld, where records were missing or corrupt",
-                       (long long)partition->report.cut_offset);
+                       (long long)partition->opening.report.cut_offset);
     else
         return false;
     return true;
@@ -83,12 +84,12 @@ void stele_integrity_check_opened(struct stele_partition *partition)
     struct stele_log *log = partition->log;
     char cause[CAUSE_BYTES];
     if (log == NULL) {
-        partition->has_lost_files = quarantine->is_incomplete = true;
+        partition->opening.has_lost_files = quarantine->is_incomplete = true;
         log_loss(partition, "its directory or all of its segments are missing", "it has no other replica");
         return;
     }
-    quarantine->distrusts_history |= partition->has_lost_files || !stele_log_reaches(log, expected);
-    partition->has_lost_files = false;
+    quarantine->distrusts_history |= partition->opening.has_lost_files || !stele_log_reaches(log, expected);
+    partition->opening.has_lost_files = false;
     if (stele_partition__is_refetching(partition))
         forget_old_log(partition);
     const bool is_short = falls_short(partition, cause);
@@ -104,29 +105,11 @@ void stele_integrity_check_opened(struct stele_partition *partition)
         stele_log_set_high_watermark(log, stele_min_i64(expected->high_watermark, stele_log_end_offset(log)));
 }
 
-static void release_log(struct stele_task *task)
-{
-    stele_partition__job_done(STELE_CONTAINER_OF(task, struct stele_partition, reopen_task));
-}
-
 /* It leaves the ISR even if only an index is gone: a leader cannot resume its epoch after its log was closed. */
-void stele_integrity_files_lost(struct stele_partition *partition)
+void stele_integrity_note_lost_files(struct stele_partition *partition)
 {
-    const bool is_alone = partition->replica.state.replicas.count == 1;
-    const int64_t end_offset = stele_log_end_offset(partition->log);
     log_loss(partition, "a file of it was removed, shortened or replaced", "it is opened again");
     partition->quarantine.is_incomplete = true;
-    partition->job_count++; /* the caller may still use the log */
-    stele_partition__fall_back(partition);
-    partition->has_lost_files = true;
-    /* Recovery must not truncate below what a checkpoint on disk may vouch for. */
-    const struct stele_replica *replica = &partition->replica;
-    const int64_t vouched = stele_max_i64(replica->told_high_watermark, replica->told_recovery_point);
-    partition->open.written_end = !partition->is_named ? partition->open.expected.high_watermark
-                                  : is_alone           ? end_offset
-                                                       : stele_min_i64(vouched, end_offset);
-    partition->reopen_task.run = release_log;
-    partition->shard->env->ops->post(partition->shard->env, &partition->reopen_task);
 }
 
 enum stele_err stele_integrity_restore_directory(struct stele_partition *partition, struct stele_env *env)
@@ -134,12 +117,24 @@ enum stele_err stele_integrity_restore_directory(struct stele_partition *partiti
     struct stele_uuid topic_id;
     enum stele_err err = stele_partition_metadata_read(env->vfs, env->mem, partition->path, &topic_id);
     if (err == STELE_OK && !stele_uuid_equal(&topic_id, &partition->key.topic_id))
-        return stele_error_set(&partition->open_error, STELE_INCONSISTENT_TOPIC_ID,
+        return stele_error_set(&partition->opening.error, STELE_INCONSISTENT_TOPIC_ID,
                                "%.300s was replaced by a directory of another topic: move it away and restart the node",
                                partition->path);
     if (err == STELE_NOT_FOUND || err == STELE_CORRUPT)
         err = env->vfs->ops->mkdir(env->vfs, partition->path);
     return err == STELE_OK || err == STELE_EXISTS ? stele_partition__sync_names(env->vfs, partition) : err;
+}
+
+static bool has_lost_id(const struct stele_partition *partition)
+{
+    struct stele_vfs *vfs = partition->shard->env->vfs;
+    struct stele_stat stat;
+    char path[STELE_PATH_BYTES];
+    if (!partition->names.are_synced ||
+        stele_path_join(path, partition->path, STELE_PARTITION_METADATA_FILE) != STELE_OK)
+        return false;
+    const enum stele_err err = vfs->ops->stat(vfs, path, &stat);
+    return err == STELE_NOT_FOUND || (err == STELE_OK && stat.bytes == 0);
 }
 
 void stele_integrity_check_files(struct stele_timer *timer)
@@ -152,14 +147,16 @@ void stele_integrity_check_files(struct stele_timer *timer)
         shard->file_check_segment = 0;
     }
     for (int checks = 0; partition != NULL && checks < FILE_CHECKS_MAX;) {
-        if (partition->state != STELE_PARTITION_OPEN || partition->is_held ||
+        if (partition->state != STELE_PARTITION_OPEN || stele_partition__is_held(partition) ||
             shard->file_check_segment >= stele_log_segment_count(partition->log)) {
             partition = partition->hh.next;
             shard->file_check_segment = 0;
             continue;
         }
         if (stele_log_has_lost_segment(partition->log, shard->file_check_segment++))
-            stele_integrity_files_lost(partition);
+            stele_partition__files_lost(partition);
+        else if (shard->file_check_segment == 1 && has_lost_id(partition))
+            stele_partition__name_again(partition);
         checks = stele_env_mono_us(shard->env) < deadline_us ? checks + 1 : FILE_CHECKS_MAX;
     }
     shard->file_check_key = partition != NULL ? partition->key : (struct stele_partition_key){.number = -1};

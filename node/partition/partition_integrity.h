@@ -11,15 +11,15 @@ bool stele_integrity_is_relied_on(const struct stele_partition *partition);
 void stele_integrity_check_opened(struct stele_partition *partition);
 /** Logs the first hole of the log. */
 void stele_integrity_log_hole(const struct stele_partition *partition);
-/** Closes an OPEN log whose files were removed or shortened, and marks the replica as incomplete. */
-void stele_integrity_files_lost(struct stele_partition *partition);
+/** Marks a replica that lost files while it was open as incomplete. */
+void stele_integrity_note_lost_files(struct stele_partition *partition);
 /** In the open job: creates the directory and partition.metadata if they are missing.
  * Errors: those of the vfs; INCONSISTENT_TOPIC_ID (the directory now belongs to another topic). */
 STELE_MUST_CHECK enum stele_err stele_integrity_restore_directory(struct stele_partition *partition,
                                                                   struct stele_env *env);
 
 /** The callback of a shard's `file_check_timer`, which it arms again. Checks that the next few segment files still
- * exist at their size: no request would notice the loss of one that is idle. */
+ * exist at their size, and restores partition.metadata: no request would notice the loss of one that is idle. */
 void stele_integrity_check_files(struct stele_timer *timer);
 enum { STELE_FILE_CHECK_MS = 1000 };
 

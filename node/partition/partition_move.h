@@ -53,9 +53,6 @@ struct stele_mover {
     enum stele_err begin_err, err;
     struct stele_task begin_task, task; /* the second may follow while the first is on its way back */
     struct stele_timer timer;
-    struct stele_task look_task;
-    bool is_looking; /* look_task is under way */
-    bool is_over;    /* it ends when that has come */
     struct stele_job job;
     struct stele_log *copy; /* NULL: not begun, or between its two names */
     int64_t copy_end;       /* its end */
@@ -64,7 +61,7 @@ struct stele_mover {
     int64_t cut_offset; /* what the log cut since; -1: everything; INT64_MAX: nothing */
     bool is_begun;      /* what a resumed copy has was looked at */
     int64_t due_ms;     /* when the next range may be copied */
-    int64_t held_ms;    /* since when the partition is held; -1: it is not */
+    int64_t held_ms;    /* since when it holds the log */
 
     /* a job's */
     struct stele_slice slice;
@@ -91,7 +88,7 @@ void stele_mover_swapped(struct stele_mover *mover, bool is_moved, enum stele_er
 bool stele_mover_points(struct stele_mover *mover, struct stele_log_points *out_points);
 /** The log was cut from `offset` on, or (is_restart) begins anew there. */
 void stele_mover_cut(struct stele_mover *mover, int64_t offset, bool is_restart);
-/** The partition failed, was closed, or its shard stops: looks at it again, soon. */
+/** The partition failed, was closed, or its shard stops: looks at it again. The mover may end in this call. */
 void stele_mover_hurry(struct stele_mover *mover);
 /** At the end of the node: drops it without touching a file. */
 void stele_mover_drop(struct stele_mover *mover);

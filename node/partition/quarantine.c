@@ -20,7 +20,7 @@ static bool has_other_leader(const struct stele_partition *partition)
 static bool has_unfenced_fetches(const struct stele_partition *partition)
 {
     return STELE_GUARD(38) && has_other_leader(partition) &&
-           partition->replica.state.leader_epoch == partition->quarantine.fetched_epoch;
+           partition->replica.state.leader_epoch == partition->replica.leader_epoch;
 }
 
 static bool must_wait(const struct stele_partition *partition)
@@ -59,7 +59,7 @@ static void report_hole(struct stele_partition *partition)
     if (partition->quarantine.is_reporting || !STELE_GUARD(142))
         return;
     partition->quarantine.is_reporting = true;
-    partition->job_count++;
+    stele_partition__job_begin(partition);
     partition->quarantine.report_task.run = report_arrived;
     stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &partition->quarantine.report_task);
 }
@@ -108,7 +108,8 @@ static void leader_responded(struct stele_call *call, enum stele_err err, const 
         return;
     }
     partition->quarantine.covered_epoch = state->leader_epoch;
-    stele_quarantine_go_on(partition);
+    partition->quarantine.covered_end_offset = leader->log_end_offset;
+    stele_partition__raise(partition, STELE_EVENT_DUE);
 }
 
 static void ask_leader(struct stele_partition *partition)
@@ -138,31 +139,27 @@ void stele_quarantine_stop(struct stele_partition *partition)
     quarantine->link = NULL;
 }
 
-static void set_aside(struct stele_partition *partition)
-{
-    struct stele_set_aside plan = stele_set_aside_plan(partition->log, partition->quarantine.distrusts_history);
-    plan.end_offset = stele_max_i64(plan.end_offset, partition->open.expected.end_offset);
-    stele_trace(partition->shard->env, STELE_TRACE_REPLICA_SET_ASIDE, partition->name, NULL, plan.offset,
-                plan.end_offset - 1, partition->replica.state.leader_id);
-    stele_partition__reopen(partition, &plan);
-}
-
-void stele_quarantine_go_on(struct stele_partition *partition)
+enum stele_quarantine_exit stele_quarantine_leave(struct stele_partition *partition, struct stele_set_aside *out_plan)
 {
     struct stele_quarantine *quarantine = &partition->quarantine;
-    if (partition->state != STELE_PARTITION_QUARANTINED || partition->shard->is_stopping || must_wait(partition) ||
-        !stele_partition_is_idle(partition))
-        return;
-    if (partition->log == NULL) {
-        stele_partition__reopen(partition, NULL);
-    } else if (!stele_partition__has_hole(partition) || is_named_leader(partition) || !STELE_GUARD(140)) {
+    if (partition->shard->is_stopping || must_wait(partition))
+        return STELE_QUARANTINE_STAYS;
+    if (partition->log == NULL)
+        return STELE_QUARANTINE_REOPENS;
+    if (!stele_partition__has_hole(partition) || is_named_leader(partition) || !STELE_GUARD(140)) {
         quarantine->distrusts_history = quarantine->has_warned = false;
-        stele_partition__serve(partition);
-    } else if (may_set_aside(partition) && quarantine->covered_epoch == partition->replica.state.leader_epoch) {
-        quarantine->covered_epoch = -1;
-        quarantine->has_warned = false;
-        set_aside(partition);
+        return STELE_QUARANTINE_SERVES;
     }
+    if (!may_set_aside(partition) || quarantine->covered_epoch != partition->replica.state.leader_epoch)
+        return STELE_QUARANTINE_STAYS;
+    quarantine->covered_epoch = -1;
+    quarantine->has_warned = false;
+    stele_refetch_begin(partition, stele_min_i64(committed_offset(partition), quarantine->covered_end_offset));
+    *out_plan = stele_set_aside_plan(partition->log, quarantine->distrusts_history);
+    out_plan->end_offset = stele_max_i64(out_plan->end_offset, partition->open.expected.end_offset);
+    stele_trace(partition->shard->env, STELE_TRACE_REPLICA_SET_ASIDE, partition->name, NULL, out_plan->offset,
+                out_plan->end_offset - 1, partition->replica.state.leader_id);
+    return STELE_QUARANTINE_SETS_ASIDE;
 }
 
 static bool needs_attention(const struct stele_partition *partition)
@@ -180,7 +177,6 @@ static void timer_fired(struct stele_timer *timer)
     if (!needs_attention(partition))
         return;
     stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + RETRY_MS);
-    stele_quarantine_go_on(partition);
     if (partition->state == STELE_PARTITION_QUARANTINED && must_wait(partition))
         stele_replica_report_send(partition, STELE_REPORT_INCOMPLETE);
     else if (may_set_aside(partition))
@@ -193,8 +189,9 @@ static void timer_fired(struct stele_timer *timer)
 static void update_is_damaged(struct stele_partition *partition)
 {
     const bool is_in_sync = stele_node_set_has(&partition->replica.state.isr, partition->shard->node->node_id);
-    partition->is_damaged = partition->state == STELE_PARTITION_QUARANTINED || stele_partition__has_hole(partition) ||
-                            stele_partition__is_refetching(partition) || (partition->is_damaged && !is_in_sync);
+    partition->quarantine.is_damaged =
+        partition->state == STELE_PARTITION_QUARANTINED || stele_partition__has_hole(partition) ||
+        stele_partition__is_refetching(partition) || (partition->quarantine.is_damaged && !is_in_sync);
 }
 
 void stele_quarantine_look(struct stele_partition *partition)
@@ -205,10 +202,11 @@ void stele_quarantine_look(struct stele_partition *partition)
         return;
     update_is_damaged(partition);
     quarantine->is_incomplete = quarantine->is_incomplete && stele_integrity_is_relied_on(partition);
-    if (partition->state == STELE_PARTITION_OPEN && stele_partition__has_hole(partition)) {
-        stele_partition__cancel_cleaning(partition);
-        if (!is_named_leader(partition) && !partition->is_held && STELE_GUARD(140))
-            stele_partition__quarantine(partition);
+    if (partition->state == STELE_PARTITION_OPEN && stele_partition__has_hole(partition) &&
+        !is_named_leader(partition) && !stele_partition__is_held(partition) && STELE_GUARD(140)) {
+        partition->open.written_end = stele_log_end_offset(partition->log);
+        stele_partition__set_state(partition, STELE_PARTITION_QUARANTINED);
+        stele_integrity_log_hole(partition);
     }
     if (needs_attention(partition))
         stele_shard_arm(shard, &quarantine->timer, stele_env_mono_ms(shard->env));
@@ -216,6 +214,6 @@ void stele_quarantine_look(struct stele_partition *partition)
 
 void stele_quarantine_init(struct stele_partition *partition)
 {
-    partition->quarantine.fetched_epoch = partition->quarantine.covered_epoch = -1;
+    partition->quarantine.covered_epoch = -1;
     stele_timer_init(&partition->quarantine.timer, timer_fired);
 }

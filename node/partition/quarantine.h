@@ -18,11 +18,12 @@
 struct stele_partition;
 
 struct stele_quarantine {
+    bool is_damaged;        /* for metrics and the doctor: from the damage until the replica is back in the ISR */
     bool is_incomplete;     /* until the metadata shows it outside the ISR and the ELR */
     bool distrusts_history; /* files were lost or rolled back, so what precedes the hole may be of another history */
     bool has_warned;        /* that the leader cannot help */
-    int32_t fetched_epoch;  /* the leader epoch in which it last had a role; -1: none */
     int32_t covered_epoch;  /* the leader epoch whose leader was found to cover it; -1: none */
+    int64_t covered_end_offset; /* of that leader's log */
     struct stele_timer timer;
     struct stele_link *link; /* on which `call` asks the leader; NULL: no call is under way */
     struct stele_call call;
@@ -31,10 +32,16 @@ struct stele_quarantine {
 };
 
 void stele_quarantine_init(struct stele_partition *partition);
-/** Applies the rule after the log or the metadata has changed. It may quarantine the replica, but frees no log. */
+/** Applies the rule after the log or the metadata has changed. */
 void stele_quarantine_look(struct stele_partition *partition);
-/** Ends the quarantine if that is due and nothing uses the log. The log may be freed. */
-void stele_quarantine_go_on(struct stele_partition *partition);
+enum stele_quarantine_exit {
+    STELE_QUARANTINE_STAYS,
+    STELE_QUARANTINE_SERVES,
+    STELE_QUARANTINE_REOPENS,   /* it has no log */
+    STELE_QUARANTINE_SETS_ASIDE /* by `out_plan`, and then reopens */
+};
+/** Of a quarantined partition that nothing uses: what the caller must do with it now. */
+enum stele_quarantine_exit stele_quarantine_leave(struct stele_partition *partition, struct stele_set_aside *out_plan);
 /** Asks nobody anything until the next look. */
 void stele_quarantine_stop(struct stele_partition *partition);
 

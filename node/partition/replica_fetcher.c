@@ -166,7 +166,7 @@ static void take_result(struct stele_replica_fetcher *fetcher, const struct requ
         return;
     struct stele_follower_ticket ticket = *known;
     if (result->err != STELE_OK || result->diverging_epoch >= 0 || result->records_bytes > 0 ||
-        result->gap_end_offset > 0 || partition->is_held)
+        result->gap_end_offset > 0 || stele_partition__is_held(partition))
         line->is_used_up = true;
     struct stele_replica_answer answer = {.answer = answer_of(result), .bytes = bytes, .count = result->records_bytes};
     stele_fetcher_touch(&line->entry);
@@ -252,7 +252,7 @@ static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica
     struct stele_shard *shard = fetcher->shard;
     struct stele_follower_question question;
     struct stele_log_view view = stele_replica__view(partition);
-    if (partition->replica.cut != STELE_CUT_NONE || stele_replica__is_held_back(partition) ||
+    if (!stele_replica__follows(partition) || stele_replica__is_held_back(partition) ||
         !stele_follower_fetch(&partition->replica.follower, stele_env_mono_ms(shard->env), &view, &question))
         return;
     if (stele_partition__is_refetching(partition) && STELE_GUARD(144)) /* invariant 3 of refetch.h */

@@ -100,8 +100,6 @@ void stele_log_set_config(struct stele_log *log, const struct stele_log_config *
 bool stele_log_is_failed(const struct stele_log *log);
 /** Changes whenever positions in its files become void: at every truncation and every swap. */
 int64_t stele_log_cut_count(const struct stele_log *log);
-/** Fails the log. */
-void stele_log_unreadable(struct stele_log *log);
 /** Raised by whoever knows (one node: the end offset after every append). Lower values are ignored but by truncation.
  */
 void stele_log_set_high_watermark(struct stele_log *log, int64_t offset);

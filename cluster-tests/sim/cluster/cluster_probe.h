@@ -19,7 +19,7 @@ static inline bool cluster_probe_is_removed(const struct stele_partition *of)
 /** Its `log` is the one that it is using, or was using when it went offline. */
 static inline bool cluster_probe_uses_log(const struct stele_partition *of)
 {
-    return of->state != STELE_PARTITION_OPENING && of->state != STELE_PARTITION_QUARANTINED && of->log != NULL;
+    return !of->points.are_frozen && of->log != NULL;
 }
 
 /** Its log has been opened but is not in use, as while it is quarantined. */
