@@ -63,13 +63,31 @@ static enum stele_err end_of_reading(struct stele_log *log, int at, int64_t from
     return STELE_OK;
 }
 
+struct header_walk {
+    struct stele_log_cursor cursor;
+    int64_t certain_pos; /* the cursor's, or that of the last batch if it left a gap */
+};
+
+/* A base offset that has grown looks like a legal gap, until the next batch overlaps it. */
+static bool follow_header(void *arg, const struct stele_batch_header *header)
+{
+    struct header_walk *walk = arg;
+    const struct stele_log_cursor before = walk->cursor;
+    if (!stele_log__advance(&walk->cursor, header))
+        return false;
+    walk->certain_pos = header->base_offset > before.next_offset ? before.pos : walk->cursor.pos;
+    return true;
+}
+
 /* Lowers `*inout_bytes` to the batches whose headers follow each other. That the first one is right shows only by what
  * comes after it, unless the place was examined. Errors: CORRUPT (that is in doubt), IO, NO_MEMORY. */
 static enum stele_err check_headers(struct stele_log *log, int at, const struct stele_read *read,
                                     const struct stele_slice *slice, bool is_examined, int64_t *inout_bytes)
 {
     struct stele_segment *seg = log->segments[at];
-    struct stele_log_cursor cursor = {
+    struct header_walk walk = {.certain_pos = slice->pos};
+    walk.cursor = (struct stele_log_cursor){
+        .pos = slice->pos,
         .next_offset = stele_min_i64(slice->base_offset, stele_max_i64(read->offset, seg->base_offset)),
         .gaps_below = log->compaction.state.gaps_below,
         .bound = stele_log__bound(log, at),
@@ -78,8 +96,11 @@ static enum stele_err check_headers(struct stele_log *log, int at, const struct 
     const int64_t end = stele_max_i64(slice->pos + *inout_bytes, second + !is_examined);
     int64_t pos = slice->pos;
     enum stele_err err =
-        stele_segment_walk(seg, &pos, stele_min_i64(end, sound_bytes(log, seg, pos)), stele_log__advance, &cursor);
-    if (err == STELE_OK && second == seg->bytes && cursor.bound > stele_max_i64(cursor.next_offset, cursor.gaps_below))
+        stele_segment_walk(seg, &pos, stele_min_i64(end, sound_bytes(log, seg, pos)), follow_header, &walk);
+    if (err == STELE_CORRUPT)
+        pos = stele_min_i64(pos, walk.certain_pos);
+    if (err == STELE_OK && second == seg->bytes &&
+        walk.cursor.bound > stele_max_i64(walk.cursor.next_offset, walk.cursor.gaps_below))
         err = STELE_CORRUPT;
     if (err != STELE_CORRUPT || pos < second + !is_examined)
         return err;
