@@ -12,7 +12,8 @@ static bool has_epoch_at(const struct stele_salvage_copy *copy, const struct ste
     return stele_epoch_cache_epoch_at(&copy->epochs, run->end - 1) == run->epoch;
 }
 
-/* A single batch whose epoch is not in its copy's file is corrupt, unless it is in order and another input has it. */
+/* A single batch whose epoch is not in its copy's file is corrupt, unless it is in order and another input has it.
+ * A set-aside has no such file, so there the batches before and after it suffice. */
 static void drop_corrupt_epochs(struct stele_salvaging *s, struct stele_salvage_copy *copy)
 {
     int kept = 0;
@@ -20,6 +21,7 @@ static void drop_corrupt_epochs(struct stele_salvaging *s, struct stele_salvage_
         struct stele_salvage_run run = copy->runs[i];
         const bool is_in_order = (kept == 0 || copy->runs[kept - 1].epoch <= run.epoch) &&
                                  (i + 1 == copy->run_count || run.epoch <= copy->runs[i + 1].epoch);
+        run.is_confirmed |= is_in_order && copy->epochs.count == 0 && i + 1 < copy->run_count;
         for (int k = 0; k < s->copy_count && is_in_order && !run.is_confirmed; k++)
             run.is_confirmed = s->copies[k].dir != copy->dir && has_epoch_at(&s->copies[k], &run);
         if (run.is_confirmed || !STELE_GUARD(181)) {
@@ -78,6 +80,10 @@ static bool agree(const struct stele_salvaging *s, const struct stele_salvage_co
     int32_t tried = -1;
     if (last_epoch(copy) >= 0 && last_epoch(copy) == last_epoch(chosen))
         copy->agreed = copy->end;
+    for (const struct stele_salvage_copy *aside = copy + 1; aside < s->copies + s->copy_count; aside++) {
+        if (copy->aside == 0 && aside->dir == copy->dir && aside->first_base == copy->end && aside->agreed > copy->end)
+            copy->agreed = copy->end; /* they were one log */
+    }
     for (int i = copy->run_count - 1; i >= 0 && copy->runs[i].end > copy->agreed; i--) {
         const struct stele_salvage_run *run = &copy->runs[i];
         if (run->epoch == tried || run->epoch < 0)
@@ -253,9 +259,11 @@ static void tell_missing(struct stele_salvaging *s, const struct stele_salvage_p
         for (int i = 0; i < copy->run_count && copy->runs[i].first < piece->end; i++) {
             const int64_t first = stele_max_i64(copy->runs[i].first, piece->first);
             const int64_t end = stele_min_i64(stele_min_i64(copy->runs[i].end, copy->agreed), piece->end);
-            if (first < end)
+            if (first < end && first >= copy->lost_below)
                 tell(s, STELE_SALVAGE_STALE, copy->dir, first, end);
         }
+        if (piece->first < copy->lost_below)
+            tell(s, STELE_SALVAGE_STALE, copy->dir, piece->first, stele_min_i64(piece->end, copy->lost_below));
     }
 }
 

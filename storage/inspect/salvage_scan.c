@@ -1,11 +1,11 @@
 /* Finds the runs of valid batches in the segments of an input. */
 #include "base/crc32c.h"
 #include "base/guard.h"
+#include "storage/files/log_state.h"
 #include "storage/inspect/salvage_struct.h"
-#include "storage/segment/segment.h"
+#include "storage/recovery/set_aside.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum { STATE_BYTES_MAX = 1 << 28 };
@@ -170,9 +170,10 @@ static enum stele_err scan_segment(struct stele_salvaging *s, const struct stele
                        .first = reading.next, .end = entry->next_offset, .epoch = -1, .is_confirmed = true});
 }
 
-/* A state that cannot be read is none: gaps then count as missing. Kafka keeps only its cleaner's offset. */
-static enum stele_err load_state(struct stele_salvaging *s, const struct stele_salvage_copy *copy,
-                                 int64_t cleaned_offset, struct stele_compaction_file *out_state)
+/* `cleaned_offset` tells of a clean where the state cannot be read, or where Kafka kept none. Nobody knows then which
+ * tombstones are gone, so the cleaned batches count only if there is no other input to mix them with. */
+static enum stele_err load_state(struct stele_salvaging *s, struct stele_salvage_copy *copy, int64_t cleaned_offset,
+                                 struct stele_compaction_file *out_state)
 {
     char name[64] = STELE_COMPACTION_FILE, path[STELE_PATH_BYTES];
     uint8_t *bytes = NULL;
@@ -185,8 +186,12 @@ static enum stele_err load_state(struct stele_salvaging *s, const struct stele_s
     if (err == STELE_OK)
         err = stele_compaction_file_parse(s->env->mem, bytes, count, out_state);
     stele_mem_free(s->env->mem, bytes);
-    if (err == STELE_NOT_FOUND && copy->aside == 0 && cleaned_offset > 0)
-        out_state->state.gaps_below = out_state->state.tombstone_horizon = cleaned_offset;
+    copy->lost_below = err == STELE_OK ? out_state->lost_below : copy->aside == 0 ? cleaned_offset : 0;
+    if (copy->lost_below > 0 && s->options->input_count == 1) {
+        out_state->state.gaps_below = stele_max_i64(out_state->state.gaps_below, copy->lost_below);
+        out_state->state.tombstone_horizon = stele_max_i64(out_state->state.tombstone_horizon, copy->lost_below);
+        out_state->lost_below = copy->lost_below = 0;
+    }
     return err == STELE_NO_MEMORY ? err : STELE_OK;
 }
 
@@ -242,14 +247,20 @@ static enum stele_err see_file(void *arg, const char *name)
     struct stele_salvaging *s = listing->s;
     struct stele_salvage_segment segment = {.limit = INT64_MAX};
     const char *suffix = "";
+    struct stele_aside_name parts;
     int64_t aside = 0;
     if (!stele_segment_name_parse(name, &segment.base, &suffix) || strlen(name) >= sizeof(segment.name))
         return STELE_OK;
-    if (strncmp(suffix, ".log.aside-", 11) == 0) {
-        char *rest = NULL;
-        aside = strtoll(suffix + 11, &rest, 10);
-        segment.limit = -strtoll(rest, NULL, 10);
+    memcpy(segment.name, name, strlen(name));
+    char *kept = strstr(segment.name, ".kept"); /* retired by a replica that was elected before it had refetched */
+    if (kept != NULL)
+        *kept = 0;
+    if (stele_aside_name_parse(segment.name, &parts)) {
+        aside = parts.copy;
+        segment.limit = parts.end_offset;
     }
+    if (kept != NULL)
+        *kept = '.';
     const bool is_segment = aside > 0 || strcmp(suffix, ".log") == 0;
     if (!is_segment && strcmp(suffix, ".snapshot") != 0)
         return STELE_OK;
@@ -262,7 +273,6 @@ static enum stele_err see_file(void *arg, const char *name)
     struct stele_salvage_segment *segments = stele_salvage__grow(s, s->segments, s->segment_count, sizeof(segment));
     if (segments == NULL)
         return STELE_NO_MEMORY;
-    memcpy(segment.name, name, strlen(name));
     s->segments = segments;
     segments[s->segment_count++] = segment;
     return STELE_OK;
@@ -273,14 +283,17 @@ enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir, i
 {
     struct listing listing = {.s = s, .dir = dir, .first_copy = s->copy_count};
     const int first_segment = s->segment_count;
+    struct stele_log_state state = STELE_LOG_STATE_NONE;
     int at = 0;
     enum stele_err err = find_copy(&listing, 0, &at);
     if (err == STELE_OK)
         err = s->env->vfs->ops->list(s->env->vfs, dir, see_file, &listing);
+    if (err == STELE_OK)
+        err = stele_log_state_read(s->env->vfs, dir, &state);
     if (err != STELE_OK)
         return err;
     struct stele_salvage_copy *log = &s->copies[at];
-    log->start = stele_max_i64(start, 0);
+    log->start = stele_max_i64(stele_max_i64(start, state.first_base), 0);
     log->high_watermark = at + 1 == s->copy_count ? high_watermark : -1; /* else it may be that of what is set aside */
     log->end = stele_max_i64(log->end, log->high_watermark);
     err = stele_epoch_cache_load(&log->epochs, s->env->vfs, dir);
@@ -289,6 +302,6 @@ enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir, i
         err = STELE_OK;
     }
     for (; at < s->copy_count && err == STELE_OK; at++)
-        err = scan_copy(s, at, first_segment, cleaned_offset);
+        err = scan_copy(s, at, first_segment, stele_max_i64(cleaned_offset, state.cleaned_to));
     return err;
 }

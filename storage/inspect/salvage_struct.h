@@ -27,6 +27,7 @@ struct stele_salvage_copy {
     int64_t start;          /* it has deleted the records below on purpose */
     int64_t high_watermark; /* -1: not known */
     int64_t end;            /* it has held at least the offsets below */
+    int64_t lost_below;     /* it was compacted below this offset, and has lost the state of that */
     struct stele_compaction compaction;
     struct stele_epoch_cache epochs;
     struct stele_salvage_run *runs; /* ascending */

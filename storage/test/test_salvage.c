@@ -3,6 +3,7 @@
 #include "storage/files/checkpoint.h"
 #include "storage/inspect/salvage.h"
 #include "storage/inspect/verify.h"
+#include "storage/recovery/set_aside.h"
 #include "storage/test/clean_world.h"
 
 #include <stdio.h>
@@ -319,6 +320,35 @@ static void test_set_aside_segments_are_read(void **state)
     clean_expect(c, "0a 1b 2c 3d 4e 5f");
 }
 
+static void note_finding(void *arg, const struct stele_finding *finding)
+{
+    char *text = arg;
+    (void)snprintf(text + strlen(text), 1024 - strlen(text), "%s; ", finding->text);
+}
+
+static void test_verify_names_set_aside_segments_and_unreadable_sectors(void **state)
+{
+    struct clean_world *c = *state;
+    struct stele_verify_report report;
+    char text[1024] = "";
+    const struct stele_verify_options options = {.found = note_finding, .arg = text};
+    clean_write(c, "a b | c d");
+    take_copy(c, 0);
+    assert_ok(stele_set_aside_run(&c->w.test.env, dirs[0], &(struct stele_set_aside){.offset = 2, .end_offset = 4}));
+    world_drop(&c->w);
+    c->w.open.dir = dirs[0];
+    world_open(&c->w);
+    world_stop(&c->w);
+    set_point(c, 0, STELE_HIGH_WATERMARK_FILE, 4);
+    assert_ok(stele_verify(&c->w.test.env, "a", &options, &report));
+    assert_string_equal(text, "set aside until the replica has refetched it; ");
+    assert_int_equal(report.damages, 0);
+    assert_string_equal(salvage(c, 1, NULL).text, "a0-3");
+    assert_ok(sim_disk_spoil(c->w.disk, "a/t-0/00000000000000000000.log", 0, 1));
+    assert_ok(stele_verify(&c->w.test.env, "a", &options, &report));
+    assert_non_null(strstr(text, "the disk cannot read the sector"));
+}
+
 static void clean_out_tombstones(struct clean_world *c)
 {
     assert_ok(clean_run(c));
@@ -337,6 +367,35 @@ static void test_an_old_copy_does_not_bring_a_deleted_key_back(void **state)
     take_copy(c, 1);
     corrupt(c, 1, 2);
     expect(c, 2, "b0-0 ?1-2 ~a1-2 b3-6");
+}
+
+static void test_a_copy_without_its_compaction_state_is_not_mixed(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "xk ky z |");
+    assert_ok(clean_run(c));
+    take_copy(c, 0);
+    take_copy(c, 1);
+    world_delete(&c->w, join(dirs[0], STELE_COMPACTION_FILE));
+    corrupt(c, 1, 0);
+    assert_string_equal(salvage(c, 2, NULL).text, "?0-1 ~a0-1 a2-4");
+    expect(c, 1, "a0-4");
+    clean_expect(c, "0x 2k 3y 4z");
+}
+
+static void test_a_log_joins_its_set_aside_segments_at_a_new_epoch(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "a b | ^ c ^ d e");
+    take_copy(c, 0);
+    world_drop(&c->w);
+    assert_ok(stele_set_aside_run(&c->w.test.env, dirs[0], &(struct stele_set_aside){.offset = 2, .end_offset = 5}));
+    c->w.open.dir = dirs[0];
+    world_open(&c->w);
+    world_stop(&c->w);
+    assert_string_equal(salvage(c, 1, NULL).text, "a0-4");
+    assert_ok(stele_set_aside_retire(&c->w.test.env, dirs[0], &(struct stele_log_aside){0}));
+    expect(c, 1, "a0-4");
 }
 
 static void test_a_copy_that_was_compacted_in_another_history_is_left_out(void **state)
@@ -519,8 +578,11 @@ int main(int argc, char **argv)
         WORLD_TEST(test_the_end_of_an_epoch_in_a_hole_needs_a_committed_copy),
         WORLD_TEST(test_deleted_records_stay_deleted_but_a_lost_front_is_filled),
         WORLD_TEST(test_set_aside_segments_are_read),
+        WORLD_TEST(test_verify_names_set_aside_segments_and_unreadable_sectors),
         WORLD_TEST(test_an_old_copy_does_not_bring_a_deleted_key_back),
         WORLD_TEST(test_a_copy_that_was_compacted_in_another_history_is_left_out),
+        WORLD_TEST(test_a_copy_without_its_compaction_state_is_not_mixed),
+        WORLD_TEST(test_a_log_joins_its_set_aside_segments_at_a_new_epoch),
         WORLD_TEST(test_refusals),
         cmocka_unit_test(test_a_crash_or_a_full_disk_leaves_no_partial_output),
         cmocka_unit_test(test_random_damage),
