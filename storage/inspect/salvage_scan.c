@@ -252,15 +252,10 @@ static enum stele_err see_file(void *arg, const char *name)
     if (!stele_segment_name_parse(name, &segment.base, &suffix) || strlen(name) >= sizeof(segment.name))
         return STELE_OK;
     memcpy(segment.name, name, strlen(name));
-    char *kept = strstr(segment.name, ".kept"); /* retired by a replica that was elected before it had refetched */
-    if (kept != NULL)
-        *kept = 0;
-    if (stele_aside_name_parse(segment.name, &parts)) {
+    if (stele_aside_name_parse(name, &parts)) {
         aside = parts.copy;
         segment.limit = parts.end_offset;
     }
-    if (kept != NULL)
-        *kept = '.';
     const bool is_segment = aside > 0 || strcmp(suffix, ".log") == 0;
     if (!is_segment && strcmp(suffix, ".snapshot") != 0)
         return STELE_OK;

@@ -172,8 +172,10 @@ static enum stele_err see_file(struct stele_verifying *v, const char *name, cons
         return STELE_OK;
     }
     if (stele_aside_name_parse(name, &aside)) {
-        v->has_aside = true;
-        stele_verify__found(v, STELE_FINDING_CRASH, path, -1, "set aside until the replica has refetched it");
+        v->has_aside |= !aside.is_kept;
+        stele_verify__found(v, STELE_FINDING_CRASH, path, -1,
+                            aside.is_kept ? "set aside and never refetched: salvage or delete it"
+                                          : "set aside until the replica has refetched it");
         return STELE_OK;
     }
     if (is_metadata_snapshot(name, &epoch))
