@@ -135,20 +135,19 @@ def load(cluster: Cluster) -> Iterator[list[str]]:
 
 
 def heal(cluster: Cluster, node: Node, damage: Callable[[Node, Path, int], None]) -> None:
-    """A consumer finds the flipped byte of a leader, and gets its records from the next. The scrubber finds any other."""
+    """A consumer finds the damage of a leader, and gets its records from the next. The scrubber finds any other."""
     is_leader = cluster.leader("orders") is node
-    is_read = is_leader and damage is flipped_byte
     segment, pos = middle(node)
     bases = [int(path.stem) for path in segments(node)]
     first, end = int(segment.stem), bases[bases.index(int(segment.stem)) + 1]
     refetches, fetched = (node.metric("stele_repaired_ranges_total"), node.metric("stele_repaired_bytes_total"))
     reports = node.log_text().count("this replica is incomplete")
-    scrub(cluster, not is_read)
+    scrub(cluster, not is_leader)
     damage(node, segment, pos)
     command = cluster.command("consume", "orders", "-p", 0, "--from", first, "--to", end, "-f", "%o\n")
     offsets = cluster.work / "offsets"
     with offsets.open("w") as out:
-        consumer = cluster.spawn(command, stdout=out) if is_read else None
+        consumer = cluster.spawn(command, stdout=out) if is_leader else None
     wait_for("the damage", lambda: node.log_text().count("this replica is incomplete") > reports, PATIENCE, 0.01)
     found = time.monotonic()
     scrub(cluster, False)
