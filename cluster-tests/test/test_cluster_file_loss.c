@@ -386,7 +386,7 @@ static void refill_with_segment_bytes(const char *bytes)
 }
 
 /* The backup holds offsets 0 to 99 in one segment. The live segment from 90 on begins in an older epoch than the backup
- * ends with, and goes further. Together the files still hold every record. */
+ * ends with, and goes further. Files of two copies are not trusted, so the replica fetches all again. */
 static void test_older_files_overlap_the_segments(void **unused)
 {
     (void)unused;
@@ -412,7 +412,7 @@ static void test_older_files_overlap_the_segments(void **unused)
         cluster_nodes_start(&cluster);
         expect_restored();
         assert_int_equal(stele_log_bytes(replica(victim)->log), stele_log_bytes(replica(controller)->log));
-        assert_int_equal(incomplete_reports, 0);
+        assert_true(incomplete_reports > 0);
         tear_down();
     }
 }

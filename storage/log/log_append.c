@@ -120,8 +120,8 @@ static enum stele_err take_all(struct appending *a)
     return STELE_OK;
 }
 
-static enum stele_err read_control(struct stele_env *env, const uint8_t *batch, const struct stele_batch_header *header,
-                                   struct stele_control *out_control)
+enum stele_err stele_log__read_control(struct stele_env *env, const uint8_t *batch,
+                                       const struct stele_batch_header *header, struct stele_control *out_control)
 {
     struct stele_record_walker walker;
     struct stele_record record;
@@ -154,7 +154,7 @@ static enum stele_err check_producers(struct appending *a, struct stele_duplicat
         struct stele_control *control = has_control(header) ? &log->controls[i] : NULL;
         enum stele_err err = STELE_OK;
         if (control != NULL)
-            err = read_control(log->env, at, header, control);
+            err = stele_log__read_control(log->env, at, header, control);
         if (err == STELE_OK)
             err = stele_producers_check(log->producers, header, control, a->in->origin, &is_duplicate, out_duplicate);
         if (err == STELE_OK && !is_duplicate)

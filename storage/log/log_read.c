@@ -304,9 +304,7 @@ static enum stele_err upper_bound(struct stele_log *log, int at, const struct st
     enum stele_err err = stele_segment_offset_after(log->segments[at], slice->pos + (int64_t)slice->bytes, &offset);
     if (err != STELE_OK && err != STELE_END)
         return err;
-    *out_offset = err == STELE_OK               ? offset
-                  : at + 1 < log->segment_count ? log->segments[at + 1]->base_offset
-                                                : log->log_end_offset;
+    *out_offset = err == STELE_OK ? offset : stele_log__bound(log, at);
     return STELE_OK;
 }
 

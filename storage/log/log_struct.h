@@ -122,6 +122,10 @@ STELE_MUST_CHECK enum stele_err stele_log__pin_range(struct stele_segment *seg, 
                                                      struct stele_slice *out);
 /** Replays producer state up to `offset` from the newest snapshot at or below it and the batches after. */
 STELE_MUST_CHECK enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset);
+/** The first record of a whole control batch that has one. */
+STELE_MUST_CHECK enum stele_err stele_log__read_control(struct stele_env *env, const uint8_t *batch,
+                                                        const struct stele_batch_header *header,
+                                                        struct stele_control *out_control);
 /** Rolls to a base above the log end offset. Errors: as stele_log_skip_to. */
 STELE_MUST_CHECK enum stele_err stele_log__roll_over_gap(struct stele_log *log, int64_t base_offset,
                                                          enum stele_reason reason);

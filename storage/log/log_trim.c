@@ -43,23 +43,13 @@ static enum stele_err load_snapshot(struct stele_log *log, int64_t offset)
 
 static enum stele_err apply_scanned(struct stele_log *log, const struct stele_scanned *batch)
 {
-    struct stele_record_walker walker;
-    struct stele_record record;
     struct stele_control control;
     struct stele_completed_txn txn;
     bool has_control =
         (batch->header.attributes & STELE_BATCH_CONTROL) != 0 && batch->header.record_count > 0 && batch->batch != NULL;
     enum stele_err err = stele_producers_reserve(log->producers, batch->header.producer_id, 1);
-    if (err == STELE_OK && has_control) {
-        err =
-            stele_record_walker_init(&walker, log->env->mem, batch->batch, (size_t)batch->bytes, (size_t)batch->bytes);
-        if (err != STELE_OK)
-            return err;
-        err = stele_record_next(&walker, &record);
-        if (err == STELE_OK)
-            err = stele_control_read(&record, &control);
-        stele_record_walker_deinit(&walker);
-    }
+    if (err == STELE_OK && has_control)
+        err = stele_log__read_control(log->env, batch->batch, &batch->header, &control);
     if (err == STELE_OK)
         (void)stele_producers_apply(log->producers, &batch->header, has_control ? &control : NULL, &txn);
     return err;

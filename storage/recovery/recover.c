@@ -96,199 +96,74 @@ static enum stele_err open_segments(struct stele_recovery *rec)
     return STELE_OK;
 }
 
-/* True when the epochs of the first `count` segments are not what their first batch and, after an unclean stop, their
- * last one (rec->last_epoch) say. */
-static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int count, bool *out_are_wrong)
+/* The epoch of the batch that holds `*inout_offset`, or of the next one of its segment, to whose base the offset is
+ * then raised; -1: none is known. */
+static enum stele_err epoch_from(struct stele_recovery *rec, int64_t *inout_offset, int32_t *out_epoch)
 {
-    struct stele_log *log = rec->log;
+    struct stele_segment *seg = rec->log->segments[stele_log__floor(rec->log, *inout_offset)];
     struct stele_batch_header header;
-    int64_t bytes = 0;
-    int32_t epoch = -1;
-    enum stele_err err = STELE_END;
-    for (int at = 0; at < count && err == STELE_END && !rec->had_epochs; at++) {
-        err = stele_segment_header_at(log->segments[at], 0, &header, &bytes);
-        if (err == STELE_OK)
-            epoch = header.partition_leader_epoch;
-    }
-    if (err != STELE_OK && err != STELE_END && err != STELE_CORRUPT)
-        return err;
-    *out_are_wrong =
-        epoch >= 0 ||
-        (rec->last_epoch >= 0 &&
-         rec->last_epoch != stele_epoch_cache_epoch_at(&log->epochs, log->segments[count]->base_offset - 1));
-    return STELE_OK;
-}
-
-/* The batch that holds `offset`, or the next one of its segment, checksum and all. END: none is known there. */
-static enum stele_err batch_from(struct stele_recovery *rec, int64_t offset, struct stele_batch_header *out_header)
-{
-    struct stele_segment *seg = rec->log->segments[stele_log__floor(rec->log, offset)];
-    struct stele_file *file = NULL;
-    struct stele_scanned batch;
     int64_t pos = 0;
-    enum stele_err err = stele_segment_find(seg, offset, &pos, out_header);
+    const enum stele_err err = stele_segment_find(seg, *inout_offset, &pos, &header);
+    *out_epoch = err == STELE_OK ? header.partition_leader_epoch : -1;
     if (err == STELE_OK)
-        err = stele_cached_file_pin(seg->file, &file);
-    if (err != STELE_OK)
-        return err == STELE_CORRUPT ? STELE_END : err;
-    err = stele_scan_start(&rec->scan, file, pos, seg->bytes);
-    if (err == STELE_OK)
-        err = stele_scan_next(&rec->scan, &batch);
-    stele_cached_file_unpin(seg->file);
-    if (err == STELE_OK)
-        *out_header = batch.header;
-    return err == STELE_CORRUPT ? STELE_END : err;
+        *inout_offset = stele_max_i64(*inout_offset, header.base_offset);
+    return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
 }
 
-/* The same, but END also in a hole. */
-static enum stele_err batch_at(struct stele_recovery *rec, int64_t offset, struct stele_batch_header *out_header)
-{
-    enum stele_err err = batch_from(rec, offset, out_header);
-    return err == STELE_OK && out_header->base_offset > offset ? STELE_END : err;
-}
-
-/* Does the entry contradict the batches at its start: no checksum is in the file. */
-static enum stele_err is_entry_wrong(struct stele_recovery *rec, const struct stele_epoch_entry *entry,
-                                     bool *out_is_wrong)
-{
-    struct stele_batch_header header;
-    bool is_start = entry->start_offset >= rec->start, is_wrong = false;
-    int64_t offset = is_start ? entry->start_offset : rec->start;
-    enum stele_err err = batch_from(rec, offset, &header);
-    if (err == STELE_OK && header.base_offset > offset) /* a hole: what stood there was of the epoch or a later one */
-        is_wrong = header.partition_leader_epoch >= 0 && header.partition_leader_epoch < entry->epoch;
-    else if (err == STELE_OK)
-        is_wrong = header.partition_leader_epoch >= 0 &&
-                   (header.partition_leader_epoch != entry->epoch || (is_start && header.base_offset != offset));
-    if ((err == STELE_OK || err == STELE_END) && !is_wrong && offset > rec->start) {
-        err = batch_at(rec, offset - 1, &header);
-        is_wrong = err == STELE_OK && header.partition_leader_epoch >= entry->epoch;
-    }
-    *out_is_wrong = is_wrong;
-    return err == STELE_END ? STELE_OK : err;
-}
-
-/* The first entry's start is where the log began when the file was written, which a start without its checkpoint does
- * not know: it is moved down as far as the batches agree. Where those below are of an older epoch, the file lacks it.
- */
-static enum stele_err settle_first_entry(struct stele_recovery *rec, struct stele_epoch_entry *entry,
-                                         bool *out_is_wrong)
-{
-    struct stele_batch_header header;
-    bool is_wrong = false;
-    enum stele_err err = batch_at(rec, stele_max_i64(entry->start_offset, rec->start), &header);
-    if (err == STELE_OK)
-        is_wrong = header.partition_leader_epoch >= 0 && header.partition_leader_epoch != entry->epoch;
-    if ((err == STELE_OK || err == STELE_END) && !is_wrong && entry->start_offset > rec->start) {
-        err = batch_from(rec, rec->start, &header);
-        if (err == STELE_OK && header.partition_leader_epoch == entry->epoch)
-            entry->start_offset = rec->start;
-        else if (err == STELE_OK)
-            is_wrong = header.partition_leader_epoch >= 0 && header.partition_leader_epoch < entry->epoch;
-    }
-    *out_is_wrong = is_wrong;
-    return err == STELE_END ? STELE_OK : err;
-}
-
-/* Asks every entry that the batches below `end` can tell of. */
-static enum stele_err is_any_entry_wrong(struct stele_recovery *rec, int64_t end, bool *inout_is_wrong)
+/* Compares the epochs with the batches on both sides of each entry, and with the first and the last batch below `end`.
+ * The first entry starts where the log began when the file was written, which the checkpoint may not have recorded. */
+static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, bool *out_are_wrong)
 {
     struct stele_epoch_cache *epochs = &rec->log->epochs;
     enum stele_err err = STELE_OK;
-    for (int i = 0; i < epochs->count && err == STELE_OK && !*inout_is_wrong; i++) {
-        struct stele_epoch_entry *entry = &epochs->entries[i];
-        bool is_passed = i + 1 < epochs->count && epochs->entries[i + 1].start_offset <= rec->start;
-        if (is_passed || stele_max_i64(entry->start_offset, rec->start) >= end)
-            continue;
-        err = i == 0 ? settle_first_entry(rec, entry, inout_is_wrong) : is_entry_wrong(rec, entry, inout_is_wrong);
+    *out_are_wrong = false;
+    if (rec->epochs.count > 0 && epochs->count > 0 && epochs->entries[0].start_offset <= rec->start)
+        return STELE_OK; /* a batch that contradicts a file with the right checksum is corrupt itself */
+    for (int i = -1; i <= 2 * epochs->count && err == STELE_OK && !*out_are_wrong; i++) {
+        int64_t offset = i < 0                    ? rec->start
+                         : i == 2 * epochs->count ? end - 1
+                                                  : epochs->entries[i / 2].start_offset - i % 2;
+        int32_t epoch = -1;
+        if (offset >= rec->start && offset < end)
+            err = epoch_from(rec, &offset, &epoch);
+        if (i < 0 && epochs->count > 0 && epoch == epochs->entries[0].epoch)
+            epochs->entries[0].start_offset = stele_min_i64(epochs->entries[0].start_offset, rec->start);
+        *out_are_wrong = epoch >= 0 && epoch != stele_epoch_cache_epoch_at(epochs, offset);
     }
-    if (err == STELE_OK && !*inout_is_wrong && end > rec->start) { /* an entry may be missing */
-        struct stele_batch_header header;
-        err = batch_at(rec, end - 1, &header);
-        *inout_is_wrong = err == STELE_OK && header.partition_leader_epoch >= 0 &&
-                          header.partition_leader_epoch != stele_epoch_cache_epoch_at(epochs, end - 1);
-        err = err == STELE_END ? STELE_OK : err;
-    }
-    return err;
+    return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "its batches cannot be read");
 }
 
-/* A file that does not parse, or is not what the batches say, is rebuilt from those of the first `count` segments; the
- * scan of the others adds theirs. */
+/* Rebuilds the epochs from the first `count` segments, which end at `end`, if they are not what the batches say. */
+static enum stele_err check_epochs(struct stele_recovery *rec, int count, int64_t end)
+{
+    bool are_wrong = false;
+    const enum stele_err err = are_epochs_wrong(rec, end, &are_wrong);
+    if (err != STELE_OK || !are_wrong)
+        return err;
+    stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name, "leader-epoch-checkpoint does not match the log",
+                0, 0, 0);
+    return stele_recovery_rebuild_epochs(rec, count);
+}
+
+/* Loads the epochs, and checks those of the first `count` segments. The scan of the others adds theirs. */
 static enum stele_err load_epochs(struct stele_recovery *rec, int count)
 {
     struct stele_log *log = rec->log;
-    bool is_bad = false;
-    enum stele_err err =
-        rec->files.has_epochs ? stele_epoch_cache_load(&log->epochs, rec->env->vfs, log->dir) : STELE_OK;
+    struct stele_epoch_cache *epochs = &log->epochs;
+    enum stele_err err = rec->files.has_epochs ? stele_epoch_cache_load(epochs, rec->env->vfs, log->dir) : STELE_OK;
     if (err != STELE_OK && err != STELE_CORRUPT)
         return stele_recovery_fail(rec, err, NULL, "the file leader-epoch-checkpoint cannot be read");
     if (err == STELE_CORRUPT)
-        stele_epoch_cache_clear(&log->epochs);
-    rec->had_epochs = log->epochs.count > 0 || err == STELE_CORRUPT;
-    is_bad = err == STELE_CORRUPT;
-    /* A batch that contradicts a file with the right checksum is corrupt itself. */
-    if (STELE_GUARD(131) && log->epochs.count > 0 &&
-        stele_epoch_cache_checksum(&log->epochs) == rec->known.epochs_checksum) {
-        err = STELE_OK;
-        for (int i = 0; i < log->epochs.count && err == STELE_OK; i++)
-            err = stele_epoch_cache_assign(&rec->epochs, log->epochs.entries[i].epoch,
-                                           log->epochs.entries[i].start_offset);
-        if (err != STELE_OK || log->epochs.entries[0].start_offset <= rec->start)
-            return err;
+        stele_epoch_cache_clear(epochs);
+    rec->had_epochs = epochs->count > 0 || err == STELE_CORRUPT;
+    err = STELE_OK;
+    if (STELE_GUARD(131) && stele_epoch_cache_checksum(epochs) == rec->known.epochs_checksum) {
+        for (int i = 0; i < epochs->count && err == STELE_OK; i++)
+            err = stele_epoch_cache_assign(&rec->epochs, epochs->entries[i].epoch, epochs->entries[i].start_offset);
     }
-    err = is_bad ? STELE_OK : are_epochs_wrong(rec, count, &is_bad);
-    if (err == STELE_OK && !is_bad && !rec->open->was_clean)
-        err = is_any_entry_wrong(rec, count < log->segment_count ? log->segments[count]->base_offset : rec->start,
-                                 &is_bad);
-    if (err == STELE_OK && is_bad)
-        stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name,
-                    "leader-epoch-checkpoint does not match the log", 0, 0, 0);
-    if (err != STELE_OK)
-        return stele_recovery_fail(rec, err, NULL, "its batches cannot be read");
-    return is_bad ? stele_recovery_rebuild_epochs(rec, count) : STELE_OK;
-}
-
-/* Is the header of the batch at `offset` of that epoch, and does it begin there when it must? */
-static enum stele_err is_header_of(struct stele_recovery *rec, int64_t offset, int32_t epoch, bool must_begin,
-                                   bool *inout_is_right)
-{
-    struct stele_batch_header header;
-    int64_t pos = 0;
-    enum stele_err err =
-        stele_segment_find(rec->log->segments[stele_log__floor(rec->log, offset)], offset, &pos, &header);
-    if (err != STELE_OK && err != STELE_END && err != STELE_CORRUPT)
+    if (err != STELE_OK || count >= log->segment_count)
         return err;
-    *inout_is_right = *inout_is_right && err == STELE_OK && header.partition_leader_epoch == epoch &&
-                      (!must_begin || header.base_offset == offset);
-    return STELE_OK;
-}
-
-/* After a clean stop a look at the headers beside each entry, which are few; what does not fit is looked into. */
-static enum stele_err check_clean_epochs(struct stele_recovery *rec)
-{
-    struct stele_epoch_cache *epochs = &rec->log->epochs;
-    bool is_right = true, is_bad = false;
-    enum stele_err err = STELE_OK;
-    for (int i = 0; i < epochs->count && err == STELE_OK && is_right; i++) {
-        const struct stele_epoch_entry *entry = &epochs->entries[i];
-        bool is_passed = i + 1 < epochs->count && epochs->entries[i + 1].start_offset <= rec->start;
-        int64_t offset = stele_max_i64(entry->start_offset, rec->start);
-        if (is_passed || offset >= rec->end)
-            continue;
-        is_right = i > 0 || entry->start_offset <= rec->start;
-        err = is_header_of(rec, offset, entry->epoch, i > 0 && offset > rec->start, &is_right);
-        if (err == STELE_OK && i > 0 && offset > rec->start)
-            err = is_header_of(rec, offset - 1, epochs->entries[i - 1].epoch, false, &is_right);
-    }
-    if (err == STELE_OK && !is_right)
-        err = is_any_entry_wrong(rec, rec->end, &is_bad);
-    if (err != STELE_OK)
-        return stele_recovery_fail(rec, err, NULL, "its batches cannot be read");
-    if (!is_bad)
-        return STELE_OK;
-    stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name, "leader-epoch-checkpoint does not match the log",
-                0, 0, 0);
-    return stele_recovery_rebuild_epochs(rec, rec->log->segment_count);
+    return check_epochs(rec, count, log->segments[count]->base_offset);
 }
 
 /* True when segment `at` must be read again for its indexes: one is missing, or its transaction index cannot be
@@ -616,9 +491,8 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
         err = heal_sealed(rec, &first, &is_clean);
     if (err == STELE_OK && log->segment_count > 0)
         err = is_clean ? load_clean(rec, &is_clean) : stele_recovery_scan_from(rec, first);
-    if (err == STELE_OK && is_clean && rec->end > rec->start &&
-        (rec->epochs.count == 0 || rec->epochs.entries[0].start_offset > rec->start))
-        err = check_clean_epochs(rec);
+    if (err == STELE_OK && is_clean)
+        err = check_epochs(rec, log->segment_count, rec->end);
     if (err == STELE_OK)
         err = settle_end(rec);
     if (err == STELE_OK)

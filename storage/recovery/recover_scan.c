@@ -42,18 +42,9 @@ struct segment_scan {
 static enum stele_err read_control(struct stele_recovery *rec, const struct stele_scanned *batch,
                                    struct stele_control *out_control)
 {
-    struct stele_record_walker walker;
-    struct stele_record record;
-    if (batch->batch == NULL)
-        return STELE_CORRUPT;
-    enum stele_err err =
-        stele_record_walker_init(&walker, rec->env->mem, batch->batch, (size_t)batch->bytes, STELE_SCAN_BUFFER_BYTES);
-    if (err != STELE_OK)
-        return err == STELE_NO_MEMORY ? err : STELE_CORRUPT;
-    err = stele_record_next(&walker, &record);
-    if (err == STELE_OK)
-        err = stele_control_read(&record, out_control);
-    stele_record_walker_deinit(&walker);
+    const enum stele_err err = batch->batch == NULL
+                                   ? STELE_CORRUPT
+                                   : stele_log__read_control(rec->env, batch->batch, &batch->header, out_control);
     return err == STELE_OK || err == STELE_NO_MEMORY ? err : STELE_CORRUPT;
 }
 
