@@ -405,7 +405,7 @@ static void test_reader_of_follower(void **state)
     end();
 }
 
-/* Ways to rot that a leader does not notice when it sends the batch. */
+/* A leader notices a corrupt offset when it reads the batch, and a corrupt payload when its follower reports it. */
 static const struct {
     const char *name;
     void (*damage)(int32_t node_id, int64_t offset);
@@ -428,7 +428,8 @@ static void test_follower_of_rot(void **state)
         cluster_nodes_start(&cluster);
         cluster_nodes_until(&cluster, is_led_by_another, rots[i].name);
         cluster_nodes_until(&cluster, is_whole, "all are whole");
-        assert_true(metric(others[0], "stele_log_doubts_total") >= 1);
+        if (rots[i].damage == flip_payload)
+            assert_true(metric(others[0], "stele_log_doubts_total") >= 1);
         assert_int_equal(metric(others[0], "stele_repaired_ranges_total"), 1);
         assert_ok(put_sized(-1, RECORDS, 50));
         cluster_nodes_run(&cluster, 2 * SECOND_US);

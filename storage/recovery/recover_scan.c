@@ -150,7 +150,9 @@ static bool has_raised_epoch(const struct stele_recovery *rec, int at, const str
     const struct stele_batch_header *header = &batch->header;
     struct stele_batch_header next;
     return header->partition_leader_epoch > before && header_after(rec->log, at, batch, &next) &&
-           next.base_offset > header->base_offset && is_below_point(rec, stele_batch_last_offset(header)) &&
+           next.base_offset > header->base_offset &&
+           (is_below_point(rec, stele_batch_last_offset(header)) ||
+            stele_batch_last_offset(header) < rec->open->expected.high_watermark) &&
            next.partition_leader_epoch >= stele_max_i64(before, 0) &&
            next.partition_leader_epoch < header->partition_leader_epoch && !has_wrong_epoch(rec, &next);
 }

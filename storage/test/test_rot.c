@@ -640,8 +640,16 @@ static void test_raised_epoch_without_a_checksum(void **state)
     world_fill(w, RECORDS);
     world_flip(w, world_file(7, ".log"), world_pos(w, 13, 7) + 15);
     world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    struct log_world copy;
+    begin_copy(&copy, w);
     world_reopen(w, 0, RECORDS);
     check_all_but(w, 13, RECORDS);
+
+    /* If it was committed but not synced, the log is truncated before it and not after it. */
+    copy.open.expected = (struct stele_log_extent){.is_known = true, .high_watermark = RECORDS, .end_offset = RECORDS};
+    world_reopen(&copy, 0, 0);
+    assert_int_equal(stele_log_end_offset(copy.log), 13);
+    world_deinit(&copy);
 }
 
 static void test_unreadable_sectors(void **state)
