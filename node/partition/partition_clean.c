@@ -253,6 +253,7 @@ static void step(struct stele_partition *partition)
         return;
     const bool has_work = stele_cleaner_step(partition->cleaning.pass);
     count_io(partition);
+    stele_partition__check_log(partition); /* after a failed swap, the pass still has files to delete */
     if (has_work)
         start_work(partition);
     else

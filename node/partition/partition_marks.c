@@ -38,6 +38,7 @@ void stele_replica__store_marks(struct stele_partition *partition,
     }
     const enum stele_err err = stele_log_compaction_begin(partition->log, &state, &replica->marks_update);
     if (err != STELE_OK) {
+        stele_partition__check_log(partition);
         stele_partition__release(partition);
         done(partition, err);
         return;
