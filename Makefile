@@ -1,6 +1,6 @@
 # A front end for CMake and tools/. On Debian, each target first installs the packages that it needs.
 .PHONY: help build install package demo sim check test test-full test-long test-compat chaos bench bench-node bench-vs-kafka \
-	format clean configure-tests test-programs bench-programs
+	test-kubernetes format clean configure-tests test-programs bench-programs
 # The targets share build/release, and Ninja already uses every core.
 .NOTPARALLEL:
 
@@ -15,6 +15,7 @@ help:
 	@echo "make test-full       what make test leaves out: lint, sanitizers, clang, fuzzers, 500 seeds, mutations, process tests"
 	@echo "make test-long       longer fuzzing, more crashes and seeds, valgrind, containers: about three hours"
 	@echo "make test-compat     the test suites of Kafka clients, and Kafka applications, against three nodes"
+	@echo "make test-kubernetes the Helm chart on a private Kubernetes cluster; needs root, and micromamba or the tools on PATH"
 	@echo "make chaos           real nodes under a seeded schedule of faults, with a report; ARGS=--help lists the options"
 	@echo "make bench           measure each component"
 	@echo "make bench-node      measure a node's resource use and the effect of cold reads"
@@ -73,6 +74,10 @@ test-long:
 test-compat:
 	@tools/deps.sh compat
 	@tools/test.sh --compat
+
+test-kubernetes: build
+	@tools/deps.sh kubernetes
+	@deploy/helm/test.sh
 
 chaos: build
 	@tools/deps.sh chaos

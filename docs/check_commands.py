@@ -20,6 +20,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = {"make", "stele", "steled", "stele-sim", "cc", "cmake", "ctest", "export", "kill", "apt-cache", "docker"}
+PROGRAMS |= {"helm", "kubectl"}
 
 
 def starts_with_program(text: str, is_whole_line: bool) -> bool:

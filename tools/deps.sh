@@ -12,6 +12,7 @@
 #   chaos    build, and the network, disk and Kafka tools of the fault-injection harness
 #   image    build, and the tools inside the image for Kafka's users
 #   docker   chaos, image, and what deploy/test.sh needs
+#   kubernetes  chaos, and the container runtime of deploy/helm/test.sh
 set -euo pipefail
 
 build=(gcc make cmake ninja-build pkg-config libevent-dev protobuf-c-compiler libprotobuf-c-dev libisal-dev libssl-dev
@@ -51,7 +52,11 @@ docker)
     command -v dockerd >/dev/null || want+=(docker.io)
     docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || want+=(docker-compose)
     ;;
-*) echo "usage: deps.sh build|dev|test|lint|full|long|package|bench|compat|chaos|image|docker" >&2 && exit 2 ;;
+kubernetes)
+    want=("${build[@]}" "${faults[@]}" containernetworking-plugins iptables)
+    command -v containerd >/dev/null || want+=(containerd runc)
+    ;;
+*) echo "usage: deps.sh build|dev|test|lint|full|long|package|bench|compat|chaos|image|docker|kubernetes" >&2 && exit 2 ;;
 esac
 
 missing=()

@@ -1,0 +1,94 @@
+{{/* The rules that values.schema.json cannot express. */}}
+{{- define "stele.checkValues" -}}
+{{- $name := include "stele.name" . }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,46}[a-z0-9])?$" $name) }}
+{{- fail (printf "the name %q must begin with a letter, and have at most 48 lowercase letters, digits and dashes; set fullnameOverride" $name) }}
+{{- end }}
+
+{{- $given := include "stele.userSettings" . }}
+{{- $owners := dict
+      "node.id" "the pod's number" "broker.id" "the pod's number" "peers" "voters" "process.roles" "voters"
+      "controller.quorum.voters" "voters" "controller.quorum.bootstrap.servers" "voters"
+      "log.dirs" "persistence" "log.dir" "persistence" "listeners" "external" "advertised.listeners" "external"
+      "listener.security.protocol.map" "tls and auth" "security.inter.broker.protocol" "tls and auth"
+      "inter.broker.listener.name" "its listener PEER" "controller.listener.names" "its listener PEER"
+      "http.ssl.enable" "tls" "sasl.credentials.file" "auth" }}
+{{- if ne .Values.rack "none" }}
+{{- $_ := set $owners "broker.rack" "rack, unless that is none" }}
+{{- end }}
+{{- range $setting, $owner := $owners }}
+{{- if contains (printf "\n%s=" $setting) $given }}
+{{- fail (printf "remove %s from config and nodeConfig: the chart sets it from %s" $setting $owner) }}
+{{- end }}
+{{- end }}
+{{- with regexFind "(?m)^[^=\n]*\\.password=" $given }}
+{{- fail (printf "%s would be stored in a ConfigMap; pass it from a Secret, as a STELED_ variable in extraEnv" (trimSuffix "=" .)) }}
+{{- end }}
+
+{{- with .Values.auth }}
+{{- if and .secretName .acls (not (has .adminUser .superUsers)) }}
+{{- fail (printf "add auth.adminUser (%s) to auth.superUsers" .adminUser) }}
+{{- end }}
+{{- end }}
+
+{{- if ne .Values.external.type "none" }}
+{{- if not (or .Values.auth.secretName .Values.external.allowAnonymous) }}
+{{- fail "whoever reaches the external ports would have full control; set auth.secretName, or external.allowAnonymous=true" }}
+{{- end }}
+{{- $seen := dict }}
+{{- range $id := untilStep 1 (add1 .Values.replicas | int) 1 }}
+{{- $host := include "stele.externalHost" (list $ $id) }}
+{{- if not $host }}
+{{- fail (printf "node %d has no address for clients outside Kubernetes; set external.host or external.hosts" $id) }}
+{{- else if and (eq $.Values.external.type "LoadBalancer") (hasKey $seen $host) }}
+{{- fail (printf "each load balancer needs a host of its own, but several have %s; put {node.id} in external.host, or set external.hosts" $host) }}
+{{- end }}
+{{- $_ := set $seen $host true }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Refuses changes that the running cluster would not survive. `helm template` finds no objects, and skips this. */}}
+{{- define "stele.checkChange" -}}
+{{- $name := include "stele.name" . }}
+{{- $namespace := .Release.Namespace }}
+{{- $live := lookup "apps/v1" "StatefulSet" $namespace $name }}
+{{- $next := add1 .Values.replicas }}
+{{- if and (not $live) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-%d" $name $next)) }}
+{{- fail (printf "the volume claim data-%s-%d of node %d exists, and replicas=%d would leave that node out; raise replicas, or delete the claim if the node is decommissioned" $name $next $next (int .Values.replicas)) }}
+{{- end }}
+
+{{- if $live }}
+{{- $was := $live.metadata.annotations | default dict }}
+{{- if ne (get $was "stele/persistence") (toJson .Values.persistence) }}
+{{- fail (printf "Kubernetes cannot change the volumes of a StatefulSet from %s; see \"Enlarging the volumes\" in docs/kubernetes.md" (get $was "stele/persistence")) }}
+{{- end }}
+
+{{- if and (eq .Values.updateStrategy "RollingUpdate") (gt (int $live.spec.replicas) 1) }}
+{{- if ne (get $was "stele/peer-address") (include "stele.peerAddress" .) }}
+{{- fail (printf "a restarted node would use %s and could not join the others at %s; set updateStrategy=OnDelete, then delete all pods at once" (include "stele.peerAddress" .) (get $was "stele/peer-address")) }}
+{{- end }}
+
+{{- /* A rolling update starts at the highest pod, and waits only for the pods that it has restarted. */}}
+{{- if ne (get $was "stele/pod-checksum") (include "stele.pod" . | sha256sum) }}
+{{- $unready := "" }}
+{{- range $id := untilStep 1 (add1 (min $live.spec.replicas .Values.replicas) | int) 1 }}
+{{- $pod := printf "%s-%d" $name $id }}
+{{- $isReady := false }}
+{{- range dig "status" "conditions" list (lookup "v1" "Pod" $namespace $pod) }}
+{{- $isReady = or $isReady (and (eq .type "Ready") (eq .status "True")) }}
+{{- end }}
+{{- if not $isReady }}
+{{- $unready = $pod }}
+{{- else if $unready }}
+{{- fail (printf "%s is not ready, and this upgrade would restart %s meanwhile; wait for it, or set updateStrategy=OnDelete and delete %s first" $unready $pod $unready) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "stele.peerAddress" -}}
+{{ include "stele.protocol" . }}://{{ include "stele.domain" . }}
+{{- end }}

@@ -1,0 +1,80 @@
+{{/* Lines of a properties file from a map. Takes a list of a prefix and the map. Nested maps, which `--set a.b=1`
+creates, become dotted names. */}}
+{{- define "stele.properties" -}}
+{{- range $key, $value := last . }}
+{{- $name := print (first $) $key }}
+{{- if kindIs "map" $value }}
+{{- include "stele.properties" (list (print $name ".") $value) }}
+{{- else if kindIs "slice" $value }}
+{{- fail (printf "the setting %s is a list; write it as one string with commas" $name) }}
+{{- else if and (kindIs "float64" $value) (eq (floor $value) $value) }}
+{{ $name }}={{ int64 $value }}
+{{- else if not (kindIs "invalid" $value) }}
+{{ $name }}={{ toString $value | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The chart's settings that are the same on every node, followed by `config`. A later line wins. */}}
+{{- define "stele.commonSettings" -}}
+{{- $protocol := include "stele.protocol" . -}}
+peers={{ include "stele.voterAddresses" (list . 9093) }}
+inter.broker.listener.name=PEER
+http.listener=0.0.0.0:7837
+listener.security.protocol.map=CLIENT:{{ $protocol }},PEER:{{ $protocol }}
+{{- if ne .Values.external.type "none" }},EXTERNAL:{{ $protocol }}{{ end }}
+{{- if .Values.tls.secretName }}
+ssl.keystore.location=/etc/stele/tls/tls.crt
+ssl.key.location=/etc/stele/tls/tls.key
+ssl.truststore.location=/etc/stele/tls/ca.crt
+http.ssl.enable=true
+listener.name.http.ssl.client.auth=none
+{{- if not .Values.auth.secretName }}
+listener.name.peer.ssl.client.auth=required
+{{- end }}
+{{- end }}
+{{- if .Values.auth.secretName }}
+sasl.credentials.file=/etc/stele/auth/credentials
+{{- if .Values.auth.acls }}
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:{{ join ";User:" .Values.auth.superUsers }}
+{{- end }}
+{{- end }}
+controlled.shutdown.max.wait.ms={{ mul .Values.terminationGracePeriodSeconds 500 }}
+{{- include "stele.properties" (list "" (.Values.config | default dict)) }}
+{{- end }}
+
+{{/* The configuration file of one node. Takes a list of the root context and the node's id. */}}
+{{- define "stele.nodeSettings" -}}
+{{- $root := first . -}}
+{{- $host := printf "%s-%d.%s" (include "stele.name" $root) (last .) (include "stele.domain" $root) -}}
+node.id={{ last . }}
+advertised.listeners=CLIENT://{{ $host }}:9092,PEER://{{ $host }}:9093
+{{- if ne $root.Values.external.type "none" -}}
+,EXTERNAL://{{ include "stele.externalHost" . }}:{{ include "stele.externalPort" . }}
+{{- end }}
+{{ include "stele.commonSettings" $root }}
+{{- include "stele.properties" (list "" (get $root.Values.nodeConfig (last . | toString) | default dict)) }}
+{{- end }}
+
+{{/* The settings that the user gave, for any node. */}}
+{{- define "stele.userSettings" -}}
+{{- range prepend (values .Values.nodeConfig) .Values.config }}
+{{- include "stele.properties" (list "" (. | default dict)) }}
+{{- end }}
+{{- end }}
+
+{{/* The profile of `stele` in the pods. */}}
+{{- define "stele.profile" -}}
+bootstrap.servers={{ include "stele.voterAddresses" (list . 9092) }}
+security.protocol={{ include "stele.protocol" . }}
+{{- if .Values.tls.secretName }}
+ssl.ca.location=/etc/stele/tls/ca.crt
+ssl.certificate.location=/etc/stele/tls/tls.crt
+ssl.key.location=/etc/stele/tls/tls.key
+{{- end }}
+{{- if .Values.auth.secretName }}
+sasl.username={{ .Values.auth.adminUser }}
+sasl.password.file=/etc/stele/auth/password
+{{- end }}
+{{- end }}
