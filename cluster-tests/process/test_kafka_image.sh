@@ -78,7 +78,7 @@ rm "$work/mnt/shared/config/server.properties"
 
 # Controllers 0 to 2, and brokers 3 and 4 that have no controller listener.
 export KAFKA_CONTROLLER_QUORUM_VOTERS=0@127.0.0.1:${ports[0]},1@127.0.0.1:${ports[1]},2@127.0.0.1:${ports[2]}
-export KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=2 KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS=2
+export KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=2
 start_controller() { start "$1" KAFKA_PROCESS_ROLES=controller KAFKA_LISTENERS="CONTROLLER://127.0.0.1:${ports[$1]}"; }
 for k in 0 1 2; do start_controller "$k"; done
 for k in 3 4; do start "$k" KAFKA_PROCESS_ROLES=broker KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0; done

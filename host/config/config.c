@@ -67,7 +67,7 @@ enum stele_err stele_config__set(struct stele_node_config *config, struct stele_
     char number[STELE_SETTING_NUMBER_BYTES], hidden[300] = "";
     const char *in_force = NULL;
     (void)stele_settings_in_force(settings, row, number, &in_force);
-    if (is_of_variable(origin) && in_force != NULL && !is_of_variable(in_force))
+    if (!config->is_finishing && is_of_variable(origin) && in_force != NULL && !is_of_variable(in_force))
         (void)snprintf(hidden, sizeof(hidden), "%s", in_force);
     const enum stele_err err = stele_settings_set(settings, name, value, origin, error);
     (void)stele_settings_in_force(settings, row, number, &in_force);
@@ -185,6 +185,7 @@ static void warn_of_values(struct stele_node_config *config)
 void stele_config_finish(struct stele_node_config *config)
 {
     struct stele_error error = {.text = ""};
+    config->is_finishing = true;
     check_node_id(config);
     if (config->is_kafka_image)
         stele_config__fit_kafka_image(config);

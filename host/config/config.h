@@ -20,6 +20,7 @@ struct stele_node_config {
     bool is_kafka_image;    /* the settings were written for apache/kafka (docs/kafka-image.md) */
     int errors;             /* the node must not start unless it is 0 */
     int lookup_errors;      /* those of them that a name lookup caused, so that another start may succeed */
+    bool is_finishing;      /* the sources are read; further values are derived from them */
     bool keeps_backslashes; /* a file was read as release 0.3 read it */
 };
 

@@ -397,6 +397,9 @@ static void test_variables(void **state)
     assert_false(stele_settings_is_set(config.settings, "node.id"));
     assert_reported("WARN KAFKA_ variables are ignored");
     assert_reported(": KAFKA_NODE_ID, KAFKA_SSL_KEY_PASSWORD\n");
+    assert_int_equal(
+        load_in(false, KRAFT "advertised.listeners=PLAINTEXT://a:1", "STELED_CONTROLLER_QUORUM_VOTERS=1@a:2"), 0);
+    assert_string_equal(reports, "");
     assert_int_equal(load_in(false, "", "KAFKA_PORT=tcp://a:1"), 0);
     assert_reported("INFO KAFKA_ variables are ignored");
 }
