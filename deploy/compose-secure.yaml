@@ -9,8 +9,8 @@ x-environment: &environment
   STELED_SUPER_USERS: User:node;User:admin
   STELED_HTTP_SSL_ENABLE: "true"
   STELE_PROFILE: /etc/stele/node.properties # for the health check
-# The group of the credentials file, which is 0 inside a rootless container.
-x-groups: &groups ["${STELE_GROUP:?run deploy/secure.sh}", "root"]
+# The group that may read the credentials file.
+x-groups: &groups ["${STELE_GROUP:?run deploy/secure.sh}"]
 
 services:
   node1:

@@ -17,5 +17,5 @@ done
 install -D -m 644 "$(dirname "${BASH_SOURCE[0]}")/../LICENSE" "$dir/usr/share/doc/stele/copyright"
 mkdir -p "$dir/etc"
 echo 'stele:x:7835:7835:Stele:/var/lib/stele:/usr/bin/steled' >"$dir/etc/passwd"
-printf '%s\n' root:x:0: stele:x:7835: >"$dir/etc/group"
+echo 'stele:x:7835:' >"$dir/etc/group"
 install -d -o 7835 -g 7835 "$dir/var/lib/stele"

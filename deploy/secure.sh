@@ -76,6 +76,7 @@ fi
 [ -f "$STELE_SECRETS/admin.properties" ] ||
     die "$STELE_SECRETS was not created by this script; set STELE_SECRETS to a directory that does not exist yet"
 STELE_GROUP=$(stat -c %g "$STELE_SECRETS/node1/credentials")
+[[ $(docker info --format '{{.SecurityOptions}}') != *rootless* ]] || STELE_GROUP=0 # the user's own group is 0 in there
 export STELE_GROUP
 
 if [ $# -gt 0 ]; then
