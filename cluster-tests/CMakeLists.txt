@@ -63,6 +63,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_replace.c
     sim/cluster/cluster_replicas.c
     sim/cluster/cluster_rot.c
+    sim/cluster/cluster_salvage.c
     sim/cluster/cluster_script.c
     sim/cluster/cluster_states.c
     sim/cluster/cluster_try.c
@@ -81,9 +82,9 @@ add_executable(sim_cluster sim/cluster/sim_cluster.c)
 target_link_libraries(sim_cluster PRIVATE stele_flags sim_cluster_objects)
 set_target_properties(sim_cluster PROPERTIES OUTPUT_NAME stele-sim)
 add_test(NAME sim_node COMMAND sim_cluster --one-node)
-add_test(NAME sim_cluster COMMAND sim_cluster --seeds 40)
+add_test(NAME sim_cluster COMMAND sim_cluster --half-strict --seeds 40)
 set_tests_properties(sim_node sim_cluster PROPERTIES LABELS sim TIMEOUT 600)
-# 500 seeds on all cores; and runs that must fail, for what they do not reach and for what is not acknowledged.
+# 500 runs on all cores, half of them strict; and runs that must fail, for what they do not reach and for what is not acknowledged.
 add_test(NAME cluster_seeds COMMAND sim_cluster)
 set_tests_properties(cluster_seeds PROPERTIES LABELS sim TIMEOUT 3000 PROCESSORS 2)
 set(must_fail [[said=$("$0" --seeds 2 $1 2>&1 >/dev/null) && exit 1 || grep "$2" <<<"$said"]])
@@ -154,6 +155,17 @@ foreach(scenario
     "s48-fill-over-gaps 0 -"
     "s49-one-after-the-other 31 D33"
     "s50-back-first 36 D5"
+    "s51-hole-at-the-end 0 -"
+    "s52-backup-overlaps 0 -"
+    "s53-unreadable-sectors 0 -"
+    "s54-idle-segment 37 REPLICA_REPAIRED"
+    "s55-damaged-and-eligible 33 it.is.so:.*A.leads"
+    "s56-refetch-interrupted 0 -"
+    "s57-epoch-too-high 0 -"
+    "s58-base-offset-served 0 -"
+    "s59-none-intact 0 -"
+    "s60-lost-everywhere 0 -"
+    "s61-cleaned-and-forced 0 -"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})

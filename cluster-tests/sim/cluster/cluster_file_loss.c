@@ -184,34 +184,6 @@ static bool is_beyond_limits(struct sim_disk *disk, const char *dir, enum sim_fi
     return loss == SIM_LOSS_OTHER_FILES && has_file(disk, dir, STELE_SYNC_FAILED_FILE);
 }
 
-struct history {
-    const struct cluster_partition *partition;
-    bool is_other;
-};
-
-static void compare_history(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
-{
-    struct history *history = arg;
-    (void)bytes;
-    (void)count;
-    if (header == NULL || stele_batch_last_offset(header) < history->partition->lost_from)
-        return;
-    const struct cluster_batch *known = cluster_book_batch(history->partition, header->base_offset);
-    history->is_other = history->is_other || known == NULL || known->epoch != header->partition_leader_epoch;
-}
-
-/* Whether the node's backup of the partition has batches that an unclean election gave up. */
-static bool has_lost_history(const struct cluster_node *node, const struct cluster_topic *topic, int number)
-{
-    struct history history = {.partition = &topic->partitions[number]};
-    for (int i = 0; i < node->dir_count && node->backup != NULL && history.partition->was_forced; i++) {
-        char dir[64];
-        (void)snprintf(dir, sizeof(dir), "%c/%s-%d", 'a' + i, topic->name, number);
-        cluster_log_each(node->backup, dir, compare_history, &history);
-    }
-    return history.is_other;
-}
-
 /* The topic whose files are in `dir`. A node that lags still has there a deleted topic of the same name. */
 static struct cluster_topic *owner_of(struct cluster_node *node, struct cluster_topic *topic, int number,
                                       const char *dir)
@@ -233,10 +205,6 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
 {
     struct cluster *run = node->run;
     const struct cluster_rot anywhere = {.to = INT64_MAX, .is_latent = true};
-    const bool is_open = cluster_node_lives(node) && has_open_log(node, topic, number);
-    if ((loss == SIM_LOSS_OLDER_FILES || (loss == SIM_LOSS_OLDER_COPY && is_open)) &&
-        cluster_excuse(run, CLUSTER_EXCUSE_NO_RESTORE, has_lost_history(node, topic, number)))
-        return; /* It would mix two histories in one log: a limit in docs/durability.md. */
     for (int i = 0; i < node->dir_count; i++) {
         char dir[64];
         (void)snprintf(dir, sizeof(dir), "%c/%s-%d", 'a' + i, topic->name, number);

@@ -68,7 +68,8 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "remounts",
                                                            "policies",
                                                            "rotten headers",
-                                                           "unreadable sectors"};
+                                                           "unreadable sectors",
+                                                           "refetch faults"};
     return names[class];
 }
 
@@ -242,6 +243,15 @@ static void draw_file_loss(struct maker *maker, struct cluster_fault *fault)
     fault->for_us = draw(maker, 0, 2) == 0 ? draw_log(maker, SECOND_US / 100, 10 * SECOND_US) : 0;
 }
 
+static void draw_ambush(struct maker *maker, struct cluster_fault *fault)
+{
+    const int64_t how = draw(maker, 0, 2) == 0 ? CLUSTER_AMBUSH_CRASH : draw(maker, 0, CLUSTER_AMBUSH_COUNT - 1);
+    fault->kind = CLUSTER_AMBUSH;
+    fault->arg = how + CLUSTER_AMBUSH_COUNT *
+                           (how == CLUSTER_AMBUSH_CRASH ? draw(maker, 3, 300) : draw_log(maker, 200, SECOND_US / 5));
+    fault->for_us = draw_log(maker, SECOND_US / 100, 10 * (int64_t)SECOND_US);
+}
+
 static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cluster_class class)
 {
     static const enum cluster_fault_kind of[] = {
@@ -285,6 +295,8 @@ static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cl
     } else if (class == CLUSTER_CLASS_BAD_SECTOR) {
         fault->kind = CLUSTER_BAD_SECTOR;
         fault->arg = draw(maker, 0, INT32_MAX);
+    } else if (class == CLUSTER_CLASS_AMBUSH) {
+        draw_ambush(maker, fault);
     } else if (class >= CLUSTER_CLASS_DELAY) {
         draw_link(maker, fault, class);
     } else {
@@ -429,7 +441,6 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
         is_on = is_on && ((plan->no_classes >> class) & 1) == 0 && class != CLUSTER_CLASS_REPLACEMENT;
         is_on = is_on && (class != CLUSTER_CLASS_POLICY || cluster_plan_compacts(plan));
         is_on = is_on && (class != CLUSTER_CLASS_HEADER_ROT || is_strict);
-        is_on = is_on && class != CLUSTER_CLASS_BAD_SECTOR; /* only scripts inject it until replicas refetch */
         /* Made anew while a node is away, a topic has too few replicas to lose another for good. */
         has_gone = has_gone && !(class == CLUSTER_CLASS_TOPICS && is_on);
         for (int node = 0; node < plan->node_count && is_on && !is_calm; node++) {

@@ -3,6 +3,7 @@
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_PROBE_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_PROBE_H
 
+#include "node/partition/partition_life.h"
 #include "node/partition/partition_struct.h"
 
 /** It serves requests. */

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ROT_BYTES_MAX = 512, CHECKPOINT_BYTES = 16384 };
+enum { ROT_BYTES_MAX = 512, CHECKPOINT_BYTES = 16384, OFFSETS_IN_SECTOR_MAX = 256 };
 
 /* Another in sync has it as it is, on its disk. */
 static bool is_elsewhere(struct cluster *run, const struct cluster_node *node, const struct cluster_known *known,
@@ -113,7 +113,7 @@ void cluster_forget_repaired_rot(struct cluster_node *node, const struct cluster
 {
     struct cluster_rot *rot = &cluster_past_of(node, known->topic, known->number)->rot;
     bool is_invalid = false;
-    if (rot->to == 0 || rot->is_latent || stele_log_damaged_count(known->of->log) > 0)
+    if (rot->to == 0 || rot->is_latent)
         return;
     cluster_log_each(node->server.disk, stele_log_dir(known->of->log), note_invalid, &is_invalid);
     if (!is_invalid)
@@ -149,10 +149,13 @@ static struct sector pick_sector(struct sim_disk *disk, const char *dir, const s
     struct sector sector = {.pos = pos - pos % SIM_SECTOR_BYTES, .offsets = range_of(header)};
     struct cluster_log_place other = {.is_known = false};
     struct stele_batch_header found;
-    for (int64_t offset = place->segment_base;
-         cluster_log_find(disk, dir, &other, offset, &found) && other.segment_base == place->segment_base &&
-         other.at < sector.pos + SIM_SECTOR_BYTES;
-         offset = other.offset) {
+    const int64_t end = sector.pos + SIM_SECTOR_BYTES, limit = sector.offsets.to + OFFSETS_IN_SECTOR_MAX;
+    for (int64_t offset = place->segment_base; offset < limit && other.pos < end; offset++) {
+        if (!cluster_log_find(disk, dir, &other, offset, &found))
+            continue; /* that batch is corrupt already, or the log ends */
+        if (other.segment_base != place->segment_base || other.at >= end)
+            break;
+        offset = stele_max_i64(offset, other.offset - 1);
         if (other.pos <= sector.pos)
             continue;
         sector.offsets.from = stele_min_i64(sector.offsets.from, found.base_offset);

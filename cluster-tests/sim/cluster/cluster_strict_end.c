@@ -104,6 +104,11 @@ bool cluster_strict_find(struct sim_disk *disk, const struct cluster_strict_file
     return false;
 }
 
+static void note_aside(void *arg, const char *name)
+{
+    *(bool *)arg |= strstr(name, ".aside-") != NULL;
+}
+
 /* NULL and a hash of the content, or what is wrong. */
 static const char *hash_copy(const struct cluster_strict_files *files, struct sim_disk *disk, uint64_t *out_hash)
 {
@@ -112,6 +117,10 @@ static const char *hash_copy(const struct cluster_strict_files *files, struct si
     *out_hash = 0;
     if (!cluster_strict_find(disk, files, dir))
         return "a replica has no directory";
+    bool has_aside = false;
+    sim_disk_peek_names(disk, dir, note_aside, &has_aside);
+    if (has_aside)
+        return "a replica still has a set-aside file";
     stele_mem_init(&copy.mem, (struct stele_mem_source){.resize = resize}, 0);
     cluster_log_each(disk, dir, add_batch, &copy);
     if (copy.count > 0)

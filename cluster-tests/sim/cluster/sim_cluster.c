@@ -7,7 +7,7 @@
  *   stele-sim --one-node ...            a node alone, see sim_node.c
  *   stele-sim-mutations --mutation N ...  with a guard off (replication/guard.h), see test_mutations.sh
  *
- * Without arguments it runs seeds 1 to SEEDS, each in a process of its own, some of them twice to see
+ * Without arguments it makes SEEDS runs, half of them strict, each in a process of its own, some of them twice to see
  * that they go the same way; prints what they reached, and fails when something was never reached (--reach-all) or when
  * half of them have fewer than ACKNOWLEDGED_MIN records acknowledged (--acknowledged). With --seed it replays one, with
  * --script the faults of a file, with --seeds in as many worlds, from its seed on; --shrink leaves out what a failure
@@ -176,9 +176,9 @@ static bool is_outside_budget(int point)
 /* Strict runs must reach these themselves, or the budget lets too little through. */
 static bool is_due_in_strict(int point)
 {
-    return point >= CLUSTER_POINT_POSTPONED || point == CLUSTER_POINT_ROTTEN || point == CLUSTER_POINT_UNREADABLE ||
-           point == CLUSTER_POINT_WIPED || point == CLUSTER_POINT_LOST_WHILE_OPEN ||
-           point == CLUSTER_POINT_LOST_WHILE_CLOSED;
+    return point >= CLUSTER_POINT_POSTPONED || point == CLUSTER_POINT_ROTTEN || point == CLUSTER_POINT_REPAIRED ||
+           point == CLUSTER_POINT_AMBUSHED || point == CLUSTER_POINT_UNREADABLE || point == CLUSTER_POINT_WIPED ||
+           point == CLUSTER_POINT_LOST_WHILE_OPEN || point == CLUSTER_POINT_LOST_WHILE_CLOSED;
 }
 
 /* What many seeds together must have reached: a place that none of them comes to is not tested. */
@@ -190,13 +190,13 @@ static bool is_all_reached(const struct wish *wish, const struct sum *sum)
     for (int i = 0; i < CLUSTER_POINT_COUNT; i++) {
         const bool is_possible = (has_strict || i < CLUSTER_POINT_POSTPONED) && (has_other || !is_outside_budget(i));
         const int64_t count = strict->reached[i] + (has_strict && is_due_in_strict(i) ? 0 : other->reached[i]);
-        if (count > 0 || !is_possible || i == CLUSTER_POINT_UNREADABLE)
+        if (count > 0 || !is_possible)
             continue;
         (void)fprintf(stderr, "never reached: %s\n", cluster_point_text((enum cluster_point)i));
         is_all = false;
     }
     for (int i = 0; i < CLUSTER_CLASS_COUNT; i++) {
-        const bool is_off = (wish->config.no_classes >> i & 1) != 0 || i == CLUSTER_CLASS_BAD_SECTOR;
+        const bool is_off = (wish->config.no_classes >> i & 1) != 0;
         const bool has_other_had = !has_other || other->faults[i] > 0 || i == CLUSTER_CLASS_HEADER_ROT;
         if (is_off || (has_other_had && (!has_strict || strict->faults[i] > 0)))
             continue;
@@ -398,6 +398,7 @@ int main(int argc, char **argv)
     }
     if (wish.seeds == 0) {
         wish.seeds = SEEDS;
+        wish.is_half_strict = true;
         wish.must_reach_all = true;
         wish.acknowledged_min = ACKNOWLEDGED_MIN;
     }
