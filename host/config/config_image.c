@@ -33,8 +33,8 @@ static void append(struct stele_node_config *config, const char *name, const cha
 {
     const char *before = stele_settings_text(config->settings, name);
     char after[LIST_BYTES];
-    (void)snprintf(after, sizeof(after), "%s%s%s", before, before[0] != 0 ? "," : "", item);
-    stele_config_take(config, name, after, ORIGIN);
+    if (snprintf(after, sizeof(after), "%s%s%s", before, before[0] != 0 ? "," : "", item) < (int)sizeof(after))
+        stele_config_take(config, name, after, ORIGIN);
 }
 
 /* The advertised listeners, each on every interface. */
