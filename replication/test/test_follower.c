@@ -277,6 +277,24 @@ static void test_out_of_range(void **state)
     }
 }
 
+static void test_corrupt_last_epoch(void **state)
+{
+    (void)state;
+    for (int is_relied_on = 0; is_relied_on < 2; is_relied_on++) {
+        struct fixture fixture;
+        begin(&fixture, 10);
+        fixture.follower.is_relied_on = is_relied_on;
+        fixture.log.last_epoch = 1 << 16;
+        struct stele_follower_event event = answer_of(&fixture);
+        event.answer.err = STELE_OFFSET_OUT_OF_RANGE;
+        event.answer.log_start_offset = 0;
+        event.answer.log_end_offset = 40;
+        step(&fixture, event);
+        assert_int_equal(fixture.update.has_cut ? fixture.update.cut_offset : -1,
+                         is_relied_on ? -1 : fixture.log.high_watermark);
+    }
+}
+
 /* A log that begins behind the leader's end has nothing in common with it: cut to that end it would lack all that the
  * leader has before, and count as a replica of it. */
 static void test_log_behind_the_leader_begins_anew(void **state)
@@ -527,6 +545,7 @@ int main(void)
         cmocka_unit_test(test_divergence_at_the_own_start),
         cmocka_unit_test(test_nonsense_divergence),
         cmocka_unit_test(test_out_of_range),
+        cmocka_unit_test(test_corrupt_last_epoch),
         cmocka_unit_test(test_log_behind_the_leader_begins_anew),
         cmocka_unit_test(test_log_that_cannot_be_compared_begins_anew),
         cmocka_unit_test(test_empty_log_keeps_its_end),
