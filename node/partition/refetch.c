@@ -95,7 +95,9 @@ static int64_t choose(struct stele_partition *partition)
     }
     if (!has_caught_up || (last < aside->end_offset && aside->release_offset <= last))
         return stele_min_i64(synced, aside->end_offset - 1);
-    return last < aside->end_offset && partition->refetch.committed_offset < 0 ? KEEP : INT64_MAX;
+    /* The leader at the time of the set-aside had all committed records, and so has each that was elected cleanly. */
+    const bool may_lack = partition->refetch.committed_offset < 0 && replica->state.unclean_epoch > 0;
+    return last < aside->end_offset && may_lack ? KEEP : INT64_MAX;
 }
 
 void stele_refetch_look(struct stele_partition *partition)
