@@ -187,7 +187,7 @@ static void test_replicas_are_valid_and_equal(void **state)
     assert_string_equal(compare(false, 0, "ab", -1), "the replicas differ");
     assert_string_equal(compare(false, 0, "-ba", -1), "the replicas differ");
     assert_string_equal(compare(false, 0, "aca", -1), "the replicas differ");
-    assert_string_equal(compare(false, 0, "aba", STELE_BATCH_POS_EPOCH), "the replicas differ");
+    assert_string_equal(compare(false, 0, "aba", STELE_BATCH_POS_EPOCH), "a replica has a corrupt batch");
     assert_string_equal(compare(false, 0, "aba", STELE_BATCH_POS_CRC), "a replica has a corrupt batch");
     assert_string_equal(compare(false, 1, "aba", STELE_BATCH_POS_CRC), "equal");
     assert_string_equal(compare(true, 0, "-ba", -1), "equal");

@@ -114,6 +114,8 @@ void sim_disk_free(struct sim_disk *disk);
  * there; and the names in a directory. */
 size_t sim_disk_peek(struct sim_disk *disk, const char *path, void *out_bytes, size_t bytes, int64_t pos);
 void sim_disk_peek_names(struct sim_disk *disk, const char *path, void (*each)(void *arg, const char *name), void *arg);
+/** The same for a file's modification time; 0 if it is not there. */
+int64_t sim_disk_peek_mtime(struct sim_disk *disk, const char *path);
 /** Open files, locks and maps. */
 int64_t sim_disk_in_use(const struct sim_disk *disk);
 /** Gives back what a program that is gone left open: its handles are not to be touched any more. */
