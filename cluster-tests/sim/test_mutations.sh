@@ -210,7 +210,8 @@ off() {
         "$bin/stele-sim-mutations" --mutation "$guard" --seed 1 --seeds "$seeds" --jobs 1 --failures 1
         ;;
     strict_sim)
-        "$bin/stele-sim-mutations" --mutation "$guard" --strict --seed 1 --seeds "$seeds" --jobs 1 --failures 1
+        "$bin/stele-sim-mutations" --mutation "$guard" --strict --config cluster-tests/sim/ci.conf --seed 1 \
+            --seeds "$seeds" --jobs 1 --failures 1
         ;;
     group_sim)
         "$bin/stele-sim-mutations" --mutation "$guard" --config cluster-tests/sim/groups.conf --seed 1 \
@@ -252,7 +253,7 @@ on() {
     local program=$1 seed=$2
     case $program in
     stele-sim) "$bin/stele-sim-mutations" --seed "$seed" ;;
-    strict_sim) "$bin/stele-sim-mutations" --strict --seed "$seed" ;;
+    strict_sim) "$bin/stele-sim-mutations" --strict --config cluster-tests/sim/ci.conf --seed "$seed" ;;
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
