@@ -108,7 +108,7 @@ static void named(struct stele_partition *partition)
 {
     partition->names.are_syncing = false;
     if (partition->names.err == STELE_OK) {
-        partition->names.are_synced = partition->shard->is_changed = true;
+        partition->shard->is_changed = partition->names.are_synced = true;
         if (partition->log != NULL)
             stele_log_directory_synced(partition->log);
         stele_partition__raise(partition, STELE_EVENT_SYNCED);
