@@ -27,9 +27,6 @@ state_before=$(value 'stele_memory_tag_bytes{tag="connections"}')
 python3 "$root/cluster-tests/process/idle.py" "$address" "$node" $count <"$work/go" >"$work/idle" 2>&1 & idle=$!
 exec 4>"$work/go"
 until grep -q '^open' "$work/idle"; do kill -0 $idle 2>/dev/null || { cat "$work/idle"; wait $idle || exit $?; die "it ended"; }; sleep 0.05; done
-# A connection is established before the node has accepted it.
-deadline=$((SECONDS + 60))
-until [ "$(value stele_connections)" -ge $count ] || [ $SECONDS -ge $deadline ]; do sleep 0.05; done
 state=$((($(value 'stele_memory_tag_bytes{tag="connections"}') - state_before) / count))
 open=$(value stele_connections)
 "$bin/stele" topic create u >/dev/null || die "no topic is made beside them"
