@@ -43,6 +43,17 @@ enum stele_err stele_scan_start(struct stele_scan *scan, struct stele_file *file
     return STELE_OK;
 }
 
+/* A read past the end touches no sector. It fails only if the file system refuses the whole file, as after it has shut
+ * down, and that says nothing about the bytes. */
+static bool refuses_every_read(struct stele_file *file)
+{
+    int64_t bytes = 0;
+    uint8_t byte = 0;
+    size_t count = 0;
+    return file->vfs->ops->size(file, &bytes) != STELE_OK ||
+           file->vfs->ops->pread(file, &byte, 1, bytes, &count) != STELE_OK;
+}
+
 /* Fills the buffer up to `full` bytes sector by sector, and after many failures gives up the rest. An unreadable sector
  * becomes bytes that no header and no CRC accepts. */
 static enum stele_err fill_around_errors(struct stele_scan *scan, size_t full)
@@ -57,6 +68,8 @@ static enum stele_err fill_around_errors(struct stele_scan *scan, size_t full)
                                        : STELE_CORRUPT;
         if (err != STELE_OK && err != STELE_CORRUPT)
             return err;
+        if (err == STELE_CORRUPT && failures == 0 && refuses_every_read(scan->file))
+            return STELE_IO;
         if (err == STELE_CORRUPT) {
             memset(scan->buffer + scan->count, 0xff, count);
             scan->has_met_unreadable = true;
