@@ -96,15 +96,20 @@ def rebalance(cluster):
     assert cluster.json("cluster", "rebalance")["moves"] == []
 
 
+def rebalance_targets(cluster):
+    """A decommission does not even out the preferred leaders, so the plan need not be empty after it."""
+    return {node for move in cluster.json("cluster", "rebalance", "--dry-run")["moves"] for node in move["to"]}
+
+
 def decommission_running(cluster, node):
     check = ("node", "check-drained", node.id)
     refused(cluster, 1, f"node {node.id} has 6 replicas", *check)
     assert cluster.json("node", "decommission", node.id)["unregistered"] is False
     assert cluster.json(*check) == {"nodes": [{"node": node.id}]}
     assert f"Node {node.id} is cordoned" in cluster.stele("cluster", "status").stdout
-    assert cluster.json("cluster", "rebalance", "--dry-run")["moves"] == []
+    assert node.id not in rebalance_targets(cluster)
     cluster.stele("node", "uncordon", node.id)
-    assert cluster.json("cluster", "rebalance", "--dry-run")["moves"] != []
+    assert node.id in rebalance_targets(cluster)
     refused(cluster, 1, f"node {node.id} is not cordoned", *check)
     cluster.stele("node", "cordon", node.id)
     cluster.stele("topic", "create", "late", "-p4", "-r1")
