@@ -112,11 +112,6 @@ size_t stele_writer_pos(const struct stele_writer *writer)
     return (size_t)(writer->at - writer->start);
 }
 
-size_t stele_writer_left(const struct stele_writer *writer)
-{
-    return writer->failed ? 0 : (size_t)(writer->end - writer->at);
-}
-
 static uint8_t *take(struct stele_writer *writer, size_t count)
 {
     if (writer->failed || count > (size_t)(writer->end - writer->at)) {

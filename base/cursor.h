@@ -38,7 +38,6 @@ uint32_t stele_read_uvarint(struct stele_reader *reader);
 
 struct stele_writer stele_writer_of(void *bytes, size_t capacity);
 size_t stele_writer_pos(const struct stele_writer *writer); /* bytes written */
-size_t stele_writer_left(const struct stele_writer *writer);
 void stele_write_i8(struct stele_writer *writer, int8_t value);
 void stele_write_i16(struct stele_writer *writer, int16_t value);
 void stele_write_i32(struct stele_writer *writer, int32_t value);

@@ -46,6 +46,7 @@ stele_module(cli
         inspect/cmd_doctor.c
         inspect/cmd_dump.c
         inspect/cmd_log.c
+        inspect/cmd_salvage.c
         inspect/cmd_stats.c
         inspect/doctor_text.c
         line.c

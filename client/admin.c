@@ -149,7 +149,13 @@ enum stele_err stele_client__wait_for(struct stele_client *client, struct stele_
         if (err == STELE_OK)
             return err;
         note_try(&tries, waited, err);
-        if ((waited->is_done && waited->is_final) || is_retry_hopeless(client, waited, start_ms, until))
+        bool is_open = tries.is_later_open || tries.told.err == STELE_REQUEST_TIMED_OUT;
+        if (waited->is_sent_once && is_open && tries.told.text[0] == 0)
+            return stele_error_set(waited->error, err,
+                                   "the outcome is unknown, because the request timed out or lost its connection; "
+                                   "check whether it was applied before you try again");
+        if ((waited->is_sent_once && is_open) || (waited->is_done && waited->is_final) ||
+            is_retry_hopeless(client, waited, start_ms, until))
             break;
     } while (stele_client__wait_to_retry(client, &backoff, err, until));
     if (tries.told.text[0] != 0) { /* what a node said is worth more than that time ran out */

@@ -11,8 +11,9 @@ struct stele_waited {
     struct stele_client *client;    /* set by wait_once */
     struct stele_call call;
     bool is_done;
-    bool is_final;  /* the answer tells all: no retry whatever the error's class */
-    bool is_change; /* of what a cluster holds: refused, it may be because an earlier try did it */
+    bool is_final;     /* the answer tells all: no retry whatever the error's class */
+    bool is_change;    /* of what a cluster holds: refused, it may be because an earlier try did it */
+    bool is_sent_once; /* no try follows one whose outcome is unknown: a late copy could undo a later change */
     enum stele_err err;
     void (*take)(struct stele_waited *waited, const struct stele_response *response);
     struct stele_error *error;

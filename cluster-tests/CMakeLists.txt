@@ -63,6 +63,7 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_replace.c
     sim/cluster/cluster_replicas.c
     sim/cluster/cluster_rot.c
+    sim/cluster/cluster_salvage.c
     sim/cluster/cluster_script.c
     sim/cluster/cluster_states.c
     sim/cluster/cluster_try.c
@@ -83,8 +84,8 @@ set_target_properties(sim_cluster PROPERTIES OUTPUT_NAME stele-sim)
 add_test(NAME sim_node COMMAND sim_cluster --one-node)
 add_test(NAME sim_cluster COMMAND sim_cluster --seeds 40)
 set_tests_properties(sim_node sim_cluster PROPERTIES LABELS sim TIMEOUT 600)
-# 500 seeds on all cores; and runs that must fail, for what they do not reach and for what is not acknowledged.
-add_test(NAME cluster_seeds COMMAND sim_cluster)
+# 500 runs on all cores, half of them strict; and runs that must fail, for what they do not reach and for what is not acknowledged.
+add_test(NAME cluster_seeds COMMAND sim_cluster --config ${CMAKE_CURRENT_SOURCE_DIR}/sim/ci.conf)
 set_tests_properties(cluster_seeds PROPERTIES LABELS sim TIMEOUT 3000 PROCESSORS 2)
 set(must_fail [[said=$("$0" --seeds 2 $1 2>&1 >/dev/null) && exit 1 || grep "$2" <<<"$said"]])
 add_test(NAME cluster_seeds_reach COMMAND bash -c ${must_fail} $<TARGET_FILE:sim_cluster> --reach-all "never reached")
@@ -148,12 +149,23 @@ foreach(scenario
     "s42-deaf 0 -"
     "s43-replaced-voters 28 any.controls"
     "s44-wrong-clock 30 D31"
-    "s45-lost-files 31 D33"
+    "s45-lost-files 31 D5|D7|D21"
     "s46-remount 36 D5"
     "s47-away-past-tombstones 44 it.is.so:.*REPLICA_REFILLS"
     "s48-fill-over-gaps 0 -"
-    "s49-one-after-the-other 31 D33"
+    "s49-one-after-the-other 31 D5|D7|D21"
     "s50-back-first 36 D5"
+    "s51-hole-at-the-end 0 -"
+    "s52-backup-overlaps 0 -"
+    "s53-unreadable-sectors 0 -"
+    "s54-idle-segment 37 REPLICA_REPAIRED"
+    "s55-damaged-and-eligible 33 it.is.so:.*A.leads"
+    "s56-refetch-interrupted 0 -"
+    "s57-epoch-too-high 0 -"
+    "s58-base-offset-served 0 -"
+    "s59-none-intact 0 -"
+    "s60-lost-everywhere 0 -"
+    "s61-cleaned-and-forced 0 -"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})
@@ -229,6 +241,12 @@ stele_test(test/test_cluster_cordon.c DEPS stele_one_partition)
 stele_test(test/test_cluster_topic_defaults.c DEPS stele_one_partition)
 stele_test(test/test_cluster_replicas.c DEPS stele_one_partition)
 stele_test(test/test_cluster_repair.c DEPS stele_one_partition)
+stele_test(test/test_cluster_quarantine.c DEPS stele_one_partition)
+if(TARGET stele_guarded)
+    add_executable(quarantine_guarded test/test_cluster_quarantine.c)
+    target_compile_definitions(quarantine_guarded PRIVATE STELE_MUTATIONS)
+    target_link_libraries(quarantine_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
+endif()
 stele_test(test/test_cluster_sasl.c DEPS stele_one_partition)
 stele_test(test/test_cluster_scrub.c DEPS stele_one_partition)
 stele_test(test/test_cluster_retention.c DEPS stele_one_partition)

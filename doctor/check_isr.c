@@ -76,6 +76,10 @@ static void explain_running(struct stele_survey *survey, struct stele_finding *f
     } else if (replica != NULL && replica->health->is_offline) {
         stele_rule_cause(survey, finding, "Its replica is offline after a disk error.");
         stele_rule_fix_restart(survey, finding, member->id, "Repair or replace the disk, and restart the node.", "");
+    } else if (replica != NULL && replica->health->is_damaged) {
+        stele_rule_cause(survey, finding, "Its replica is damaged.");
+        stele_rule_fix(survey, finding, STELE_FIX_STELE, "Follow the finding about segments, and watch the lag.",
+                       "topic describe --under-replicated");
     } else if (throttled != NULL && throttled[0] != 0) {
         stele_rule_cause(survey, finding, "Replication of %s is throttled, perhaps below its write rate.", topic);
         stele_rule_fix(survey, finding, STELE_FIX_STELE, "Remove the throttle.",
@@ -83,8 +87,7 @@ static void explain_running(struct stele_survey *survey, struct stele_finding *f
                        "follower.replication.throttled.replicas",
                        stele_rule_quote(survey, topic));
     } else {
-        stele_rule_cause(survey, finding,
-                         "The node runs. It is catching up, repairs a replica, or cannot reach the leaders.");
+        stele_rule_cause(survey, finding, "The node runs. It is catching up, or cannot reach the leaders.");
         stele_rule_fix(survey, finding, STELE_FIX_STELE,
                        "Watch the lag. If it does not shrink, check the node's log, disk and network.",
                        "topic describe --under-replicated");

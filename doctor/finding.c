@@ -211,13 +211,14 @@ void stele_rule_fix(struct stele_survey *survey, struct stele_finding *finding, 
 {
     const char *command;
     FORMAT_INTO(command, survey, format);
-    if (kind != STELE_FIX_ON_NODE)
+    const bool is_on_node = kind == STELE_FIX_ON_NODE || kind == STELE_FIX_ON_NODE_LOSSY;
+    if (!is_on_node)
         command = stele_rule_text(survey, "%s %s", survey->stele, command);
     add_fix(survey, finding,
             (struct stele_fix){.text = text,
                                .command = command,
-                               .is_on_node = kind == STELE_FIX_ON_NODE,
-                               .loses_data = kind == STELE_FIX_STELE_LOSSY});
+                               .is_on_node = is_on_node,
+                               .loses_data = kind == STELE_FIX_STELE_LOSSY || kind == STELE_FIX_ON_NODE_LOSSY});
 }
 
 void stele_rule_fix_at(struct stele_survey *survey, struct stele_finding *finding, const struct stele_doctor_node *node,

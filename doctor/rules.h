@@ -105,7 +105,7 @@ void stele_rule_subjects(struct stele_survey *survey, struct stele_finding *find
                          const struct stele_subjects *subjects);
 void stele_rule_subject(struct stele_survey *survey, struct stele_finding *finding, const char *name);
 
-enum stele_fix_kind { STELE_FIX_STELE, STELE_FIX_STELE_LOSSY, STELE_FIX_ON_NODE };
+enum stele_fix_kind { STELE_FIX_STELE, STELE_FIX_STELE_LOSSY, STELE_FIX_ON_NODE, STELE_FIX_ON_NODE_LOSSY };
 /** The format is that of the command; of a `stele` command, without "stele" and its -b. */
 void stele_rule_fix(struct stele_survey *survey, struct stele_finding *finding, enum stele_fix_kind kind,
                     const char *text, const char *format, ...) STELE_PRINTF(5, 6);

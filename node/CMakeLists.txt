@@ -1,8 +1,9 @@
 stele_module(node
     SOURCES
-        api/access.c
-        api/access_filters.c
-        api/access_guard.c
+        access/access.c
+        access/access_filters.c
+        access/access_guard.c
+        access/quota_gate.c
         api/auto_create.c
         api/dispatch.c
         api/failover_wait.c
@@ -40,7 +41,6 @@ stele_module(node
         api/handle_update_level.c
         api/handle_users.c
         api/handle_voters.c
-        api/quota_gate.c
         api/turn_call.c
         broker/broker.c
         broker/broker_rounds.c
@@ -82,6 +82,7 @@ stele_module(node
         core/listeners.c
         core/login_config.c
         core/nodes.c
+        core/peer_client.c
         core/peer_list.c
         core/principal_mapping.c
         core/quorum_loss.c
@@ -146,7 +147,8 @@ stele_module(node
         partition/fetch_hold.c
         partition/internal_log.c
         partition/isr_wish.c
-        partition/partition.c
+        partition/partition_check.c
+        partition/partition_checkpoint.c
         partition/partition_clean.c
         partition/partition_clean_describe.c
         partition/partition_describe.c
@@ -155,21 +157,30 @@ stele_module(node
         partition/partition_follow.c
         partition/partition_handle.c
         partition/partition_integrity.c
+        partition/partition_lead.c
+        partition/partition_life.c
+        partition/partition_mailbox.c
         partition/partition_marks.c
         partition/partition_move.c
         partition/partition_name.c
         partition/partition_open.c
+        partition/partition_owner.c
+        partition/partition_points.c
+        partition/partition_produce.c
         partition/partition_read.c
-        partition/partition_repair.c
-        partition/partition_repair_prefix.c
         partition/partition_replica.c
         partition/partition_retention.c
-        partition/partition_suspend.c
+        partition/partition_trim.c
         partition/partition_truncate.c
+        partition/partition_view.c
+        partition/partition_waiters.c
         partition/partitions.c
         partition/producer_budget.c
+        partition/quarantine.c
+        partition/refetch.c
         partition/replica_fetcher.c
         partition/replica_session.c
+        partition/replica_watchers.c
         partition/scrubber.c
         quorum/clock_monitor.c
         quorum/formation.c

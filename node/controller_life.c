@@ -263,7 +263,7 @@ static enum stele_err check_recovery_ended(struct stele_controller *control)
 /* Old nodes that went on together would accept writes that the recovered cluster never sees. */
 static void peer_greeted(const struct stele_link *link, const struct stele_hello_response *hello)
 {
-    struct stele_controller *control = STELE_CONTAINER_OF(link->group, struct stele_controller, peers.group);
+    struct stele_controller *control = STELE_CONTAINER_OF(link->group->owner, struct stele_controller, peers);
     struct stele_node_context *node = control->node;
     struct stele_error error;
     if (!stele_cluster_id_replaces(hello->cluster_id, control->peers.cluster_id) || !STELE_GUARD(109))
@@ -297,7 +297,7 @@ static void join_cluster(struct stele_controller *control)
     stele_isr_wishes_begin(&control->broker.wishes, &control->broker);
     stele_forward_open(&control->forward, &control->active);
     control->peers.changed = peer_changed;
-    control->peers.group.greeted = peer_greeted;
+    control->peers.group->greeted = peer_greeted;
     if (node->options.open != NULL)
         node->options.open(node->options.arg);
     control->is_joining = true;
@@ -546,6 +546,7 @@ static void stop_shard(struct stele_task *task)
     stele_group_service_stop(shard->groups);
     shard->is_stopping = true;
     stele_partitions_stop(shard);
+    stele_peer_client_stop(shard);
     struct stele_list *at = shard->sessions.next;
     while (at != &shard->sessions) {
         struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);

@@ -109,9 +109,9 @@ void stele_node_free(struct stele_node *node)
     if (node == NULL)
         return;
     node->context.is_freeing = true;
-    node->control.peers.group.is_net_gone = node->control.forward.group.is_net_gone = true;
     for (int i = 0; i < node->context.shard_count; i++) {
         node->context.shards[i].is_stopping = false; /* nothing below may go on with a stop */
+        stele_peer_client_abandon(&node->context.shards[i]);
         stele_group_service_free(&node->context.shards[i]);
     }
     for (int i = 0; i < node->context.shard_count; i++)

@@ -35,6 +35,24 @@ void stele_backoff_next(struct stele_backoff *backoff, struct stele_env *env, in
 
 static const struct stele_conn_handler link_handler;
 
+/* Every way into the link that can bring its deadline forward ends here. A timer that is early finds nothing to do. */
+static void schedule(struct stele_link *link)
+{
+    if (link->group->wheel == NULL)
+        return;
+    const int64_t deadline_ms = stele_link_deadline(link);
+    if (deadline_ms == INT64_MAX || (stele_timer_is_armed(&link->timer) && link->timer.deadline_ms <= deadline_ms))
+        return;
+    enum stele_err err = stele_timer_arm(link->group->wheel, &link->timer, deadline_ms);
+    STELE_ASSERT(err == STELE_OK);
+}
+
+static void unschedule(struct stele_link *link)
+{
+    if (link->group->wheel != NULL)
+        stele_timer_cancel(link->group->wheel, &link->timer);
+}
+
 static void drop_incoming(struct stele_link *link)
 {
     stele_buf_unref(link->incoming);
@@ -133,6 +151,7 @@ static void link_down_with(struct stele_link *link, enum stele_err why, const ch
     if (group->rejections_max > 0 &&
         (stele_sasl_is_refusal(why) || (why == STELE_TLS_FAILED && ++link->rejections >= group->rejections_max)))
         reject_waiting(link, why);
+    schedule(link);
     if (link->changed != NULL)
         link->changed(link, why);
 }
@@ -174,38 +193,36 @@ static enum stele_err send_call(struct stele_link *link, struct stele_call *call
     return link->group->net->ops->send(link->conn, pieces, count);
 }
 
-/* The bit of an api; 0: not one of ours. */
-static uint64_t api_bit(int32_t api)
+/* -1: not one of ours. */
+static int api_index(int32_t api)
 {
-    enum {
-#define STELE_API(key, name, stem, version_min, version_max, ...) BIT_##name,
-#include "proto/api.def"
-#undef STELE_API
-        BIT_COUNT
-    };
-    _Static_assert(BIT_COUNT <= 64, "apis are bits of a word");
     switch (api) {
-#define STELE_API(key, name, stem, version_min, version_max, ...)                                                      \
+#define STELE_API(key, name, ...)                                                                                      \
     case key:                                                                                                          \
-        return UINT64_C(1) << BIT_##name;
+        return STELE_API_INDEX_##name;
 #include "proto/api.def"
 #undef STELE_API
     default:
-        return 0;
+        return -1;
     }
 }
 
 /* Whoever names no apis is taken to serve all. */
 static void take_apis(struct stele_link *link, const struct stele_hello_response *hello)
 {
-    link->served = hello->api_count == 0 || !link->group->looks_at_apis ? UINT64_MAX : 0;
-    for (size_t i = 0; i < hello->api_count; i++)
-        link->served |= hello->apis[i].version_min <= 1 ? api_bit(hello->apis[i].api) : 0;
+    memset(link->is_unserved, hello->api_count > 0 && link->group->looks_at_apis, sizeof(link->is_unserved));
+    for (size_t i = 0; i < hello->api_count; i++) {
+        const int index = api_index(hello->apis[i].api);
+        if (index >= 0 && hello->apis[i].version_min <= 1)
+            link->is_unserved[index] = false;
+    }
+    link->may_refuse = memchr(link->is_unserved, true, sizeof(link->is_unserved)) != NULL;
 }
 
 static bool is_served(const struct stele_link *link, const struct stele_call *call)
 {
-    return call->is_sent || !link->is_ready || (link->served & api_bit((int32_t)call->api)) != 0;
+    const int index = api_index((int32_t)call->api);
+    return call->is_sent || !link->is_ready || (index >= 0 && !link->is_unserved[index]);
 }
 
 static void send_waiting(struct stele_link *link)
@@ -217,11 +234,10 @@ static void send_waiting(struct stele_link *link)
         if (call->is_sent || !is_served(link, call))
             continue;
         if (link->sent_count >= sent_max || link->queued_bytes > QUEUED_BYTES_MAX)
-            return;
+            break;
         link->failure = send_call(link, call);
-        if (link->failure != STELE_OK)
-            return;
     }
+    schedule(link);
 }
 
 static void hello_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
@@ -240,7 +256,6 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
         take_apis(link, hello);
         link->is_ready = true;
         link->rejections = 0;
-        link->may_refuse = link->served != UINT64_MAX;
         link->backoff = (struct stele_backoff){0};
         link->group->trouble[0] = 0;
         send_waiting(link);
@@ -532,6 +547,7 @@ void stele_link_set_deadline(struct stele_link *link, struct stele_call *call, i
 {
     call->deadline_ms = deadline_ms;
     link->due_ms = stele_min_i64(link->due_ms, deadline_ms);
+    schedule(link);
 }
 
 enum stele_err stele_link_call(struct stele_link *link, struct stele_call *call, struct stele_request *request,
@@ -570,18 +586,27 @@ void stele_link_cancel(struct stele_link *link, struct stele_call *call)
     }
 }
 
+static void timer_fired(struct stele_timer *timer)
+{
+    struct stele_link *link = STELE_CONTAINER_OF(timer, struct stele_link, timer);
+    stele_link_tick(link, stele_env_mono_ms(link->group->env));
+    schedule(link);
+}
+
 void stele_link_init(struct stele_link *link, struct stele_link_group *group)
 {
     link->group = group;
     link->node_id = -1;
     stele_list_init(&link->calls);
     stele_list_init(&link->hello.link);
+    stele_timer_init(&link->timer, timer_fired);
 }
 
 void stele_link_close(struct stele_link *link)
 {
     stele_link_drop(link);
     STELE_ASSERT(stele_list_is_empty(&link->calls));
+    unschedule(link);
 }
 
 static void forget_call(struct stele_call *call)
@@ -595,6 +620,7 @@ static void forget_call(struct stele_call *call)
 void stele_link_abandon(struct stele_link *link)
 {
     STELE_ASSERT(link->scout == NULL);
+    unschedule(link);
     link->conn = NULL;
     link->sent_count = 0;
     drop_incoming(link);

@@ -11,6 +11,7 @@
 #include "base/env.h"
 #include "base/list.h"
 #include "base/net.h"
+#include "base/timing_wheel.h"
 #include "proto/codec.h"
 
 /** What a request brought; borrowed for the call of `done`. Ref `frame` to keep the record bytes, which lie in it. */
@@ -45,6 +46,14 @@ struct stele_call {
     stele_call_done done;
 };
 
+/** The position of each API in proto/api.def. */
+enum {
+#define STELE_API(key, name, ...) STELE_API_INDEX_##name,
+#include "proto/api.def"
+#undef STELE_API
+    STELE_API_COUNT
+};
+
 /** When the next try may be made; all zero before the first failure. */
 struct stele_backoff {
     int32_t attempts;
@@ -59,6 +68,10 @@ void stele_backoff_next(struct stele_backoff *backoff, struct stele_env *env, in
 struct stele_link_group {
     struct stele_env *env;
     struct stele_net *net;
+    /* If set, each link runs its deadlines on this wheel, which must need no memory to arm a timer. Otherwise the owner
+     * calls stele_link_tick at stele_link_deadline. */
+    struct stele_timing_wheel *wheel;
+    void *owner; /* for the owner's callbacks */
     enum stele_mem_tag tag;
     struct stele_arena arena; /* scratch of encoding and decoding */
     uint64_t next_correlation_id;
@@ -105,7 +118,7 @@ struct stele_link {
     struct stele_conn *conn;           /* NULL: not connected */
     bool is_admin;                     /* the owner's: it comes as ADMIN, whatever the group is */
     bool is_ready;                     /* hello was answered, */
-    uint64_t served;                   /* and these apis are served: bits, in the order of api.def */
+    bool is_unserved[STELE_API_COUNT]; /* and these APIs, in the order of api.def, are not served */
     bool may_refuse;                   /* one of the calls may be of another: looked for by the next tick */
     enum stele_err failure;            /* of a send; the next tick ends the connection */
     int64_t set_up_ms;                 /* when a connection that is not ready is given up */
@@ -126,6 +139,7 @@ struct stele_link {
     struct stele_call hello;           /* also carries the SASL requests before it */
     struct stele_link_login *login;    /* NULL: no SASL exchange is under way */
     enum stele_err refusal;            /* of the last attempt, by SASL, if it fails new calls; otherwise OK */
+    struct stele_timer timer;          /* with the group's `wheel`; it may be early */
     uint8_t head[8];
     size_t head_bytes;
     struct stele_buf *incoming;

@@ -42,6 +42,8 @@ stele_test(test/test_fetch_session.c DEPS stele::replication)
 stele_test(test/test_follower.c DEPS stele::replication)
 stele_test(test/test_election_scan.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_log_choice.c DEPS stele_replication_test stele::replication)
+target_sources(replication_log_choice PRIVATE log_choice.c) # built anew, with the guards that can be off
+target_compile_definitions(replication_log_choice PRIVATE STELE_MUTATIONS)
 stele_test(test/test_membership_model.c DEPS stele::replication)
 target_sources(replication_membership_model PRIVATE node_life.c) # built anew, with the guards that can be off
 target_compile_definitions(replication_membership_model PRIVATE STELE_MUTATIONS)

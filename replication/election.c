@@ -251,6 +251,9 @@ static void elect(struct work *work)
         leader_id = unclean_leader(work);
     }
     work->next.leader_id = leader_id;
+    if (leader_id == STELE_NO_NODE && work->state->leader_id != STELE_NO_NODE) {
+        work->next.last_leader_id = work->state->leader_id;
+    }
     if (leader_id != STELE_NO_NODE) {
         work->next.isr = set_of_one(leader_id);
         work->next.is_recovering = true;

@@ -37,9 +37,3 @@ void stele_election_scan_elected(struct stele_election_scan *scan)
 {
     scan->elections++;
 }
-
-void stele_election_scan_hurry(struct stele_election_scan *scan, int64_t now_ms)
-{
-    scan->position = 0;
-    scan->deadline_ms = now_ms;
-}

@@ -33,7 +33,5 @@ void stele_election_scan_begin(struct stele_election_scan *scan);
 /** The number of the next partition of this pass, below `partition_count`; -1: the pass is over, deadline_ms is set. */
 int64_t stele_election_scan_next(struct stele_election_scan *scan, int64_t partition_count, int64_t now_ms);
 void stele_election_scan_elected(struct stele_election_scan *scan);
-/** A round from the first partition, due now: a setting changed or a node came back (4.11.2). */
-void stele_election_scan_hurry(struct stele_election_scan *scan, int64_t now_ms);
 
 #endif

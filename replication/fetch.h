@@ -25,7 +25,8 @@ struct stele_compaction_marks {
 /** What a machine is told of the log that it decides on; of the moment of the event. */
 struct stele_log_view {
     int64_t start_offset, end_offset;
-    int64_t synced_offset; /* everything below is on the disk; at most the end */
+    int64_t unsynced_deletions; /* how many offsets below the start a power loss could bring back */
+    int64_t synced_offset;      /* everything below is on the disk; at most the end */
     int64_t high_watermark;
     int32_t last_epoch; /* the latest entry of the epoch index, -1: it is empty */
     struct stele_compaction_marks marks;
@@ -39,7 +40,7 @@ struct stele_fetch_line {
     int32_t last_fetched_epoch; /* the latest epoch of the fetcher's index; -1: none */
     int64_t fetch_offset;       /* of a replica: the end of its log */
     int64_t synced_offset;      /* of a replica: the end of what it synced; else -1 */
-    int64_t log_start_offset;   /* of a replica; else -1 */
+    int64_t log_start_offset;   /* of a replica: the start that is on its disk; else -1 */
     int64_t damaged_offset;     /* of a replica: where its damage begins; -1: whole */
     /** Of a replica: its high watermark, so that a parked fetch is answered when the leader's is larger; -1: not known,
      * answered at once when there is one; NO_WAKE: only for data. Kafka's data partitions do not wake (2.3.3, half more

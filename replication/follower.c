@@ -17,7 +17,6 @@ void stele_follower_init(struct stele_follower *follower, int32_t node_id,
         .agreed_epoch = STELE_EPOCH_NONE,
         .delayed_until_ms = INT64_MIN,
         .reported_synced_offset = STELE_OFFSET_NONE,
-        .damaged_offset = STELE_OFFSET_NONE,
     };
 }
 
@@ -49,12 +48,6 @@ static void begin_generation(struct stele_follower *follower)
     follower->has_agreed = false;
     follower->all_cleaned_offset = 0;
     follower->reported_synced_offset = STELE_OFFSET_NONE;
-}
-
-/* A log that is damaged from its start and knows no epoch has no batch left to compare or to keep. */
-static bool has_lost_everything(const struct stele_follower *follower, const struct stele_log_view *log)
-{
-    return log->last_epoch < 0 && follower->damaged_offset == log->start_offset && log->start_offset < log->end_offset;
 }
 
 static void follow(struct stele_follower *follower, const struct stele_follower_event *event,
@@ -91,10 +84,7 @@ static void follow(struct stele_follower *follower, const struct stele_follower_
     STELE_REACHED(follower, STELE_FOLLOWER_REACHED_NEW_LEADER);
     follower->state = STELE_FOLLOWER_FETCHING;
     bool has_epochs = event->log.last_epoch >= 0;
-    if (has_lost_everything(follower, &event->log)) {
-        update->has_restart = true;
-        update->restart_offset = event->log.start_offset;
-    } else if (!(STELE_GUARD(15) && has_epochs) && event->log.high_watermark < event->log.end_offset) {
+    if (!(STELE_GUARD(15) && has_epochs) && event->log.high_watermark < event->log.end_offset) {
         /* A log whose epochs are not known can't be compared; what is committed of it is certain (2.9.3). */
         STELE_REACHED(follower, STELE_FOLLOWER_REACHED_NO_INDEX);
         update->has_cut = true;
@@ -200,6 +190,13 @@ static void take_diverging(struct stele_follower *follower, const struct stele_f
     cut(follower, event, update);
 }
 
+/* No CRC covers a batch's epoch, and recovery cannot check that of the last one. No leader can validate an epoch above
+ * its own, so the log is truncated to what is certain, once the partition does not rely on it. */
+static bool has_impossible_epoch(const struct stele_follower *follower, const struct stele_log_view *log)
+{
+    return log->last_epoch > follower->leader_epoch && log->high_watermark < log->end_offset && !follower->is_relied_on;
+}
+
 /* Rules 3.4. The leader's start and end are of the step that checked the leader epoch (KAFKA-2143), and the answer is
  * of this leader epoch: what they say holds. That the contents agree is for the next fetch to find (3.4.5). */
 static void take_out_of_range(struct stele_follower *follower, const struct stele_follower_event *event,
@@ -222,6 +219,10 @@ static void take_out_of_range(struct stele_follower *follower, const struct stel
         begin_generation(follower);
         update->has_restart = true;
         update->restart_offset = answer->log_start_offset;
+    } else if (has_impossible_epoch(follower, &event->log)) {
+        begin_generation(follower);
+        update->has_cut = true;
+        update->cut_offset = event->log.high_watermark;
     } else {
         STELE_REACHED(follower, STELE_FOLLOWER_REACHED_IN_RANGE);
         delay(follower, event->now_ms);
@@ -303,15 +304,12 @@ static void take_records(struct stele_follower *follower, const struct stele_fol
     }
 }
 
-/* Invariant 7. A damaged log may have lost its epochs, so it gives way to a leader that is long enough to refill it. */
+/* Invariant 7. */
 static void keep_committed(struct stele_follower *follower, const struct stele_follower_event *event,
                            struct stele_follower_update *update)
 {
     const bool is_unclean = follows_unclean_election(follower, &event->log);
     const int64_t offset = update->has_cut ? update->cut_offset : update->restart_offset;
-    if (follower->damaged_offset >= 0 && event->answer.log_end_offset >= event->log.high_watermark && !is_unclean) {
-        update->lost_committed = false;
-    }
     if (!update->lost_committed || is_unclean || !STELE_GUARD(32)) {
         return;
     }
@@ -348,11 +346,7 @@ static void take_answer(struct stele_follower *follower, const struct stele_foll
         return;
     }
     enum stele_err err = event->answer.err;
-    if (has_lost_everything(follower, &event->log)) { /* a truncation took its last epoch */
-        begin_generation(follower);
-        update->has_restart = true;
-        update->restart_offset = event->log.start_offset;
-    } else if (err == STELE_OK) {
+    if (err == STELE_OK) {
         const struct stele_epoch_end *diverging = &event->answer.diverging;
         if (diverging->epoch != STELE_EPOCH_NONE || diverging->end_offset != STELE_OFFSET_NONE) {
             take_diverging(follower, event, update);
@@ -409,9 +403,6 @@ void stele_follower_step(struct stele_follower *follower, const struct stele_fol
     case STELE_FOLLOWER_SYNCED:
         synced(follower, event, update);
         break;
-    case STELE_FOLLOWER_DAMAGE:
-        follower->damaged_offset = event->damaged_offset >= 0 ? event->damaged_offset : STELE_OFFSET_NONE;
-        break;
     case STELE_FOLLOWER_READERS:
         follower->is_read_from = event->is_read_from;
         break;
@@ -423,6 +414,12 @@ void stele_follower_step(struct stele_follower *follower, const struct stele_fol
     }
     update->deadline_ms = follower->state == STELE_FOLLOWER_FETCHING ? follower->delayed_until_ms : INT64_MAX;
     stele_follower_check(follower);
+}
+
+/* Invariant 9. A leader accepts a log without epochs only if it is empty, and such a log has deleted all its files. */
+static int64_t durable_start(const struct stele_log_view *log)
+{
+    return log->start_offset - (log->last_epoch >= 0 && STELE_GUARD(164) ? log->unsynced_deletions : 0);
 }
 
 bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const struct stele_log_view *log,
@@ -444,8 +441,8 @@ bool stele_follower_fetch(struct stele_follower *follower, int64_t now_ms, const
         .last_fetched_epoch = log->last_epoch,
         .fetch_offset = log->end_offset,
         .synced_offset = log->synced_offset,
-        .log_start_offset = log->start_offset,
-        .damaged_offset = follower->damaged_offset,
+        .log_start_offset = durable_start(log),
+        .damaged_offset = STELE_OFFSET_NONE,
         .known_high_watermark = follower->is_read_from ? log->high_watermark : STELE_HIGH_WATERMARK_NO_WAKE,
         .cleaned_offset = log->cleaned_offset,
         .is_disk_full = log->is_disk_full,

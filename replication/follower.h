@@ -17,7 +17,9 @@
  *  6. Metadata alone names the leader. A leader epoch never falls.
  *  7. Committed records are truncated only if the metadata records an unclean election since they were committed.
  *  8. Those of replication/compaction.h.
+ *  9. A fetch reports a log start offset only once it is on disk, because the leader acknowledges deletions by it.
  *
+ * The log has no hole: a damaged replica does not follow.
  * While the node itself leads, the owner feeds it nothing: the next FOLLOW is of a newer epoch.
  *
  * States: IDLE (no leader) -> FETCHING (metadata) -> FAILED (fenced: until metadata names a newer epoch) -> FETCHING.
@@ -74,7 +76,6 @@ struct stele_follower {
     int64_t delayed_until_ms;       /* INT64_MIN: not */
     int32_t backoff_ms;             /* the last one; 0: none since the last success */
     int64_t reported_synced_offset; /* in the last fetch of this leader epoch; -1: none */
-    int64_t damaged_offset;         /* -1: whole */
     bool is_read_from;
     int64_t all_cleaned_offset; /* as the leader last sent it in this generation; 0: not known */
     bool is_relied_on;          /* the last metadata has it in the ISR or the ELR */
@@ -115,7 +116,6 @@ enum stele_follower_event_kind {
     STELE_FOLLOWER_ANSWER,
     STELE_FOLLOWER_LOST,    /* a question that got none: connection closed, timed out */
     STELE_FOLLOWER_SYNCED,  /* a sync is done */
-    STELE_FOLLOWER_DAMAGE,  /* found, or repaired */
     STELE_FOLLOWER_READERS, /* consumers began or ended to read from here */
     STELE_FOLLOWER_SETTINGS,
 };
@@ -130,8 +130,7 @@ struct stele_follower_event {
     struct stele_fetch_answer answer;          /* ANSWER, as the next two */
     struct stele_epoch_end own_end;            /* of answer.diverging.epoch, by this log's epoch index */
     struct stele_fetched_records records;
-    int64_t damaged_offset; /* DAMAGE */
-    bool is_read_from;      /* READERS */
+    bool is_read_from; /* READERS */
     struct stele_follower_settings settings;
 };
 

@@ -28,7 +28,8 @@
  *    reason a follower that may join is looked for after every event, not only after its fetch.
  *  - Records of earlier epochs that end where the leader's log begins are not believed: there is nothing to validate
  *    them by, and a replica that joined with them could lead by what was never committed.
- *  - A follower that reports damage is proposed for removal at once, named so that it does not become eligible.
+ *  - A follower that reports damage (one of release 0.4, or one that has set segments aside) is proposed for removal at
+ *    once, named so that it does not become eligible.
  *  - A replica on a full disk is in the ISR only while fewer than min.insync.replicas members have room. A leader on a
  *    full disk asks the controller to elect a member that has room and every record. */
 #ifndef STELE_REPLICATION_LEADER_H
@@ -275,7 +276,8 @@ STELE_MUST_CHECK enum stele_err stele_leader_latest_offset(struct stele_leader *
  * OFFSET_OUT_OF_RANGE. */
 STELE_MUST_CHECK enum stele_err stele_leader_delete_to(const struct stele_leader *leader, int64_t offset,
                                                        int64_t *out_start_offset);
-/** The smallest start of all replicas that live; -1 while one's is not known. A deletion is done when it reaches it. */
+/** The smallest start of all replicas that live; -1 while one's is not known. A deletion is done when it reaches it,
+ * and the owner has synced this log's start. Followers report theirs only when it is synced. */
 int64_t stele_leader_low_watermark(const struct stele_leader *leader);
 
 /** How far replicas.ids[index] has cleaned, as far as it has told this leader in its present life. */

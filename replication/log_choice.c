@@ -13,6 +13,11 @@ static bool is_empty(const struct stele_replica_log *log)
     return readable_end(log) <= log->start_offset;
 }
 
+static bool is_intact(const struct stele_replica_log *log)
+{
+    return !log->is_damaged && !log->is_refetching;
+}
+
 static int32_t epoch_at(const struct stele_replica_log *log, int64_t offset)
 {
     int32_t at = log->epoch_count;
@@ -54,7 +59,7 @@ static bool is_better(const struct stele_replica_log *a, const struct stele_repl
         return a_epoch > b_epoch;
     if (readable_end(a) != readable_end(b))
         return readable_end(a) > readable_end(b);
-    return a->is_damaged != b->is_damaged ? b->is_damaged : a_epoch > b_epoch;
+    return is_intact(a) != is_intact(b) ? is_intact(a) : a_epoch > b_epoch;
 }
 
 static const struct stele_replica_log *best_of(const struct stele_node_set *set, const struct stele_replica_log *logs,
@@ -79,7 +84,7 @@ static bool may_replace_elr_member(const struct stele_partition_state *state, co
                                    const struct stele_replica_log *member)
 {
     const bool is_comparable = member->end_offset == 0 || stele_replica_log_last_epoch(member) >= 0;
-    return is_comparable && !log->is_damaged && !predates_unclean_election(state, log);
+    return is_comparable && is_intact(log) && !predates_unclean_election(state, log);
 }
 
 static bool holds_committed(const struct stele_replica_log *log, const struct stele_replica_log *other)
@@ -87,50 +92,37 @@ static bool holds_committed(const struct stele_replica_log *log, const struct st
     return stele_replica_log_common_end(log, other) >= stele_min_i64(other->high_watermark, readable_end(other));
 }
 
-static bool needs_operator(const struct stele_partition_state *state, const struct stele_node_set *responded,
-                           const struct stele_replica_log *best)
+/* Whether a replica that did not respond may hold committed records that `best` lacks. */
+static bool must_wait(const struct stele_partition_state *state, const struct stele_replica_log *logs, int32_t count,
+                      const struct stele_replica_log *best)
 {
     const struct stele_node_set *members = &state->last_known_elr;
-    if (state->elr.count > 0 || members->count == 0 || !stele_node_set_is_subset(members, responded))
+    struct stele_node_set responded = {.count = count};
+    for (int32_t i = 0; i < count; i++)
+        responded.ids[i] = logs[i].node_id;
+    if (state->elr.count > 0 || members->count == 0 || !stele_node_set_is_subset(members, &responded))
         return true;
     /* A log that visibly lost its files must not overwrite an absent replica, even one that had fallen behind. */
     const bool has_lost_files = best->is_damaged || (best->end_offset == 0 && members->count == 1);
-    return has_lost_files && !stele_node_set_is_subset(&state->replicas, responded);
+    return has_lost_files && !stele_node_set_is_subset(&state->replicas, &responded);
 }
 
-static const struct stele_replica_log *intact_instead(const struct stele_partition_state *state,
-                                                      const struct stele_replica_log *logs, int32_t count,
-                                                      const struct stele_replica_log *damaged)
+/* The best log of `set` that is intact, has records and reaches `offset`; otherwise `fallback`. */
+static const struct stele_replica_log *best_intact(struct stele_node_set set, const struct stele_replica_log *logs,
+                                                   int32_t count, int64_t offset,
+                                                   const struct stele_replica_log *fallback)
 {
-    struct stele_node_set intact = state->last_known_elr;
     for (int32_t i = 0; i < count; i++) {
-        if (logs[i].is_damaged || is_empty(&logs[i]) || logs[i].end_offset < damaged->high_watermark)
-            stele_node_set_remove(&intact, logs[i].node_id);
+        if (!is_intact(&logs[i]) || is_empty(&logs[i]) || logs[i].end_offset < offset)
+            stele_node_set_remove(&set, logs[i].node_id);
     }
-    const struct stele_replica_log *best = best_of(&intact, logs, count);
-    return best != NULL ? best : damaged;
+    const struct stele_replica_log *best = best_of(&set, logs, count);
+    return best != NULL ? best : fallback;
 }
 
-static void finish_unclean(const struct stele_partition_state *state, const struct stele_replica_log *logs,
-                           int32_t count, struct stele_log_choice *choice)
-{
-    struct stele_node_set responded = {.count = count};
-    for (int32_t i = 0; i < count; i++) {
-        const struct stele_replica_log *log = &logs[i];
-        const bool is_current = !predates_unclean_election(state, log);
-        responded.ids[i] = log->node_id;
-        if (is_current && !holds_committed(choice->log, log) && holds_committed(log, choice->log))
-            choice->log = log;
-        if (is_current || state->unclean_epoch == 0 || stele_node_set_has(&state->last_known_elr, log->node_id))
-            choice->start_offset = stele_max_i64(choice->start_offset, log->start_offset);
-    }
-    if (choice->log->is_damaged)
-        choice->log = intact_instead(state, logs, count, choice->log);
-    choice->needs_operator = STELE_GUARD(34) && needs_operator(state, &responded, choice->log);
-}
-
-struct stele_log_choice stele_log_choose(const struct stele_partition_state *state,
-                                         const struct stele_replica_log *logs, int32_t count)
+/* Rules 1 to 3. */
+static const struct stele_replica_log *best_log(const struct stele_partition_state *state,
+                                                const struct stele_replica_log *logs, int32_t count, bool *out_is_clean)
 {
     const struct stele_replica_log *base = best_of(&state->elr, logs, count);
     const bool is_clean = base != NULL;
@@ -139,15 +131,109 @@ struct stele_log_choice stele_log_choose(const struct stele_partition_state *sta
     if (base == NULL)
         base = best_of(&state->replicas, logs, count);
     STELE_ASSERT(base != NULL);
-    struct stele_log_choice choice = {.log = base, .is_clean = is_clean, .start_offset = base->start_offset};
+    const struct stele_replica_log *best = base;
     for (int32_t i = 0; i < count; i++) {
         const struct stele_replica_log *log = &logs[i];
         const bool extends = stele_replica_log_common_end(log, base) == readable_end(base);
-        if (extends && is_better(log, choice.log) && (!is_clean || may_replace_elr_member(state, log, base)))
-            choice.log = log;
+        if (extends && is_better(log, best) && (!is_clean || may_replace_elr_member(state, log, base)))
+            best = log;
     }
-    if (!is_clean)
-        finish_unclean(state, logs, count, &choice);
-    choice.start_offset = STELE_GUARD(35) ? stele_min_i64(choice.start_offset, choice.log->end_offset) : 0;
+    for (int32_t i = 0; i < count && !is_clean; i++) {
+        const struct stele_replica_log *log = &logs[i];
+        if (!predates_unclean_election(state, log) && !holds_committed(best, log) && holds_committed(log, best))
+            best = log;
+    }
+    *out_is_clean = is_clean;
+    return best;
+}
+
+/* Rule 4: the state in which incomplete ELR members are only last known members. */
+static struct stele_partition_state demote_incomplete(const struct stele_partition_state *state,
+                                                      const struct stele_replica_log *logs, int32_t count)
+{
+    struct stele_partition_state demoted = *state;
+    for (int32_t i = 0; i < count; i++) {
+        if (!is_intact(&logs[i]) && stele_node_set_has(&state->elr, logs[i].node_id) && STELE_GUARD(161)) {
+            stele_node_set_remove(&demoted.elr, logs[i].node_id);
+            const bool is_added = stele_node_set_add(&demoted.last_known_elr, logs[i].node_id);
+            STELE_ASSERT(is_added);
+        }
+    }
+    return demoted;
+}
+
+/* Rule 5: the last leader's log, if it has a hole and may lead in place of `best`; otherwise NULL. An ELR member lacks
+ * only uncommitted records of a longer log. */
+static const struct stele_replica_log *damaged_last_leader(const struct stele_partition_state *state,
+                                                           const struct stele_replica_log *logs, int32_t count,
+                                                           const struct stele_replica_log *best)
+{
+    const struct stele_node_set last = {.ids = {state->last_leader_id}, .count = 1};
+    const struct stele_replica_log *log = best_of(&last, logs, count);
+    if (log == NULL || !log->is_damaged || log->is_refetching)
+        return NULL;
+    const bool is_eligible = stele_node_set_has(&state->elr, log->node_id);
+    if (!is_eligible && is_intact(best))
+        return NULL;
+    const int64_t needed = is_eligible ? best->high_watermark : best->end_offset;
+    const bool is_shorter = log->end_offset < needed || (is_empty(log) && !is_empty(best));
+    return is_shorter && STELE_GUARD(162) ? NULL : log;
+}
+
+/* Rule 6: whether a replica has set aside records of which `log` has none. */
+static bool lacks_set_aside(const struct stele_replica_log *log, const struct stele_replica_log *logs, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++) {
+        if (logs[i].is_refetching && readable_end(log) <= logs[i].end_offset)
+            return true;
+    }
+    return false;
+}
+
+/* The highest log start offset of the replicas that share the chosen log's history. A clean election takes it
+ * only from members, so that a replica that was out of sync cannot make it delete records. */
+static int64_t deleted_below(const struct stele_partition_state *state, const struct stele_replica_log *logs,
+                             int32_t count, const struct stele_log_choice *choice)
+{
+    const struct stele_replica_log *chosen = choice->log;
+    int64_t offset = chosen->start_offset;
+    for (int32_t i = 0; i < count; i++) {
+        const int32_t node_id = logs[i].node_id;
+        const bool shares_history = !predates_unclean_election(state, &logs[i]) || state->unclean_epoch == 0;
+        if ((shares_history && !choice->is_clean) || stele_node_set_has(&state->elr, node_id) ||
+            stele_node_set_has(&state->last_known_elr, node_id))
+            offset = stele_max_i64(offset, logs[i].start_offset);
+    }
+    return stele_min_i64(offset, chosen->end_offset);
+}
+
+struct stele_log_choice stele_log_choose(const struct stele_partition_state *state,
+                                         const struct stele_replica_log *logs, int32_t count,
+                                         enum stele_consent consent)
+{
+    const struct stele_partition_state demoted = demote_incomplete(state, logs, count);
+    struct stele_log_choice choice = {.log = NULL};
+    choice.log = best_log(&demoted, logs, count, &choice.is_clean);
+    if (!is_intact(choice.log)) {
+        const bool is_eligible = stele_node_set_has(&state->elr, choice.log->node_id);
+        const int64_t committed = stele_max_i64(choice.log->high_watermark, is_eligible ? readable_end(choice.log) : 0);
+        choice.log = best_intact(demoted.last_known_elr, logs, count, committed, choice.log);
+    }
+    const bool is_settled = choice.is_clean || (is_intact(choice.log) && !must_wait(&demoted, logs, count, choice.log));
+    const struct stele_replica_log *last = is_settled ? NULL : damaged_last_leader(state, logs, count, choice.log);
+    if (last != NULL) {
+        choice.log = last;
+        choice.is_clean = stele_node_set_has(&state->elr, last->node_id);
+    }
+    const bool is_barred =
+        !choice.is_clean && last == NULL && consent != STELE_CONSENT_OPERATOR && STELE_GUARD(160) &&
+        (choice.log->is_refetching || (choice.log->is_damaged && state->last_leader_id != STELE_NO_NODE));
+    if (is_barred && consent == STELE_CONSENT_SETTING)
+        choice.log = best_intact(state->replicas, logs, count, 0, choice.log);
+    const bool may_lose_more =
+        (STELE_GUARD(34) && must_wait(&demoted, logs, count, choice.log)) || lacks_set_aside(choice.log, logs, count);
+    choice.needs_operator =
+        (is_barred && !is_intact(choice.log)) || (!choice.is_clean && consent == STELE_CONSENT_NONE && may_lose_more);
+    choice.start_offset = STELE_GUARD(35) ? deleted_below(state, logs, count, &choice) : 0;
     return choice;
 }

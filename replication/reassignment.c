@@ -65,12 +65,3 @@ bool stele_reassignment_is_done(const struct stele_reassignment *reassignment, c
     *out_replicas = target;
     return true;
 }
-
-int32_t stele_reassignment_joined(const struct stele_partition_state *state)
-{
-    int32_t joined = 0;
-    for (int32_t i = 0; i < state->adding.count; i++) {
-        joined += stele_node_set_has(&state->isr, state->adding.ids[i]);
-    }
-    return joined;
-}

@@ -24,7 +24,4 @@ STELE_MUST_CHECK enum stele_err stele_reassignment_cancel(const struct stele_par
 bool stele_reassignment_is_done(const struct stele_reassignment *reassignment, const struct stele_node_set *isr,
                                 struct stele_node_set *out_replicas);
 
-/** For who reports progress: how many of those to be added are in sync. */
-int32_t stele_reassignment_joined(const struct stele_partition_state *state);
-
 #endif

@@ -206,6 +206,9 @@ enum stele_err stele_registry_register(const struct stele_registry *registry, co
         verdict.lost_directories = directories_lost(before, record);
         verdict.older_directories = directories_older(before, request);
     }
+    if (stele_uuid_is_zero(&record->boot_id)) {
+        record->boot_id = request->withheld_boot_id;
+    }
     *out_verdict = verdict;
     return STELE_OK;
 }

@@ -152,20 +152,6 @@ void stele_registry_apply_removal(struct stele_registry *registry, int32_t node_
     }
 }
 
-enum stele_err stele_registry_copy(struct stele_registry *registry, const struct stele_registry *from)
-{
-    const enum stele_err err = room_make(registry, from->count);
-    if (err != STELE_OK) {
-        return err;
-    }
-    for (int32_t i = 0; i < from->count; i++) {
-        registry->entries[i].node = from->entries[i].node;
-    }
-    registry->count = from->count;
-    stele_registry_deactivate(registry);
-    return STELE_OK;
-}
-
 void stele_registry_activate(struct stele_registry *registry, int64_t now_ms)
 {
     registry->is_active = true;

@@ -54,6 +54,9 @@ struct stele_node_request {
     struct stele_uuid cluster_id;
     struct stele_node_registration node; /* as the node sees itself: node_epoch, offline_directories and flags unused */
     int64_t previous_epoch; /* its node epoch when it last stopped cleanly, from every directory; -1: it did not */
+    /* After a failed sync node.boot_id is zero, so that what was not synced counts as lost. This is then the real one,
+     * which the next incarnation is compared with. */
+    struct stele_uuid withheld_boot_id;
     /* The last epoch under which each of node.directories served, which it holds durably before it is not fenced; 0:
      * not known. */
     int64_t served_epochs[STELE_NODE_DIRECTORIES_MAX];
@@ -147,9 +150,6 @@ STELE_MUST_CHECK enum stele_err stele_registry_apply_flags(struct stele_registry
                                                            int64_t node_epoch,
                                                            const struct stele_heartbeat_verdict *flags, int64_t now_ms);
 void stele_registry_apply_removal(struct stele_registry *registry, int32_t node_id);
-
-/** As `from`, without sessions: for who takes back what was not committed. Errors: NO_MEMORY; nothing changed. */
-STELE_MUST_CHECK enum stele_err stele_registry_copy(struct stele_registry *registry, const struct stele_registry *from);
 
 /* The active controller. */
 

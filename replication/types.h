@@ -42,8 +42,9 @@ struct stele_partition_state {
     struct stele_node_set offline; /* their disk or log failed in the present life of their node */
     bool is_unsynced; /* since flush.before.ack was switched on, until its leader says that what was committed by then
                          is on the disks of all that may lead */
-    int32_t unclean_epoch; /* no unclean election began a later leader epoch than this one */
-    int64_t start_offset;  /* records below are known to be deleted: a leader raises its log start offset to it */
+    int32_t unclean_epoch;  /* no unclean election began a later leader epoch than this one */
+    int32_t last_leader_id; /* while there is no leader: the node that led last; NO_NODE: not recorded */
+    int64_t start_offset;   /* records below are known to be deleted: a leader raises its log start offset to it */
 };
 
 /** A replica of the metadata quorum: a node with a disk. Another disk is another replica (KIP-853). */

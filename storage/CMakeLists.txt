@@ -18,6 +18,7 @@ stele_module(storage
         files/election_file.c
         files/history.c
         files/identity_files.c
+        files/log_state.c
         files/moved_file.c
         files/replica_checkpoint.c
         files/resync.c
@@ -25,6 +26,9 @@ stele_module(storage
         inspect/explain.c
         inspect/explain_text.c
         inspect/recent_growth.c
+        inspect/salvage.c
+        inspect/salvage_plan.c
+        inspect/salvage_scan.c
         inspect/verify.c
         inspect/verify_compaction.c
         inspect/verify_log.c
@@ -45,17 +49,16 @@ stele_module(storage
         log/log_trim.c
         log/producer_pool.c
         log/producer_state.c
-        log/recover.c
-        log/recover_compaction.c
-        log/recover_files.c
-        log/recover_missing.c
-        log/recover_scan.c
-        log/repair.c
-        log/repair_prefix.c
         log/retention.c
         log/swap.c
         log/swap_writer.c
         log/validate.c
+        recovery/recover.c
+        recovery/recover_compaction.c
+        recovery/recover_files.c
+        recovery/recover_missing.c
+        recovery/recover_scan.c
+        recovery/set_aside.c
         segment/file_cache.c
         segment/index_file.c
         segment/log_config.c
@@ -108,12 +111,25 @@ stele_test(test/test_recover.c DEPS stele_log_world)
 stele_test(test/test_recover_failures.c DEPS stele_log_world)
 stele_test(test/test_recover_files.c DEPS stele_log_world)
 stele_test(test/test_recover_state.c DEPS stele_log_world)
-stele_test(test/test_repair.c DEPS stele_log_world)
-stele_test(test/test_repair_prefix.c DEPS stele_log_world)
 stele_test(test/test_resync.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_retention.c DEPS stele::storage)
 stele_test(test/test_rot.c DEPS stele_log_world)
+stele_test(test/test_salvage.c DEPS stele_clean_world)
+target_sources(storage_salvage PRIVATE inspect/salvage_plan.c inspect/salvage_scan.c) # with the guards that can be off
+target_compile_definitions(storage_salvage PRIVATE STELE_MUTATIONS)
 stele_test(test/test_segment.c DEPS stele_storage_test_support)
+stele_test(test/test_set_aside.c DEPS stele_log_world)
+# Two tests with the guards of storage that can be switched off (base/guard.h), for cluster-tests/sim/test_mutations.sh.
+if(STELE_DCHECKS AND NOT STELE_SANITIZE)
+    add_library(stele_storage_guarded OBJECT log/log.c log/log_doubt.c log/log_read.c log/log_trim.c recovery/recover.c
+        recovery/recover_missing.c recovery/recover_scan.c recovery/set_aside.c)
+    target_compile_definitions(stele_storage_guarded PUBLIC STELE_MUTATIONS)
+    target_link_libraries(stele_storage_guarded PRIVATE stele_flags stele::storage)
+    foreach(name rot set_aside)
+        add_executable(${name}_guarded test/test_${name}.c)
+        target_link_libraries(${name}_guarded PRIVATE stele_flags stele_storage_guarded stele_log_world)
+    endforeach()
+endif()
 stele_test(test/test_swap.c DEPS stele_log_world)
 stele_test(test/test_txn_index.c DEPS stele_storage_test_support)
 stele_test(test/test_validate.c DEPS stele::storage)
@@ -124,6 +140,7 @@ stele_fuzz(test/fuzz_election_file.c DEPS stele::storage CORPUS test/corpus/elec
 stele_fuzz(test/fuzz_epoch_cache.c DEPS stele::storage stele_disk_files CORPUS test/corpus/epoch_cache)
 stele_fuzz(test/fuzz_history.c DEPS stele::storage stele_disk_files CORPUS test/corpus/history)
 stele_fuzz(test/fuzz_identity.c DEPS stele::storage stele_disk_files CORPUS test/corpus/identity)
+stele_fuzz(test/fuzz_log_state.c DEPS stele::storage CORPUS test/corpus/log_state)
 stele_fuzz(test/fuzz_replica_checkpoint.c DEPS stele::storage CORPUS test/corpus/replica_checkpoint)
 stele_fuzz(test/fuzz_moved_file.c DEPS stele::storage stele_disk_files CORPUS test/corpus/moved_file)
 stele_test(test/test_verify_crash.c DEPS stele::storage stele_disk_files)

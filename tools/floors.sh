@@ -6,6 +6,7 @@
 #  4. Generated protobuf types appear only in proto's codec files.
 #  5. A sub-folder includes and calls only itself and those before it. The files at the top of node/ come last.
 #  6. Only node/partition sees the inside of a partition, and only the top of node/ that of a node.
+#  7. No more than five files of node/partition call each other in a cycle.
 set -uo pipefail
 build=${1:?usage: floors.sh BUILD_DIR}
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -84,14 +85,40 @@ check_order() {
         }') || complain "cannot check the layers of $folder"
     [ -z "$findings" ] || while read -r line; do complain "$line"; done <<<"$findings"
 }
-check_order storage files segment log cleaner dirs inspect
+check_order storage files segment log recovery cleaner dirs inspect
 check_order host system disk tls net client http config .
 check_order cli common records admin cluster inspect .
-check_order node core metadata quorum partition controller broker coordinator net observe api kafka .
+check_order node core metadata quorum partition controller broker coordinator net observe access api kafka .
+
+# check_cycles FOLDER SUB-FOLDER LIMIT: the strongly connected components of its objects, by the symbols that they use.
+check_cycles() {
+    local findings
+    findings=$({
+        find "$1/$2" -name '*.c' -printf 'file %f\n'
+        nm -A "$build/$1/libstele_$1.a" | sed -nE 's/^[^:]*:([^:]*)\.o:.* ([TRDU]) (.*)/\2 \1 \3/p'
+    } | awk -v folder="$1/$2" -v limit="$3" '
+        $1 == "file" { files[$2] }
+        $1 ~ /^[TRD]$/ && $2 in files { home[$3] = $2; defined++ }
+        $1 == "U" && $2 in files { uses[$2 " " $3] }
+        END {
+            if (!defined) print "no object of " folder " is in the archive"
+            for (use in uses) { split(use, pair, " "); if (pair[2] in home) reaches[pair[1], home[pair[2]]] }
+            for (via in files) for (a in files) if ((a, via) in reaches)
+                for (b in files) if ((via, b) in reaches) reaches[a, b]
+            for (a in files) {
+                if (a in seen) continue
+                count = 0; cycle = ""
+                for (b in files) if ((a, b) in reaches && (b, a) in reaches) { seen[b]; count++; cycle = cycle " " b }
+                if (count > limit) print count " files of " folder " call each other in a cycle:" cycle
+            }
+        }') || complain "cannot check the cycles of $1/$2"
+    [ -z "$findings" ] || while read -r line; do complain "$line"; done <<<"$findings"
+}
+check_cycles node partition 5
 
 while read -r file; do
     complain "$file includes the inside of a partition: use partition.h, partitions.h or operation.h"
-done < <(grep -rlE '^#include "node/partition/(partition_(struct|replica|integrity|repair)|replica_fetcher)\.h"' \
+done < <(grep -rlP '^#include "node/partition/(partition_(?!move)\w+|quarantine|refetch|replica_fetcher)\.h"' \
     --include='*.[ch]' --exclude-dir=test --exclude-dir=partition node host cli)
 while read -r file; do
     complain "$file includes the inside of a node: use node/node.h"

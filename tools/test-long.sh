@@ -32,7 +32,8 @@ run_crashes() {
 
 run_seeds() {
     build/dev/bin/stele-sim --one-node --seed 1000000 --seeds $((20000 * percent / 100)) &&
-        build/dev/bin/stele-sim --seed 1000000 --seeds $((20000 * percent / 100))
+        build/dev/bin/stele-sim --half-strict --config cluster-tests/sim/ci.conf --seed 1000000 \
+            --seeds $((20000 * percent / 100))
 }
 
 run_valgrind() {

@@ -124,6 +124,7 @@ extern const struct stele_cli_command stele_cmd_group_history;
 extern const struct stele_cli_command stele_cmd_group_list;
 extern const struct stele_cli_command stele_cmd_group_reset_offsets;
 extern const struct stele_cli_command stele_cmd_log_explain;
+extern const struct stele_cli_command stele_cmd_log_salvage;
 extern const struct stele_cli_command stele_cmd_log_stats;
 extern const struct stele_cli_command stele_cmd_node_check_drained;
 extern const struct stele_cli_command stele_cmd_node_cordon;

@@ -45,6 +45,21 @@ static void put_subjects(FILE *out, const struct stele_finding *finding)
     fputc('\n', out);
 }
 
+/* A shell goes on reading after a line that ends with "&&". Quoted text stays as it is. */
+static void put_command(FILE *out, const char *command)
+{
+    bool is_quoted = false;
+    fprintf(out, "%*s$ ", INDENT, "");
+    for (const char *at = command; *at != 0; at++) {
+        is_quoted ^= *at == '\'';
+        if (!is_quoted && at - command >= 3 && strncmp(at - 3, " && ", 4) == 0)
+            fprintf(out, "\n%*s", INDENT + 2, "");
+        else
+            fputc(*at, out);
+    }
+    fputc('\n', out);
+}
+
 static void put_finding(FILE *out, const struct stele_finding *finding)
 {
     static const char *const labels[] = {"INFO", "WARNING", "CRITICAL"};
@@ -56,7 +71,7 @@ static void put_finding(FILE *out, const struct stele_finding *finding)
     for (size_t i = 0; i < finding->fix_count; i++) {
         const struct stele_fix *fix = &finding->fixes[i];
         put_paragraph(out, i == 0 ? "  fix" : "  or", fix->text, fix->loses_data ? "THIS LOSES DATA." : "");
-        fprintf(out, "%*s$ %s\n", INDENT, "", fix->command);
+        put_command(out, fix->command);
     }
     fputc('\n', out);
 }

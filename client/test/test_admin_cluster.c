@@ -373,7 +373,7 @@ static void test_calls(void **state)
 }
 
 /* An error that may pass is tried again; one that will not comes back at once with its code, and a lost connection in
- * the middle is nobody's concern. */
+ * the middle is nobody's concern, unless it adds or removes a voter. */
 static void test_errors(void **state)
 {
     struct peer *peer = *state;
@@ -394,7 +394,7 @@ static void test_errors(void **state)
         assert_int_equal(asked.count, 1);
         script(peer, &asked);
         peer->garbage = 1;
-        assert_int_equal(cases[i].call(client).code, 0);
+        assert_int_equal(cases[i].call(client).code == 0, cases[i].call != call_add && cases[i].call != call_remove);
     }
     stele_client_free(client);
 }
@@ -421,7 +421,7 @@ static void test_unanswered_try(void **state)
         struct stele_client *client = peer_client(peer, quick);
         script(peer, &asked);
         asked = tries[i].asked;
-        struct stele_result result = stele_quorum_remove(client, 3, NULL);
+        struct stele_result result = stele_quorum_readmit(client, 3, NULL);
         char doubt[96] = "the outcome is unknown";
         if (tries[i].doubt != NULL)
             (void)snprintf(doubt, sizeof(doubt), "the outcome is unknown, because %s attempt timed out",
@@ -433,6 +433,24 @@ static void test_unanswered_try(void **state)
         peer->is_mute = false;
         peer->refusals = 0;
     }
+}
+
+/* If the first copy took effect, a second one could arrive after the operator's next change and undo it. */
+static void test_voter_change_is_sent_once(void **state)
+{
+    static const struct asked tries[] = {{.lost = 1}, {.err = STELE_REQUEST_TIMED_OUT}};
+    struct peer *peer = *state;
+    struct stele_client *client = peer_client(peer, quick);
+    for (size_t i = 0; i < 2 * STELE_ARRAY_LEN(tries); i++) {
+        struct asked asked;
+        script(peer, &asked);
+        asked = tries[i / 2];
+        struct stele_result result = i % 2 == 0 ? call_remove(client) : call_add(client);
+        assert_int_equal(asked.count, 1);
+        assert_true(result.is_retriable);
+        assert_true((strstr(result.text, "the outcome is unknown") != NULL) == (asked.lost > 0));
+    }
+    stele_client_free(client);
 }
 
 /* An id that is none is refused before anything is sent. */
@@ -590,7 +608,10 @@ static void test_memory_failures(void **state)
             struct stele_result result = cases[i].call(client);
             bool has_failed = peer->env.mem.has_failed;
             stele_test_mem_fail(&peer->env.mem, 0, false);
-            assert_true(result.code == STELE_OK || result.code == STELE_NO_MEMORY);
+            /* Without memory for the response, the connection closes. */
+            bool is_unknown =
+                (cases[i].call == call_add || cases[i].call == call_remove) && result.code == STELE_CLOSED;
+            assert_true(result.code == STELE_OK || result.code == STELE_NO_MEMORY || is_unknown);
             stele_client_free(client);
             stele_test_mem_check_empty(&peer->env.mem);
             if (!has_failed) {
@@ -613,6 +634,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_unready_node, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_all, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unanswered_try, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_voter_change_is_sent_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_quorum_at_its_leader, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_quorum_by_turns, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_memory_failures, set_up, tear_down),

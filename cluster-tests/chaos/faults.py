@@ -235,7 +235,7 @@ def log_bytes(directory: Path) -> bytes:
 
 
 def damage_segment(scene: Scene, damage: Callable[[Path], None]) -> Steps:
-    """Damages a sealed segment of a running or stopped node, and requires the node to restore the same bytes."""
+    """Damages a sealed segment of a running or stopped node, and requires the node to refetch the same bytes."""
     directory = scene.node.data / f"{EVENTS.name}-{scene.partition}"
     wait_for("sealed segments", lambda: len(list(directory.glob("*.log"))) > 2)
     sealed = sorted(directory.glob("*.log"))[:-2]
@@ -249,7 +249,8 @@ def damage_segment(scene: Scene, damage: Callable[[Path], None]) -> Steps:
     if is_stopped:
         scene.node.start()
     yield
-    wait_for(f"the repair of {scene.detail}", lambda: log_bytes(directory).startswith(original), interval=0.25)
+    wait_for(f"the refetch of {scene.detail}", lambda: log_bytes(directory).startswith(original), interval=0.25)
+    wait_for(f"the release of what {directory.name} set aside", lambda: not any(directory.glob("*.aside-*")))
 
 
 @fault()

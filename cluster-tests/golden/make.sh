@@ -62,6 +62,13 @@ P
     "$bin/stele" config set --topic many min.cleanable.dirty.ratio=1.0E-4
 }
 
+# Deleted segments, and a log start offset inside a segment.
+trim() {
+    "$bin/stele" topic create trimmed --config segment.bytes=20000
+    for _ in 1 2 3 4; do seq 1 1000 | "$bin/stele" produce trimmed; done
+    "$bin/stele" topic trim trimmed/0 --before 2500 >/dev/null
+}
+
 start "$work/clean"
 for codec in none gzip snappy lz4 zstd; do
     "$bin/stele" topic create "codec-$codec" --config segment.bytes=20000
@@ -70,6 +77,7 @@ done
 "$bin/stele" topic create many -p 5 --config flush.before.ack=true
 seq 1 500 | awk '{print $1 "\t" $1 * 7}' | "$bin/stele" produce many -K $'\t'
 "$bin/stele" topic create empty -p 2 --config retention.ms=1000 --config message.timestamp.type=LogAppendTime
+trim
 secure
 compact_and_commit
 mix_groups
@@ -87,15 +95,19 @@ mkdir "$work/cluster-clean"
 start_three "$work/cluster-clean"
 "$bin/stele" topic create many -p 5 --config flush.before.ack=true --config segment.bytes=20000
 "$bin/stele" topic create two -r 2 --config min.insync.replicas=1
+"$bin/stele" topic create single -p 3 -r 1
 "$bin/stele" topic create gone
 "$bin/stele" topic delete gone
 seq 1 3000 | awk '{print $1 "\t" $1 * 7}' | "$bin/stele" produce many -K $'\t' --compression lz4
 seq 1 1000 | "$bin/stele" produce two
+trim
 secure
 compact_and_commit
 mix_groups
 "$bin/stele" node cordon 1
 expected cluster-clean
+kill -TERM "${nodes[2]}" && wait "${nodes[2]}" # the quorum records the last leader of this node's single replica
+unset 'nodes[2]'
 stop -TERM
 cp -a "$work/cluster-clean" "$work/cluster-crashed"
 start_three "$work/cluster-crashed"

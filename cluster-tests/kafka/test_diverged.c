@@ -7,6 +7,7 @@
 #include "cluster-tests/test/one_partition.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/history.h"
+#include "storage/files/log_state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -200,6 +201,7 @@ static void check_directory(int node)
         check_same(node, "n1-after", same[i]);
     }
     (void)add_name(want, STELE_HISTORY_FILE);
+    (void)add_name(want, STELE_LOG_STATE_FILE);
     assert_string_equal(names, want);
 }
 

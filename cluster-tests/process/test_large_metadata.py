@@ -45,7 +45,7 @@ def restart_from_snapshots(cluster):
     assert listed.returncode == 1 and "narrow the request" in listed.stderr, listed.stderr
 
 
-def a_corrupt_snapshot_is_reported(cluster):
+def a_corrupt_snapshot_is_replaced(cluster):
     rounds = itertools.count()
     wait_for("snapshots", lambda: add_acls(cluster, next(rounds)) or all(map(has_only_snapshots, cluster.nodes)))
     for node in cluster.nodes:
@@ -58,9 +58,9 @@ def a_corrupt_snapshot_is_reported(cluster):
         file.write(b"corrupt")
     new = cluster.add_node()
     new.start(wait=False)
-    wait_for("the warning", lambda: f"stop node {leader.id} so that another one leads" in new.log_text())
-    leader.stop()
     new.wait_ready()
+    wait_for("the warning", lambda: "a new snapshot is being written" in leader.log_text())
+    assert "cannot use the leader's snapshot" not in new.log_text()
 
 
-run_test(restart_from_snapshots, a_corrupt_snapshot_is_reported, settings=SETTINGS)
+run_test(restart_from_snapshots, a_corrupt_snapshot_is_replaced, settings=SETTINGS)

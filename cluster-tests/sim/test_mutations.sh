@@ -70,6 +70,16 @@ table='
 37  file_loss         1    quick
 38  file_loss         1    quick
 39  file_loss         1    quick
+140 quarantine        1    quick
+141 quarantine        1    quick
+142 quarantine        1    quick
+143 quarantine        1    quick
+144 quarantine        1    quick
+145 quarantine        1    quick
+164 file_loss         1    quick
+160 log_choice        1    quick
+161 log_choice        1    quick
+162 log_choice        1    quick
 42  compaction_rules  1    quick
 43  compaction_rules  1    quick
 43  compaction        1    quick
@@ -81,8 +91,6 @@ table='
 46  compaction        1    quick
 47  compaction_rules  1    quick
 47  compaction        1    quick
-48  compacted_repair  1    quick
-49  compacted_repair  1    quick
 50  compacted_repair  1    quick
 51  group_model       50   quick
 52  group_model       50   quick
@@ -154,12 +162,32 @@ table='
 107 membership        1    quick
 108 membership        1    quick
 109 membership        1    quick
+163 membership        1    quick
 110 disks             1    quick
 111 disks             1    quick
 112 disks             1    quick
 113 disks             1    quick
 114 disks             1    quick
 115 disks             1    quick
+120 set_aside         1    quick
+121 set_aside         1    quick
+122 set_aside         1    quick
+123 set_aside         1    quick
+124 set_aside         1    quick
+125 set_aside         1    quick
+126 set_aside         1    quick
+127 set_aside         1    quick
+128 set_aside         1    quick
+129 rot               1    quick
+130 rot               1    quick
+131 rot               1    quick
+132 rot               1    quick
+133 rot               1    quick
+180 salvage           1    quick
+181 salvage           1    quick
+182 salvage           1    quick
+183 salvage           1    quick
+184 salvage           1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -198,21 +226,24 @@ off() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
-    membership_model) "$bin/replication_membership_model" "$guard" ;;
+    membership_model | log_choice) "$bin/replication_$program" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
+    set_aside | rot) "$bin/${program}_guarded" "$guard" ;;
+    salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
     compacted_repair) "$bin/compacted_repair_guarded" "$guard" ;;
+    quarantine) "$bin/quarantine_guarded" "$guard" ;;
     membership) "$bin/membership_guarded" "$guard" ;;
     esac >"$work/off" 2>&1 || true
     case $program in
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
     membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
-    membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
-    group_membership | group_migration) ! grep -q FAILED "$work/off" || echo 1 ;;
-    node_node | file_loss | compaction_rules | compaction | compacted_repair) ! grep -q FAILED "$work/off" || echo 1 ;;
+    set_aside | rot | membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
+    group_membership | group_migration | log_choice | salvage) ! grep -q FAILED "$work/off" || echo 1 ;;
+    node_node | file_loss | compaction_rules | compaction | compacted_repair | quarantine) ! grep -q FAILED "$work/off" || echo 1 ;;
     *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | sed -n 1p ;;
     esac
 }
@@ -230,13 +261,16 @@ on() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
-    membership_model) "$bin/replication_membership_model" ;;
+    membership_model | log_choice) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
+    set_aside | rot) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
+    salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
     compacted_repair) "$bin/compacted_repair_guarded" ;;
+    quarantine) [ -e "$work/quarantine" ] || { "$bin/quarantine_guarded" && touch "$work/quarantine"; } ;;
     membership) [ -e "$work/membership" ] || { "$bin/membership_guarded" && touch "$work/membership"; } ;;
     esac >"$work/on" 2>&1
 }
@@ -261,7 +295,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 65) $(seq 70 77) $(seq 80 89) $(seq 100 115); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 133) $(seq 160 164); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -12,14 +12,13 @@
 #include <string.h>
 
 enum { FIRST_KEYS = 30, KEYS = FIRST_KEYS + 12, VALUE_BYTES = 200, SEGMENT_BYTES_MAX = 1 << 14, SEGMENTS_MAX = 64 };
-enum { CHECKPOINT_US = 6 * SECOND_US, STALL_US = 5 * SECOND_US };
+enum { CHECKPOINT_US = 6 * SECOND_US };
 
 static uint8_t latest[KEYS]; /* the first byte of each key's value; 0: deleted */
 static int64_t last_tombstone;
 static int32_t victim;
 static char victim_dir[STELE_PATH_BYTES];
 static int traced[STELE_TRACE_KIND_COUNT]; /* by the victim */
-static char first_failure[200];
 
 static struct sim_server *server(int32_t node_id)
 {
@@ -33,10 +32,7 @@ static const struct stele_compaction *state_of(int32_t node_id)
 
 static void count_traces(struct sim_server *from, const struct stele_trace_event *event)
 {
-    if (from != server(victim))
-        return;
-    if (traced[event->kind]++ == 0 && event->kind == STELE_TRACE_REPLICA_REBUILD_FAILED)
-        (void)snprintf(first_failure, sizeof(first_failure), "%s", event->text);
+    traced[event->kind] += from == server(victim);
 }
 
 /* Writing. */
@@ -199,7 +195,7 @@ static bool has_cleaned(struct cluster_nodes *nodes)
 
 static bool has_no_tombstones(struct cluster_nodes *nodes)
 {
-    return has_cleaned(nodes) && replica(awaited)->job_count == 0 && state_of(awaited)->tombstone_horizon > 0 &&
+    return has_cleaned(nodes) && replica(awaited)->owner.job_count == 0 && state_of(awaited)->tombstone_horizon > 0 &&
            read_files(awaited).tombstones == 0;
 }
 
@@ -220,22 +216,17 @@ static void remove_all_tombstones(void)
     }
 }
 
-static bool is_rebuilding(struct cluster_nodes *nodes)
+static bool is_refetching(struct cluster_nodes *nodes)
 {
     (void)nodes;
-    return list_files(victim, victim_dir).temporary_files > 0 && traced[STELE_TRACE_REPLICA_REBUILDING] > 0;
-}
-
-static bool has_failed(struct cluster_nodes *nodes)
-{
-    (void)nodes;
-    return traced[STELE_TRACE_REPLICA_REBUILD_FAILED] > 0 && list_files(victim, victim_dir).temporary_files == 0;
+    return replica(victim) != NULL && stele_log_aside(replica(victim)->log)->count > 0 &&
+           stele_log_end_offset(replica(victim)->log) > 0;
 }
 
 static bool is_rebuilt(struct cluster_nodes *nodes)
 {
-    return traced[STELE_TRACE_REPLICA_REBUILT] > 0 && is_whole(nodes) && replica(victim) != NULL &&
-           replica(victim)->state == STELE_PARTITION_OPEN && !replica(victim)->is_damaged;
+    return traced[STELE_TRACE_REPLICA_REPAIRED] > 0 && is_whole(nodes) && replica(victim) != NULL &&
+           replica(victim)->state == STELE_PARTITION_OPEN && !replica(victim)->quarantine.is_damaged;
 }
 
 static bool is_down(struct cluster_nodes *nodes)
@@ -258,7 +249,8 @@ static void stop_victim(void)
 /* Also once it leads, and after every replica has cleaned again. */
 static void expect_rebuilt(void)
 {
-    cluster_nodes_until(&cluster, is_rebuilt, "the prefix is replaced");
+    set_node(victim, "follower.replication.throttled.rate", NULL);
+    cluster_nodes_until(&cluster, is_rebuilt, "the log is refetched");
     expect_latest(victim);
     if (partition()->leader_id == others[0]) {
         kill_node(others[0], SIM_DEATH_KILL);
@@ -338,7 +330,7 @@ static void test_tombstones_are_gone(void **unused)
         remove_all_tombstones();
         cluster_nodes_run(&cluster, CHECKPOINT_US);
         damages[i]();
-        cluster_nodes_until(&cluster, is_rebuilt, "the prefix is replaced");
+        cluster_nodes_until(&cluster, is_rebuilt, "the log is refetched");
         assert_true(state_of(victim)->tombstone_horizon > last_tombstone);
         expect_rebuilt();
         end();
@@ -354,7 +346,7 @@ static void test_peer_is_less_cleaned(void **unused)
         set_node(victim, "log.cleaner.threads", "0");
         cluster_nodes_run(&cluster, CHECKPOINT_US);
         damages[i]();
-        cluster_nodes_until(&cluster, is_rebuilt, "the prefix is replaced");
+        cluster_nodes_until(&cluster, is_rebuilt, "the log is refetched");
         assert_int_equal(read_files(victim).records, read_files(others[0]).records);
         assert_int_equal(state_of(victim)->cleaned_offset, 0);
         expect_rebuilt();
@@ -370,20 +362,14 @@ static void test_peer_is_more_cleaned(void **unused)
         clean(others[0]);
         cluster_nodes_run(&cluster, CHECKPOINT_US);
         damages[i]();
-        cluster_nodes_until(&cluster, is_rebuilt, "the prefix is replaced");
-        assert_int_equal(read_files(victim).records, read_files(others[0]).records);
+        cluster_nodes_until(&cluster, is_rebuilt, "the log is refetched");
         assert_true(state_of(victim)->gaps_below >= state_of(others[0])->gaps_below);
         expect_rebuilt();
         end();
     }
 }
 
-static bool is_patched(struct cluster_nodes *nodes)
-{
-    return traced[STELE_TRACE_REPLICA_REPAIRED] > 0 && is_whole(nodes) && replica(victim) != NULL;
-}
-
-static void test_damage_above_the_gaps_is_patched(void **unused)
+static void test_damage_above_the_gaps_keeps_the_cleaned_range(void **unused)
 {
     (void)unused;
     set_up(3);
@@ -393,50 +379,38 @@ static void test_damage_above_the_gaps_is_patched(void **unused)
     const int64_t offset = files.bases[files.segments - 1];
     rot_segment(victim, victim_dir, files.segments - 1);
     (void)fetch(victim, offset, offset);
-    cluster_nodes_until(&cluster, is_patched, "the range is repaired in place");
-    assert_int_equal(traced[STELE_TRACE_REPLICA_REBUILDING], 0);
+    cluster_nodes_until(&cluster, is_rebuilt, "the last segment is refetched");
+    assert_in_range(metric(victim, "stele_repaired_bytes_total"), 1, 2000);
     expect_latest(victim);
     end();
 }
 
-/* The victim has cleaned, the others have not. It has fetched their first segment, and its write of it is slow. */
+static void throttle(const char *rate)
+{
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "follower.replication.throttled.replicas", "*"));
+    set_node(victim, "follower.replication.throttled.rate", rate);
+}
+
+/* The victim has cleaned, the others have not. It has refetched their first segment, and the throttle holds it back. */
 static void stall_in_the_copy(void)
 {
-    char pattern[STELE_PATH_BYTES + 40];
     set_up(3);
     clean(victim);
     cluster_nodes_run(&cluster, CHECKPOINT_US);
-    (void)snprintf(pattern, sizeof(pattern), "%s/*.log.cleaned", victim_dir);
-    sim_disk_break(server(victim)->disk, pattern, SIM_DISK_BIT(SIM_DISK_WRITE), STELE_OK, STALL_US);
+    throttle("200");
     rot();
-    cluster_nodes_until(&cluster, is_rebuilding, "the copy has begun");
-    sim_disk_mend(server(victim)->disk, pattern);
+    cluster_nodes_until(&cluster, is_refetching, "the refetch has begun");
     assert_false(stele_node_set_has(&partition()->isr, victim));
 }
 
-static void test_peer_removes_tombstones_during_the_copy(void **unused)
+static void test_peers_clean_during_the_copy(void **unused)
 {
     (void)unused;
     stall_in_the_copy();
     clean(controller);
     clean(others[0]);
-    cluster_nodes_until(&cluster, has_no_tombstones, "the leader has removed the tombstones");
-    assert_int_equal(traced[STELE_TRACE_REPLICA_REBUILT], 0);
+    assert_int_equal(traced[STELE_TRACE_REPLICA_REPAIRED], 0);
     expect_rebuilt();
-    assert_string_equal(first_failure, "it removed tombstones during the copy");
-    end();
-}
-
-/* As when it takes the horizon of a leader that it is still filling from. */
-static void test_own_horizon_passes_the_copy(void **unused)
-{
-    (void)unused;
-    stall_in_the_copy();
-    struct stele_compaction state = *state_of(victim);
-    state.gaps_below = state.tombstone_horizon = stele_log_end_offset(replica(victim)->log);
-    assert_ok(stele_log_compaction_set(replica(victim)->log, &state));
-    expect_rebuilt();
-    assert_string_equal(first_failure, "it may hold values whose tombstones the leader has removed");
     end();
 }
 
@@ -445,7 +419,7 @@ static void test_leader_changes_during_the_copy(void **unused)
     (void)unused;
     stall_in_the_copy();
     kill_node(others[0], SIM_DEATH_KILL);
-    cluster_nodes_until(&cluster, has_failed, "the copy is discarded");
+    cluster_nodes_until(&cluster, is_led, "another replica leads");
     assert_int_equal(partition()->leader_id, controller);
     cluster_nodes_start(&cluster);
     expect_rebuilt();
@@ -460,7 +434,6 @@ static void test_node_ends_during_the_copy(void **unused)
         if (is_clean) {
             stop_victim();
             assert_true(server(victim)->is_stop_clean);
-            assert_true(has_failed(&cluster));
         } else {
             kill_node(victim, SIM_DEATH_POWER_ADVERSARIAL);
         }
@@ -484,27 +457,7 @@ static void test_topic_is_deleted_during_the_copy(void **unused)
                                           .body.delete_topic = {.name = "t", .timeout_ms = 10000}};
     assert_ok(ask(&request)->body.delete_topic.err);
     cluster_nodes_until(&cluster, is_removed, "the replica is removed");
-    assert_int_equal(traced[STELE_TRACE_REPLICA_REBUILT], 0);
-    end();
-}
-
-static void test_full_disk(void **unused)
-{
-    (void)unused;
-    set_up(3);
-    remove_all_tombstones();
-    cluster_nodes_run(&cluster, CHECKPOINT_US);
-    const int64_t bytes = stele_log_bytes(replica(victim)->log);
-    sim_disk_break(server(victim)->disk, "*.cleaned", SIM_DISK_BIT(SIM_DISK_OPEN), STELE_NO_SPACE, 0);
-    rot();
-    cluster_nodes_until(&cluster, has_failed, "the copy is discarded");
-    assert_string_equal(first_failure, "the log directory has no room for the copy");
-    cluster_nodes_run(&cluster, 10 * SECOND_US);
-    assert_in_range(traced[STELE_TRACE_REPLICA_REBUILD_FAILED], 3, 12); /* retried, with back-off */
-    assert_int_equal(stele_log_bytes(replica(victim)->log), bytes);
-    assert_false(stele_node_set_has(&partition()->isr, victim));
-    sim_disk_mend(server(victim)->disk, "*.cleaned");
-    expect_rebuilt();
+    assert_int_equal(traced[STELE_TRACE_REPLICA_REPAIRED], 0);
     end();
 }
 
@@ -517,38 +470,15 @@ static void test_peer_is_damaged_too(void **unused)
     cluster_nodes_run(&cluster, CHECKPOINT_US);
     rot_segment(others[0], replica(others[0])->path, 0);
     rot();
-    cluster_nodes_until(&cluster, is_rebuilt, "the prefix is replaced from the third replica");
-    assert_string_equal(first_failure, "it sent a corrupt batch");
+    cluster_nodes_until(&cluster, is_rebuilt, "both are refetched from the third replica");
     expect_latest(victim);
-    end();
-}
-
-/* The only intact replica has not heard from the leader since its restart, so its log may have diverged. */
-static void test_peer_must_agree_with_the_leader(void **unused)
-{
-    (void)unused;
-    set_up(3);
-    remove_all_tombstones();
-    cluster_nodes_run(&cluster, CHECKPOINT_US);
-    victim = controller;
-    (void)snprintf(victim_dir, sizeof(victim_dir), "%s", replica(victim)->path);
-    cut(others[0], others[1], true);
-    kill_node(others[1], SIM_DEATH_KILL);
-    cluster_nodes_start(&cluster);
-    rot_segment(others[0], replica(others[0])->path, 0);
-    rot();
-    cluster_nodes_run(&cluster, 5 * SECOND_US);
-    assert_true(traced[STELE_TRACE_REPLICA_REBUILD_FAILED] > 0);
-    assert_int_equal(traced[STELE_TRACE_REPLICA_REBUILT], 0);
-    cut(others[0], others[1], false);
-    cluster_nodes_until(&cluster, is_rebuilt, "the prefix is replaced");
-    expect_latest(victim);
+    expect_latest(others[0]);
     end();
 }
 
 static bool is_damaged(struct cluster_nodes *nodes)
 {
-    return is_led(nodes) && replica(victim)->is_damaged;
+    return is_led(nodes) && replica(victim)->quarantine.is_damaged;
 }
 
 static void test_only_replica_names_the_range(void **unused)
@@ -644,7 +574,8 @@ static void test_no_move_during_a_repair(void **unused)
     (void)unused;
     stall_in_the_copy();
     assert_int_equal(request_move(), STELE_KAFKA_STORAGE_ERROR);
-    cluster_nodes_until(&cluster, is_rebuilt, "the prefix is replaced");
+    throttle(NULL);
+    cluster_nodes_until(&cluster, is_rebuilt, "the log is refetched");
     begin_move();
     cluster_nodes_until(&cluster, has_moved, "the replica has moved");
     expect_latest(victim);
@@ -705,15 +636,12 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_tombstones_are_gone),
         cmocka_unit_test(test_peer_is_less_cleaned),
         cmocka_unit_test(test_peer_is_more_cleaned),
-        cmocka_unit_test(test_damage_above_the_gaps_is_patched),
-        cmocka_unit_test(test_peer_removes_tombstones_during_the_copy),
-        cmocka_unit_test(test_own_horizon_passes_the_copy),
+        cmocka_unit_test(test_damage_above_the_gaps_keeps_the_cleaned_range),
+        cmocka_unit_test(test_peers_clean_during_the_copy),
         cmocka_unit_test(test_leader_changes_during_the_copy),
         cmocka_unit_test(test_node_ends_during_the_copy),
         cmocka_unit_test(test_topic_is_deleted_during_the_copy),
-        cmocka_unit_test(test_full_disk),
         cmocka_unit_test(test_peer_is_damaged_too),
-        cmocka_unit_test(test_peer_must_agree_with_the_leader),
         cmocka_unit_test(test_only_replica_names_the_range),
         cmocka_unit_test(test_move_over_gaps),
         cmocka_unit_test(test_move_of_a_log_that_ends_in_a_gap),

@@ -357,7 +357,7 @@ static void test_lost_compaction_state_is_noticed_without_a_checkpoint(void **un
     write_many(FIRST_COLD, 20);
     cluster_nodes_run(&cluster, SECOND_US);
     assert_true(state_of(others[1])->gaps_below > 0);
-    assert_int_equal(replica(others[1])->replica.told_high_watermark, 0);
+    assert_int_equal(replica(others[1])->points.told_high_watermark, 0);
     kill_node(others[1], SIM_DEATH_POWER_ORDERED);
     assert_true(sim_lose_files(server(others[1])->disk, replica(others[0])->path, SIM_LOSS_OTHER_FILES, NULL));
     cluster_nodes_until(&cluster, lacks_second_other, "the node is fenced");

@@ -251,7 +251,7 @@ static void test_follower_keeps_committed_records(void **unused)
     tear_down();
 }
 
-/* The leader deleted records and lost its tail. The follower that wins had not checkpointed the deletion. */
+/* The leader deleted records and lost its tail. The follower that wins had not heard of the deletion. */
 static void test_deleted_records_stay_deleted(void **unused)
 {
     (void)unused;
@@ -260,9 +260,12 @@ static void test_deleted_records_stay_deleted(void **unused)
     const struct stele_delete_records_partition part = {.topic_id = topic_id, .offset = 75};
     const struct stele_request request = {
         .header.api = STELE_API_DELETE_RECORDS,
-        .body.delete_records = {.timeout_ms = 3000, .partitions = &part, .partition_count = 1}};
-    assert_ok(cluster_nodes_ask(&cluster, victim, &request)->body.delete_records.results[0].err);
+        .body.delete_records = {.timeout_ms = 1000, .partitions = &part, .partition_count = 1}};
+    cut(victim, controller, true);
+    assert_int_equal(cluster_nodes_ask(&cluster, victim, &request)->body.delete_records.results[0].err,
+                     STELE_REQUEST_TIMED_OUT);
     kill_all(SIM_DEATH_KILL);
+    cut(victim, controller, false);
     lose(SIM_LOSS_LAST_SEGMENT);
     server(victim)->mounts++;
     server(controller)->mounts++;
@@ -383,7 +386,7 @@ static void refill_with_segment_bytes(const char *bytes)
 }
 
 /* The backup holds offsets 0 to 99 in one segment. The live segment from 90 on begins in an older epoch than the backup
- * ends with, and goes further. Together the files still hold every record. */
+ * ends with, and goes further. Files of two copies are not trusted, so the replica fetches all again. */
 static void test_older_files_overlap_the_segments(void **unused)
 {
     (void)unused;
@@ -409,7 +412,7 @@ static void test_older_files_overlap_the_segments(void **unused)
         cluster_nodes_start(&cluster);
         expect_restored();
         assert_int_equal(stele_log_bytes(replica(victim)->log), stele_log_bytes(replica(controller)->log));
-        assert_int_equal(incomplete_reports, 0);
+        assert_true(incomplete_reports > 0);
         tear_down();
     }
 }
@@ -417,7 +420,7 @@ static void test_older_files_overlap_the_segments(void **unused)
 static bool is_victim_damaged(struct cluster_nodes *nodes)
 {
     (void)nodes;
-    return replica(victim) != NULL && stele_log_damaged_count(replica(victim)->log) > 0;
+    return replica(victim) != NULL && replica(victim)->quarantine.is_damaged;
 }
 
 static bool has_fault_struck(struct cluster_nodes *nodes)
@@ -426,8 +429,8 @@ static bool has_fault_struck(struct cluster_nodes *nodes)
     return sim_disk_has_struck(server(victim)->disk) || server(victim)->state == SIM_SERVER_DOWN;
 }
 
-/* A repair writes far below the recovery point. If its sync fails or never runs, only the page cache has the batches.
- */
+/* A refetch writes far below the old recovery point. If a sync fails or never runs, only the page cache has the
+ * batches. */
 static void test_interrupted_repair_becomes_durable(void **unused)
 {
     (void)unused;
@@ -518,6 +521,78 @@ static void test_only_replica(void **unused)
     }
 }
 
+/* Both replicas stop, the leader last, and the victim returns alone with a hole. */
+static void return_with_a_hole(int victim_place)
+{
+    set_up(2, victim_place);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "unclean.leader.election.enable", victim_place == 1 ? "true" : "false"));
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    stop_node(others[1]);
+    stop_node(others[0]);
+    lose(SIM_LOSS_MIDDLE_HALVED);
+    sim_server_start(server(victim));
+    cluster_nodes_run(&cluster, (int64_t)20 * SECOND_US);
+}
+
+static void test_only_an_operator_elects_a_follower_with_a_hole(void **unused)
+{
+    (void)unused;
+    const struct stele_partition_name name = {"t", 0};
+    const struct stele_request request = {
+        .header.api = STELE_API_ELECT_LEADERS,
+        .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
+    return_with_a_hole(1);
+    assert_true(is_leaderless(&cluster));
+    assert_int_equal(partition()->last_leader_id, others[0]);
+    assert_ok(ask(&request)->body.elect_leaders.results[0].err);
+    assert_int_equal(partition()->leader_id, victim);
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    tear_down();
+}
+
+static void test_last_leader_with_a_hole_leads_again(void **unused)
+{
+    (void)unused;
+    return_with_a_hole(0);
+    assert_int_equal(partition()->leader_id, victim);
+    assert_int_equal(partition()->unclean_epoch, 0);
+    cluster_nodes_start(&cluster);
+    expect_restored();
+    tear_down();
+}
+
+/* The trim ends inside a segment, so only a checkpoint records it. The node that acknowledged it does not return. */
+static void test_acknowledged_trim_survives_a_power_loss(void **unused)
+{
+    (void)unused;
+    static const int64_t offsets[] = {5, 47, 85};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(offsets); i++) {
+        set_up(3, 0);
+        assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.before.ack", "true"));
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        const struct stele_delete_records_partition part = {.topic_id = topic_id, .offset = offsets[i]};
+        const struct stele_request request = {
+            .header.api = STELE_API_DELETE_RECORDS,
+            .body.delete_records = {.timeout_ms = 1000, .partitions = &part, .partition_count = 1}};
+        if (i == 1) { /* a follower cannot write the checkpoint at first */
+            static const char pattern[] = "*log-start-offset-checkpoint*";
+            sim_disk_break(server(others[1])->disk, pattern, SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+            assert_int_equal(cluster_nodes_ask(&cluster, victim, &request)->body.delete_records.results[0].err,
+                             STELE_REQUEST_TIMED_OUT);
+            sim_disk_mend(server(others[1])->disk, pattern);
+        }
+        assert_ok(cluster_nodes_ask(&cluster, victim, &request)->body.delete_records.results[0].err);
+        kill_all(SIM_DEATH_POWER_ADVERSARIAL);
+        sim_server_start(server(controller));
+        sim_server_start(server(others[1]));
+        cluster_nodes_run(&cluster, (int64_t)20 * SECOND_US);
+        assert_int_equal(stele_log_start_offset(replica(controller)->log), part.offset);
+        assert_int_equal(stele_log_start_offset(replica(others[1])->log), part.offset);
+        tear_down();
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -526,6 +601,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_recovers_when_all_members_are_back),
         cmocka_unit_test(test_follower_keeps_committed_records),
         cmocka_unit_test(test_deleted_records_stay_deleted),
+        cmocka_unit_test(test_only_an_operator_elects_a_follower_with_a_hole),
+        cmocka_unit_test(test_last_leader_with_a_hole_leads_again),
+        cmocka_unit_test(test_acknowledged_trim_survives_a_power_loss),
         cmocka_unit_test(test_fetches_before_the_loss_are_fenced),
         cmocka_unit_test(test_older_file_with_truncated_records),
         cmocka_unit_test(test_follower_keeps_an_epoch_that_the_leader_lost),

@@ -595,6 +595,57 @@ static void test_interrupted_recovery(void **state)
     }
 }
 
+enum spoiling { FLIPPED, UNREADABLE, REMOVED, SPOILINGS };
+
+static void spoil_snapshot(int32_t id, enum spoiling how)
+{
+    const struct stele_metadata_log *mlog = &control_of(id)->mlog;
+    struct sim_disk *disk = server_of(id)->disk;
+    char name[STELE_METADATA_SNAPSHOT_NAME_BYTES], path[STELE_PATH_BYTES];
+    stele_metadata_snapshot_name(&mlog->snapshot_at, "", name);
+    assert_ok(stele_path_join(path, stele_log_dir(mlog->log), name));
+    if (how == FLIPPED)
+        assert_ok(sim_disk_flip(disk, path, 100, 1));
+    else if (how == UNREADABLE)
+        assert_ok(sim_disk_spoil(disk, path, 100, 101));
+    else
+        assert_ok(sim_disk_vfs(disk)->ops->unlink(sim_disk_vfs(disk), path));
+    sim_disk_evict(disk);
+}
+
+/* In every other round the leader can commit nothing until the node that needs the snapshot has caught up. From the
+ * second round on, the leader has sent a sound snapshot before. */
+static void test_leader_replaces_a_corrupt_snapshot(void **unused)
+{
+    (void)unused;
+    begin_with_records(1);
+    for (int round = 0; round < 2 * SPOILINGS; round++) {
+        const int32_t leader = cluster_nodes_leader(&cluster), late = leader % 3 + 1, third = late % 3 + 1;
+        const struct stele_metadata_log *mlog = &control_of(leader)->mlog;
+        const int64_t late_end = stele_log_end_offset(control_of(late)->mlog.log);
+        stop(late);
+        for (int i = 0; stele_log_start_offset(mlog->log) <= late_end + 20; i++)
+            assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "retention.bytes", i % 2 == 0 ? "1000000" : "2000000"));
+        cluster_nodes_run(&cluster, SECOND_US);
+        for (int32_t id = 1; id <= CLUSTER_NODES; id++) /* no regular snapshot comes to the rescue */
+            if (id != late)
+                control_of(id)->mlog.snapshot_bytes_max = INT64_MAX;
+        spoil_snapshot(leader, (enum spoiling)(round / 2));
+        if (round % 2 == 1)
+            kill_node(third, SIM_DEATH_KILL);
+        start(late, ORIGINAL);
+        await_unfenced(late);
+        assert_int_equal(cluster_nodes_leader(&cluster), leader);
+        cluster_nodes_start(&cluster);
+        await_all();
+        control_of(leader)->mlog.snapshot_bytes_max = 1024;
+    }
+    kill_all(SIM_DEATH_POWER_ADVERSARIAL);
+    cluster_nodes_start(&cluster);
+    await_all();
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -604,6 +655,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_advertised_address_is_unreachable),
         cmocka_unit_test(test_one_of_two_copies_exits),
         cmocka_unit_test(test_reachable_voter_keeps_its_address),
+        cmocka_unit_test(test_leader_replaces_a_corrupt_snapshot),
         cmocka_unit_test(test_joins_through_any_address),
         cmocka_unit_test(test_list_of_itself_forms_a_cluster),
         cmocka_unit_test(test_empty_node_takes_an_id_at_a_new_address),

@@ -29,7 +29,7 @@ static void starve(struct sim_server *server)
         return;
     if (failed_told == 0 && partition->replica.is_cutting)
         server->process.no_memory = partition->replica.cut == STELE_CUT_RESTART ? SOME : HALF;
-    else if (failed_told > 0 && partition->state == STELE_PARTITION_OPENING && partition->open_error.err == STELE_OK)
+    else if (failed_told > 0 && partition->state == STELE_PARTITION_OPENING && partition->opening.error.err == STELE_OK)
         server->process.no_memory = ALL;
     else
         server->process.no_memory = 0;

@@ -991,7 +991,7 @@ static void test_start_of_an_idle_partition(void **state)
 }
 
 /* A sync of the last one in sync failed while it stopped, so that nobody was told; its machine runs on. What the cache
- * showed may be gone from the disk: it leads only by an unclean election. */
+ * showed may be gone from the disk: it leads only by an unclean election. A later kill loses nothing more. */
 static void test_failed_sync_of_before(void **state)
 {
     (void)state;
@@ -1014,6 +1014,14 @@ static void test_failed_sync_of_before(void **state)
         cluster_nodes_run(&cluster, 5 * SECOND_US);
         assert_int_equal(partition()->unclean_epoch > 0, is_marked);
         assert_int_equal(stele_node_set_has(&partition()->elr, others[0]), 0);
+        const int32_t unclean_epoch = partition()->unclean_epoch;
+        kill_node(others[1], SIM_DEATH_KILL);
+        cluster_nodes_until(&cluster, lacks_second_other, "the follower is out again");
+        kill_node(others[0], SIM_DEATH_KILL);
+        sim_server_start(&cluster.nodes[others[0] - 1]);
+        cluster_nodes_run(&cluster, 15 * SECOND_US);
+        assert_int_equal(partition()->leader_id, others[0]);
+        assert_int_equal(partition()->unclean_epoch, unclean_epoch);
         end();
     }
 }

@@ -52,7 +52,8 @@ static void check_same_as_controller(int segment)
 static bool has_repaired(struct cluster_nodes *nodes)
 {
     const struct stele_partition *mine = replica(victim);
-    return is_whole(nodes) && mine != NULL && !mine->is_damaged && mine->shard->env->metrics->repaired_ranges > 0;
+    return is_whole(nodes) && mine != NULL && !mine->quarantine.is_damaged &&
+           mine->shard->env->metrics->repaired_ranges > 0;
 }
 
 static void test_a_corrupt_follower_or_leader_is_repaired_without_a_reader(void **state)
@@ -88,12 +89,7 @@ static void test_a_corrupt_follower_or_leader_is_repaired_without_a_reader(void 
     }
 }
 
-static bool has_handed_over(struct cluster_nodes *nodes)
-{
-    return is_led(nodes) && !stele_node_set_has(&partition()->isr, victim);
-}
-
-static void test_a_leader_with_an_unreadable_sector_hands_over(void **state)
+static void test_a_leader_with_an_unreadable_sector_is_repaired(void **state)
 {
     (void)state;
     fill(1);
@@ -101,9 +97,10 @@ static void test_a_leader_with_an_unreadable_sector_hands_over(void **state)
     const struct place place = place_of(victim, 1, 2);
     assert_ok(sim_disk_spoil(disk_of(victim), place.path, place.pos, place.pos + 1));
     sim_disk_evict(disk_of(victim));
-    cluster_nodes_until(&cluster, has_handed_over, "another replica leads");
+    cluster_nodes_until(&cluster, has_repaired, "the replica is repaired");
+    assert_int_not_equal(partition()->leader_id, victim);
+    check_same_as_controller(1);
     assert_ok(put(-1, 1));
-    kill_node(victim, SIM_DEATH_KILL);
     end();
 }
 
@@ -111,7 +108,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_corrupt_follower_or_leader_is_repaired_without_a_reader),
-        cmocka_unit_test(test_a_leader_with_an_unreadable_sector_hands_over),
+        cmocka_unit_test(test_a_leader_with_an_unreadable_sector_is_repaired),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -314,7 +314,7 @@ static bool is_same(int32_t node_id, const char *dir)
     return vfs->ops->stat(vfs, path, &stat) == STELE_OK;
 }
 
-/* What has no id may be of an earlier topic of that name: a replica begins anew. */
+/* What has no id may be of an earlier topic of that name. If there was one, the replica begins anew. */
 static void test_nameless(void **state)
 {
     (void)state;
@@ -334,7 +334,7 @@ static void test_nameless(void **state)
         }
         start();
         settle();
-        assert_false(is_same(down, "a/t-0"));
+        assert_int_equal(is_same(down, "a/t-0"), seed % 2 != 0);
         cluster_nodes_deinit(&nodes);
     }
 }

@@ -366,7 +366,7 @@ static void hold_after_append(struct sim_server *server)
 {
     struct stele_partition *follower = replica(others[1]);
     if (stele_log_end_offset(follower->log) > 0) {
-        follower->is_held = true;
+        follower->owner.holder = STELE_HOLDER_MOVER;
         server->stepped = NULL;
     }
 }
@@ -383,7 +383,7 @@ static void test_watermark_that_was_not_taken(void **state)
         (void)send_batch(leader);
         cluster_nodes_run(&cluster, 2 * SECOND_US); /* longer than replica.fetch.wait.max.ms */
         missed += high_watermark(others[1]) < high_watermark(leader);
-        replica(others[1])->is_held = false;
+        replica(others[1])->owner.holder = STELE_HOLDER_NONE;
         cluster_nodes_run(&cluster, 3 * SECOND_US);
         assert_int_equal(high_watermark(others[1]), 1);
         verify_and_end(STELE_DURABILITY_REPLICATED);

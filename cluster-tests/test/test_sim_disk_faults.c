@@ -629,6 +629,11 @@ static void test_bad_sectors(void **state)
     disk_fill(file, 'n', 2 * SECTOR, 3 * SECTOR);
     assert_ok(stele_file_read(file, bytes, PAGE, 0));
     assert_true(is_all(bytes + SECTOR, 2 * SECTOR, 'n') && is_all(bytes + 3 * SECTOR, PAGE - 3 * SECTOR, 'o'));
+    assert_ok(sim_disk_spoil(disk, "/f", 2 * SECTOR, 3 * SECTOR));
+    assert_ok(vfs->ops->truncate(file, SECTOR));
+    disk_fill(file, 'n', 3 * SECTOR, PAGE);
+    sim_disk_allow_unwritten_read(disk, "/f");
+    assert_ok(stele_file_read(file, bytes, PAGE, 0));
     disk_close(file);
 }
 

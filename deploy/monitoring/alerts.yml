@@ -102,20 +102,20 @@ groups:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} failed."
           description: Repair or replace the disk, and restart the node.
       - alert: SteleCorruptReplica
-        expr: stele_damaged_partitions > 0
+        expr: stele_damaged_partitions > 0 unless increase(stele_repaired_bytes_total[5m]) > 0
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} cannot repair {{ $value }} corrupt replicas."
-          description: Start the other replicas, or restore the segment from a backup.
+          summary: "{{ $labels.instance }} has {{ $value }} damaged replicas and refetches none."
+          description: Run stele doctor. It tells whether they wait for an intact leader or need a salvage.
       - alert: SteleScrubberFoundErrors
         expr: increase(stele_scrub_errors_total[1h]) > 0
         labels:
           severity: warning
         annotations:
           summary: "The scrubber found corrupt records on {{ $labels.instance }}."
-          description: The node repairs them from another replica. Check its disk.
+          description: The node refetches the log from an intact replica. Check its disk.
       - alert: SteleCompactionFails
         expr: stele_cleaner_uncleanable_partitions > 0
         for: 30m

@@ -156,7 +156,7 @@ tests:
             value: 1
       - expr: ALERTS{alertstate="firing"}
         eval_time: 10m
-  # Corruption that is repaired, then corruption that is not.
+  # Corruption that is refetched, then corruption that is not.
   - interval: 1m
     input_series:
       - series: stele_scrub_errors_total{job="stele", instance="a"}
@@ -184,6 +184,21 @@ tests:
           - labels: 'ALERTS{alertname="SteleCorruptReplica", alertstate="firing", severity="critical", job="stele", instance="a"}'
             value: 1
           - labels: 'ALERTS{alertname="SteleCompactionFails", alertstate="firing", severity="warning", job="stele", instance="a"}'
+            value: 1
+  # A long refetch needs nobody until it stalls.
+  - interval: 1m
+    input_series:
+      - series: stele_damaged_partitions{job="stele", instance="a"}
+        values: 1x60
+      - series: stele_repaired_bytes_total{job="stele", instance="a"}
+        values: 0+1000x30 30000x30
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 30m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 45m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleCorruptReplica", alertstate="firing", severity="critical", job="stele", instance="a"}'
             value: 1
   # A clock drifts.
   - interval: 1m

@@ -506,15 +506,34 @@ static void test_segment_integrity(void **state)
     sample.of[0].replicas[0].is_damaged = sample.of[1].replicas[0].is_damaged = true;
     sample.of[1].replicas[1].is_offline = true;
     sample.of[2].replicas[3].is_uncleanable = true;
-    expect("w:segments.compaction_fails@3 w:segments.corrupt@1 w:segments.corrupt@2 w:segments.offline@2");
+    expect("w:segments.compaction_fails@3 w:segments.corrupt@1 w:segments.offline@2 w:segments.refetching@2");
     assert_fix(0, 0, "stele log explain orders/1");
-    sample.of[2].replicas[0].is_damaged = true;
     sample.of[1].replicas[1].is_offline = sample.of[2].replicas[3].is_uncleanable = false;
-    expect("c:segments.corrupt_everywhere@1 c:segments.corrupt_everywhere@2 c:segments.corrupt_everywhere@3");
-    assert_contains(report.findings[0]->fixes[1].text, "Delete all records");
+    sample.of[1].replicas[0].is_open = false;
+    expect("w:segments.corrupt@1 w:segments.corrupt@2");
+    sample.of[2].replicas[0].is_damaged = true;
+    expect("c:segments.corrupt_everywhere@1");
+    assert_fix(0, 0,
+               "mkdir salvage-logs-0.2 && scp -rp n2:/data/logs-0 'n2:/data/*-offset-checkpoint' salvage-logs-0.2 && "
+               "mkdir salvage-logs-0.3 && scp -rp n3:/data/logs-0 'n3:/data/*-offset-checkpoint' salvage-logs-0.3 && "
+               "stele log salvage /data/logs-0 salvage-logs-0.2/logs-0 salvage-logs-0.3/logs-0 --to "
+               "/data/logs-0.salvaged && "
+               "mv /data/logs-0 /data/logs-0.damaged && mv /data/logs-0.salvaged /data/logs-0 && sync");
+    assert_true(!report.findings[0]->fixes[0].loses_data && report.findings[0]->fixes[1].loses_data);
+    assert_contains(report.findings[0]->fixes[2].text, "Delete all records");
     sample.of[0].replicas[0].is_deleting = false;
-    expect("c:segments.corrupt_everywhere@1 c:segments.corrupt_everywhere@2 c:segments.corrupt_everywhere@3");
-    assert_contains(report.findings[0]->fixes[1].text, "cleanup.policy to compact,delete");
+    expect("c:segments.corrupt_everywhere@1");
+    assert_contains(report.findings[0]->fixes[2].text, "cleanup.policy to compact,delete");
+}
+
+static void test_a_follower_behind_a_damaged_leader_is_no_intact_copy(void **state)
+{
+    (void)state;
+    sample.partitions[SAMPLE_LOGS][0].isr_count = 1;
+    sample.of[0].replicas[0].is_damaged = sample.of[1].replicas[0].is_damaged = true;
+    sample.of[0].replicas[0].log_end_offset = sample.of[2].replicas[0].log_end_offset + 1;
+    expect("c:isr.under_min_isr@2 c:isr.under_min_isr@3 c:segments.corrupt_everywhere@1");
+    assert_contains(report.findings[0]->cause, "damaged");
 }
 
 static void test_many_partitions_give_one_finding(void **state)
@@ -634,6 +653,7 @@ int main(void)
         TEST(test_every_cause_of_small_segments_is_named),
         TEST(test_segments_without_a_cause),
         TEST(test_segment_integrity),
+        TEST(test_a_follower_behind_a_damaged_leader_is_no_intact_copy),
         TEST(test_many_partitions_give_one_finding),
         TEST(test_each_allocation_may_fail),
         TEST(test_json),

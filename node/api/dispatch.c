@@ -1,5 +1,5 @@
+#include "node/access/quota_gate.h"
 #include "node/api/failover_wait.h"
-#include "node/api/quota_gate.h"
 #include "node/api/services.h"
 #include "node/core/route.h"
 #include "node/observe/observe.h"
@@ -73,7 +73,7 @@ static void route_call(struct stele_server_call *call, const struct stele_route 
         stele_forward_refuse(call);
     else if (!is_ready && (route->flags & STELE_ROUTE_EARLY) == 0)
         stele_server_call_fail(call, "the node is not ready to serve yet");
-    else if (!stele_services_of(call->session)->access.is_on || stele_access_guard(call))
+    else if (!call->shard->node->access.is_on || stele_access_guard(call))
         pass_on(call, route, is_ready);
 }
 
@@ -133,7 +133,6 @@ void stele_services_init(struct stele_services *services, struct stele_broker *b
                                         .forward = forward};
     stele_list_init(&services->producer_ids.asking);
     stele_list_init(&services->parked);
-    stele_access_control_init(&services->access, broker->node->options.settings);
 }
 
 void stele_services_deinit(struct stele_services *services)

@@ -20,7 +20,7 @@ static const char too_many_changes[] = "one request can change at most 10,000 AC
 
 static bool is_on(const struct stele_server_call *call)
 {
-    return stele_services_of(call->session)->access.is_on;
+    return call->shard->node->access.is_on;
 }
 
 /* DescribeAcls and ExplainAcl. Their responses point into the security state, so the call holds a reference. */
@@ -106,8 +106,7 @@ void stele_handle_explain_acl(struct stele_server_call *call)
         response->message = "name a principal such as User:alice, one operation and one resource";
     } else {
         stele_acl_host(request->host, host);
-        const struct stele_authorizer authorizer =
-            stele_access_authorizer(&stele_services_of(call->session)->access, call->shard, request->principal, host);
+        const struct stele_authorizer authorizer = stele_access_authorizer(call->shard, request->principal, host);
         const struct stele_decision decision =
             stele_authorize(&authorizer, request->operation, request->resource_type, request->name);
         *response = (struct stele_explain_acl_response){.is_allowed = decision.is_allowed,

@@ -194,7 +194,8 @@ static enum stele_err elect_one(struct elect *elect, const struct target *target
         if (target->asked == NULL) /* it had a leader when the request arrived */
             return partition->state.leader_id != STELE_NO_NODE ? STELE_ELECTION_NOT_NEEDED
                                                                : STELE_ELIGIBLE_LEADERS_NOT_AVAILABLE;
-        enum stele_err err = stele_active_elect_best_log(turn, target->asked, true, arena_of(elect), result);
+        enum stele_err err =
+            stele_active_elect_best_log(turn, target->asked, STELE_CONSENT_OPERATOR, arena_of(elect), result);
         partition->is_in_turn = err == STELE_OK;
         return err;
     }

@@ -3,7 +3,7 @@
  *
  * States of a fetch: READING -> answered | PARKED, PARKED -> CANCELLING (woken, timer, hurried) -> READING. */
 #include "base/check.h"
-#include "node/api/quota_gate.h"
+#include "node/access/quota_gate.h"
 #include "node/api/services.h"
 #include "node/core/route.h"
 #include "node/partition/fetch_hold.h"

@@ -224,7 +224,7 @@ static void describe_one(void *arg, const struct stele_partition_status *partiti
         return;
     }
     if (log != NULL) {
-        replica.bytes = stele_log_bytes(log);
+        replica.bytes = stele_log_bytes(log) + stele_log_aside(log)->bytes;
         replica.log_end_offset = stele_log_end_offset(log);
         replica.offset_lag = stele_max_i64(stele_log_high_watermark(log) - replica.log_end_offset, 0);
     }

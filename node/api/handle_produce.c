@@ -1,5 +1,5 @@
 /* Produce: one operation a batch, each to the shard of its partition; answered when the last one is back. */
-#include "node/api/quota_gate.h"
+#include "node/access/quota_gate.h"
 #include "node/api/services.h"
 #include "node/partition/operation.h"
 #include "node/partition/producer_budget.h"

@@ -1,4 +1,4 @@
-/* DescribeQuotas and AlterQuota. node/api/quota_gate.h enforces the quotas. */
+/* DescribeQuotas and AlterQuota. node/access/quota_gate.h enforces the quotas. */
 #include "base/utf8.h"
 #include "node/api/turn_call.h"
 #include "node/controller/admission.h"

@@ -3,7 +3,7 @@
 #ifndef STELE_NODE_API_SERVICES_H
 #define STELE_NODE_API_SERVICES_H
 
-#include "node/api/access.h"
+#include "node/access/access.h"
 #include "node/broker/broker.h"
 #include "node/broker/forward.h"
 #include "node/net/session.h"
@@ -34,8 +34,6 @@ struct stele_services {
     struct stele_active *active;
     struct stele_broker *broker;
     struct stele_forward *forward;
-
-    struct stele_access_control access; /* used on every shard */
 
     /* The handlers' own state, on the control shard. */
     struct stele_producer_ids producer_ids;

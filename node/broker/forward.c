@@ -8,11 +8,7 @@
 #include <string.h>
 
 enum {
-    FOREVER_MS = 1000000,
-    GRACE_MS = 500, /* the controller answers at the time-out; that has a way to go */
-    SET_UP_TIMEOUT_MS = 2000,
-    BACKOFF_MS = 20,
-    BACKOFF_MAX_MS = 250,
+    GRACE_MS = 500,  /* the controller answers at the time-out; that has a way to go */
     REFUSED_MS = 50, /* until the next try */
     APPLY_MS = 5000, /* for the image to hold what was done */
     STOP_MS = 1000
@@ -240,8 +236,6 @@ static void arm(struct stele_forward *forward)
     int64_t deadline_ms = stele_list_is_empty(&forward->waiting) || forward->retry_ms <= now_ms_of(forward)
                               ? INT64_MAX
                               : forward->retry_ms;
-    for (int i = 0; i < STELE_FORWARD_LINKS; i++)
-        deadline_ms = stele_min_i64(deadline_ms, stele_link_deadline(&forward->links[i].link));
     const struct stele_list *const lists[] = {&forward->waiting, &forward->applying};
     for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++) {
         for (struct stele_list *at = lists[i]->next; at != lists[i]; at = at->next)
@@ -270,11 +264,7 @@ void stele_forward_look(struct stele_forward *forward)
 
 static void fired(struct stele_timer *timer)
 {
-    struct stele_forward *forward = STELE_CONTAINER_OF(timer, struct stele_forward, timer);
-    int64_t now_ms = now_ms_of(forward);
-    for (int i = 0; i < STELE_FORWARD_LINKS; i++)
-        stele_link_tick(&forward->links[i].link, now_ms);
-    stele_forward_look(forward);
+    stele_forward_look(STELE_CONTAINER_OF(timer, struct stele_forward, timer));
 }
 
 static void link_changed(struct stele_link *link, enum stele_err err)
@@ -325,23 +315,11 @@ void stele_forward_open(struct stele_forward *forward, struct stele_active *acti
     stele_list_init(&forward->waiting);
     stele_list_init(&forward->applying);
     stele_timer_init(&forward->timer, fired);
-    stele_link_group_init(&forward->group, active->shard->env, active->shard->net, STELE_MEM_METADATA);
-    forward->group.credentials = &active->shard->node->login.own;
-    forward->group.client_id = "forward";
-    forward->group.software_name = "steled";
-    forward->group.role = STELE_ROLE_NODE;
-    forward->group.node_id = active->node->node_id;
-    forward->group.cluster_id = active->peers->cluster_id;
-    forward->group.request_timeout_ms = FOREVER_MS; /* each ask has a time-out of its own */
-    forward->group.set_up_timeout_ms = SET_UP_TIMEOUT_MS;
-    forward->group.backoff_ms = BACKOFF_MS;
-    forward->group.backoff_max_ms = BACKOFF_MAX_MS;
-    forward->group.in_flight_max = 1;
     for (int i = 0; i < STELE_FORWARD_LINKS; i++) {
         struct stele_forward_link *on = &forward->links[i];
         on->forward = forward;
         on->node_id = STELE_NO_NODE;
-        stele_link_init(&on->link, &forward->group);
+        stele_link_init(&on->link, stele_peer_lane(active->shard, STELE_LANE_FORWARD));
         on->link.next_address = next_address;
         on->link.changed = link_changed;
     }
@@ -377,5 +355,4 @@ void stele_forward_end(struct stele_forward *forward)
     for (int i = 0; i < STELE_FORWARD_LINKS; i++)
         stele_link_close(&forward->links[i].link);
     stele_timer_cancel(forward->active->shard->wheel, &forward->timer);
-    stele_link_group_deinit(&forward->group);
 }

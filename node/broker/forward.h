@@ -52,7 +52,6 @@ struct stele_forward_link {
 
 struct stele_forward {
     struct stele_active *active;
-    struct stele_link_group group;
     struct stele_forward_link links[STELE_FORWARD_LINKS];
     struct stele_list waiting, applying;
     int count;

@@ -4,6 +4,7 @@
 #include "node/broker/broker.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition.h"
+#include "replication/election.h"
 
 enum { RETRY_MS = 50, TELL_FAILED_MS = 500, PARTITIONS_MAX = 10000, ARENA_BYTES_MAX = 64 << 20 };
 
@@ -79,27 +80,21 @@ static bool is_damage_to_be_told(const struct stele_isr_wishes *wishes, const st
     return known->state.isr.count > is_in_sync && (is_in_sync || stele_node_set_has(&known->state.elr, self));
 }
 
-static size_t count_damaged(const struct stele_isr_wishes *wishes)
-{
-    size_t count = 0;
-    for (struct stele_list *at = wishes->damaged.next; at != &wishes->damaged; at = at->next)
-        count += is_damage_to_be_told(wishes, STELE_CONTAINER_OF(at, struct stele_local, damaged_link));
-    return count;
-}
-
 /* Errors: NO_MEMORY. */
 static enum stele_err fill_damaged(struct stele_isr_wishes *wishes)
 {
     struct stele_alter_partition_request *request = &wishes->request.body.alter_partition;
-    size_t count = count_damaged(wishes);
+    size_t count = 0;
+    for (struct stele_list *at = wishes->damaged.next; at != &wishes->damaged && count < PARTITIONS_MAX; at = at->next)
+        count++;
     struct stele_offline_replica *damaged = stele_arena_array(&wishes->arena, count, sizeof(*damaged));
     if (damaged == NULL && count > 0)
         return STELE_NO_MEMORY;
-    for (struct stele_list *at = wishes->damaged.next; at != &wishes->damaged; at = at->next) {
-        const struct stele_local *local = STELE_CONTAINER_OF(at, struct stele_local, damaged_link);
-        if (is_damage_to_be_told(wishes, local) && request->damaged_count < PARTITIONS_MAX)
-            damaged[request->damaged_count++] =
-                (struct stele_offline_replica){.topic_id = local->key.topic_id, .partition = local->key.number};
+    while (request->damaged_count < count) {
+        struct stele_local *local = STELE_CONTAINER_OF(wishes->damaged.next, struct stele_local, damaged_link);
+        stele_list_remove(&local->damaged_link);
+        damaged[request->damaged_count++] =
+            (struct stele_offline_replica){.topic_id = local->key.topic_id, .partition = local->key.number};
     }
     request->damaged = damaged;
     return STELE_OK;
@@ -266,10 +261,9 @@ static enum stele_err ask(struct stele_isr_wishes *wishes, int64_t node_epoch)
 /* When there is something to say; INT64_MAX: there is nothing. */
 static int64_t due_ms(const struct stele_isr_wishes *wishes)
 {
-    if (!stele_list_is_empty(&wishes->waiting))
+    if (!stele_list_is_empty(&wishes->waiting) || !stele_list_is_empty(&wishes->damaged))
         return wishes->retry_ms;
-    bool has_failed = (!stele_list_is_empty(&wishes->failed) && count_failed(wishes) > 0) ||
-                      (!stele_list_is_empty(&wishes->damaged) && count_damaged(wishes) > 0);
+    bool has_failed = !stele_list_is_empty(&wishes->failed) && count_failed(wishes) > 0;
     return has_failed ? stele_max_i64(wishes->retry_ms, wishes->tell_failed_ms) : INT64_MAX;
 }
 
@@ -323,23 +317,45 @@ static void partition_failed(void *arg, struct stele_partition *partition)
     post(wishes);
 }
 
-static void partition_damaged(void *arg, struct stele_partition *partition, bool is_damaged)
+static void partition_damaged(void *arg, struct stele_partition *partition)
 {
     struct stele_isr_wishes *wishes = &((struct stele_broker *)arg)->wishes;
     struct stele_local *local = stele_reconcile_find(&wishes->broker->reconcile, stele_partition_key_of(partition));
-    if (is_damaged && !stele_list_is_empty(&local->damaged_link))
-        return; /* it is said again and again */
-    stele_list_remove(&local->damaged_link);
-    if (!is_damaged)
+    if (!stele_list_is_empty(&local->damaged_link) || !is_damage_to_be_told(wishes, local))
         return;
     stele_list_push(&wishes->damaged, &local->damaged_link);
-    wishes->tell_failed_ms = INT64_MIN;
     post(wishes);
+}
+
+/* A report that the image has overtaken could remove a replica that has refilled and rejoined by the time it is sent.
+ */
+static bool is_overtaken(const struct stele_isr_wishes *wishes, const struct stele_isr_wish *wish)
+{
+    const struct stele_image_partition *known = stele_image_partition_of(
+        stele_image_topic_of(&wishes->broker->mlog->image, &wish->key.topic_id), wish->key.number);
+    return known != NULL && known->state.leader_epoch != wish->change.leader_epoch &&
+           !stele_partition_relies_on(&known->state, wishes->broker->node->node_id);
 }
 
 void stele_isr_wishes_look(struct stele_isr_wishes *wishes)
 {
-    if (wishes->broker != NULL && (!stele_list_is_empty(&wishes->failed) || !stele_list_is_empty(&wishes->damaged)))
+    if (wishes->broker == NULL)
+        return;
+    for (struct stele_list *at = wishes->damaged.next; at != &wishes->damaged;) {
+        struct stele_local *local = STELE_CONTAINER_OF(at, struct stele_local, damaged_link);
+        at = at->next;
+        if (!is_damage_to_be_told(wishes, local))
+            stele_list_remove(&local->damaged_link);
+    }
+    for (struct stele_list *at = wishes->waiting.next; at != &wishes->waiting;) {
+        struct stele_isr_wish *wish = wish_at(at);
+        at = at->next;
+        if (wish->report != STELE_REPORT_INCOMPLETE || !is_overtaken(wishes, wish))
+            continue;
+        stele_list_remove(&wish->held);
+        stele_isr_wish_answer(wish, &(struct stele_isr_answer){.err = STELE_OK});
+    }
+    if (!stele_list_is_empty(&wishes->failed))
         post(wishes);
 }
 

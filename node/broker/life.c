@@ -129,6 +129,7 @@ static enum stele_err send_registration(struct life_call *call)
                                                            .incarnation_id = node->incarnation_id,
                                                            .previous_node_epoch = life->request.previous_epoch,
                                                            .boot_id = node->boot_id,
+                                                           .withheld_boot_id = life->request.withheld_boot_id,
                                                            .rack = node->rack,
                                                            .listeners = listeners,
                                                            .listener_count = (size_t)node->listener_count,
@@ -457,6 +458,7 @@ static void fill_registration(struct stele_life *life)
     life->request.previous_epoch = stele_log_dirs_clean_epoch(broker->node->log_dirs);
     if (stele_log_dirs_has_failed_sync(broker->node->log_dirs)) {
         /* A loss like that of the machine's memory: of no boot that is known, after no clean stop. */
+        life->request.withheld_boot_id = own->boot_id;
         own->boot_id = (struct stele_uuid){.bytes = {0}};
         life->request.previous_epoch = -1;
     }

@@ -383,13 +383,22 @@ void stele_reconcile__retry(struct stele_reconcile *reconcile)
 
 /* The start. */
 
+static bool has_offline_dir(const struct stele_reconcile *reconcile)
+{
+    const struct stele_log_dirs *dirs = reconcile->broker->node->log_dirs;
+    for (int i = 0; i < stele_log_dirs_count(dirs); i++) {
+        if (stele_log_dirs_is_offline(dirs, i))
+            return true;
+    }
+    return false;
+}
+
 /* Nothing is left of removed topics where everything could be looked at. In a cluster other nodes may have some. */
 static void forget_removed(struct stele_reconcile *reconcile)
 {
     struct stele_broker *broker = reconcile->broker;
     struct stele_image *image = &broker->mlog->image;
-    for (int i = 0; i < stele_log_dirs_count(broker->node->log_dirs); i++)
-        reconcile->has_left = reconcile->has_left || stele_log_dirs_is_offline(broker->node->log_dirs, i);
+    reconcile->has_left = reconcile->has_left || has_offline_dir(reconcile);
     while (!reconcile->has_left && !broker->node->is_clustered && !stele_list_is_empty(&image->removed))
         stele_image_forget_removed(image, STELE_CONTAINER_OF(image->removed.next, struct stele_image_removed, link));
 }
@@ -407,8 +416,9 @@ void stele_reconcile__begun(struct stele_reconcile *reconcile, enum stele_err er
     begun(reconcile->broker, err);
 }
 
-/* What has no id was never synced, and may be of an earlier topic of that name. A node that is alone keeps it: nothing
- * in it was acknowledged, and nobody compares it with another log. A replica's must not agree by chance. */
+/* Whether a directory can be taken for that of the topic that has its name now. One without an id may be left of an
+ * earlier topic of that name, and a replica's log must not agree with its leader's by chance. A node that is alone
+ * keeps it all the same: nobody compares it with another log. */
 static bool may_be_of(const struct stele_reconcile *reconcile, const struct stele_found_log *found)
 {
     return !reconcile->broker->node->is_clustered || !stele_uuid_is_zero(&found->topic_id);
@@ -460,16 +470,26 @@ static struct stele_image_topic *topic_of(struct stele_reconcile *reconcile, con
     return is_other ? NULL : topic;
 }
 
-/* A directory without a topic id whose partition.metadata was synced once: the file was removed or emptied. */
+/* Whether a directory without an id belongs to `topic`: the node has recorded that replica, or no other topic ever had
+ * the name. With a log directory offline, the replica may be there. */
 static bool has_lost_id(const struct stele_reconcile *reconcile, const struct stele_found_log *found,
                         const struct stele_image_topic *topic)
 {
-    const struct stele_log_dirs *dirs = reconcile->broker->node->log_dirs;
-    for (int i = 0; i < stele_log_dirs_count(dirs); i++) {
-        if (stele_log_dirs_is_offline(dirs, i))
-            return false; /* the replica may be there */
-    }
-    return stele_replica_checkpoint_find(stele_log_dirs_replicas(dirs), &topic->topic_id, found->partition).is_known;
+    const struct stele_image *image = image_of(reconcile);
+    const struct stele_replica_checkpoint *recorded = stele_log_dirs_replicas(reconcile->broker->node->log_dirs);
+    return !has_offline_dir(reconcile) &&
+           (stele_replica_checkpoint_find(recorded, &topic->topic_id, found->partition).is_known ||
+            (image->removed_count < STELE_IMAGE_REMOVED_MAX &&
+             stele_image_removed_of(image, NULL, topic->name) == NULL));
+}
+
+/* A directory without an id may hold the last copy of a replica that no other directory holds. It is known to hold
+ * nothing acknowledged only if it was never synced, and the node would have recorded the replica. */
+static bool may_be_last_copy(const struct stele_reconcile *reconcile, const struct stele_found_log *found,
+                             const struct stele_partition_key *key)
+{
+    return stele_reconcile__wants(reconcile, key) != NULL && stele_reconcile_find(reconcile, key) == NULL &&
+           (found->recovery_point > 0 || found->was_clean || has_offline_dir(reconcile));
 }
 
 static enum stele_err take_found(struct stele_opener *opener, const struct stele_found_log *found)
@@ -478,15 +498,16 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
     struct stele_image_topic *topic = topic_of(reconcile, found);
     struct stele_uuid topic_id;
     struct stele_place place;
-    if (topic != NULL && (may_be_of(reconcile, found) || has_lost_id(reconcile, found, topic))) {
-        struct stele_partition_key key = {.topic_id = topic->topic_id, .number = found->partition};
-        if (stele_reconcile__wants(reconcile, &key) != NULL && stele_reconcile_find(reconcile, &key) == NULL) {
-            struct stele_local *local = stele_reconcile__add(reconcile, &key);
-            stele_place_of_found(found, &place);
-            return local == NULL ? STELE_NO_MEMORY : stele_opener_open(opener, local, topic->name, &place);
-        }
+    struct stele_partition_key key = {.number = found->partition};
+    if (topic != NULL)
+        key.topic_id = topic->topic_id;
+    if (stele_reconcile__wants(reconcile, &key) != NULL && stele_reconcile_find(reconcile, &key) == NULL &&
+        (may_be_of(reconcile, found) || has_lost_id(reconcile, found, topic))) {
+        struct stele_local *local = stele_reconcile__add(reconcile, &key);
+        stele_place_of_found(found, &place);
+        return local == NULL ? STELE_NO_MEMORY : stele_opener_open(opener, local, topic->name, &place);
     }
-    if (is_left(reconcile, found, topic, &topic_id))
+    if (!may_be_last_copy(reconcile, found, &key) && is_left(reconcile, found, topic, &topic_id))
         return keep_left(reconcile, found, &topic_id, NULL);
     char name[STELE_TOPIC_NAME_MAX + 16];
     (void)snprintf(name, sizeof(name), "%s-%d", found->topic, (int)found->partition);

@@ -74,8 +74,10 @@ static enum stele_err take_config(struct stele_opener *opener, const struct stel
 static void take_recorded(const struct stele_broker *broker, struct stele_partition_setup *setup)
 {
     const struct stele_replica_checkpoint *recorded = stele_log_dirs_replicas(broker->node->log_dirs);
-    setup->is_at_start = true;
     setup->expected = stele_replica_checkpoint_find(recorded, &setup->key.topic_id, setup->key.number);
+    /* Without a record of it, the node was killed while it created the replica. Older levels keep no such record. */
+    setup->must_exist = setup->expected.is_known || setup->recovery_point > 0 ||
+                        broker->mlog->image.level < STELE_FEATURE_REPLICA_EVIDENCE;
     setup->has_kept_cache = !stele_uuid_is_zero(&recorded->cache_id) &&
                             stele_uuid_equal(&recorded->cache_id, &broker->node->options.boot_id) &&
                             !stele_log_dirs_has_failed_sync(broker->node->log_dirs);

@@ -59,14 +59,17 @@ static int32_t first_available(const struct stele_node_set *set, const struct st
     return STELE_NO_NODE;
 }
 
-static enum stele_err choose(const struct election *election, bool is_forced, bool is_overdue,
+static enum stele_err choose(const struct election *election, enum stele_consent consent, bool is_overdue,
                              struct stele_partition_change *out_change)
 {
-    const int32_t eligible = first_available(&election->state->elr, &election->view);
+    struct stele_node_set silent = election->state->elr;
+    for (int32_t i = 0; i < election->count; i++)
+        stele_node_set_remove(&silent, election->logs[i].node_id);
+    const int32_t eligible = first_available(&silent, &election->view);
     struct stele_log_choice choice = {.log = NULL};
     if (election->count > 0)
-        choice = stele_log_choose(election->state, election->logs, election->count);
-    if (eligible != STELE_NO_NODE) {
+        choice = stele_log_choose(election->state, election->logs, election->count, consent);
+    if (choice.is_clean || eligible != STELE_NO_NODE) {
         if (election->is_one_pending && !is_overdue)
             return STELE_REQUEST_TIMED_OUT;
         /* An ELR member that heartbeats may lead even if the controller cannot connect to it. */
@@ -76,7 +79,7 @@ static enum stele_err choose(const struct election *election, bool is_forced, bo
                                             .start_offset = choice.is_clean ? choice.start_offset : 0};
         return STELE_OK;
     }
-    if (choice.log == NULL || (choice.needs_operator && !is_forced))
+    if (choice.log == NULL || choice.needs_operator)
         return STELE_ELIGIBLE_LEADERS_NOT_AVAILABLE;
     if (election->is_one_pending || election->is_one_leaving)
         return STELE_REQUEST_TIMED_OUT;
@@ -121,7 +124,7 @@ static enum stele_err record_loss(const struct election *election, struct stele_
 }
 
 enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn, const struct stele_asked_partition *asked,
-                                           bool is_forced, struct stele_arena *arena,
+                                           enum stele_consent consent, struct stele_arena *arena,
                                            struct stele_elect_leaders_result *result)
 {
     const struct stele_active *active = turn->active;
@@ -139,7 +142,7 @@ enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn, const
     stele_active_view(active, topic, election.state, NULL, NULL, &election.view);
     collect_logs(&election);
     const bool is_overdue = partition->election_due_ms != 0 && now_ms(active) >= partition->election_due_ms;
-    enum stele_err err = choose(&election, is_forced, is_overdue, &change);
+    enum stele_err err = choose(&election, consent, is_overdue, &change);
     if (err != STELE_OK)
         return err;
     /* Only ELR members are known to have synced the committed records. */
@@ -185,9 +188,10 @@ static void turn_begin(struct stele_active_turn *turn)
     struct stele_active_recovery *recovery = STELE_CONTAINER_OF(turn, struct stele_active_recovery, turn);
     for (size_t i = 0; i < recovery->inquiry.count; i++) {
         const struct stele_asked_partition *asked = &recovery->inquiry.partitions[i];
-        bool is_forced =
-            allows_unclean(turn->active, stele_image_topic_of(&turn->active->mlog->image, &asked->topic_id));
-        if (stele_active_elect_best_log(turn, asked, is_forced, &recovery->arena, &recovery->results[i]) ==
+        const struct stele_image_topic *topic = stele_image_topic_of(&turn->active->mlog->image, &asked->topic_id);
+        const enum stele_consent consent =
+            allows_unclean(turn->active, topic) ? STELE_CONSENT_SETTING : STELE_CONSENT_NONE;
+        if (stele_active_elect_best_log(turn, asked, consent, &recovery->arena, &recovery->results[i]) ==
             STELE_NO_MEMORY) {
             stele_active_end(turn);
             end_batch(recovery);

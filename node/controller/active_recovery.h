@@ -5,6 +5,7 @@
  *   are still starting.
  * - With an empty ELR, the election is unclean. It waits for every last known member and for every node that is
  *   starting. Only `stele partition elect --unclean` and unclean.leader.election.enable proceed without a member.
+ * - A log that has a hole or is refetching is elected only by an operator, unless it is the last leader's.
  *
  * Belongs to the control shard. One batch of partitions is in progress at a time. */
 #ifndef STELE_NODE_ACTIVE_RECOVERY_H
@@ -12,6 +13,7 @@
 
 #include "node/controller/active.h"
 #include "node/controller/log_inquiry.h"
+#include "replication/log_choice.h"
 
 struct stele_active_recovery {
     struct stele_active *active;
@@ -37,7 +39,7 @@ void stele_active_recovery_stop(struct stele_active_recovery *recovery);
 void stele_active_recovery_deinit(struct stele_active_recovery *recovery);
 
 /** Adds the election of `asked` to a turn. Sets the leader in `result` and, for an unclean election, the lost range and
- * a message that is allocated in `arena`. `is_forced`: an operator accepts the loss of what absent replicas hold.
+ * a message that is allocated in `arena`.
  * Errors:
  *   UNKNOWN_TOPIC_OR_PARTITION      the topic was deleted
  *   ELECTION_NOT_NEEDED             the partition has a leader
@@ -45,8 +47,8 @@ void stele_active_recovery_deinit(struct stele_active_recovery *recovery);
  *   ELIGIBLE_LEADERS_NOT_AVAILABLE  no replica responded, or the election needs an operator
  *   NO_MEMORY                       the turn must not be written */
 STELE_MUST_CHECK enum stele_err stele_active_elect_best_log(struct stele_active_turn *turn,
-                                                            const struct stele_asked_partition *asked, bool is_forced,
-                                                            struct stele_arena *arena,
+                                                            const struct stele_asked_partition *asked,
+                                                            enum stele_consent consent, struct stele_arena *arena,
                                                             struct stele_elect_leaders_result *result);
 
 #endif

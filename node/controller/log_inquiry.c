@@ -69,17 +69,19 @@ static void take(struct node_ask *ask, struct stele_asked_log *log, const struct
     for (size_t i = 0; i < described->epoch_count; i++)
         entries[i] = (struct stele_epoch_start){.epoch = described->epochs[i].epoch,
                                                 .start_offset = described->epochs[i].start_offset};
-    *log = (struct stele_asked_log){.is_there = true,
-                                    .node_epoch = ask->node_epoch,
-                                    .leader_epoch = described->leader_epoch,
-                                    .log = {.node_id = ask->node_id,
-                                            .start_offset = described->log_start_offset,
-                                            .end_offset = described->log_end_offset,
-                                            .high_watermark = described->high_watermark,
-                                            .is_damaged = described->damaged_count > 0,
-                                            .missing_tail = missing_tail(described),
-                                            .epochs = entries,
-                                            .epoch_count = (int32_t)described->epoch_count}};
+    *log = (struct stele_asked_log){
+        .is_there = true,
+        .node_epoch = ask->node_epoch,
+        .leader_epoch = described->leader_epoch,
+        .log = {.node_id = ask->node_id,
+                .start_offset = described->log_start_offset,
+                .end_offset = described->log_end_offset,
+                .high_watermark = stele_max_i64(described->high_watermark, described->refetch_end_offset),
+                .is_damaged = described->damaged_count > 0,
+                .is_refetching = described->refetch_end_offset > described->log_end_offset,
+                .missing_tail = missing_tail(described),
+                .epochs = entries,
+                .epoch_count = (int32_t)described->epoch_count}};
 }
 
 /* Another node. */

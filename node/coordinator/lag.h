@@ -1,18 +1,14 @@
 /* Measures the lag of committed offsets by asking the leaders of their partitions. The offsets are one snapshot of the
- * coordinator and the high watermarks are read after it. The requests use connections of their own, so a slow disk
+ * coordinator and the high watermarks are read after it. The requests use the shard's shared links, so a slow disk
  * delays neither votes nor replication. Everything here runs on one data shard. */
 #ifndef STELE_NODE_COORDINATOR_LAG_H
 #define STELE_NODE_COORDINATOR_LAG_H
 
 #include "node/core/shard.h"
 
-/** A shard's connections to other nodes; each is opened when it is first needed. */
 struct stele_lag_client {
     struct stele_shard *shard;
-    struct stele_link_group group;
-    struct stele_list peers;
     struct stele_list parts; /* requests in flight, local ones included */
-    struct stele_timer timer;
     bool is_stopped;
 };
 
@@ -28,7 +24,7 @@ struct stele_lag_query {
 
 void stele_lag_client_init(struct stele_lag_client *client, struct stele_shard *shard);
 void stele_lag_measure(struct stele_lag_client *client, struct stele_lag_query *query);
-/** Closes the connections. Queries end soon. */
+/** Cancels the requests. Queries end soon. */
 void stele_lag_client_stop(struct stele_lag_client *client);
 /** When the node is freed, before the queries are. No `done` is called. */
 void stele_lag_client_deinit(struct stele_lag_client *client);

@@ -112,6 +112,9 @@ enum stele_err stele_node_context_init(struct stele_node_context *node, const st
     node->mem = options->envs[STELE_SHARD_CONTROL]->mem;
     node->settings = options->settings;
     node->node_id = (int32_t)stele_settings_int(options->settings, "node.id");
+    node->access.is_on = stele_settings_text(options->settings, "authorizer.class.name")[0] != 0;
+    node->access.allows_if_no_acl = stele_settings_bool(options->settings, "allow.everyone.if.no.acl.found");
+    node->access.super_users = stele_settings_text(options->settings, "super.users");
     node->node_epoch = -1;
     node->began_us = stele_env_mono_us(options->envs[STELE_SHARD_CONTROL]);
     stele_list_init(&node->partitions);

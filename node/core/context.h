@@ -86,8 +86,8 @@ struct stele_cluster_hooks {
     void (*isr_wish)(void *arg, struct stele_isr_wish *wish);
     /** Its disk or log failed: it stays offline in this life of the node. Told once of each; it may be freed later. */
     void (*partition_failed)(void *arg, struct stele_partition *partition);
-    /** Committed records of it are damaged; or they were, and it is whole again. */
-    void (*partition_damaged)(void *arg, struct stele_partition *partition, bool is_damaged);
+    /** Its log has a hole. Told again and again while it is in the ISR or the ELR. */
+    void (*partition_damaged)(void *arg, struct stele_partition *partition);
     /** A connection to that node closed, or could not be made: a hint that it is gone. */
     void (*connection_closed)(void *arg, int32_t node_id);
     /** The configuration changed while an older one was on its way to the partition. Never NULL. */
@@ -145,6 +145,10 @@ struct stele_node_context {
     _Atomic bool is_ready;       /* clients are served */
     struct stele_listeners listeners;
     struct stele_login_config login;
+    struct {
+        bool is_on, allows_if_no_acl;
+        const char *super_users;
+    } access; /* constant; the settings of node/access/access.h */
 
     _Atomic int32_t feature_level; /* the cluster's, as far as this node has applied the metadata; 0: not known yet */
     _Atomic bool is_view_stale;    /* there was no memory to publish the latest metadata */

@@ -23,6 +23,7 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
     for (int i = 0; i < STELE_LISTENERS_MAX; i++)
         stele_list_init(&shard->logins.pools[i].logins);
     stele_throttle_init(shard);
+    stele_peer_client_init(shard);
     stele_producer_pool_init(&shard->producers.pool, env);
     shard->wheel = stele_timing_wheel_new(env->mem, WHEEL_TICK_MS, WHEEL_SLOTS, stele_env_mono_ms(env));
     shard->cache = stele_file_cache_new(env, (int)stele_settings_int(node->settings, "open.files.max"),
@@ -41,6 +42,7 @@ void stele_shard_deinit(struct stele_shard *shard)
 {
     if (shard->env == NULL)
         return;
+    stele_peer_client_deinit(shard);
     stele_nodes_unref(shard->nodes);
     stele_nodes_unref(shard->nodes_note.sent);
     stele_nodes_unref(shard->nodes_note.next);

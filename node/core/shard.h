@@ -13,8 +13,8 @@
 #include "base/uuid.h"
 #include "node/core/listeners.h"
 #include "node/core/nodes.h"
+#include "node/core/peer_client.h"
 #include "node/core/throttle.h"
-#include "proto/link.h"
 #include "storage/log/producer_pool.h"
 #include "storage/segment/file_cache.h"
 
@@ -22,7 +22,6 @@ struct stele_group_service;
 struct stele_metadata_view;
 struct stele_node_context;
 struct stele_partition;
-struct stele_repairs;
 struct stele_scrubber;
 struct stele_slowlog;
 
@@ -52,8 +51,7 @@ struct stele_nodes_note {
 /** What the fetchers of a shard have in common. */
 struct stele_replica_fetchers {
     struct stele_list all;
-    struct stele_link_group group;
-    bool has_group, is_stopped;
+    bool is_stopped;
     /* Read by all shards: the last leader whose connection closed, and when (monotonic). 0 ms: none, or it is back. */
     _Atomic int32_t lost_node_id;
     _Atomic int64_t lost_ms;
@@ -108,6 +106,7 @@ struct stele_shard {
     struct stele_net *net;
     struct stele_timing_wheel *wheel;
     struct stele_file_cache *cache;
+    struct stele_peer_client peers;
 
     struct stele_partition *partitions; /* a table by topic id and number */
     struct stele_list opening;          /* partitions that wait for their turn to be opened */
@@ -146,7 +145,6 @@ struct stele_shard {
     struct stele_list wishes; /* under way (node/partition/isr_wish.h) */
     struct stele_replica_fetchers fetchers;
     struct stele_throttled throttled;
-    struct stele_repairs *repairs;      /* NULL: nothing was ever damaged */
     struct stele_list replica_sessions; /* of its connections (node/partition/replica_session.h) */
 
     struct stele_shard_producers producers;

@@ -4,7 +4,7 @@
 #ifndef STELE_NODE_KAFKA_KAFKA_CALL_H
 #define STELE_NODE_KAFKA_KAFKA_CALL_H
 
-#include "node/api/access.h"
+#include "node/access/access.h"
 #include "node/kafka/kafka_keys.h"
 #include "node/net/session.h"
 #include "node/net/subcall.h"

@@ -120,7 +120,7 @@ static const char *greet(struct stele_session *session)
 
 static void handle(struct kafka_call *kafka)
 {
-    if (stele_services_of(kafka->call->session)->access.is_on && !stele_access_begin(kafka->call))
+    if (kafka->call->shard->node->access.is_on && !stele_access_begin(kafka->call))
         return;
     switch (kafka->header.api_key) {
 #define KAFKA_HANDLER(name, stem)                                                                                      \

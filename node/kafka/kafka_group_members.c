@@ -4,9 +4,12 @@
 #include "node/api/group_call.h"
 #include "node/api/group_policy.h"
 #include "node/kafka/kafka_groups.h"
+#include "node/metadata/metadata_view.h"
 
 enum {
     HOLD_MS = INT32_MAX, /* the rebalance timeouts end a wait before this does */
+    START_POLL_MS = 10,
+    START_POLLS_MAX = 200, /* how long a new member waits for its coordinator to start */
     LEAVE_BATCH_VERSION = 3,
     DESCRIBE_NOT_FOUND_VERSION = 6,
     OWN_MEMBER_ID_VERSION = 1,
@@ -22,6 +25,10 @@ struct member_call {
     const char *client_host;
     struct stele_uuid nonce;
     bool writes; /* it joins or leaves */
+
+    /* Of JoinGroup. */
+    struct stele_timer timer;
+    int polls_left; /* 0 once the step has run */
 
     /* Of ConsumerGroupHeartbeat. */
     struct stele_group_heartbeat_request heartbeat;
@@ -42,6 +49,7 @@ static enum stele_err run(struct stele_coordinator_request *request, struct stel
 {
     struct member_call *member = member_of(request);
     struct stele_group_step step = stele_group_request_step(&member->group, coordinator, member->kafka->arena);
+    member->polls_left = 0;
     step.is_kafka = true;
     step.policy = stele_migration_policy_of(coordinator->all->shard->node);
     step.waiter = &member->group.waiter;
@@ -159,9 +167,45 @@ static enum stele_err step_join(struct member_call *member, struct stele_groups 
                              &kafka->response.join_group);
 }
 
+/* FindCoordinator names a node before it has opened and loaded the partition, or even heard of the topic. */
+static bool may_become_coordinator(const struct member_call *member, enum stele_err err)
+{
+    struct stele_shard *shard = member->kafka->call->shard;
+    if (err != STELE_NOT_COORDINATOR && err != STELE_COORDINATOR_LOAD_IN_PROGRESS)
+        return false;
+    const struct stele_metadata_topic *topic =
+        stele_metadata_view_topic(stele_shard_view(shard), STELE_OFFSETS_TOPIC_NAME);
+    if (topic == NULL || topic->partition_count == 0)
+        return true;
+    const int32_t number = stele_group_partition(member->group.request.subject, (int32_t)topic->partition_count);
+    return topic->partitions[number].leader_id == shard->node->node_id;
+}
+
+static void join_again(struct stele_timer *timer)
+{
+    struct member_call *member = STELE_CONTAINER_OF(timer, struct member_call, timer);
+    submit(member, STELE_OPERATION_READ, member->kafka->request.join_group.group_id);
+}
+
+static void stop_polling(struct stele_server_call *call)
+{
+    struct member_call *member = ((struct kafka_call *)call->state)->state;
+    stele_timer_cancel(call->shard->wheel, &member->timer);
+    member->polls_left = 0;
+    done(&member->group.request);
+}
+
+/* After an error, librdkafka waits for seconds before it joins again. So a new member waits here for a moment. */
 static void finish_join(struct member_call *member, const struct stele_error *error)
 {
     struct kafka_call *kafka = member->kafka;
+    struct stele_shard *shard = kafka->call->shard;
+    if (member->polls_left > 0 && !kafka->call->is_hurried && may_become_coordinator(member, error->err)) {
+        member->polls_left--;
+        kafka->call->hurry = stop_polling;
+        stele_shard_arm(shard, &member->timer, stele_env_mono_ms(shard->env) + START_POLL_MS);
+        return;
+    }
     if (error->err != STELE_OK)
         kafka->response.join_group =
             (struct kafka_join_group_response){.error_code = stele_kafka_error(error->err),
@@ -177,6 +221,8 @@ void stele_kafka_join_group(struct kafka_call *kafka)
         return;
     draw_nonce(member);
     member->writes = true;
+    member->polls_left = kafka->request.join_group.member_id[0] == 0 ? START_POLLS_MAX : 0;
+    stele_timer_init(&member->timer, join_again);
     submit(member, STELE_OPERATION_READ, kafka->request.join_group.group_id);
 }
 

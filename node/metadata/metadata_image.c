@@ -312,6 +312,8 @@ struct stele_metadata_record stele_partition_record(int32_t level, const struct 
         record.u.partition.clean_from_epoch = state->unclean_epoch + 1;
         record.u.partition.start_offset = state->start_offset;
     }
+    if (level >= STELE_FEATURE_LAST_LEADER && state->leader_id == STELE_NO_NODE)
+        record.u.partition.last_leader = (int64_t)state->last_leader_id + 1;
     return record;
 }
 
@@ -327,7 +329,10 @@ static int32_t unclean_epoch_of(const struct stele_image_partition *before, cons
 
 static bool state_from(struct stele_partition_state *state, const struct stele_metadata_record *record)
 {
+    if (record->u.partition.last_leader < 0 || record->u.partition.last_leader - 1 > INT32_MAX)
+        return false;
     *state = (struct stele_partition_state){.leader_id = record->u.partition.leader_id,
+                                            .last_leader_id = (int32_t)(record->u.partition.last_leader - 1),
                                             .leader_epoch = record->u.partition.leader_epoch,
                                             .partition_epoch = record->u.partition.partition_epoch,
                                             .is_recovering = record->u.partition.is_recovering,

@@ -40,6 +40,8 @@ struct stele_image_partition {
 /** From this feature level on, partition records hold the last unclean election and a log start offset, and nodes write
  * storage/files/replica_checkpoint.h. */
 enum { STELE_FEATURE_REPLICA_EVIDENCE = 3 };
+/** From this level, the record of a partition without a leader names its last leader (replication/log_choice.h). */
+enum { STELE_FEATURE_LAST_LEADER = 6 };
 
 /** The record of a partition in the format of feature level `level`. It borrows from `state`. */
 struct stele_metadata_record stele_partition_record(int32_t level, const struct stele_uuid *topic_id, int32_t number,

@@ -72,7 +72,7 @@ enum stele_err stele_metadata_replay_batch(struct stele_metadata_replay *replay,
         if (at < replay->done)
             continue;
         if (!is_control)
-            err = replay_record(replay, &record);
+            err = replay->image != NULL ? replay_record(replay, &record) : STELE_OK;
         else if (stele_control_read(&record, &control) == STELE_OK && control.type == STELE_CONTROL_SNAPSHOT_FOOTER)
             replay->is_whole = true;
         stele_arena_reset(&replay->arena);

@@ -16,7 +16,7 @@ bool stele_metadata_is_too_new(const struct stele_metadata_record *record);
 /** Records that are applied to an image, one batch after another. */
 struct stele_metadata_replay {
     struct stele_env *env;
-    struct stele_image *image;
+    struct stele_image *image; /* NULL: batches are verified, and no record is decoded */
     struct stele_arena arena;
     struct stele_error *error;
     const char *where; /* a path, for `error` */

@@ -63,7 +63,7 @@ struct stele_server_call {
     void (*release)(struct stele_server_call *call);
     void *state; /* the handler's, in the arena */
 
-    struct stele_access *access; /* node/api/access.h; NULL: there is no authorizer */
+    struct stele_access *access; /* node/access/access.h; NULL: there is no authorizer */
     /* Runs when the call is done, before anybody sees its response. NULL: nothing. */
     void (*finish)(struct stele_server_call *call);
 };

@@ -97,12 +97,12 @@ struct stele_session {
     struct {
         uint64_t key; /* of the quota; 0: it has no turn yet */
         int64_t at_ms;
-    } fetch_turn; /* node/api/quota_gate.h */
+    } fetch_turn; /* node/access/quota_gate.h */
     struct {
         struct stele_timer timer;
         int64_t until_ms;
         const void *quotas; /* identifies the quotas that led to it; never dereferenced */
-    } quota_pause;          /* node/api/quota_gate.h */
+    } quota_pause;          /* node/access/quota_gate.h */
     uint32_t *sent_fetches; /* node/kafka/kafka_refetch.h; NULL: none */
     struct stele_produce_refusals {
         uint64_t partitions; /* a bit for each, by hash */

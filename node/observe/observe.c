@@ -143,7 +143,9 @@ static void take_partition(void *arg, const struct stele_partition_status *parti
     struct stele_topic_view *topic = observation->topics_max > 0 ? topic_of(observation, partition->topic) : NULL;
     views->partitions++;
     views->partitions_offline += partition->state == STELE_PARTITION_OFFLINE;
-    views->partitions_opening += partition->state == STELE_PARTITION_OPENING;
+    views->partitions_opening += partition->state == STELE_PARTITION_OPENING ||
+                                 partition->state == STELE_PARTITION_DRAINING ||
+                                 partition->state == STELE_PARTITION_QUARANTINED;
     views->produce_waiters += partition->produce_waiters;
     views->fetch_waiters += partition->fetch_waiters;
     stele_observe__replica(observation, partition);
@@ -153,7 +155,8 @@ static void take_partition(void *arg, const struct stele_partition_status *parti
         topic->partitions++;
     if (partition->log == NULL)
         return;
-    int64_t bytes = stele_log_bytes(partition->log), segments = stele_log_segment_count(partition->log);
+    int64_t bytes = stele_log_bytes(partition->log) + stele_log_aside(partition->log)->bytes,
+            segments = stele_log_segment_count(partition->log);
     views->log_bytes += bytes;
     views->log_segments += segments;
     if (topic != NULL) {

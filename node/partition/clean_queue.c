@@ -75,15 +75,14 @@ static bool seal(struct stele_partition *partition)
     (void)err; /* a full disk or no memory: the next check tries again */
     if (has_rolled)
         partition->shard->is_changed = true;
-    if (stele_log_is_failed(log)) {
-        stele_partition_fail(partition);
+    stele_partition__check_log(partition);
+    if (partition->state != STELE_PARTITION_OPEN)
         return false;
-    }
     const int count = stele_log_segment_count(log);
     if (count == 1 || stele_log_recovery_point(log) >= stele_log_segment(log, count - 1)->base_offset)
         return false;
     stele_partition__flush(partition);
-    return partition->flush != NULL;
+    return true;
 }
 
 static void check(struct stele_partition *partition)

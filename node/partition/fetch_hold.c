@@ -21,10 +21,9 @@ static void hold_arrived(struct stele_task *task)
 {
     struct stele_fetch_hold *hold = STELE_CONTAINER_OF(task, struct stele_fetch_hold, task);
     struct stele_partition *partition = stele_partition_find(hold->owner, &hold->key);
-    stele_slice_release(&hold->slice);
     if (hold->send.is_bad && partition != NULL && partition->generation == hold->generation)
-        /* Whoever asks again would only lose its connection again. */
-        stele_partition_unreadable(partition);
+        stele_partition__unreadable(partition, &hold->slice); /* or whoever asks again loses its connection again */
+    stele_slice_release(&hold->slice);
     hold->task.run = hold_home;
     stele_shard_send_idly(hold->owner, hold->home, &hold->task);
 }

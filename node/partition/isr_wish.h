@@ -28,8 +28,6 @@ STELE_MUST_CHECK enum stele_err stele_isr_wish_send(struct stele_partition *part
 /** From the partition's shard. Does nothing while a report is in flight or memory is short: the caller repeats it until
  * the metadata changes. */
 void stele_replica_report_send(struct stele_partition *partition, enum stele_replica_report report);
-/** From the partition's shard, once: it is offline for the rest of this life of the node. */
-void stele_partition_failed_send(struct stele_partition *partition);
 /** At the end of the node. */
 void stele_isr_wishes_free(struct stele_shard *shard);
 

@@ -23,7 +23,7 @@ struct stele_op {
     bool may_follow;                   /* and also where this node follows: a read of a consumer with a rack */
     struct stele_partition *partition; /* set on its shard */
     void (*run)(struct stele_op *op);  /* on the partition's shard */
-    void (*now)(struct stele_op *op);  /* when it had to wait for its turn */
+    void (*now)(struct stele_op *op);  /* when it had to wait for its turn; NULL: a job validates it */
     void (*done)(struct stele_op *op); /* on `home` */
     enum stele_err err;
     int32_t current_leader_id, current_leader_epoch; /* -1, or hints */
@@ -39,9 +39,8 @@ struct stele_op {
  *  3. The checkpoints are lowered and written, unless what they were told is low enough. They keep a start that is
  * kept.
  *  4. When no flush is under way the log is cut, and every waiting read is woken.
- * Errors: EXISTS (another one is under way, or the partition is held), those of checkpoints and of stele_log_truncate,
- * and what operations get of a partition that is not open; the log is as it was then, unless it is offline. Who asked
- * and goes with the node in the middle takes wait.link out of its list. */
+ * Errors: EXISTS (somebody else has exclusive use of the log), those of checkpoints and of stele_log_truncate,
+ * and what operations get of a partition that is not open; the log is as it was then, unless it is offline. */
 struct stele_truncate_op {
     struct stele_op op;
     int64_t offset;
@@ -54,9 +53,6 @@ struct stele_truncate_op {
     struct stele_log_cut cut;
     int64_t generation; /* ranges of older ones are looked at */
     int pending;        /* shards that have not answered */
-    struct stele_task task;
-    struct stele_checkpoint_wait wait;
-    enum stele_err wait_err;
     bool waits_for_flush;
 };
 
@@ -86,7 +82,7 @@ struct stele_produce_op {
     struct stele_error error;
     struct stele_timer timer;
     struct stele_produce_wait wait;
-    bool is_validating, is_validated;
+    bool is_validated;
     int64_t appended_us; /* monotonic */
 };
 
@@ -107,8 +103,9 @@ struct stele_read_op {
     const char *rack;           /* of the consumer; "": none. With one a follower may be told, or be read from */
     int32_t last_fetched_epoch; /* of the record before; -1: do not look whether it is there still */
     int64_t doubted_offset;     /* where bytes from here did not check; -1: nowhere */
-    bool is_of_repair;          /* of a node: from the leader of the epoch it names it gets all that is in the log */
-    bool is_of_consumer;        /* batches without records are passed over, which raises `offset`, or listed as holes */
+    bool is_of_repair; /* of a coordinator, or a node of release 0.4 that repairs its copy: from the leader of the epoch
+                          it names it gets all that is in the log */
+    bool is_of_consumer; /* batches without records are passed over, which raises `offset`, or listed as holes */
 
     struct stele_slice slice; /* to be released on the partition's shard */
     struct stele_file *file;  /* of the slice */

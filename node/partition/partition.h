@@ -10,9 +10,7 @@
  * so that nobody reads what a crash may take back.
  *  4. A produce is acknowledged after its directory's names are synced; what lies under a name that is not, counts as
  * not synced.
- * States: any -> REMOVED (its topic goes), OPENING -> OPEN | OFFLINE (open), OPEN -> OFFLINE (a failed write or sync),
- * OPEN -> OPENING (its log is closed for a repair, or was left half cut for want of memory or room), OPEN -> CLOSED
- * (stop). */
+ * States and their changes: partition_owner.h. */
 #ifndef STELE_NODE_PARTITION_H
 #define STELE_NODE_PARTITION_H
 
@@ -20,9 +18,11 @@
 #include "storage/log/log.h"
 
 enum stele_partition_life {
-    STELE_PARTITION_OPENING,
+    STELE_PARTITION_OPENING, /* it has no log: a job opens it, or it waits for room or memory */
     STELE_PARTITION_OPEN,
-    STELE_PARTITION_OFFLINE,
+    STELE_PARTITION_DRAINING,    /* its log lost files or was left half cut, and is dropped when nothing uses it */
+    STELE_PARTITION_QUARANTINED, /* node/partition/quarantine.h */
+    STELE_PARTITION_OFFLINE,     /* from here on, it does not serve again in this life of the node */
     STELE_PARTITION_CLOSED,
     STELE_PARTITION_REMOVED
 };
@@ -43,7 +43,7 @@ struct stele_partition_setup {
     bool throttles[STELE_THROTTLE_SIDES];
     bool was_clean;
     int64_t recovery_point, log_start_offset, high_watermark; /* of the checkpoints */
-    bool is_at_start;                                         /* it was assigned to this node before the node started */
+    bool must_exist;                                          /* this node had created its log before it started */
     bool has_kept_cache;              /* the page cache has survived since `expected` was recorded */
     struct stele_log_extent expected; /* of the replica checkpoint */
 };

@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "node/partition/clean_queue.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
 
@@ -52,13 +51,13 @@ struct stele_clean_obstacle stele_partition__clean_obstacle(const struct stele_p
         return obstacle("disabled", "log.cleaner.enable is false on this node");
     if (node->limits.cleaner.threads == 0)
         return obstacle("paused", "log.cleaner.threads is 0 on this node");
-    if (partition->is_damaged || stele_repair_is_rebuilding(partition))
+    if (stele_partition__has_hole(partition))
         return obstacle_of(STELE_CLEAN_DAMAGED);
     if (partition->mover != NULL)
         return obstacle("moving", "the replica is being moved to another log directory");
-    if (partition->truncating != NULL || partition->replica.cut != STELE_CUT_NONE)
+    if (partition->owner.holder == STELE_HOLDER_CUT || partition->replica.cut != STELE_CUT_NONE)
         return obstacle("truncating", "the replica is adjusting its log to the leader's");
-    if (!partition->is_named)
+    if (!partition->names.are_synced)
         return obstacle_of(STELE_CLEAN_UNFLUSHED);
     /* On a full disk, only cleaning lets the copy go on. Such a pass does not raise the cleaned offset: the log lacks
      * records that supersede some of its own. */
@@ -123,18 +122,6 @@ static void note_failed(struct stele_partition *partition, enum stele_err err, c
     stele_trace(env, STELE_TRACE_CLEANER_FAILED, partition->name, text, (delay_ms + 999) / 1000, 0, 0);
 }
 
-/* What waited for the pass goes on. Each call may close the partition. */
-static void resume_others(struct stele_partition *partition)
-{
-    if (partition->state == STELE_PARTITION_OPEN && stele_log_is_failed(partition->log))
-        stele_partition_fail(partition);
-    stele_repair_look(partition);
-    if (partition->state == STELE_PARTITION_OPEN)
-        stele_replica__cleaned(partition);
-    if (partition->wants_retention && !partition->shard->is_stopping)
-        stele_partition_retain(partition);
-}
-
 /* On a full disk, another pass follows at once if this one has freed space, or has not seen the whole dirty range. */
 static bool plan_without_space(struct stele_cleaning *cleaning, const struct stele_clean_stats *stats)
 {
@@ -160,9 +147,10 @@ static void conclude(struct stele_partition *partition, enum stele_err err, cons
         note_failed(partition, err, error);
     if (err == STELE_CORRUPT && stats->corrupt_offset >= 0)
         stele_partition_doubt(partition, stats->corrupt_offset);
-    resume_others(partition);
+    stele_partition__release(partition);
+    stele_partition__check_log(partition);
+    stele_partition__retain_if_due(partition);
     stele_clean_queue_ended(partition, goes_on);
-    stele_partition__job_done(partition);
 }
 
 static void end(struct stele_partition *partition)
@@ -265,6 +253,7 @@ static void step(struct stele_partition *partition)
         return;
     const bool has_work = stele_cleaner_step(partition->cleaning.pass);
     count_io(partition);
+    stele_partition__check_log(partition); /* after a failed swap, the pass still has files to delete */
     if (has_work)
         start_work(partition);
     else
@@ -316,21 +305,16 @@ void stele_partition__clean(struct stele_partition *partition)
         .map_from = cleaning->map_from,
         .is_incomplete = is_filling(partition)};
     struct stele_error error = {.err = STELE_OK};
-    STELE_ASSERT(cleaning->pass == NULL);
+    const bool is_claimed = stele_partition__claim(partition, STELE_HOLDER_CLEANER, stele_partition__cancel_cleaning);
+    STELE_ASSERT(is_claimed); /* any other holder is an obstacle */
     cleaning->is_cancelled = false;
     cleaning->began_us = stele_env_mono_us(partition->shard->env);
     cleaning->counted_read = cleaning->counted_written = cleaning->unpaid_bytes = 0;
-    partition->job_count++;
     const enum stele_err err = stele_cleaner_begin(partition->log, &input, &options, &cleaning->pass, &error);
     if (err == STELE_OK)
         step(partition);
     else
         conclude(partition, err, &(struct stele_clean_stats){.corrupt_offset = -1}, &error);
-}
-
-bool stele_partition__is_cleaning(const struct stele_partition *partition)
-{
-    return partition->cleaning.pass != NULL;
 }
 
 void stele_partition__cancel_cleaning(struct stele_partition *partition)

@@ -2,9 +2,9 @@
  * decides when they start.
  *
  * Invariants
- *  1. Cleaning yields to all other maintenance. A pass starts only while the partition is open, undamaged, and neither
- *     being moved nor truncated. Whoever starts one of these cancels the pass, and waits for its end.
- *  2. A pass counts as a job of its partition from its start to its end, so a stop, a removal and a reopening wait too.
+ *  1. Cleaning yields to all other maintenance. A pass starts only while the partition is open, has no hole, and is
+ *     neither being moved nor truncated.
+ *  2. A pass has exclusive use of the log until it has deleted its temporary files (partition_owner.h).
  *  3. Retention deletes nothing during a swap, so a check that comes during a pass is repeated after it.
  *  4. While a coordinator loads the log, a pass takes no step unless it is cancelled, so no segment is replaced. */
 #ifndef STELE_NODE_PARTITION_PARTITION_CLEAN_H
@@ -62,8 +62,6 @@ struct stele_clean_input stele_partition__clean_input(const struct stele_partiti
 /** Starts a pass of a partition without an obstacle. Its end, which may come within this call, is reported with
  * stele_clean_queue_ended. */
 void stele_partition__clean(struct stele_partition *partition);
-/** True from the start of a pass until it has deleted its temporary files and ended. */
-bool stele_partition__is_cleaning(const struct stele_partition *partition);
 /** Makes a running pass end soon, always in a later turn of the loop. Does nothing if none runs. */
 void stele_partition__cancel_cleaning(struct stele_partition *partition);
 

@@ -32,7 +32,6 @@ static enum stele_err describe_replicas(const struct stele_partition *partition,
 {
     const struct stele_leader *leader = &partition->replica.leader;
     struct stele_described_log *out = describe->out;
-    out->leader_id = partition->replica.leader_id;
     out->epoch_start_offset = -1;
     if (partition->replica.role != STELE_REPLICA_LEADER)
         return STELE_OK;
@@ -80,11 +79,18 @@ static enum stele_err describe_epochs(const struct stele_partition *partition, s
 static enum stele_err describe_for_election(const struct stele_partition *partition, struct stele_describe_op *describe)
 {
     struct stele_described_log *out = describe->out;
-    if (stele_log_damaged_count(partition->log) > 0) /* its high watermark was not restored at start-up */
-        out->high_watermark = stele_max_i64(
-            out->high_watermark, stele_min_i64(partition->open.expected.high_watermark, out->log_end_offset));
-    return stele_log_explain_damage(partition->log, &describe->explain) ? describe_epochs(partition, describe)
-                                                                        : STELE_NO_MEMORY;
+    if (!stele_log_explain_damage(partition->log, &describe->explain))
+        return STELE_NO_MEMORY;
+    if (partition->replica.role != STELE_REPLICA_LEADER)
+        out->refetch_end_offset = stele_log_aside(partition->log)->end_offset;
+    return describe_epochs(partition, describe);
+}
+
+/* An incomplete replica must not be taken for the ELR member that the controller still believes it to be. */
+static bool has_log_to_describe(const struct stele_partition *partition)
+{
+    return partition->state == STELE_PARTITION_OPEN || (partition->state == STELE_PARTITION_QUARANTINED &&
+                                                        partition->log != NULL && !partition->quarantine.is_incomplete);
 }
 
 static void describe_step(struct stele_partition *partition, struct stele_describe_op *describe);
@@ -93,8 +99,8 @@ static void describe_done(struct stele_job *job)
 {
     struct stele_describe_op *describe = STELE_CONTAINER_OF(job, struct stele_describe_op, job);
     struct stele_partition *partition = describe->op.partition;
-    partition->describe_count--;
-    if (partition->state == STELE_PARTITION_OPEN && !partition->shard->is_stopping) {
+    partition->waiters.describe_count--;
+    if (has_log_to_describe(partition) && !partition->shard->is_stopping) {
         describe_step(partition, describe);
     } else {
         stele_log_explain_drop(&describe->explain);
@@ -110,6 +116,7 @@ static void describe_step(struct stele_partition *partition, struct stele_descri
     struct stele_shard *shard = partition->shard;
     bool waits = false;
     enum stele_err err = stele_log_explain_step(partition->log, &describe->explain, &waits);
+    stele_partition__check_log(partition);
     if (!waits) {
         if (err == STELE_OK)
             err = describe_replicas(partition, describe);
@@ -120,27 +127,27 @@ static void describe_step(struct stele_partition *partition, struct stele_descri
         stele_op__finish(&describe->op, err);
         return;
     }
-    partition->describe_count++;
+    partition->waiters.describe_count++;
     describe->job = (struct stele_job){.work = describe_work, .done = describe_done, .lane = shard->node};
-    partition->job_count++;
-    shard->env->ops->job(shard->env, &describe->job);
+    stele_partition__run(partition, &describe->job);
 }
 
 /* A partition that is not open tells where it lies and why it is not. */
 static void describe_closed(struct stele_partition *partition, struct stele_describe_op *describe)
 {
     char text[STELE_ERROR_TEXT_BYTES + 64];
-    const char *why = partition->open_error.text;
-    bool is_told = partition->state == STELE_PARTITION_OFFLINE && partition->log == NULL && why[0] != 0;
-    (void)snprintf(text, sizeof(text), "%s%s",
-                   partition->state == STELE_PARTITION_OPENING   ? "it is being opened, or waits for room or memory"
-                   : partition->state == STELE_PARTITION_OFFLINE ? "it is offline: "
-                                                                 : "the node stops",
-                   is_told ? why
-                   : partition->state == STELE_PARTITION_OFFLINE
-                       ? "a call to its disk failed; the node's log says which"
-                       : "");
-    describe->out->message = stele_arena_string(describe->arena, text, strlen(text));
+    const char *why = "the node stops", *error = partition->opening.error.text;
+    if (partition->state == STELE_PARTITION_OFFLINE) {
+        (void)snprintf(
+            text, sizeof(text), "it is offline: %s",
+            partition->log == NULL && error[0] != 0 ? error : "a call to its disk failed; the node's log says which");
+        why = text;
+    } else if (partition->state == STELE_PARTITION_QUARANTINED) {
+        why = "it has lost records, and waits for the controller to remove it from the ISR";
+    } else if (partition->state < STELE_PARTITION_OFFLINE) {
+        why = "it is being opened, or waits for room or memory";
+    }
+    describe->out->message = stele_arena_string(describe->arena, why, strlen(why));
     if (describe->out->message == NULL)
         describe->out->message = "";
     stele_op__finish(&describe->op, stele_partition__state_error(partition));
@@ -154,13 +161,17 @@ static void describe_now(struct stele_op *op)
                                                   .leader_epoch = partition->replica.leader_epoch,
                                                   .leader_id = partition->replica.leader_id,
                                                   .epoch_start_offset = -1};
+    if (partition->state == STELE_PARTITION_QUARANTINED) { /* it takes no state */
+        describe->out->leader_epoch = partition->replica.state.leader_epoch;
+        describe->out->leader_id = partition->replica.state.leader_id;
+    }
     describe->out->directory = stele_arena_string(describe->arena, partition->path, strlen(partition->path));
     if (describe->out->directory == NULL) {
         describe->out->directory = "";
         stele_op__finish(op, STELE_NO_MEMORY);
         return;
     }
-    if (partition->state != STELE_PARTITION_OPEN) {
+    if (!has_log_to_describe(partition)) {
         describe_closed(partition, describe);
         return;
     }

@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/isr_wish.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
@@ -10,7 +9,11 @@
 
 #include <string.h>
 
-enum { RETRY_MS = 50, READERS_MS = 30000 /* consumers that do not come again in this time are gone */ };
+enum {
+    RETRY_MS = 50,
+    START_SYNC_RETRY_MS = 500,
+    READERS_MS = 30000 /* consumers that do not come again in this time are gone */
+};
 
 static struct stele_partition *partition_of(struct stele_replica *replica)
 {
@@ -23,13 +26,45 @@ static void retry_later(struct stele_partition *partition, int64_t after_ms)
     stele_shard_arm(shard, &partition->replica.fetch_timer, stele_env_mono_ms(shard->env) + after_ms);
 }
 
+static void ask(struct stele_partition *partition, int64_t deadline_ms);
+
+static void start_synced(struct stele_partition *partition, enum stele_err err)
+{
+    struct stele_start_sync *sync = &partition->replica.start_sync;
+    (void)err; /* the round may have failed for another log directory */
+    if (sync->ask.dir_err == STELE_OK)
+        sync->synced_offset = sync->pending_offset;
+    else
+        sync->retry_ms = stele_env_mono_ms(partition->shard->env) + START_SYNC_RETRY_MS;
+    ask(partition, INT64_MIN);
+}
+
+/* The leader acknowledges a deletion when the followers report it, which they do once it is on disk. */
+static void sync_start(struct stele_partition *partition)
+{
+    struct stele_start_sync *sync = &partition->replica.start_sync;
+    struct stele_shard *shard = partition->shard;
+    const int64_t start_offset = stele_log_start_offset(partition->log);
+    sync->synced_offset = stele_min_i64(sync->synced_offset, start_offset); /* the start may have fallen */
+    sync->pending_offset = stele_min_i64(sync->pending_offset, start_offset);
+    if (sync->ask.partition != NULL || shard->is_stopping ||
+        start_offset <= stele_max_i64(sync->synced_offset, stele_log_first_base(partition->log)))
+        return;
+    if (sync->retry_ms <= stele_env_mono_ms(shard->env)) {
+        sync->pending_offset = start_offset;
+        stele_checkpoint_ask(&sync->ask, partition, start_synced);
+    } else if (!stele_timer_is_armed(&partition->replica.fetch_timer)) {
+        stele_shard_arm(shard, &partition->replica.fetch_timer, sync->retry_ms);
+    }
+}
+
 /* Asks when the machine wants to. */
 static void ask(struct stele_partition *partition, int64_t deadline_ms)
 {
     struct stele_replica *replica = &partition->replica;
-    if (replica->role != STELE_REPLICA_FOLLOWER || replica->cut != STELE_CUT_NONE ||
-        replica->follower.state != STELE_FOLLOWER_FETCHING)
+    if (!stele_replica__follows(partition) || replica->follower.state != STELE_FOLLOWER_FETCHING)
         return;
+    sync_start(partition);
     if (!stele_replica_fetcher_join(partition, replica->follower.leader_id))
         retry_later(partition, RETRY_MS);
     else if (deadline_ms == INT64_MIN)
@@ -65,23 +100,6 @@ static void step(struct stele_partition *partition, struct stele_follower_event 
     stele_follower_step(&partition->replica.follower, event, out_update);
 }
 
-/* Where what is damaged here begins: the leader must not count on it. */
-static void tell_damage(struct stele_partition *partition)
-{
-    struct stele_follower_update update;
-    struct stele_follower_event event = {.kind = STELE_FOLLOWER_DAMAGE,
-                                         .damaged_offset = stele_log_damage_offset(partition->log)};
-    step(partition, &event, &update);
-}
-
-void stele_replica__damage_changed(struct stele_partition *partition)
-{
-    if (partition->replica.role != STELE_REPLICA_FOLLOWER || partition->replica.cut != STELE_CUT_NONE)
-        return;
-    tell_damage(partition);
-    ask(partition, INT64_MIN);
-}
-
 /* Cuts. */
 
 static void drop_behind_cut(struct stele_partition *partition)
@@ -111,13 +129,13 @@ static enum stele_err take_behind_cut(struct stele_partition *partition)
 {
     struct stele_replica *replica = &partition->replica;
     enum stele_err err = STELE_OK;
-    if (replica->behind_cut != NULL && replica->role == STELE_REPLICA_FOLLOWER && !partition->is_held) {
+    if (replica->behind_cut != NULL && replica->role == STELE_REPLICA_FOLLOWER &&
+        !stele_partition__is_held(partition)) {
         err = append(partition, replica->behind_cut, replica->behind_cut_bytes, &replica->behind_update);
         partition->shard->is_changed = true;
         if (err == STELE_OK)
             raise(partition, &replica->behind_update);
-        if (stele_log_is_failed(partition->log))
-            stele_partition_fail(partition);
+        stele_partition__check_log(partition);
         if (replica->behind_update.wants_sync)
             stele_partition__flush(partition);
         stele_partition__arm_flush(partition);
@@ -126,7 +144,7 @@ static enum stele_err take_behind_cut(struct stele_partition *partition)
     return err;
 }
 
-void stele_replica__cut_ended(struct stele_partition *partition, enum stele_err cut_err)
+static void cut_ended(struct stele_partition *partition, enum stele_err cut_err)
 {
     struct stele_replica *replica = &partition->replica;
     replica->is_cutting = false;
@@ -142,10 +160,7 @@ void stele_replica__cut_ended(struct stele_partition *partition, enum stele_err 
         if (replica->cut != STELE_CUT_MARKS)
             replica->mark_count = 0;
         replica->cut = STELE_CUT_NONE;
-        tell_damage(partition);
         enum stele_err err = take_behind_cut(partition);
-        stele_repair_look(partition);
-        stele_replica__take_state(partition);
         if (err == STELE_OK)
             ask(partition, INT64_MIN);
         else if (partition->state == STELE_PARTITION_OPEN)
@@ -155,20 +170,18 @@ void stele_replica__cut_ended(struct stele_partition *partition, enum stele_err 
 
 static void cut_done(struct stele_op *op)
 {
-    stele_replica__cut_ended(op->partition, op->err);
+    cut_ended(op->partition, op->err);
 }
 
 static void go_on(struct stele_partition *partition)
 {
     struct stele_replica *replica = &partition->replica;
-    if (replica->cut == STELE_CUT_NONE || replica->is_cutting || partition->shard->is_stopping)
+    if (replica->cut == STELE_CUT_NONE || replica->is_cutting || partition->state != STELE_PARTITION_OPEN ||
+        partition->shard->is_stopping)
         return;
-    stele_partition__cancel_cleaning(partition);
-    if (stele_partition__is_cleaning(partition))
-        return; /* stele_replica__cleaned comes back here */
     replica->is_cutting = true;
     if (replica->cut == STELE_CUT_MARKS) {
-        stele_replica__store_marks(partition);
+        stele_replica__store_marks(partition, cut_ended);
         return;
     }
     replica->truncate = (struct stele_truncate_op){
@@ -182,7 +195,6 @@ static void go_on(struct stele_partition *partition)
         .offset = replica->cut_offset,
         .is_restart = replica->cut == STELE_CUT_RESTART,
         .kept_start = replica->behind_cut == NULL ? 0 : stele_log_start_offset(partition->log)};
-    stele_list_init(&replica->truncate.wait.link);
     stele_partition_truncate(&replica->truncate.op);
 }
 
@@ -297,6 +309,8 @@ static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, 
         stele_partition__correct_mtime(partition);
         stele_log_dirs_take(dirs, partition->dir, (int64_t)taken);
         STELE_METRIC_ADD(partition->shard->env->metrics, replication_received, taken);
+        if (stele_partition__is_refetching(partition))
+            STELE_METRIC_ADD(partition->shard->env->metrics, repaired_bytes, taken);
         stele_replica__appended(partition, (int64_t)taken);
         if (appended.wants_flush)
             stele_partition__flush(partition);
@@ -307,10 +321,9 @@ static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, 
 /* Nothing of an answer can be taken now: the machine is told as if it had not come. */
 static void give_up(struct stele_partition *partition, const struct stele_follower_ticket *ticket, enum stele_err err)
 {
-    if (stele_log_is_failed(partition->log)) {
-        stele_partition_fail(partition);
+    stele_partition__check_log(partition);
+    if (partition->state != STELE_PARTITION_OPEN)
         return;
-    }
     if (err != STELE_NO_SPACE && err != STELE_NO_MEMORY && err != STELE_EXISTS)
         stele_trace(partition->shard->env, STELE_TRACE_REPLICA_REFUSED, partition->name, stele_err_text(err),
                     stele_log_end_offset(partition->log), 0, 0);
@@ -378,7 +391,7 @@ static void raise(struct stele_partition *partition, const struct stele_follower
         (void)err; /* the next answer says it again */
         partition->shard->is_changed = true;
         stele_partition__retain_soon(partition);
-        stele_repair_look(partition); /* what was damaged may be deleted */
+        stele_partition__check_log(partition);
     }
 }
 
@@ -463,15 +476,17 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
     struct stele_follower_event event = {.kind = STELE_FOLLOWER_ANSWER, .ticket = *ticket, .answer = answer->answer};
     size_t bytes = 0;
     count_throttled(partition, (int64_t)answer->count);
-    if (replica->role != STELE_REPLICA_FOLLOWER || replica->cut != STELE_CUT_NONE)
+    if (!stele_replica__follows(partition))
         return;
-    if (partition->is_held) {
+    if (stele_partition__is_held(partition)) {
         stele_replica__lost(partition, ticket);
         return;
     }
-    if (answer->answer.err == STELE_OK)
+    if (answer->answer.err == STELE_OK && ticket->leader_epoch == replica->follower.leader_epoch) {
         replica->leader_end_offset = answer->answer.log_end_offset;
-    else
+        replica->leader_high_watermark = answer->answer.high_watermark;
+    }
+    if (answer->answer.err != STELE_OK)
         STELE_METRIC_ADD(partition->shard->env->metrics, replica_fetch_errors, 1);
     event.own_end = stele_replica__epoch_end(partition, answer->answer.diverging.epoch);
     event.records = stele_fetched_records_begin(ticket);
@@ -509,6 +524,7 @@ void stele_replica__answered(struct stele_partition *partition, const struct ste
     if (update.wants_sync)
         stele_partition__flush(partition);
     stele_partition__arm_flush(partition);
+    stele_refetch_look(partition);
     look_for_readers(partition);
     ask(partition, update.deadline_ms);
 }
@@ -517,7 +533,7 @@ void stele_replica__lost(struct stele_partition *partition, const struct stele_f
 {
     struct stele_follower_update update;
     struct stele_follower_event event = {.kind = STELE_FOLLOWER_LOST, .ticket = *ticket};
-    if (partition->replica.role != STELE_REPLICA_FOLLOWER || partition->replica.cut != STELE_CUT_NONE)
+    if (!stele_replica__follows(partition))
         return;
     step(partition, &event, &update);
     if (carry_out(partition, &update))
@@ -529,7 +545,6 @@ void stele_replica__follow(struct stele_partition *partition, const struct stele
     struct stele_follower_update update;
     struct stele_follower_event event = {.kind = STELE_FOLLOWER_FOLLOW, .state = state};
     int32_t epoch = partition->replica.follower.leader_epoch;
-    tell_damage(partition);
     step(partition, &event, &update);
     bool is_newer = partition->replica.follower.leader_epoch != epoch;
     if (is_newer) {
@@ -551,18 +566,9 @@ void stele_replica__unfollow(struct stele_partition *partition)
     stele_timer_cancel(partition->shard->wheel, &partition->replica.fetch_timer);
 }
 
-void stele_replica__released(struct stele_partition *partition)
-{
-    stele_replica__take_state(partition);
-    if (partition->replica.cut != STELE_CUT_NONE)
-        go_on(partition);
-    else
-        ask(partition, INT64_MIN);
-}
-
 void stele_replica__follow_again(struct stele_partition *partition)
 {
-    if (partition->replica.line == NULL)
+    if (!stele_timer_is_armed(&partition->replica.fetch_timer))
         ask(partition, INT64_MIN);
 }
 
@@ -570,22 +576,22 @@ void stele_replica__follow_synced(struct stele_partition *partition)
 {
     struct stele_follower_update update;
     struct stele_follower_event event = {.kind = STELE_FOLLOWER_SYNCED};
-    if (partition->replica.cut != STELE_CUT_NONE)
+    if (!stele_replica__follows(partition))
         return;
     step(partition, &event, &update);
     if (update.wants_sync)
         stele_partition__flush(partition);
+    stele_refetch_look(partition);
     if (update.wants_report || partition->replica.awaits_flush)
         ask(partition, INT64_MIN);
 }
 
 void stele_replica__follow_configured(struct stele_partition *partition, struct stele_follower_settings settings)
 {
-    struct stele_replica *replica = &partition->replica;
     struct stele_follower_update update;
     struct stele_follower_event event = {.kind = STELE_FOLLOWER_SETTINGS, .settings = settings};
     step(partition, &event, &update);
-    if (replica->role != STELE_REPLICA_FOLLOWER || replica->cut != STELE_CUT_NONE)
+    if (!stele_replica__follows(partition))
         return;
     if (update.wants_sync)
         stele_partition__flush(partition);

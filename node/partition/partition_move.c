@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/partition_clean.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "replication/guard.h"
 
@@ -48,21 +47,13 @@ static void look_later(struct stele_mover *mover, int64_t after_ms)
 
 static bool is_held(const struct stele_mover *mover)
 {
-    return mover->held_ms >= 0;
-}
-
-static void hold(struct stele_mover *mover)
-{
-    mover->partition->is_held = true;
-    mover->held_ms = stele_env_mono_ms(shard_of(mover)->env);
+    return stele_partition__is_held(mover->partition);
 }
 
 static void release(struct stele_mover *mover)
 {
-    if (!is_held(mover))
-        return;
-    mover->held_ms = -1;
-    stele_partition__released(mover->partition);
+    if (is_held(mover))
+        stele_partition__release(mover->partition);
 }
 
 /* The end. */
@@ -89,16 +80,13 @@ static void end(struct stele_mover *mover, enum stele_err err)
     struct stele_partition *partition = mover->partition;
     struct stele_shard *shard = partition->shard;
     mover->err = err;
-    mover->is_over = mover->is_looking;
-    if (mover->is_over) /* that task is of it still */
-        return;
     stele_timer_cancel(shard->wheel, &mover->timer);
     drop_memory(mover);
     partition->mover = NULL;
     release(mover);
     mover->task.run = ended_home;
     stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &mover->task);
-    stele_partition__job_done(partition); /* it may be gone after this */
+    stele_partition__job_done(partition);
 }
 
 void stele_mover_drop(struct stele_mover *mover)
@@ -115,7 +103,7 @@ static enum stele_err why_over(const struct stele_mover *mover)
     const struct stele_partition *partition = mover->partition;
     if (mover->is_cancelled || partition->shard->is_stopping || partition->shard->is_closed)
         return STELE_CANCELLED;
-    if (partition->state != STELE_PARTITION_OPEN || stele_repair_is_rebuilding(partition) ||
+    if (partition->state != STELE_PARTITION_OPEN || stele_partition__is_refetching(partition) ||
         stele_log_dirs_is_offline(partition->shard->node->log_dirs, mover->dir))
         return STELE_KAFKA_STORAGE_ERROR;
     return STELE_OK;
@@ -413,6 +401,8 @@ static void copied(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
     struct stele_partition *partition = mover->partition;
+    if (!mover->is_of_copy && mover->job_err == STELE_IO && mover->generation == partition->generation)
+        stele_partition__unreadable(partition, &mover->slice);
     stele_slice_release(&mover->slice);
     mover->file = NULL;
     if (mover->copy != NULL)
@@ -443,14 +433,10 @@ static bool copy_more(struct stele_mover *mover)
         .offset = mover->from, .bound = stele_log_end_offset(log), .max_bytes = CHUNK_BYTES, .min_one = true};
     mover->slice = (struct stele_slice){.file = NULL};
     mover->job_err = stele_log_read(log, &read, &mover->slice);
+    stele_partition__check_log(partition);
     if (mover->job_err != STELE_OK) {
         stele_slice_release(&mover->slice);
-        if (mover->job_err == STELE_DAMAGED_RANGE)
-            stele_repair_look(partition);
-        if (stele_log_is_failed(log))
-            stele_partition_fail(partition); /* which looks at this again */
-        else
-            (void)is_settled(mover, "a damaged range, or the log could not be read");
+        (void)is_settled(mover, "a damaged range, or the log could not be read");
         return true;
     }
     if (mover->slice.bytes == 0)
@@ -512,8 +498,9 @@ static void closed(struct stele_job *job)
 /* Nothing of the partition uses the log but who reads. */
 static bool is_quiet(const struct stele_partition *partition)
 {
-    return partition->flush == NULL && partition->write_back.file == NULL && partition->unlink_bases == NULL &&
-           partition->is_named && !partition->is_naming && partition->describe_count == 0;
+    return partition->flush.running == NULL && partition->flush.write_back.file == NULL &&
+           partition->retention.unlink_bases == NULL && partition->names.are_synced && !partition->names.are_syncing &&
+           partition->waiters.describe_count == 0;
 }
 
 static void close_copy(struct stele_mover *mover)
@@ -544,9 +531,11 @@ static void caught_up(struct stele_mover *mover)
     } else if (!is_held(mover)) {
         if (mover->unsynced_bytes > UNSYNCED_BYTES_MAX) {
             run(mover, sync_work, synced);
-        } else {
-            hold(mover);
+        } else if (stele_partition__claim(partition, STELE_HOLDER_MOVER, NULL)) {
+            mover->held_ms = now_ms;
             step(mover);
+        } else {
+            look_later(mover, RETRY_MS);
         }
     } else if (is_quiet(partition)) {
         close_copy(mover);
@@ -563,15 +552,14 @@ static void step(struct stele_mover *mover)
     struct stele_partition *partition = mover->partition;
     int64_t now_ms = stele_env_mono_ms(shard_of(mover)->env);
     enum stele_err err = why_over(mover);
-    if (stele_repair_is_rebuilding(partition))
+    if (partition->state == STELE_PARTITION_QUARANTINED)
         stele_trace(partition->shard->env, STELE_TRACE_MOVE_FAILED, partition->name,
                     "its log is being repaired; request the move again afterwards", err, mover->copy_end, 0);
     if (err != STELE_OK) {
         end(mover, err);
         return;
     }
-    if (partition->truncating != NULL || partition->replica.cut != STELE_CUT_NONE ||
-        stele_partition__is_cleaning(partition)) {
+    if ((partition->owner.holder != STELE_HOLDER_NONE && !is_held(mover)) || partition->replica.cut != STELE_CUT_NONE) {
         release(mover);
         look_later(mover, RETRY_MS);
     } else if (!mover->is_begun) {
@@ -616,10 +604,10 @@ static void begin_arrived(struct stele_task *task)
     mover->begin_err = why_over(mover);
     if (mover->begin_err == STELE_OK) {
         partition->mover = mover;
-        partition->job_count++;
+        stele_partition__job_begin(partition);
         stele_partition__cancel_cleaning(partition);
         look_later(mover, 0);
-        stele_mover_hurry(mover);
+        stele_partition__raise(partition, STELE_EVENT_STATE);
     }
     mover->begin_task.run = began_home;
     stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &mover->begin_task);
@@ -631,7 +619,7 @@ void stele_mover_begin(struct stele_mover *mover)
     mover->state = STELE_MOVER_COPYING;
     mover->is_begun = !mover->is_resumed;
     mover->cut_offset = INT64_MAX;
-    mover->copy_end = mover->synced_end = mover->held_ms = -1;
+    mover->copy_end = mover->synced_end = -1;
     stele_timer_init(&mover->timer, timer_fired);
     mover->begin_task.run = begin_arrived;
     stele_shard_send(&shard->node->shards[STELE_SHARD_CONTROL], shard, &mover->begin_task);
@@ -650,27 +638,12 @@ void stele_mover_cut(struct stele_mover *mover, int64_t offset, bool is_restart)
     mover->cut_offset = is_restart ? -1 : stele_min_i64(mover->cut_offset, offset);
 }
 
-static void look_arrived(struct stele_task *task)
-{
-    struct stele_mover *mover = STELE_CONTAINER_OF(task, struct stele_mover, look_task);
-    struct stele_shard *shard = shard_of(mover);
-    mover->is_looking = false;
-    if (mover->is_over) {
-        end(mover, mover->err);
-    } else if (stele_timer_is_armed(&mover->timer)) { /* no job runs */
-        stele_timer_cancel(shard->wheel, &mover->timer);
-        mover->timer.fire(&mover->timer);
-    }
-}
-
 void stele_mover_hurry(struct stele_mover *mover)
 {
-    struct stele_env *env = shard_of(mover)->env;
-    if (mover->is_looking)
+    if (!stele_timer_is_armed(&mover->timer)) /* a job runs, or the control shard has it */
         return;
-    mover->is_looking = true;
-    mover->look_task.run = look_arrived;
-    env->ops->post(env, &mover->look_task);
+    stele_timer_cancel(shard_of(mover)->wheel, &mover->timer);
+    mover->timer.fire(&mover->timer);
 }
 
 /* The swap. */
@@ -681,7 +654,6 @@ static void open_again(struct stele_mover *mover);
 static void adopt(struct stele_mover *mover)
 {
     struct stele_partition *partition = mover->partition;
-    struct stele_replica *replica = &partition->replica;
     struct stele_log *before = partition->log;
     if (stele_log_succeed(mover->copy, before) != STELE_OK) {
         stele_log_free(mover->copy);
@@ -694,9 +666,7 @@ static void adopt(struct stele_mover *mover)
     partition->log = mover->copy;
     mover->copy = NULL;
     stele_log_free(before);
-    replica->told_recovery_point = stele_max_i64(replica->told_recovery_point, mover->points.recovery_point);
-    replica->told_log_start = stele_max_i64(replica->told_log_start, mover->points.log_start_offset);
-    replica->told_high_watermark = stele_max_i64(replica->told_high_watermark, mover->points.high_watermark);
+    stele_points_told(partition, &mover->points);
     partition->shard->is_changed = true;
     end(mover, STELE_OK);
 }

@@ -17,9 +17,9 @@
  * Invariants
  *  1. What the copy has are the log's bytes, from one of its batches on, up to the least offset that was cut.
  *  2. A mover counts as a job of its partition, from its arrival to its end.
- *  3. The log is neither cleaned nor rebuilt while it is copied: a mover waits for the end of the cleaner's pass and
- *     keeps further passes from starting, and ends when a repair replaces the log's prefix. The copy gets the log's
- *     compaction state. A copy of a compacted log is not resumed after a restart.
+ *  3. The log is not cleaned while it is copied: a mover waits for the end of the cleaner's pass and keeps further
+ *     passes from starting. The copy gets the log's compaction state. A copy of a compacted log is not resumed after a
+ *     restart. A replica that is quarantined, or has segments set aside, is not moved.
  * States: COPYING -> SWAPPING (closed; the control shard has it) -> OPENING -> ended, COPYING -> ended. */
 #ifndef STELE_NODE_PARTITION_MOVE_H
 #define STELE_NODE_PARTITION_MOVE_H
@@ -53,9 +53,6 @@ struct stele_mover {
     enum stele_err begin_err, err;
     struct stele_task begin_task, task; /* the second may follow while the first is on its way back */
     struct stele_timer timer;
-    struct stele_task look_task;
-    bool is_looking; /* look_task is under way */
-    bool is_over;    /* it ends when that has come */
     struct stele_job job;
     struct stele_log *copy; /* NULL: not begun, or between its two names */
     int64_t copy_end;       /* its end */
@@ -64,7 +61,7 @@ struct stele_mover {
     int64_t cut_offset; /* what the log cut since; -1: everything; INT64_MAX: nothing */
     bool is_begun;      /* what a resumed copy has was looked at */
     int64_t due_ms;     /* when the next range may be copied */
-    int64_t held_ms;    /* since when the partition is held; -1: it is not */
+    int64_t held_ms;    /* since when it holds the log */
 
     /* a job's */
     struct stele_slice slice;
@@ -91,7 +88,7 @@ void stele_mover_swapped(struct stele_mover *mover, bool is_moved, enum stele_er
 bool stele_mover_points(struct stele_mover *mover, struct stele_log_points *out_points);
 /** The log was cut from `offset` on, or (is_restart) begins anew there. */
 void stele_mover_cut(struct stele_mover *mover, int64_t offset, bool is_restart);
-/** The partition failed, was closed, or its shard stops: looks at it again, soon. */
+/** The partition failed, was closed, or its shard stops: looks at it again. The mover may end in this call. */
 void stele_mover_hurry(struct stele_mover *mover);
 /** At the end of the node: drops it without touching a file. */
 void stele_mover_drop(struct stele_mover *mover);

@@ -10,6 +10,19 @@
 
 #include <string.h>
 
+enum { RETRY_MS = 100 };
+
+void stele_partition__try_later(struct stele_partition *partition, struct stele_timer *timer, enum stele_err err)
+{
+    struct stele_shard *shard = partition->shard;
+    if (partition->state != STELE_PARTITION_OPEN)
+        return;
+    if (shard->is_stopping)
+        stele_partition__refuse_acks(partition, err);
+    else
+        stele_shard_arm(shard, timer, stele_env_mono_ms(shard->env) + RETRY_MS);
+}
+
 static enum stele_err sync_parent(struct stele_vfs *vfs, const struct stele_partition *partition)
 {
     char parent[STELE_PATH_BYTES];
@@ -40,13 +53,13 @@ static void sync_parents(struct stele_naming *naming, struct stele_vfs *vfs)
     for (int i = 0; i < naming->count; i++) {
         struct stele_partition *partition = naming->partitions[i];
         int before = 0;
-        if (partition->name_err != STELE_OK)
+        if (partition->names.err != STELE_OK)
             continue;
         while (before < i &&
-               (naming->partitions[before]->dir != partition->dir || naming->partitions[before]->name_err != STELE_OK))
+               (naming->partitions[before]->dir != partition->dir || naming->partitions[before]->names.err != STELE_OK))
             before++;
         if (before == i)
-            partition->name_err = sync_parent(vfs, partition);
+            partition->names.err = sync_parent(vfs, partition);
     }
 }
 
@@ -64,38 +77,52 @@ static void name_work(struct stele_job *job)
                  {STELE_METADATA_SYNC_DIR, true, true}};
     struct stele_naming *naming = STELE_CONTAINER_OF(job, struct stele_naming, job);
     for (int i = 0; i < naming->count; i++)
-        naming->partitions[i]->name_err = STELE_OK;
+        naming->partitions[i]->names.err = STELE_OK;
     for (size_t k = 0; k < STELE_ARRAY_LEN(steps); k++) {
         for (int i = 0; i < naming->count; i++) {
             struct stele_partition *partition = naming->partitions[i];
-            bool is_due = partition->is_name_written ? steps[k].is_for_own : steps[k].is_for_old;
-            if (is_due && partition->name_err == STELE_OK)
-                partition->name_err = stele_partition_metadata_step(job->env->vfs, partition->path,
-                                                                    &partition->key.topic_id, steps[k].step);
+            bool is_due = partition->names.is_id_written ? steps[k].is_for_own : steps[k].is_for_old;
+            if (is_due && partition->names.err == STELE_OK)
+                partition->names.err = stele_partition_metadata_step(job->env->vfs, partition->path,
+                                                                     &partition->key.topic_id, steps[k].step);
         }
     }
     sync_parents(naming, job->env->vfs);
 }
 
+/* Only the replica checkpoint tells a replica that has lost all its files from one that was never created. One round
+ * follows the last of the shard's new replicas. */
+static void record_soon(struct stele_shard *shard, struct stele_partition *const *partitions, int count)
+{
+    for (int i = 0; i < count && shard->naming.count == 0 && !shard->is_stopping; i++) {
+        struct stele_partition *partition = partitions[i];
+        if (partition->open.is_replicated && !partition->open.expected.is_known &&
+            partition->names.record.partition == NULL) {
+            stele_checkpoint_ask(&partition->names.record, partition, NULL);
+            return;
+        }
+    }
+}
+
 static void named(struct stele_partition *partition)
 {
-    partition->is_naming = false;
-    if (partition->name_err == STELE_OK) {
-        partition->is_named = true;
+    partition->names.are_syncing = false;
+    if (partition->names.err == STELE_OK) {
+        partition->shard->is_changed = partition->names.are_synced = true;
         if (partition->log != NULL)
             stele_log_directory_synced(partition->log);
-        stele_partition__advance(partition);
+        stele_partition__raise(partition, STELE_EVENT_SYNCED);
     } else if (partition->state != STELE_PARTITION_OPEN) {
         /* nobody waits for its names any more */
-    } else if (partition->name_err == STELE_NO_SPACE || partition->name_err == STELE_NO_MEMORY) {
-        partition->is_name_written = false;
-        stele_partition__try_later(partition, &partition->unlink_timer, partition->name_err);
+    } else if (partition->names.err == STELE_NO_SPACE || partition->names.err == STELE_NO_MEMORY ||
+               partition->names.err == STELE_NOT_FOUND) { /* a lost file is written again */
+        partition->names.is_id_written = false;
+        stele_partition__try_later(partition, &partition->names.timer, partition->names.err);
     } else {
         stele_trace(partition->shard->env, STELE_TRACE_LOG_FAILED, partition->name,
                     "partition.metadata that could not be synced", 0, 0, 0);
         stele_partition_fail(partition);
     }
-    stele_partition__job_done(partition);
 }
 
 static void name_done(struct stele_job *job)
@@ -109,14 +136,17 @@ static void name_done(struct stele_job *job)
     stele_partition__name_others(shard);
     for (int i = 0; i < count; i++)
         named(partitions[i]);
+    record_soon(shard, partitions, count);
+    for (int i = 0; i < count; i++)
+        stele_partition__job_done(partitions[i]);
 }
 
 static void take_from(struct stele_naming *naming, struct stele_list *list)
 {
     while (!stele_list_is_empty(list) && naming->count < STELE_NAMING_MAX) {
-        struct stele_partition *partition = STELE_CONTAINER_OF(list->next, struct stele_partition, name_link);
-        stele_list_remove(&partition->name_link);
-        partition->is_named_first = false;
+        struct stele_partition *partition = STELE_CONTAINER_OF(list->next, struct stele_partition, names.link);
+        stele_list_remove(&partition->names.link);
+        partition->names.is_urgent = false;
         naming->partitions[naming->count++] = partition;
     }
 }
@@ -135,32 +165,57 @@ void stele_partition__name_others(struct stele_shard *shard)
     shard->env->ops->job(shard->env, &naming->job);
 }
 
+static void enqueue(struct stele_partition *partition)
+{
+    if (partition->names.are_syncing)
+        return;
+    partition->names.are_syncing = true;
+    stele_partition__job_begin(partition);
+    stele_list_push(&partition->shard->unnamed, &partition->names.link);
+}
+
+void stele_partition__name_again(struct stele_partition *partition)
+{
+    if (partition->names.are_syncing)
+        return;
+    partition->names.is_id_written = false;
+    enqueue(partition);
+    stele_partition__name_others(partition->shard);
+}
+
 void stele_partition__name(struct stele_partition *partition)
 {
     struct stele_shard *shard = partition->shard;
-    if (partition->is_named || partition->state != STELE_PARTITION_OPEN)
+    if (partition->names.are_synced || partition->state != STELE_PARTITION_OPEN)
         return;
-    if (!partition->is_naming) {
-        partition->is_naming = true;
-        partition->job_count++;
-        stele_list_push(&shard->unnamed, &partition->name_link);
-    }
-    bool is_waiting = !stele_list_is_empty(&partition->name_link),
-         is_waited_for = partition->replica.awaits_flush || !stele_list_is_empty(&partition->acks) ||
-                         !stele_list_is_empty(&partition->written_acks);
-    if (is_waiting && is_waited_for && !partition->is_named_first) {
-        partition->is_named_first = true;
-        stele_list_remove(&partition->name_link);
-        stele_list_push(&shard->unnamed_first, &partition->name_link);
+    enqueue(partition);
+    bool is_waiting = !stele_list_is_empty(&partition->names.link),
+         is_waited_for = partition->replica.awaits_flush || !stele_list_is_empty(&partition->waiters.acks) ||
+                         !stele_list_is_empty(&partition->waiters.written_acks);
+    if (is_waiting && is_waited_for && !partition->names.is_urgent) {
+        partition->names.is_urgent = true;
+        stele_list_remove(&partition->names.link);
+        stele_list_push(&shard->unnamed_first, &partition->names.link);
     }
     stele_partition__name_others(shard);
 }
 
 void stele_partition__name_never(struct stele_partition *partition)
 {
-    if (stele_list_is_empty(&partition->name_link))
+    if (stele_list_is_empty(&partition->names.link))
         return;
-    stele_list_remove(&partition->name_link);
-    partition->is_naming = partition->is_named_first = false;
-    partition->job_count--;
+    stele_list_remove(&partition->names.link);
+    partition->names.are_syncing = partition->names.is_urgent = false;
+    stele_partition__job_done(partition);
+}
+
+static void timer_fired(struct stele_timer *timer)
+{
+    stele_partition__name(STELE_CONTAINER_OF(timer, struct stele_partition, names.timer));
+}
+
+void stele_partition__init_names(struct stele_partition *partition)
+{
+    stele_list_init(&partition->names.link);
+    stele_timer_init(&partition->names.timer, timer_fired);
 }

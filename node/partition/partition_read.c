@@ -1,7 +1,6 @@
 /* Reads and lookups by time: what is in the page cache is answered at once, the rest is loaded by a job first. */
 #include "base/check.h"
 #include "node/core/context.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
 
@@ -11,11 +10,6 @@ enum {
     COLD_BYTES_MAX = 16 << 20,     /* being loaded at the same time by one shard */
     COLD_READ_BYTES_MAX = 4 << 20, /* of one read: the next one finds more */
 };
-
-static struct stele_op *op_at(struct stele_list *link)
-{
-    return STELE_CONTAINER_OF(link, struct stele_op, link);
-}
 
 static struct stele_read_op *read_of(struct stele_op *op)
 {
@@ -45,7 +39,7 @@ void stele_partition__run_cold(struct stele_partition *partition, struct stele_c
 {
     struct stele_env *env = partition->shard->env;
     cold->partition = partition;
-    partition->job_count++;
+    stele_partition__job_begin(partition);
     cold->asked_us = stele_env_mono_us(env);
     STELE_METRIC_ADD(env->metrics, cold_reads, 1);
     STELE_METRIC_ADD(env->metrics, cold_read_bytes, cold->bytes);
@@ -100,7 +94,7 @@ static void note_log(struct stele_partition *partition, struct stele_read_op *re
     read->log_start_offset = stele_log_start_offset(log);
     read->gaps_below = stele_log_compaction(log)->gaps_below;
     read->tombstone_horizon = stele_log_compaction(log)->tombstone_horizon;
-    read->seen_bytes = partition->visible_bytes;
+    read->seen_bytes = partition->waiters.visible_bytes;
     read->was_following = partition->replica.role == STELE_REPLICA_FOLLOWER;
 }
 
@@ -193,15 +187,6 @@ static enum stele_err read_log(struct stele_partition *partition, struct stele_r
     return err;
 }
 
-void stele_partition_unreadable(struct stele_partition *partition)
-{
-    if (partition->state != STELE_PARTITION_OPEN)
-        return;
-    stele_log_unreadable(partition->log);
-    if (stele_log_is_failed(partition->log))
-        stele_partition_fail(partition);
-}
-
 static void finish_read(struct stele_partition *partition, struct stele_read_op *read, enum stele_err err)
 {
     if (err == STELE_OK && read->doubted_offset >= 0) { /* see is_doubt_deferred */
@@ -221,6 +206,7 @@ static void read_hot(struct stele_partition *partition, struct stele_read_op *re
     struct lookups before = lookups_now(partition);
     enum stele_err err = read_log(partition, read);
     add_lookups(&read->op, &before);
+    stele_partition__check_log(partition); /* also a read that succeeds may have met damage */
     if (err == STELE_OK && read->is_of_consumer && !read->is_empty_tail) {
         const struct stele_read in = log_read_of(partition, read);
         err = stele_log_prune_begin(partition->log, &in, &read->slice, &read->prune);
@@ -231,28 +217,9 @@ static void read_hot(struct stele_partition *partition, struct stele_read_op *re
     }
     if (err != STELE_OK)
         stele_slice_release(&read->slice);
-    if (stele_log_is_failed(partition->log))
-        stele_partition_fail(partition);
-    if (err == STELE_DAMAGED_RANGE) {
+    if (err == STELE_DAMAGED_RANGE)
         read->damaged_end_offset = stele_log_damage_end(partition->log, read->offset);
-        stele_repair_look(partition);
-    }
     finish_read(partition, read, err);
-}
-
-/* What was so when the operation came may have changed while it waited. */
-static enum stele_err still_serves(struct stele_op *op)
-{
-    enum stele_err err = stele_partition__state_error(op->partition);
-    return err == STELE_OK ? stele_replica__check_leads(op) : err;
-}
-
-/* The range would end the connection in the middle of a response, again and again. */
-static void fail_unreadable(struct stele_partition *partition, struct stele_read_op *read)
-{
-    stele_trace(partition->shard->env, STELE_TRACE_LOG_DAMAGED, partition->name, stele_err_text(STELE_IO), read->offset,
-                -1, 0);
-    finish_read(partition, read, STELE_KAFKA_STORAGE_ERROR);
 }
 
 static void load_work(struct stele_job *job)
@@ -265,14 +232,14 @@ static void load_done(struct stele_job *job)
 {
     struct stele_read_op *read = STELE_CONTAINER_OF(job, struct stele_read_op, cold.job);
     struct stele_partition *partition = read->op.partition;
+    if (read->load_err == STELE_IO)
+        stele_partition__unreadable(partition, &read->slice);
     stele_slice_release(&read->slice);
     read->file = NULL;
     cold_ended(&read->op, &read->cold);
-    enum stele_err err = still_serves(&read->op);
+    enum stele_err err = stele_op__check(&read->op);
     if (err != STELE_OK) {
         stele_op__finish(&read->op, err);
-    } else if (read->load_err == STELE_IO) {
-        fail_unreadable(partition, read);
     } else {
         read_hot(partition, read); /* whatever is still cold is read at the loop's cost */
     }
@@ -334,6 +301,7 @@ static bool is_end_of_reading(struct stele_partition *partition, const struct st
     struct stele_slice slice = {.file = NULL};
     const bool is_end = stele_log_read(partition->log, &in, &slice) == STELE_OK && slice.bytes == 0;
     stele_slice_release(&slice);
+    stele_partition__check_log(partition);
     return is_end;
 }
 
@@ -365,13 +333,14 @@ static void prune_done(struct stele_job *job)
 {
     struct stele_read_op *read = STELE_CONTAINER_OF(job, struct stele_read_op, cold.job);
     struct stele_partition *partition = read->op.partition;
-    enum stele_err err = still_serves(&read->op);
+    enum stele_err err = stele_op__check(&read->op);
     if (err == STELE_OK && read->generation != partition->generation) /* a truncation could not revoke this slice */
         err = STELE_NOT_LEADER_OR_FOLLOWER;
     if (err != STELE_OK) {
         finish_read(partition, read, err);
     } else if (read->prune->has_failed) {
-        fail_unreadable(partition, read);
+        stele_partition__unreadable(partition, &read->slice);
+        finish_read(partition, read, STELE_KAFKA_STORAGE_ERROR);
     } else if (read->prune->next_offset >= 0) {
         read_after_skipped(partition, read);
     } else {
@@ -385,10 +354,8 @@ static void prune_done(struct stele_job *job)
 
 static void start_pruning(struct stele_partition *partition, struct stele_read_op *read)
 {
-    struct stele_env *env = partition->shard->env;
-    partition->job_count++;
     read->cold.job = (struct stele_job){.work = prune_work, .done = prune_done};
-    env->ops->job(env, &read->cold.job);
+    stele_partition__run(partition, &read->cold.job);
 }
 
 /* A consumer that finds the first batch of a response corrupt names its fetch offset. In a compacted range, only the
@@ -407,7 +374,7 @@ static void read_now(struct stele_op *op)
     read->slice = (struct stele_slice){.file = NULL};
     read->file = NULL;
     read->is_empty_tail = false;
-    enum stele_err err = still_serves(op);
+    enum stele_err err = stele_op__check(op);
     if (err == STELE_OK && partition->replica.role == STELE_REPLICA_FOLLOWER)
         stele_replica__read_from(partition);
     if (err == STELE_OK && read->doubted_offset >= 0 && !is_doubt_deferred(partition, read)) {
@@ -433,91 +400,6 @@ void stele_partition_read(struct stele_op *op)
         read_now(op);
 }
 
-/* Waiting for more. */
-
-static void wake_read(struct stele_read_op *read)
-{
-    stele_list_remove(&read->op.link);
-    read->is_parked = false;
-    stele_op__post(&read->op);
-}
-
-/* A follower does not count what becomes visible: whoever waits looks again whenever there is something. */
-static bool is_to_wake(const struct stele_partition *partition, const struct stele_read_op *read)
-{
-    enum stele_replica_role role =
-        read->was_following && read->op.may_follow ? STELE_REPLICA_FOLLOWER : STELE_REPLICA_LEADER;
-    if (partition->state != STELE_PARTITION_OPEN || partition->replica.role != role)
-        return true;
-    if (role == STELE_REPLICA_LEADER)
-        return partition->visible_bytes >= read->wake_at_bytes;
-    bool is_fenced = read->op.leader_epoch >= 0 && read->op.leader_epoch != partition->replica.leader_epoch;
-    int64_t cut = stele_partition__cut_offset(partition);
-    return is_fenced || stele_min_i64(stele_log_high_watermark(partition->log), cut) > read->high_watermark;
-}
-
-void stele_partition__wake_reads(struct stele_partition *partition)
-{
-    struct stele_list *at = partition->reads.next;
-    while (at != &partition->reads) {
-        struct stele_read_op *read = read_of(op_at(at));
-        at = at->next;
-        if (is_to_wake(partition, read))
-            wake_read(read);
-    }
-}
-
-void stele_partition__wake_all_reads(struct stele_partition *partition)
-{
-    while (!stele_list_is_empty(&partition->reads))
-        wake_read(read_of(op_at(partition->reads.next)));
-}
-
-static void park_arrived(struct stele_task *task)
-{
-    struct stele_read_op *read = STELE_CONTAINER_OF(task, struct stele_read_op, op.task);
-    struct stele_partition_key key = {.topic_id = read->op.topic_id, .number = read->op.number};
-    struct stele_partition *partition = stele_partition_find(read->op.shard, &key);
-    stele_slice_release(&read->slice);
-    if (partition == NULL) { /* removed since it was read */
-        stele_op__post(&read->op);
-        return;
-    }
-    stele_list_push(&partition->reads, &read->op.link);
-    read->is_parked = true;
-    if (is_to_wake(partition, read))
-        wake_read(read);
-}
-
-void stele_partition_park(struct stele_read_op *read)
-{
-    read->op.task.run = park_arrived;
-    stele_shard_send(read->op.home, read->op.shard, &read->op.task);
-}
-
-static void unpark_home(struct stele_task *task)
-{
-    struct stele_read_op *read = STELE_CONTAINER_OF(task, struct stele_read_op, cancel_task);
-    read->cancelled(read);
-}
-
-static void unpark_arrived(struct stele_task *task)
-{
-    struct stele_read_op *read = STELE_CONTAINER_OF(task, struct stele_read_op, cancel_task);
-    if (read->is_parked) {
-        stele_list_remove(&read->op.link);
-        read->is_parked = false;
-    }
-    task->run = unpark_home;
-    read->op.home->env->ops->post(read->op.home->env, task);
-}
-
-void stele_partition_unpark(struct stele_read_op *read)
-{
-    read->cancel_task.run = unpark_arrived;
-    stele_shard_send(read->op.home, read->op.shard, &read->cancel_task);
-}
-
 /* List offsets. */
 
 static void list_step(struct stele_partition *partition, struct stele_list_op *list);
@@ -532,7 +414,7 @@ static void list_done(struct stele_job *job)
     struct stele_list_op *list = STELE_CONTAINER_OF(job, struct stele_list_op, cold.job);
     struct stele_partition *partition = list->op.partition;
     cold_ended(&list->op, &list->cold);
-    enum stele_err err = still_serves(&list->op);
+    enum stele_err err = stele_op__check(&list->op);
     if (err == STELE_OK) {
         list_step(partition, list);
     } else {
@@ -567,8 +449,7 @@ static void list_step(struct stele_partition *partition, struct stele_list_op *l
         list->found.offset = bound;
     else if (err == STELE_OK && list->timestamp != STELE_TIME_EARLIEST && list->found.offset >= bound)
         list->found = (struct stele_time_offset){.offset = -1, .timestamp = -1, .leader_epoch = -1};
-    if (stele_log_is_failed(log))
-        stele_partition_fail(partition);
+    stele_partition__check_log(partition);
     stele_op__finish(&list->op, err);
 }
 
@@ -578,7 +459,7 @@ static void list_now(struct stele_op *op)
     struct stele_list_op *list = list_of(op);
     stele_op__begin(op);
     list->query = (struct stele_time_query){.timestamp = list->timestamp};
-    enum stele_err err = still_serves(op);
+    enum stele_err err = stele_op__check(op);
     if (err == STELE_OK)
         list_step(partition, list);
     else

@@ -3,14 +3,11 @@
 #include "node/partition/clean_queue.h"
 #include "node/partition/isr_wish.h"
 #include "node/partition/partition_integrity.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/replica_fetcher.h"
 #include "node/partition/replica_session.h"
 #include "node/partition/scrubber.h"
 #include "replication/guard.h"
-
-#include <stdio.h>
 
 /* Start and stop. */
 
@@ -59,7 +56,6 @@ void stele_partitions_init(struct stele_shard *shard)
 void stele_partitions_free(struct stele_node_context *node)
 {
     for (int i = 0; i < node->shard_count; i++) {
-        stele_repairs_free(&node->shards[i]);
         stele_scrubber_free(&node->shards[i]);
         stele_replica_sessions_free(&node->shards[i]);
         stele_partition_forget_all(&node->shards[i]);
@@ -93,7 +89,6 @@ void stele_shard_begin_rounds(struct stele_shard *shard)
 void stele_partitions_stop(struct stele_shard *shard)
 {
     struct stele_partition *partition, *next;
-    stele_repairs_stop(shard);
     stele_clean_queue_stop(shard);
     stele_scrubber_stop(shard);
     stele_replica_fetchers_stop(shard);
@@ -128,7 +123,7 @@ void stele_partitions_fail_dir(struct stele_shard *shard, int dir)
     HASH_ITER(hh, shard->partitions, partition, next)
     {
         if (partition->mover != NULL && partition->mover->dir == dir)
-            stele_mover_hurry(partition->mover);
+            stele_partition__raise(partition, STELE_EVENT_STATE);
         if (partition->dir == dir)
             stele_partition_fail(partition);
     }
@@ -138,7 +133,12 @@ void stele_partitions_space_changed(struct stele_shard *shard)
 {
     struct stele_partition *partition, *next;
     HASH_ITER(hh, shard->partitions, partition, next)
-    stele_partition__space_changed(partition);
+    {
+        if (stele_log_dirs_is_low(shard->node->log_dirs, partition->dir))
+            stele_partition__retain_soon(partition);
+        stele_replica__lead_look(partition);
+        stele_replica_fetcher_touch(partition);
+    }
 }
 
 /* The node list, from the control shard to the others. */
@@ -151,7 +151,11 @@ static void take_nodes(struct stele_shard *shard, struct stele_nodes *nodes)
     stele_nodes_unref(shard->nodes);
     shard->nodes = stele_nodes_ref(nodes);
     HASH_ITER(hh, shard->partitions, partition, next)
-    stele_replica__nodes_changed(partition);
+    {
+        stele_replica__lead_nodes_changed(partition);
+        if (partition->replica.line == NULL)
+            stele_replica__follow_again(partition);
+    }
 }
 
 static void nodes_home(struct stele_task *task)
@@ -201,22 +205,6 @@ void stele_node_tell_nodes(struct stele_node_context *node, struct stele_nodes *
 
 /* Checkpoints. */
 
-void stele_points_name(struct stele_log_points *points, const char *topic, int32_t number, int dir)
-{
-    *points = (struct stele_log_points){.dir = dir, .partition = number};
-    (void)snprintf(points->topic, sizeof(points->topic), "%s", topic);
-}
-
-void stele_points_take(struct stele_log_points *points, const struct stele_log *log)
-{
-    points->recovery_point = stele_log_checkpoint_point(log);
-    points->log_start_offset = stele_log_start_offset(log);
-    /* Below a written high watermark a torn batch is damage that another replica heals. There is no other one: what a
-     * loss of power takes behind the recovery point is cut away, or readers would stumble over it for ever. */
-    points->high_watermark = stele_min_i64(stele_log_high_watermark(log), stele_log_recovery_point(log));
-    points->first_segment_base = stele_log_first_base(log);
-}
-
 struct stele_log_points *stele_partitions_points(struct stele_shard *shard, int *out_count)
 {
     struct stele_partition *partition, *next;
@@ -231,27 +219,9 @@ struct stele_log_points *stele_partitions_points(struct stele_shard *shard, int 
     {
         if (partition->mover != NULL && stele_mover_points(partition->mover, &all[*out_count]))
             ++*out_count;
-        struct stele_log_points *points = &all[*out_count];
-        if (partition->path[0] == 0)
-            continue; /* on a directory that is offline and gets no checkpoint */
-        if (partition->log == NULL && !STELE_GUARD(22))
-            continue;
-        stele_points_name(points, partition->topic, partition->key.number, partition->dir);
-        points->topic_id = partition->key.topic_id;
-        points->extent = partition->open.expected;
-        ++*out_count;
-        if (partition->log != NULL && partition->state != STELE_PARTITION_OPENING) {
-            stele_points_take(points, partition->log);
-            stele_replica__cap_points(partition, points);
-            if (!partition->is_named) /* a recovery point says that the names are synced */
-                points->recovery_point = points->high_watermark =
-                    stele_min_i64(points->recovery_point, partition->open.recovery_point);
-            continue;
-        }
-        /* One that is not open keeps what its checkpoints said. */
-        points->recovery_point = partition->open.recovery_point;
-        points->log_start_offset = partition->open.log_start_offset;
-        points->high_watermark = stele_max_i64(partition->open.high_watermark, 0);
+        /* One without a path is on a directory that is offline and gets no checkpoint. */
+        if (partition->path[0] != 0 && (partition->log != NULL || STELE_GUARD(22)))
+            stele_points_of(partition, &all[(*out_count)++]);
     }
     return all;
 }
@@ -278,9 +248,9 @@ void stele_partitions_visit(const struct stele_shard *shard,
                                                 .dir = partition->dir,
                                                 .state = partition->state,
                                                 .log = partition->log,
-                                                .is_damaged = partition->is_damaged,
-                                                .produce_waiters = list_length(&partition->acks),
-                                                .fetch_waiters = list_length(&partition->reads),
+                                                .is_damaged = partition->quarantine.is_damaged,
+                                                .produce_waiters = list_length(&partition->waiters.acks),
+                                                .fetch_waiters = list_length(&partition->waiters.reads),
                                                 .assignment = &replica->state,
                                                 .leader =
                                                     replica->role == STELE_REPLICA_LEADER ? &replica->leader : NULL,
@@ -296,7 +266,7 @@ void stele_partitions_visit(const struct stele_shard *shard,
             status.cleaning = &partition->cleaning.choice;
             status.is_cleaning = stele_partition__is_cleaning(partition);
             status.is_clean_queued = stele_clean_queue_holds(partition);
-            status.is_uncleanable = partition->cleaning.failures > 0 || partition->is_damaged;
+            status.is_uncleanable = partition->cleaning.failures > 0 || stele_partition__has_hole(partition);
         }
         visit(arg, &status);
     }

@@ -18,7 +18,7 @@ void stele_shard_begin_rounds(struct stele_shard *shard);
 /** On the control shard: sends the node list to every data shard, with a reference of its own. The latest wins. */
 void stele_node_tell_nodes(struct stele_node_context *node, struct stele_nodes *nodes);
 
-/** Stops fetchers, repairs and timers, and hurries what waits. */
+/** Stops fetchers and timers, and hurries what waits. */
 void stele_partitions_stop(struct stele_shard *shard);
 /** After stop: closes every log unless work is still under way. True: they are closed. */
 bool stele_partitions_close(struct stele_shard *shard);

@@ -10,6 +10,14 @@
 
 struct stele_produce_op;
 
+/** The first batch of a new producer that a partition refused. */
+struct stele_refused_batch {
+    const void *origin;
+    int64_t producer_id, until_ms;
+    int32_t sequence;
+};
+enum { STELE_REFUSED_BATCHES = 8 };
+
 /** On any shard: evicts, here or by a message to another shard, until the node is within the budget. `cause` is copied
  * for stele_budget_note. Costs O(1) within the budget. */
 void stele_producer_budget_enforce(struct stele_shard *shard, const char *cause);

@@ -3,16 +3,12 @@
 #include "base/check.h"
 #include "node/core/context.h"
 #include "node/partition/partition_struct.h"
+#include "replication/guard.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum {
-    REST_MS = 20, /* after a loss, before the next request; connections have a back-off of their own */
-    CONNECT_BACKOFF_MS = 20,
-    CONNECT_BACKOFF_MS_MAX = 1000,
-    SET_UP_MS_MAX = 5000,
-};
+enum { REST_MS = 20 }; /* after a loss, before the next request; connections have a back-off of their own */
 
 struct request {
     struct stele_call call;
@@ -56,25 +52,9 @@ static struct stele_mem *mem_of(const struct stele_replica_fetcher *fetcher)
 
 static void kick(struct stele_replica_fetcher *fetcher);
 
-/* The link's own deadlines, and the end of a rest. */
-static void arm(struct stele_replica_fetcher *fetcher)
-{
-    struct stele_shard *shard = fetcher->shard;
-    int64_t now_ms = stele_env_mono_ms(shard->env), due_ms = stele_link_deadline(&fetcher->link);
-    if (fetcher->rest_until_ms > now_ms)
-        due_ms = stele_min_i64(due_ms, fetcher->rest_until_ms);
-    if (due_ms == INT64_MAX)
-        stele_timer_cancel(shard->wheel, &fetcher->timer);
-    else
-        stele_shard_arm(shard, &fetcher->timer, stele_max_i64(due_ms, now_ms));
-}
-
 static void timer_fired(struct stele_timer *timer)
 {
-    struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(timer, struct stele_replica_fetcher, timer);
-    stele_link_tick(&fetcher->link, stele_env_mono_ms(fetcher->shard->env));
-    kick(fetcher);
-    arm(fetcher);
+    kick(STELE_CONTAINER_OF(timer, struct stele_replica_fetcher, timer));
 }
 
 /* Losses. */
@@ -146,14 +126,6 @@ static void link_changed(struct stele_link *link, enum stele_err err)
     stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &fetcher->closed_task);
 }
 
-static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS_BYTES])
-{
-    struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(link, struct stele_replica_fetcher, link);
-    const struct stele_known_node *known = stele_nodes_find(fetcher->shard->nodes, fetcher->node_id);
-    link->node_id = fetcher->node_id;
-    (void)snprintf(out_address, STELE_ADDRESS_BYTES, "%s", known != NULL ? known->peer_address : "");
-}
-
 /* Answers. */
 
 static const struct stele_follower_ticket *ticket_of(const struct stele_replica_line *line, uint64_t number)
@@ -194,7 +166,7 @@ static void take_result(struct stele_replica_fetcher *fetcher, const struct requ
         return;
     struct stele_follower_ticket ticket = *known;
     if (result->err != STELE_OK || result->diverging_epoch >= 0 || result->records_bytes > 0 ||
-        result->gap_end_offset > 0 || partition->is_held)
+        result->gap_end_offset > 0 || stele_partition__is_held(partition))
         line->is_used_up = true;
     struct stele_replica_answer answer = {.answer = answer_of(result), .bytes = bytes, .count = result->records_bytes};
     stele_fetcher_touch(&line->entry);
@@ -280,9 +252,12 @@ static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica
     struct stele_shard *shard = fetcher->shard;
     struct stele_follower_question question;
     struct stele_log_view view = stele_replica__view(partition);
-    if (partition->replica.cut != STELE_CUT_NONE || stele_replica__is_held_back(partition) ||
-        !stele_follower_fetch(&partition->replica.follower, stele_env_mono_ms(shard->env), &view, &question) ||
-        is_said(line, &question))
+    if (!stele_replica__follows(partition) || stele_replica__is_held_back(partition) ||
+        !stele_follower_fetch(&partition->replica.follower, stele_env_mono_ms(shard->env), &view, &question))
+        return;
+    if (stele_partition__is_refetching(partition) && STELE_GUARD(144)) /* invariant 3 of refetch.h */
+        question.line.damaged_offset = question.line.fetch_offset;
+    if (is_said(line, &question))
         return;
     line->sent = question.line;
     line->is_used_up = false;
@@ -416,9 +391,11 @@ static void kick_arrived(struct stele_task *task)
     fetcher->is_kicked = false;
     if (shard->fetchers.is_stopped)
         return;
-    while (stele_env_mono_ms(shard->env) >= fetcher->rest_until_ms && ask(fetcher)) {
+    const int64_t now_ms = stele_env_mono_ms(shard->env);
+    while (now_ms >= fetcher->rest_until_ms && ask(fetcher)) {
     }
-    arm(fetcher);
+    if (fetcher->rest_until_ms > now_ms)
+        stele_shard_arm(shard, &fetcher->timer, fetcher->rest_until_ms);
 }
 
 /* As a message, so that what comes due together is asked for together. */
@@ -439,33 +416,6 @@ void stele_replica_fetchers_init(struct stele_shard *shard)
     stele_list_init(&shard->fetchers.all);
 }
 
-static void begin_group(struct stele_shard *shard)
-{
-    struct stele_link_group *group = &shard->fetchers.group;
-    struct stele_node_context *node = shard->node;
-    if (shard->fetchers.has_group)
-        return;
-    shard->fetchers.has_group = true;
-    stele_link_group_init(group, shard->env, shard->net, STELE_MEM_REPLICATION);
-    group->credentials = &shard->node->login.own;
-    group->client_id = "replica";
-    group->software_name = "steled";
-    group->role = STELE_ROLE_NODE;
-    group->node_id = node->node_id;
-    group->cluster_id = node->cluster_id;
-    group->request_timeout_ms = node->limits.replica_timeout_ms;
-    group->set_up_timeout_ms = stele_min_i64(node->limits.replica_timeout_ms, SET_UP_MS_MAX);
-    group->backoff_ms = CONNECT_BACKOFF_MS;
-    group->backoff_max_ms = CONNECT_BACKOFF_MS_MAX;
-    group->in_flight_max = STELE_FETCHES_IN_FLIGHT;
-}
-
-struct stele_link_group *stele_replica_fetchers_group(struct stele_shard *shard)
-{
-    begin_group(shard);
-    return &shard->fetchers.group;
-}
-
 static struct stele_replica_fetcher *fetcher_to(struct stele_shard *shard, int32_t node_id)
 {
     struct stele_list *all = &shard->fetchers.all;
@@ -477,11 +427,9 @@ static struct stele_replica_fetcher *fetcher_to(struct stele_shard *shard, int32
     struct stele_replica_fetcher *fetcher = stele_mem_alloc(shard->env->mem, STELE_MEM_NODE, sizeof(*fetcher));
     if (fetcher == NULL)
         return NULL;
-    begin_group(shard);
     fetcher->shard = shard;
     fetcher->node_id = node_id;
-    stele_link_init(&fetcher->link, &shard->fetchers.group);
-    fetcher->link.next_address = next_address;
+    stele_peer_link_init(&fetcher->link, shard, STELE_LANE_REPLICA, node_id);
     fetcher->link.changed = link_changed;
     stele_fetcher_init(&fetcher->session);
     stele_timer_init(&fetcher->timer, timer_fired);
@@ -505,7 +453,7 @@ void stele_replica_fetchers_stop(struct stele_shard *shard)
     for (struct stele_list *at = all->next; at != all; at = at->next) {
         struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(at, struct stele_replica_fetcher, all);
         drop_unsent(fetcher);
-        stele_link_drop(&fetcher->link);
+        stele_link_close(&fetcher->link);
         stele_timer_cancel(shard->wheel, &fetcher->timer);
     }
 }
@@ -524,9 +472,6 @@ void stele_replica_fetchers_free(struct stele_shard *shard)
         stele_mem_free(mem_of(fetcher), fetcher->forgotten);
         stele_mem_free(mem_of(fetcher), fetcher);
     }
-    if (shard->fetchers.has_group)
-        stele_link_group_deinit(&shard->fetchers.group);
-    shard->fetchers.has_group = false;
 }
 
 static struct stele_replica_fetcher *fetcher_of(const struct stele_replica_line *line)

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "node/core/context.h"
-#include "node/partition/partition_repair.h"
 #include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
 
@@ -11,60 +10,6 @@
 static struct stele_replica_entry *entry_of(struct stele_fetch_session_entry *entry)
 {
     return STELE_CONTAINER_OF(entry, struct stele_replica_entry, entry);
-}
-
-static struct stele_replica_entry *watcher_at(struct stele_list *link)
-{
-    return entry_of(STELE_CONTAINER_OF(link, struct stele_fetch_session_entry, in_watchers));
-}
-
-/* Waking. */
-
-static void wake_arrived(struct stele_task *task);
-
-/* As a message: several appends of one turn of the loop become one answer. */
-static void wake(struct stele_replica_part *part)
-{
-    struct stele_env *env = part->shard->env;
-    if (part->state != STELE_PART_PARKED || part->is_woken)
-        return;
-    part->is_woken = true;
-    part->wake_task.run = wake_arrived;
-    env->ops->post(env, &part->wake_task);
-}
-
-void stele_replica_watchers_wake(struct stele_partition *partition)
-{
-    struct stele_list *watchers = &partition->replica.watchers;
-    stele_fetch_session_mark(watchers);
-    for (struct stele_list *at = watchers->next; at != watchers; at = at->next)
-        wake(watcher_at(at)->part);
-}
-
-void stele_replica_watchers_raise(struct stele_partition *partition)
-{
-    struct stele_list *watchers = &partition->replica.watchers;
-    int64_t high_watermark = stele_log_high_watermark(partition->log);
-    stele_fetch_session_mark(watchers);
-    for (struct stele_list *at = watchers->next; at != watchers; at = at->next) {
-        if (high_watermark > watcher_at(at)->entry.line.known_high_watermark)
-            wake(watcher_at(at)->part);
-    }
-}
-
-static void forget_partition(struct stele_replica_entry *entry)
-{
-    entry->partition = NULL;
-    stele_list_remove(&entry->entry.in_watchers);
-    stele_list_push(&entry->part->homeless, &entry->entry.in_watchers);
-}
-
-void stele_replica_watchers_part(struct stele_partition *partition)
-{
-    struct stele_list *watchers = &partition->replica.watchers;
-    stele_replica_watchers_wake(partition);
-    while (!stele_list_is_empty(watchers))
-        forget_partition(watcher_at(watchers->next));
 }
 
 /* Entries. */
@@ -168,8 +113,8 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
     }
     entry->entry.max_bytes = in->max_bytes;
     entry->awaits_line = false;
-    if (partition->replica.role == STELE_REPLICA_LEADER) {
-        (void)stele_replica__fetched(partition, part->question.node_id, part->question.node_epoch, &line);
+    if (stele_replica__leads(partition)) {
+        stele_replica__fetched(partition, part->question.node_id, part->question.node_epoch, &line);
         if (in->doubted_offset >= 0)
             stele_partition_doubt(partition, in->doubted_offset);
     }
@@ -182,8 +127,7 @@ static void load_work(struct stele_job *job)
 {
     struct stele_replica_entry *entry = STELE_CONTAINER_OF(job, struct stele_replica_entry, cold.job);
     struct stele_file *file = stele_cached_file_send(entry->slice.file)->file;
-    enum stele_err err = stele_slice_load(job->env->mem, file, entry->slice.pos, (int64_t)entry->slice.bytes);
-    (void)err; /* who reads it meets the same */
+    entry->load_err = stele_slice_load(job->env->mem, file, entry->slice.pos, (int64_t)entry->slice.bytes);
 }
 
 static void check_ended(struct stele_replica_part *part);
@@ -193,6 +137,8 @@ static void load_done(struct stele_job *job)
     struct stele_replica_entry *entry = STELE_CONTAINER_OF(job, struct stele_replica_entry, cold.job);
     struct stele_replica_part *part = entry->part;
     struct stele_partition *partition = entry->cold.partition;
+    if (entry->load_err == STELE_IO)
+        stele_partition__unreadable(partition, &entry->slice);
     stele_slice_release(&entry->slice);
     stele_partition__cold_ended(&entry->cold);
     entry->is_loading = false;
@@ -203,7 +149,7 @@ static void load_done(struct stele_job *job)
         check_ended(part);
     } else {
         stele_fetch_session_set(&entry->entry, &entry->entry.line);
-        wake(part);
+        stele_replica_part_wake(part);
     }
     stele_partition__job_done(partition);
 }
@@ -266,7 +212,7 @@ static bool is_held_back(struct stele_replica_part *part, const struct stele_par
 
 static void may_send_again(struct stele_throttle_wait *wait)
 {
-    wake(STELE_CONTAINER_OF(wait, struct stele_replica_part, throttle_wait));
+    stele_replica_part_wake(STELE_CONTAINER_OF(wait, struct stele_replica_part, throttle_wait));
 }
 
 static void count_throttled(const struct stele_partition *partition, const struct stele_fetch_hold *hold)
@@ -309,6 +255,7 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
         return;
     }
     enum stele_err err = stele_log_read(partition->log, &in, &hold->slice);
+    stele_partition__check_log(partition);
     if (err == STELE_OK && hold->slice.bytes > 0 &&
         !stele_cached_file_may_hold(hold->slice.file, STELE_HOLD_INTERNAL)) {
         stele_slice_release(&hold->slice);
@@ -328,10 +275,6 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
     look->is_too_large = err == STELE_OK && hold->slice.is_first_too_large;
     stele_fetch_hold_free(hold);
     look->is_put_off = err == STELE_NO_MEMORY || look->is_too_large;
-    if (stele_log_is_failed(partition->log))
-        stele_partition_fail(partition);
-    if (err == STELE_DAMAGED_RANGE)
-        stele_repair_look(partition);
     if (err != STELE_OK && err != STELE_NO_MEMORY)
         look->answer.err = err == STELE_IO || err == STELE_OFFLINE ? STELE_KAFKA_STORAGE_ERROR : err;
 }
@@ -346,12 +289,13 @@ static struct look look_at(struct stele_replica_part *part, struct stele_replica
     look.answer.err = stele_partition__state_error(entry->partition);
     if (look.answer.err != STELE_OK)
         return look;
-    look.answer = stele_replica__look(entry->partition, part->question.node_id, part->question.node_epoch, &in->line);
+    look.answer = stele_replica__look(entry->partition, part->question.node_id, part->question.node_epoch, &in->line,
+                                      &look.has_reason);
     if (look.answer.err != STELE_OK || stele_epoch_end_is_known(&look.answer.diverging))
         return look;
     read(part, &look, bytes_left, is_first);
-    look.has_reason = look.answer.err != STELE_OK || look.hold != NULL || look.answer.gap_end_offset > 0 ||
-                      look.answer.high_watermark > in->line.known_high_watermark ||
+    look.has_reason = look.has_reason || look.answer.err != STELE_OK || look.hold != NULL ||
+                      look.answer.gap_end_offset > 0 ||
                       (in->sent_start_offset >= 0 && look.answer.log_start_offset != in->sent_start_offset);
     return look;
 }
@@ -609,6 +553,7 @@ struct stele_replica_session *stele_replica_session_new(struct stele_shard *home
     for (int i = 0; i < count; i++) {
         struct stele_replica_part *part = &session->parts[i];
         part->session = session;
+        part->wake_task.run = wake_arrived;
         part->shard = &node->shards[STELE_SHARD_DATA + i];
         stele_fetch_session_init(&part->entries);
         stele_list_init(&part->homeless);

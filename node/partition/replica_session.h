@@ -34,6 +34,7 @@ struct stele_replica_entry {
     bool awaits_line; /* its records are on the way: not the same ones again */
     struct stele_cold cold;
     struct stele_slice slice; /* that a job loads */
+    enum stele_err load_err;
     struct stele_list in_loading;
     bool is_loading, is_loaded, is_dropped;
 };
@@ -113,8 +114,10 @@ void stele_replica_sessions_free(struct stele_shard *home);
 void stele_replica_part_ask(struct stele_replica_part *part);
 void stele_replica_part_hurry(struct stele_replica_part *part);
 
-/* For the partition, on its shard. */
+/* On the partition's shard (replica_watchers.c). */
 
+/** A parked part makes another round. */
+void stele_replica_part_wake(struct stele_replica_part *part);
 /** Records were appended, or what followers must know at once: their fetches are answered. */
 void stele_replica_watchers_wake(struct stele_partition *partition);
 /** The high watermark moved: those that wait for it are answered, others hear of it with their next answer. */

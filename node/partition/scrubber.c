@@ -1,6 +1,6 @@
 #include "node/partition/scrubber.h"
 
-#include "node/partition/partition_repair.h"
+#include "node/partition/partition_struct.h"
 #include "storage/log/log_scrub.h"
 
 enum {
@@ -12,7 +12,7 @@ enum {
 
 struct stele_scrubber {
     struct stele_shard *shard;
-    struct stele_list pending; /* partitions, by scrub_link; the first is being verified */
+    struct stele_list pending; /* partitions, by scrub.link; the first is being verified */
     bool is_in_pass;
     int busy_ticks; /* in a row, at which no step could begin */
     struct stele_scrub_status status;
@@ -28,19 +28,24 @@ struct stele_scrubber {
 
 static struct stele_partition *partition_at(struct stele_list *link)
 {
-    return STELE_CONTAINER_OF(link, struct stele_partition, scrub_link);
+    return STELE_CONTAINER_OF(link, struct stele_partition, scrub.link);
 }
 
 static void move_to_back(struct stele_scrubber *scrubber, struct stele_partition *partition)
 {
-    stele_list_remove(&partition->scrub_link);
-    stele_list_push(&scrubber->pending, &partition->scrub_link);
+    stele_list_remove(&partition->scrub.link);
+    stele_list_push(&scrubber->pending, &partition->scrub.link);
 }
 
 static void clear_pending(struct stele_scrubber *scrubber)
 {
     while (!stele_list_is_empty(&scrubber->pending))
         stele_list_remove(scrubber->pending.next);
+}
+
+static bool is_reopening(const struct stele_partition *partition)
+{
+    return partition->state == STELE_PARTITION_OPENING || partition->state == STELE_PARTITION_DRAINING;
 }
 
 /* Passes. */
@@ -55,8 +60,8 @@ static void begin_at_random(struct stele_scrubber *scrubber, int64_t total_bytes
         skipped -= stele_log_bytes(first->log);
         move_to_back(scrubber, first);
     }
-    first->scrub_offset += (int64_t)(env->ops->random(env) % (uint64_t)(first->scrub_end - first->scrub_offset));
-    first->scrub_head_end = first->scrub_offset;
+    first->scrub.offset += (int64_t)(env->ops->random(env) % (uint64_t)(first->scrub.end - first->scrub.offset));
+    first->scrub.head_end = first->scrub.offset;
 }
 
 static void begin_pass(struct stele_scrubber *scrubber)
@@ -66,11 +71,11 @@ static void begin_pass(struct stele_scrubber *scrubber)
     for (struct stele_partition *partition = all; partition != NULL; partition = partition->hh.next) {
         if (partition->state != STELE_PARTITION_OPEN)
             continue;
-        partition->scrub_offset = stele_log_start_offset(partition->log);
-        partition->scrub_end = stele_log_high_watermark(partition->log);
-        partition->scrub_head_end = 0;
-        if (partition->scrub_offset < partition->scrub_end) {
-            stele_list_push(&scrubber->pending, &partition->scrub_link);
+        partition->scrub.offset = stele_log_start_offset(partition->log);
+        partition->scrub.end = stele_log_high_watermark(partition->log);
+        partition->scrub.head_end = 0;
+        if (partition->scrub.offset < partition->scrub.end) {
+            stele_list_push(&scrubber->pending, &partition->scrub.link);
             total_bytes += stele_log_bytes(partition->log);
         }
     }
@@ -78,11 +83,11 @@ static void begin_pass(struct stele_scrubber *scrubber)
         begin_at_random(scrubber, total_bytes);
     /* One that is being opened has no offsets yet. */
     for (struct stele_partition *partition = all; partition != NULL; partition = partition->hh.next) {
-        if (partition->state != STELE_PARTITION_OPENING)
+        if (!is_reopening(partition))
             continue;
-        partition->scrub_offset = partition->scrub_head_end = 0;
-        partition->scrub_end = INT64_MAX;
-        stele_list_push(&scrubber->pending, &partition->scrub_link);
+        partition->scrub.offset = partition->scrub.head_end = 0;
+        partition->scrub.end = INT64_MAX;
+        stele_list_push(&scrubber->pending, &partition->scrub.link);
     }
     scrubber->is_in_pass = true;
     scrubber->busy_ticks = 0;
@@ -115,23 +120,12 @@ static void wait_for_rate(struct stele_scrubber *scrubber)
                     stele_max_i64((due_us + 999) / 1000, stele_env_mono_ms(shard->env) + (cost_us == 0)));
 }
 
-static bool has_other_in_sync(const struct stele_partition *partition)
-{
-    const struct stele_node_set *isr = &partition->replica.state.isr;
-    return isr->count > (stele_node_set_has(isr, partition->shard->node->node_id) ? 1 : 0);
-}
-
 static void take_result(struct stele_scrubber *scrubber, struct stele_partition *partition, enum stele_err err)
 {
-    partition->scrub_offset = scrubber->step.offset;
+    partition->scrub.offset = scrubber->step.offset;
     if (err == STELE_DAMAGED_RANGE || err == STELE_IO)
         STELE_METRIC_ADD(scrubber->shard->env->metrics, scrub_errors, 1);
-    if (stele_log_is_failed(partition->log))
-        stele_partition_fail(partition);
-    else if (err == STELE_DAMAGED_RANGE)
-        stele_repair_look(partition);
-    else if (err == STELE_IO && has_other_in_sync(partition)) /* the last copy goes on serving what it can */
-        stele_partition_unreadable(partition);
+    stele_partition__check_log(partition);
 }
 
 static void step_work(struct stele_job *job)
@@ -142,7 +136,8 @@ static void step_work(struct stele_job *job)
 /* Nothing may be recorded in a log that is held for a move or is being truncated. */
 static bool is_ready(const struct stele_partition *partition)
 {
-    return partition->state == STELE_PARTITION_OPEN && !partition->is_held && partition->truncating == NULL;
+    return partition->state == STELE_PARTITION_OPEN && !stele_partition__is_held(partition) &&
+           partition->truncation.op == NULL;
 }
 
 static void step_done(struct stele_job *job)
@@ -163,12 +158,12 @@ static void begin_step(struct stele_scrubber *scrubber, struct stele_partition *
 {
     struct stele_env *env = scrubber->shard->env;
     const int64_t bytes = scrubber->shard->node->limits.scrub.bytes_per_s / STEPS_PER_S;
-    partition->scrub_end = stele_min_i64(partition->scrub_end, stele_log_high_watermark(partition->log));
+    partition->scrub.end = stele_min_i64(partition->scrub.end, stele_log_high_watermark(partition->log));
     scrubber->busy_ticks = 0;
     scrubber->step_began_us = stele_env_mono_us(env);
     scrubber->step =
-        (struct stele_log_scrub){.offset = partition->scrub_offset,
-                                 .end_offset = partition->scrub_end,
+        (struct stele_log_scrub){.offset = partition->scrub.offset,
+                                 .end_offset = partition->scrub.end,
                                  .max_bytes = stele_min_i64(stele_max_i64(bytes, STEP_BYTES_MIN), STEP_BYTES_MAX)};
     const enum stele_err err = stele_log_scrub_begin(partition->log, &scrubber->step);
     if (err != STELE_OK) {
@@ -177,9 +172,8 @@ static void begin_step(struct stele_scrubber *scrubber, struct stele_partition *
         return;
     }
     scrubber->partition = partition;
-    partition->job_count++;
     scrubber->job = (struct stele_job){.work = step_work, .done = step_done};
-    env->ops->job(env, &scrubber->job);
+    stele_partition__run(partition, &scrubber->job);
 }
 
 /* The first partition that has something left and can be read now. Drops those that are finished or offline. */
@@ -188,15 +182,15 @@ static struct stele_partition *choose(struct stele_scrubber *scrubber)
     for (struct stele_list *at = scrubber->pending.next; at != &scrubber->pending;) {
         struct stele_partition *partition = partition_at(at);
         at = at->next;
-        if (partition->scrub_offset >= partition->scrub_end && partition->scrub_head_end > 0) {
-            partition->scrub_offset = 0;
-            partition->scrub_end = partition->scrub_head_end;
-            partition->scrub_head_end = 0;
+        if (partition->scrub.offset >= partition->scrub.end && partition->scrub.head_end > 0) {
+            partition->scrub.offset = 0;
+            partition->scrub.end = partition->scrub.head_end;
+            partition->scrub.head_end = 0;
             move_to_back(scrubber, partition);
             at = scrubber->pending.next;
-        } else if (partition->scrub_offset >= partition->scrub_end ||
-                   (partition->state != STELE_PARTITION_OPEN && partition->state != STELE_PARTITION_OPENING)) {
-            stele_list_remove(&partition->scrub_link);
+        } else if (partition->scrub.offset >= partition->scrub.end ||
+                   (partition->state != STELE_PARTITION_OPEN && !is_reopening(partition))) {
+            stele_list_remove(&partition->scrub.link);
         } else if (is_ready(partition)) {
             return partition;
         }

@@ -1,4 +1,4 @@
-/* Verifies every replica of a data shard in the background, and hands corrupt batches to the repair.
+/* Verifies every replica of a data shard in the background, and records corrupt batches as damage.
  *
  * A pass takes the replicas that have committed records, one after another, each up to the high watermark that it had
  * when the pass began. A shard runs one job at a time, and all shards share log.scrub.io.max.bytes.per.second.
@@ -10,6 +10,26 @@
 #define STELE_NODE_PARTITION_SCRUBBER_H
 
 #include "node/core/shard.h"
+#include "storage/log/log.h"
+
+/** A partition's part in the shard's pass. */
+struct stele_scrub_part {
+    struct stele_list link;
+    int64_t offset, end; /* what is left to verify */
+    int64_t head_end;    /* the pass began at this offset and verifies what precedes it last; 0: no */
+};
+
+/** The same for one batch that somebody could not use (partition_doubt.c). */
+struct stele_doubt {
+    struct stele_log_doubt batch;
+    struct stele_job job;
+    bool is_running;
+    int64_t next_ms; /* monotonic; no other begins before */
+};
+
+/** Somebody says that what came from here at this offset did not check, and is believed in nothing: a job verifies the
+ * batch, unless one has just run. */
+void stele_partition_doubt(struct stele_partition *partition, int64_t offset);
 
 /** Once a second: starts a pass that is due, and notices changed settings. Between passes it takes constant time. */
 void stele_scrubber_tick(struct stele_shard *shard);

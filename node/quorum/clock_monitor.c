@@ -65,18 +65,6 @@ static void evaluate(struct stele_clock_monitor *monitor)
     warn(monitor, &samples);
 }
 
-static void arm(struct stele_clock_monitor *monitor)
-{
-    if (monitor->peers == NULL)
-        return;
-    int64_t due_ms = monitor->poll_ms;
-    for (int i = 0; i < STELE_VOTERS_MAX; i++) {
-        if (monitor->voters[i].node_id != STELE_NO_NODE)
-            due_ms = stele_min_i64(due_ms, stele_link_deadline(&monitor->voters[i].link));
-    }
-    stele_shard_arm(monitor->mlog->shard, &monitor->timer, due_ms);
-}
-
 static void poll_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
     struct stele_voter_clock *voter = STELE_CONTAINER_OF(call, struct stele_voter_clock, call);
@@ -102,12 +90,6 @@ static void next_address(struct stele_link *link, char out_address[STELE_ADDRESS
     (void)snprintf(out_address, STELE_ADDRESS_BYTES, "%s", peer != NULL ? peer->address : "");
 }
 
-static void link_changed(struct stele_link *link, enum stele_err err)
-{
-    (void)err;
-    arm(STELE_CONTAINER_OF(link, struct stele_voter_clock, link)->monitor);
-}
-
 /* Gives the slot to another voter, or to none. */
 static void assign(struct stele_voter_clock *voter, int32_t node_id)
 {
@@ -121,15 +103,14 @@ static void assign(struct stele_voter_clock *voter, int32_t node_id)
     *voter = (struct stele_voter_clock){.monitor = monitor, .node_id = node_id, .valid_ms = INT64_MIN};
     if (node_id == STELE_NO_NODE)
         return;
-    stele_link_init(&voter->link, &monitor->peers->group);
+    stele_link_init(&voter->link, monitor->peers->group);
     voter->link.node_id = node_id;
     voter->link.next_address = next_address;
-    voter->link.changed = link_changed;
 }
 
 static void poll_voter(struct stele_voter_clock *voter, int64_t now_ms)
 {
-    const struct stele_link_group *group = &voter->monitor->peers->group;
+    const struct stele_link_group *group = voter->monitor->peers->group;
     struct stele_request request = {.header.api = STELE_API_HELLO,
                                     .body.hello = {.software_name = group->software_name,
                                                    .software_version = STELE_VERSION,
@@ -143,10 +124,12 @@ static void poll_voter(struct stele_voter_clock *voter, int64_t now_ms)
     voter->is_polling = stele_link_call(&voter->link, &voter->call, &request, NULL) == STELE_OK;
 }
 
-static void poll_voters(struct stele_clock_monitor *monitor, int64_t now_ms)
+static void poll_voters(struct stele_timer *timer)
 {
+    struct stele_clock_monitor *monitor = STELE_CONTAINER_OF(timer, struct stele_clock_monitor, timer);
+    const int64_t now_ms = stele_env_mono_ms(monitor->mlog->shard->env);
     const struct stele_voters *voters = stele_quorum_voters(&monitor->mlog->quorum);
-    monitor->poll_ms = now_ms + POLL_MS;
+    stele_shard_arm(monitor->mlog->shard, timer, now_ms + POLL_MS);
     evaluate(monitor);
     for (int i = 0; i < STELE_VOTERS_MAX; i++) {
         struct stele_voter_clock *voter = &monitor->voters[i];
@@ -157,30 +140,16 @@ static void poll_voters(struct stele_clock_monitor *monitor, int64_t now_ms)
     }
 }
 
-static void tick(struct stele_timer *timer)
-{
-    struct stele_clock_monitor *monitor = STELE_CONTAINER_OF(timer, struct stele_clock_monitor, timer);
-    int64_t now_ms = stele_env_mono_ms(monitor->mlog->shard->env);
-    if (now_ms >= monitor->poll_ms)
-        poll_voters(monitor, now_ms);
-    for (int i = 0; i < STELE_VOTERS_MAX; i++) {
-        if (monitor->voters[i].node_id != STELE_NO_NODE)
-            stele_link_tick(&monitor->voters[i].link, now_ms);
-    }
-    arm(monitor);
-}
-
 void stele_clock_monitor_start(struct stele_clock_monitor *monitor, struct stele_metadata_log *mlog,
                                struct stele_peers *peers)
 {
     monitor->mlog = mlog;
     monitor->peers = peers;
-    monitor->poll_ms = stele_env_mono_ms(monitor->mlog->shard->env);
-    monitor->warn_ms = monitor->poll_ms + UNCONFIRMED_WARN_MS;
+    monitor->warn_ms = stele_env_mono_ms(mlog->shard->env) + UNCONFIRMED_WARN_MS;
     for (int i = 0; i < STELE_VOTERS_MAX; i++)
         monitor->voters[i] = (struct stele_voter_clock){.monitor = monitor, .node_id = STELE_NO_NODE};
-    stele_timer_init(&monitor->timer, tick);
-    tick(&monitor->timer);
+    stele_timer_init(&monitor->timer, poll_voters);
+    poll_voters(&monitor->timer);
 }
 
 void stele_clock_monitor_stop(struct stele_clock_monitor *monitor)

@@ -25,7 +25,7 @@ struct stele_clock_monitor {
     struct stele_clock_check check;
     struct stele_voter_clock voters[STELE_VOTERS_MAX];
     struct stele_timer timer;
-    int64_t poll_ms, warn_ms; /* monotonic: the next poll, and the earliest next warning */
+    int64_t warn_ms; /* monotonic: the earliest next warning */
     bool has_warned;
 };
 

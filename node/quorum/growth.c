@@ -42,10 +42,10 @@ void stele_growth_begin(struct stele_growth *growth)
     for (int i = 0; i < peers->count; i++) {
         struct stele_growth_probe *probe = &growth->probes[i];
         struct stele_request request = {.header.api = STELE_API_HELLO,
-                                        .body.hello = {.software_name = peers->group.software_name,
+                                        .body.hello = {.software_name = peers->group->software_name,
                                                        .software_version = STELE_VERSION,
-                                                       .role = peers->group.role,
-                                                       .node_id = peers->group.node_id,
+                                                       .role = peers->group->role,
+                                                       .node_id = peers->group->node_id,
                                                        .cluster_id = ""}};
         *probe = (struct stele_growth_probe){.growth = growth, .call.done = probe_done};
         enum stele_err err = stele_peers_call(&peers->items[i], &probe->call, &request);

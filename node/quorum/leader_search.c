@@ -86,6 +86,13 @@ static void call_done(struct stele_call *call, enum stele_err err, const struct 
     stele_metadata_log_feed(search->peers->mlog, &search->found);
 }
 
+/* One address for each tick: the link would go on to the next by itself. */
+static void link_changed(struct stele_link *link, enum stele_err err)
+{
+    if (err != STELE_OK)
+        stele_link_cancel(link, &STELE_CONTAINER_OF(link, struct stele_leader_search, link)->call);
+}
+
 static void disconnect(struct stele_leader_search *search)
 {
     stele_link_cancel(&search->link, &search->call);
@@ -156,8 +163,6 @@ static void tick(struct stele_timer *timer)
     int64_t now_ms = stele_env_mono_ms(shard->env);
     search->is_searching = needs_leader(search);
     track_loss(search, now_ms);
-    if (search->link.conn != NULL)
-        stele_link_tick(&search->link, now_ms);
     if (!search->is_searching || !search->is_calling || search->link.conn == NULL)
         disconnect(search);
     if (!search->is_searching)
@@ -176,9 +181,10 @@ void stele_leader_search_begin(struct stele_leader_search *search, struct stele_
     *search = (struct stele_leader_search){.peers = peers,
                                            .configured = configured,
                                            .link.next_address = next_address,
+                                           .link.changed = link_changed,
                                            .call.done = call_done,
                                            .found.done = found_done};
-    stele_link_init(&search->link, &peers->group);
+    stele_link_init(&search->link, peers->group);
     stele_list_init(&search->found.link);
     stele_timer_init(&search->timer, tick);
 }

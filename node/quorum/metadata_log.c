@@ -147,8 +147,8 @@ static enum stele_err trim(struct stele_metadata_log *mlog)
 static void snapshot_work(struct stele_job *job)
 {
     struct stele_metadata_log *mlog = STELE_CONTAINER_OF(job, struct stele_metadata_log, snapshot_job);
-    mlog->snapshot_err = stele_metadata_snapshot_write(&mlog->snapshot, job->env->vfs, stele_log_dir(mlog->log),
-                                                       mlog->snapshot_at.end_offset);
+    mlog->snapshot_err =
+        stele_metadata_snapshot_write(&mlog->snapshot, job->env->vfs, stele_log_dir(mlog->log), mlog->snapshot_kept);
 }
 
 static void snapshot_done(struct stele_job *job)
@@ -156,14 +156,17 @@ static void snapshot_done(struct stele_job *job)
     struct stele_metadata_log *mlog = STELE_CONTAINER_OF(job, struct stele_metadata_log, snapshot_job);
     enum stele_err err = mlog->snapshot_err;
     struct stele_metadata_point at = mlog->snapshot.at;
-    mlog->is_snapshotting = false;
+    const bool is_replacement = mlog->is_replacing;
+    mlog->is_snapshotting = mlog->is_replacing = false;
     stele_metadata_snapshot_free(&mlog->snapshot);
     if (err == STELE_OK) {
         stele_trace(mlog->shard->env, STELE_TRACE_METADATA_SNAPSHOT, stele_log_name(mlog->log), NULL, at.end_offset,
-                    mlog->snapshot_at.end_offset, 0);
-        mlog->trim_to = mlog->snapshot_at.end_offset;
-        mlog->wants_trim = true;
-        mlog->before = mlog->snapshot_at;
+                    mlog->snapshot_kept, 0);
+        if (!is_replacement) {
+            mlog->trim_to = mlog->snapshot_at.end_offset;
+            mlog->wants_trim = true;
+            mlog->before = mlog->snapshot_at;
+        }
         mlog->snapshot_at = at;
         mlog->bytes -= mlog->snapshot_bytes;
         stele_metadata_log__next_change(mlog);
@@ -174,10 +177,22 @@ static void snapshot_done(struct stele_job *job)
     tell_idle(mlog);
 }
 
+/* Without memory for the copy, nothing is begun. */
+static void write_snapshot(struct stele_metadata_log *mlog, const struct stele_metadata_point *at, int64_t kept_offset)
+{
+    struct stele_env *env = mlog->shard->env;
+    if (stele_metadata_snapshot_make(env, &mlog->image, at, &mlog->snapshot) != STELE_OK)
+        return;
+    mlog->is_snapshotting = true;
+    mlog->snapshot_bytes = mlog->bytes;
+    mlog->snapshot_kept = kept_offset;
+    mlog->snapshot_job = (struct stele_job){.work = snapshot_work, .done = snapshot_done};
+    env->ops->job(env, &mlog->snapshot_job);
+}
+
 /* The snapshot ends where a segment begins, so that those before it can go. */
 static enum stele_err begin_snapshot(struct stele_metadata_log *mlog)
 {
-    struct stele_env *env = mlog->shard->env;
     struct stele_log *log = mlog->log;
     struct stele_metadata_point at = {.end_offset = stele_log_end_offset(log), .epoch = mlog->quorum.last_epoch};
     enum stele_err err = STELE_OK;
@@ -185,14 +200,23 @@ static enum stele_err begin_snapshot(struct stele_metadata_log *mlog)
     if (stele_log_segment(log, stele_log_segment_count(log) - 1)->base_offset < at.end_offset)
         err = stele_log_roll(log, STELE_REASON_SNAPSHOT);
     if (err == STELE_OK)
-        err = stele_metadata_snapshot_make(env, &mlog->image, &at, &mlog->snapshot);
-    if (err != STELE_OK)
-        return stele_log_is_failed(log) ? err : STELE_OK;
-    mlog->is_snapshotting = true;
-    mlog->snapshot_bytes = mlog->bytes;
-    mlog->snapshot_job = (struct stele_job){.work = snapshot_work, .done = snapshot_done};
-    env->ops->job(env, &mlog->snapshot_job);
-    return STELE_OK;
+        write_snapshot(mlog, &at, mlog->snapshot_at.end_offset);
+    return stele_log_is_failed(log) ? err : STELE_OK;
+}
+
+/* It does not wait for the end of the log to be committed, which may take the very node that needs the snapshot. */
+void stele_metadata_log__replace_snapshot(struct stele_metadata_log *mlog)
+{
+    struct stele_metadata_point at = mlog->snapshot_at;
+    if (mlog->is_snapshotting || mlog->install != STELE_INSTALL_NONE || mlog->replay.done > 0 ||
+        mlog->applied_offset > stele_log_recovery_point(mlog->log))
+        return;
+    if (mlog->applied_offset > at.end_offset) {
+        at.end_offset = mlog->applied_offset;
+        at.epoch = stele_epoch_cache_epoch_at(stele_log_epochs(mlog->log), at.end_offset - 1);
+    }
+    write_snapshot(mlog, &at, mlog->wants_trim ? mlog->trim_to : stele_log_start_offset(mlog->log));
+    mlog->is_replacing = mlog->is_snapshotting;
 }
 
 /* When everything in the log is synced and in the image. */

@@ -102,10 +102,12 @@ struct stele_metadata_log {
     int64_t bytes;                           /* of records since it */
     int64_t tried_bytes;                     /* when the last try began */
     int64_t snapshot_bytes;                  /* those that are in the one under way */
+    int64_t snapshot_kept;                   /* the end of the older one that stays beside it */
     struct stele_metadata_snapshot snapshot;
     struct stele_job snapshot_job;
     enum stele_err snapshot_err;
     bool is_snapshotting, wants_trim;
+    bool is_replacing;                   /* the one under way takes the place of the newest, which is corrupt */
     enum stele_metadata_install install; /* of one that comes from the leader */
     struct stele_metadata_point install_at;
     struct stele_job install_job;
@@ -207,7 +209,9 @@ struct stele_metadata_chunk {
     struct stele_buf *bytes;
     int64_t size_bytes; /* of the whole */
 };
-/** A part of a snapshot's file. Errors: SNAPSHOT_NOT_FOUND, POSITION_OUT_OF_RANGE, IO, NO_MEMORY. */
+/** A part of a snapshot's file. The whole file is verified before its first part, so once for each transfer. If the
+ * newest is corrupt, unreadable or missing, the leader writes another. Errors: SNAPSHOT_NOT_FOUND (also if corrupt),
+ * POSITION_OUT_OF_RANGE, IO, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_metadata_log_read_snapshot(struct stele_metadata_log *mlog,
                                                                  const struct stele_metadata_point *at,
                                                                  int64_t position, size_t max_bytes,
@@ -229,6 +233,8 @@ STELE_MUST_CHECK enum stele_err stele_metadata_log__truncate(struct stele_metada
 STELE_MUST_CHECK enum stele_err stele_metadata_log__write_chunk(struct stele_metadata_log *mlog);
 void stele_metadata_log__install(struct stele_metadata_log *mlog);
 void stele_metadata_log__install_step(struct stele_metadata_log *mlog);
+/** Writes a snapshot of the image in place of the newest, unless something is in the way: then ask again later. */
+void stele_metadata_log__replace_snapshot(struct stele_metadata_log *mlog);
 /** Syncs what is not synced, unless a sync is under way: then it is done again after it. */
 void stele_metadata_log__sync(struct stele_metadata_log *mlog);
 /** Applies what is committed and ends the change that it ends. */

@@ -1,4 +1,5 @@
 /* What others fetch of the metadata log. */
+#include "base/guard.h"
 #include "node/quorum/metadata_log.h"
 
 void stele_metadata_log_epoch_end(const struct stele_metadata_log *mlog, int32_t epoch, struct stele_epoch_end *out_end)
@@ -54,6 +55,25 @@ enum stele_err stele_metadata_log_read(struct stele_metadata_log *mlog, int64_t 
     return err;
 }
 
+/* A node that receives a corrupt snapshot starts over, so corruption during a transfer is found by the next one. */
+static enum stele_err verify_snapshot(struct stele_metadata_log *mlog, const struct stele_metadata_point *at,
+                                      const char *path)
+{
+    struct stele_error error = {.text = ""};
+    if (mlog->is_replacing)
+        return STELE_SNAPSHOT_NOT_FOUND;
+    const enum stele_err err = stele_metadata_snapshot_read(mlog->shard->env, path, NULL, &error);
+    if (err == STELE_OK || err == STELE_NO_MEMORY || err == STELE_NO_SPACE)
+        return err;
+    if (at->end_offset > 0 && at->end_offset == mlog->snapshot_at.end_offset && at->epoch == mlog->snapshot_at.epoch) {
+        stele_metadata_log__replace_snapshot(mlog);
+        if (mlog->is_replacing)
+            stele_trace(mlog->shard->env, STELE_TRACE_CHECKPOINT_BAD, path,
+                        "it is corrupt, unreadable or missing; a new snapshot is being written", 0, 0, 0);
+    }
+    return STELE_SNAPSHOT_NOT_FOUND;
+}
+
 enum stele_err stele_metadata_log_read_snapshot(struct stele_metadata_log *mlog, const struct stele_metadata_point *at,
                                                 int64_t position, size_t max_bytes, enum stele_mem_tag tag,
                                                 struct stele_metadata_chunk *out_chunk)
@@ -64,6 +84,8 @@ enum stele_err stele_metadata_log_read_snapshot(struct stele_metadata_log *mlog,
     struct stele_file *file = NULL;
     stele_metadata_snapshot_name(at, "", name);
     enum stele_err err = stele_path_join(path, stele_log_dir(mlog->log), name);
+    if (err == STELE_OK && position == 0 && STELE_GUARD(163))
+        err = verify_snapshot(mlog, at, path);
     if (err == STELE_OK)
         err = vfs->ops->open(vfs, path, STELE_OPEN_READ, &file);
     if (err != STELE_OK)

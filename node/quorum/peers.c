@@ -11,11 +11,6 @@
 #include <string.h>
 
 enum {
-    REQUEST_TIMEOUT_MS = 2000,
-    SET_UP_TIMEOUT_MS = 2000,
-    BACKOFF_MS = 20,
-    BACKOFF_MAX_MS = 250,
-    IN_FLIGHT_MAX = 16,
     MISNAMED_MAX = 40, /* some seconds of them */
     FETCH_WAIT_MS = 500,
     FETCH_BYTES = 1 << 20,
@@ -31,13 +26,11 @@ struct peer_call {
     struct stele_quorum_input input;
 };
 
-static void tick(struct stele_timer *timer);
-static void arm(struct stele_peers *peers);
 static void look_at(struct stele_peers *peers, int32_t node_id, bool is_needed);
 
 static struct stele_peer *peer_of(struct stele_link *link)
 {
-    struct stele_peers *peers = STELE_CONTAINER_OF(link->group, struct stele_peers, group);
+    struct stele_peers *peers = link->group->owner;
     int at = 0;
     while (at < peers->count && &peers->items[at].control != link && &peers->items[at].fetch != link)
         at++;
@@ -116,7 +109,6 @@ static void link_changed(struct stele_link *link, enum stele_err err)
 {
     struct stele_peer *peer = peer_of(link);
     struct stele_peers *peers = peer->peers;
-    arm(peers);
     if (peers->is_ended)
         return;
     trace_senseless(peer, link, err);
@@ -425,40 +417,11 @@ void stele_peers_send(struct stele_peers *peers, const struct stele_quorum_reque
         drop_call(ask);
         tell_closed(peer);
     }
-    arm(peers);
 }
 
 enum stele_err stele_peers_call(struct stele_peer *peer, struct stele_call *call, struct stele_request *request)
 {
-    enum stele_err err = stele_link_call(&peer->control, call, request, NULL);
-    arm(peer->peers);
-    return err;
-}
-
-/* Time. */
-
-static void arm(struct stele_peers *peers)
-{
-    int64_t deadline_ms = INT64_MAX;
-    for (int i = 0; i < peers->count; i++) {
-        deadline_ms = stele_min_i64(deadline_ms, stele_link_deadline(&peers->items[i].control));
-        deadline_ms = stele_min_i64(deadline_ms, stele_link_deadline(&peers->items[i].fetch));
-    }
-    if (deadline_ms == INT64_MAX || peers->is_ended)
-        stele_timer_cancel(peers->shard->wheel, &peers->timer);
-    else
-        stele_shard_arm(peers->shard, &peers->timer, deadline_ms);
-}
-
-static void tick(struct stele_timer *timer)
-{
-    struct stele_peers *peers = STELE_CONTAINER_OF(timer, struct stele_peers, timer);
-    int64_t now_ms = stele_env_mono_ms(peers->shard->env);
-    for (int i = 0; i < peers->count; i++) {
-        stele_link_tick(&peers->items[i].control, now_ms);
-        stele_link_tick(&peers->items[i].fetch, now_ms);
-    }
-    arm(peers);
+    return stele_link_call(&peer->control, call, request, NULL);
 }
 
 /* Life. */
@@ -469,8 +432,8 @@ static void make_peer(struct stele_peers *peers, struct stele_peer *peer, int32_
     (void)snprintf(peer->address, sizeof(peer->address), "%s", address);
     memcpy(peer->recorded, peer->address, sizeof(peer->recorded));
     stele_list_init(&peer->closed.link);
-    stele_link_init(&peer->control, &peers->group);
-    stele_link_init(&peer->fetch, &peers->group);
+    stele_link_init(&peer->control, peers->group);
+    stele_link_init(&peer->fetch, peers->group);
     peer->control.next_address = peer->fetch.next_address = next_address;
     peer->control.changed = peer->fetch.changed = link_changed;
 }
@@ -494,19 +457,10 @@ void stele_peers_init(struct stele_peers *peers, struct stele_shard *shard, stru
     *peers = (struct stele_peers){.shard = shard, .mlog = mlog, .founders = list};
     stele_list_init(&peers->calls);
     stele_list_init(&peers->answers);
-    stele_timer_init(&peers->timer, tick);
-    stele_link_group_init(&peers->group, shard->env, shard->net, STELE_MEM_METADATA);
-    peers->group.credentials = &shard->node->login.own;
-    peers->group.client_id = "peer";
-    peers->group.software_name = "steled";
-    peers->group.role = STELE_ROLE_NODE;
-    peers->group.node_id = shard->node->node_id;
-    peers->group.cluster_id = peers->cluster_id;
-    peers->group.request_timeout_ms = REQUEST_TIMEOUT_MS;
-    peers->group.set_up_timeout_ms = SET_UP_TIMEOUT_MS;
-    peers->group.backoff_ms = BACKOFF_MS;
-    peers->group.backoff_max_ms = BACKOFF_MAX_MS;
-    peers->group.in_flight_max = IN_FLIGHT_MAX;
+    peers->group = stele_peer_lane(shard, STELE_LANE_QUORUM);
+    peers->group->owner = peers;
+    /* The cluster id in the node's context is tentative until the cluster is formed. */
+    peers->group->cluster_id = stele_peer_lane(shard, STELE_LANE_FORWARD)->cluster_id = peers->cluster_id;
     make_listed_peers(peers);
 }
 
@@ -633,17 +587,11 @@ struct stele_peer *stele_peers_find(struct stele_peers *peers, int32_t node_id)
     return NULL;
 }
 
-bool stele_peers_is_idle(const struct stele_peers *peers)
-{
-    return peers->shard == NULL || stele_list_is_empty(&peers->calls);
-}
-
 void stele_peers_end(struct stele_peers *peers)
 {
     if (peers->shard == NULL || peers->is_ended)
         return;
     peers->is_ended = true;
-    stele_timer_cancel(peers->shard->wheel, &peers->timer);
     for (int i = 0; i < peers->count; i++)
         stele_list_remove(&peers->items[i].closed.link);
     while (!stele_list_is_empty(&peers->calls)) {
@@ -657,5 +605,4 @@ void stele_peers_end(struct stele_peers *peers)
         stele_link_close(&peers->items[i].control);
         stele_link_close(&peers->items[i].fetch);
     }
-    stele_link_group_deinit(&peers->group);
 }

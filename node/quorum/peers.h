@@ -11,7 +11,6 @@
 #ifndef STELE_NODE_PEERS_H
 #define STELE_NODE_PEERS_H
 
-#include "base/timing_wheel.h"
 #include "node/core/peer_list.h"
 #include "node/quorum/metadata_log.h"
 #include "proto/link.h"
@@ -39,7 +38,7 @@ struct stele_peers {
     struct stele_shard *shard; /* NULL: there are none */
     struct stele_metadata_log *mlog;
     const struct stele_peer_list *founders; /* the list that formed the cluster; borrowed */
-    struct stele_link_group group;
+    struct stele_link_group *group;
     struct stele_uuid directory_id;
     int64_t served_epoch;                   /* the broker epoch that this directory held at the start */
     char cluster_id[STELE_UUID_TEXT_BYTES]; /* "" until it is known */
@@ -47,10 +46,9 @@ struct stele_peers {
     int count;
     struct stele_list calls;   /* not yet answered */
     struct stele_list answers; /* with the machine */
-    struct stele_timer timer;
-    bool is_ended;          /* nothing is sent any more */
-    bool has_looked;        /* stele_peers_look has taken the addresses from the metadata log */
-    int32_t misnamed_count; /* answers in a row by which this node leads, which it does not */
+    bool is_ended;             /* nothing is sent any more */
+    bool has_looked;           /* stele_peers_look has taken the addresses from the metadata log */
+    int32_t misnamed_count;    /* answers in a row by which this node leads, which it does not */
     /* The control connection of a peer was made, closed, or could not be made; NULL: nobody wants to know. */
     void (*changed)(struct stele_peers *peers, struct stele_peer *peer, bool was_up);
 };
@@ -81,8 +79,6 @@ STELE_MUST_CHECK enum stele_err stele_peers_call(struct stele_peer *peer, struct
 struct stele_peer *stele_peers_find(struct stele_peers *peers, int32_t node_id);
 /** The same, but a registered node without a link takes that of an idle non-voter. NULL: all are in use. */
 struct stele_peer *stele_peers_acquire(struct stele_peers *peers, int32_t node_id);
-/** No request waits for its answer. */
-bool stele_peers_is_idle(const struct stele_peers *peers);
 /** Drops connections and requests; those of stele_peers_call must be cancelled before. */
 void stele_peers_end(struct stele_peers *peers);
 

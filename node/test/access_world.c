@@ -1,6 +1,6 @@
 #include "node/test/access_world.h"
 
-#include "node/api/access.h"
+#include "node/access/access.h"
 #include "node/net/session.h"
 
 struct node_conn *access_connect(const struct access_world *access, const char *user)

@@ -1,5 +1,5 @@
 /* Authorization on one node, beyond the rights of each API that test_access_table.c checks. */
-#include "node/api/access.h"
+#include "node/access/access.h"
 #include "node/node_struct.h"
 #include "node/test/access_world.h"
 

@@ -288,7 +288,8 @@ static void test_a_corrupt_offset_of_an_empty_batch_skips_no_record(void **unuse
     (void)unused;
     const struct stele_log *log = two_empty_batches_then_records();
     flip(log, STELE_BATCH_HEADER_BYTES + 7);
-    assert_int_equal(fetch(0, 1 << 20, 1).records.count, stele_log_segment(log, 0)->bytes);
+    assert_int_equal(fetch(0, 1 << 20, 1).error_code, STELE_CORRUPT_MESSAGE);
+    assert_int_equal(stele_log_damage_end(log, 1), 2);
     tear_down();
 }
 

@@ -177,7 +177,7 @@ static void test_failed_sync(void **state)
 }
 
 /* S21: what a reader is to get cannot be read, but for its head, which tells where it is: the connection ends, and the
- * partition is offline, so that another may lead it. Nobody asks for ever. */
+ * range is known as damaged. Nobody asks for ever, and the only replica serves the rest. */
 static void test_unreadable_range(void **state)
 {
     (void)state;
@@ -202,9 +202,9 @@ static void test_unreadable_range(void **state)
         assert_true(reader->is_closed);
         node_conn_send_fetch(conn, &fetch);
         node_conn_take(conn, &answer);
-        assert_int_equal(answer.response.body.fetch.results[0].err, STELE_KAFKA_STORAGE_ERROR);
-        assert_int_equal(node_conn_produce(conn, &topic_id, 1)->err, STELE_KAFKA_STORAGE_ERROR);
-        assert_int_equal(node_conn_produce(conn, &topic_id, 0)->err, STELE_OK);
+        assert_int_equal(answer.response.body.fetch.results[0].err, STELE_CORRUPT_MESSAGE);
+        assert_true(answer.response.body.fetch.results[0].damaged_end_offset > 0);
+        assert_int_equal(node_conn_produce(conn, &topic_id, 1)->err, STELE_OK);
         node_world_free(world);
     }
 }

@@ -210,6 +210,40 @@ static void test_a_loading_coordinator_sends_errors_that_clients_retry(void **st
     assert_true(loading > 0);
 }
 
+/* The wait ends when the coordinator has loaded, after two seconds, or with the node. */
+static void test_a_new_member_waits_for_a_starting_coordinator(void **state)
+{
+    (void)state;
+    int waited[3] = {0};
+    for (uint64_t seed = 10; seed < 28; seed++) {
+        char id[ID_BYTES];
+        begin(seed);
+        const int32_t generation = join_alone(0, id);
+        send_sync(conn, 0, generation, id, id);
+        assert_ok(take(conn, KAFKA_SYNC_GROUP, 0).sync_group.error_code);
+        node_world_crash(world, SIM_DISK_ADVERSARIAL);
+        node_world_start(world);
+        world->holds_jobs = true;
+        node_world_pass(world, 100);
+        conn = node_world_connect(world, STELE_SHARD_DATA);
+        if (CALL(offset_fetch, OFFSET_FETCH, 2, .group_id = "g").error_code == STELE_COORDINATOR_LOAD_IN_PROGRESS) {
+            waited[seed % 3]++;
+            send_join(conn, 4, "");
+            node_world_pass(world, 100);
+            assert_false(has_response(conn));
+            if (seed % 3 < 2) {
+                world->holds_jobs = seed % 3 == 1;
+                node_world_pass(world, 3000);
+                assert_int_equal(take(conn, KAFKA_JOIN_GROUP, 4).join_group.error_code,
+                                 seed % 3 == 0 ? STELE_MEMBER_ID_REQUIRED : STELE_COORDINATOR_LOAD_IN_PROGRESS);
+            }
+        }
+        world->holds_jobs = false;
+        end();
+    }
+    assert_true(waited[0] > 0 && waited[1] > 0 && waited[2] > 0);
+}
+
 static void test_offsets_in_every_version(void **state)
 {
     (void)state;
@@ -467,6 +501,7 @@ int main(void)
         cmocka_unit_test(test_a_classic_member_in_every_version),
         cmocka_unit_test(test_joins_are_held_and_assignments_wait_for_the_log),
         cmocka_unit_test(test_a_loading_coordinator_sends_errors_that_clients_retry),
+        cmocka_unit_test(test_a_new_member_waits_for_a_starting_coordinator),
         cmocka_unit_test(test_offsets_in_every_version),
         cmocka_unit_test(test_the_empty_group_id_has_offsets_and_no_members),
         cmocka_unit_test(test_an_oversized_fetch_leaves_the_coordinator_loaded),

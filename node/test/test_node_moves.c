@@ -407,9 +407,9 @@ static void test_rotted(void **state)
         settle(&f);
         assert_int_equal(f.world->traces[STELE_TRACE_MOVE_FAILED], 1);
         assert_string_equal(place(f.conn, 0), from);
-        assert_true(partition_of(&f, 0)->is_damaged);
+        assert_true(partition_of(&f, 0)->quarantine.is_damaged);
         assert_int_equal(stele_log_damage_offset(partition_of(&f, 0)->log), 2);
-        assert_false(partition_of(&f, 1)->is_damaged);
+        assert_false(partition_of(&f, 1)->quarantine.is_damaged);
         node_world_free(f.world);
     }
 }

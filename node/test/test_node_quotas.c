@@ -1,5 +1,5 @@
 /* Client quotas on one node, on virtual time. */
-#include "node/api/quota_gate.h"
+#include "node/access/quota_gate.h"
 #include "node/net/session.h"
 #include "node/test/node_world_kafka.h"
 

@@ -145,7 +145,7 @@ static void test_the_shards_share_the_rate_and_it_changes_at_run_time(void **sta
 static void test_corrupt_batches_are_recorded_once_and_the_rest_is_verified(void **state)
 {
     (void)state;
-    static const int64_t offsets[] = {0, 6, 8, 30, BATCHES * RECORDS - RECORDS};
+    static const int64_t offsets[] = {0, 6, 10, 30, BATCHES * RECORDS - RECORDS};
     for (uint64_t seed = 1; seed <= 5; seed++) {
         begin(seed);
         for (size_t i = 0; i < STELE_ARRAY_LEN(offsets); i++)
@@ -198,8 +198,8 @@ static void test_short_runs_reach_the_end_of_every_partition(void **state)
         node_world_pass(world, 3000);
         assert_int_equal(passes(), 0);
         for (int32_t i = 0; i < PARTITIONS; i++) {
-            found += !is_found[i] && replica(i)->is_damaged;
-            is_found[i] = is_found[i] || replica(i)->is_damaged;
+            found += !is_found[i] && replica(i)->quarantine.is_damaged;
+            is_found[i] = is_found[i] || replica(i)->quarantine.is_damaged;
         }
     }
     assert_int_equal(found, PARTITIONS);
@@ -309,7 +309,7 @@ static void test_a_repeated_kafka_fetch_verifies_its_batch(void **state)
     assert_int_equal(METRIC(log_doubts), 0);
     assert_ok(kafka_fetch(consumer, 18));
     assert_int_equal(METRIC(log_doubts), 1);
-    assert_false(replica(0)->is_damaged);
+    assert_false(replica(0)->quarantine.is_damaged);
     node_world_pass(world, 1000);
     (void)kafka_fetch(consumer, 20);
     assert_int_equal(stele_log_damage_end(replica(0)->log, 20), 22);

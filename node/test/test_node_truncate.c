@@ -501,7 +501,7 @@ static bool run_short(int64_t nth, bool is_restart, enum meanwhile meanwhile, in
     }
     assert_true(cutting.is_done && !world->is_fatal);
     bool has_failed = world->mem.has_failed, is_cut = cutting.truncate.op.err == STELE_OK;
-    bool is_fallen = partition_of(world, &topic_id)->state == STELE_PARTITION_OPENING;
+    bool is_fallen = partition_of(world, &topic_id)->state != STELE_PARTITION_OPEN;
     stele_test_mem_fail(&world->mem, 0, false);
     assert_true(is_cut || has_failed);
     assert_false(is_cut && is_fallen);

@@ -17,7 +17,7 @@ static void test_a_refilling_replica_does_not_keep_its_old_recovery_point(void *
     assert_ok(node_conn_create_topic(conn, "t", 1, &id));
     assert_ok(node_conn_produce(conn, &id, 0)->err);
     struct stele_partition *partition = stele_partition_next(&world->node->context, NULL);
-    partition->is_named = false;
+    partition->names.are_synced = false;
     partition->open.recovery_point = 1000;
 
     struct stele_log_points *points = stele_partitions_points(partition->shard, &count);

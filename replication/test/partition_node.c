@@ -366,6 +366,9 @@ static void try_fetch(struct pw_world *world, struct pw_node *node, bool is_repo
     if (!stele_follower_fetch(&node->follower, pw_node_now(world, node), &view, &question)) {
         return;
     }
+    if (node->is_damaged) {
+        question.line.damaged_offset = node->damaged_offset;
+    }
     node->pending_fetch = ++node->fetch_id;
     struct pw_event *lost = post_own(world, node, PW_FETCH_LOST, pw_draw(world, 80, 200));
     lost->number = node->fetch_id;
@@ -534,6 +537,7 @@ static void take_role(struct pw_world *world, struct pw_node *node)
             const struct stele_leader_settings leader = node->leader.settings;
             const struct stele_follower_settings follower = node->follower.settings;
             stele_leader_init(&node->leader, node->id, node->node_epoch, &leader);
+            node->is_damaged = false;
             stele_follower_init(&node->follower, node->id, &follower);
             evaluate_later(world, node);
         }
@@ -662,6 +666,7 @@ static void become_registered(struct pw_world *world, struct pw_node *node, cons
     node->meta_applied = 0;
     node->state = (struct stele_partition_state){.leader_id = STELE_NO_NODE, .partition_epoch = -1};
     stele_leader_init(&node->leader, node->id, node->node_epoch, &leader);
+    node->is_damaged = false;
     stele_follower_init(&node->follower, node->id, &follower);
     pw_node_apply(world, node, (int)event->number);
     (void)post_own(world, node, PW_META, 0);
@@ -679,22 +684,20 @@ static void send_heartbeat(struct pw_world *world, struct pw_node *node)
     (void)post_own(world, node, PW_HEARTBEAT_SEND, node->is_acting ? world->config.session_ms / 4 : 25);
 }
 
-/* Damage below the watermark is found, and after a while a peer has given the range. */
+/* A follower of release 0.4 finds damage below the watermark, reports it in its fetches, and repairs it in place. */
 static void damage_or_repair(struct pw_world *world, struct pw_node *node)
 {
-    struct stele_follower_event step = {.kind = STELE_FOLLOWER_DAMAGE, .damaged_offset = -1};
-    if (node->follower.damaged_offset < 0) {
+    if (!node->is_damaged) {
         if (world->is_healed || !pw_chance(world, 30) || node->log.hw <= node->log.start ||
             !pw_may_lose(world, node->id)) {
             return;
         }
-        step.damaged_offset = pw_draw(world, node->log.start, node->log.hw - 1);
-    } else if (!world->is_healed && pw_chance(world, 600)) {
-        node->damaged_until = world->now + 1500;
-        return;
+        node->is_damaged = true;
+        node->damaged_offset = pw_draw(world, node->log.start, node->log.hw - 1);
+    } else {
+        node->is_damaged = !world->is_healed && pw_chance(world, 600);
     }
     node->damaged_until = world->now + 1500;
-    follower_step(world, node, &step, NULL);
 }
 
 static void housekeep(struct pw_world *world, struct pw_node *node)
@@ -713,7 +716,7 @@ static void housekeep(struct pw_world *world, struct pw_node *node)
         struct stele_follower_event step = {.kind = STELE_FOLLOWER_READERS, .is_read_from = pw_chance(world, 500)};
         follower_step(world, node, &step, NULL);
     }
-    if (node->has_replica && !node->leads && (node->follower.damaged_offset >= 0 || world->config.has_damage)) {
+    if (node->has_replica && !node->leads && (node->is_damaged || world->config.has_damage)) {
         damage_or_repair(world, node);
     }
     if (node->leads && world->config.has_retention && pw_chance(world, 60)) {

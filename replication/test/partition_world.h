@@ -137,6 +137,8 @@ struct pw_node {
     int64_t last_alter_arrival;
     int32_t last_seq[PW_PRODUCERS];
     int64_t last_end[PW_PRODUCERS];
+    bool is_damaged;
+    int64_t damaged_offset;
     int64_t damaged_until;               /* ghost: until then a wish may be under way that names it damaged */
     int64_t verified_end;                /* ghost: below it the log was compared with what is committed */
     uint32_t leadership;                 /* ghost: count of leaderships */

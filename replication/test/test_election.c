@@ -267,14 +267,6 @@ static void test_create(void **state)
     assert_int_equal(stele_partition_create(&replicas, &view, &created), STELE_INVALID_REPLICA_ASSIGNMENT);
 }
 
-/* Progress of a reassignment is who of those to be added is in sync. */
-static void test_joined(void **state)
-{
-    (void)state;
-    const struct stele_partition_state before = state_of_text("r34512 i1234 a45 d12 L1");
-    assert_int_equal(stele_reassignment_joined(&before), 1);
-}
-
 /* The scans ask for an election exactly where it would change something (4.11). */
 static void test_wants(void **state)
 {
@@ -464,7 +456,7 @@ static void test_random_changes(void **unused)
 
 int main(void)
 {
-    struct CMUnitTest tests[2 * STELE_ARRAY_LEN(CASES) + STELE_ARRAY_LEN(ELECTIONS) + 7];
+    struct CMUnitTest tests[2 * STELE_ARRAY_LEN(CASES) + STELE_ARRAY_LEN(ELECTIONS) + 6];
     size_t count = 0;
     for (size_t i = 0; i < STELE_ARRAY_LEN(CASES); i++) {
         void *initial = (void *)(uintptr_t)&CASES[i];
@@ -478,7 +470,6 @@ int main(void)
     }
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_too_many);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_create);
-    tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_joined);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_wants);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_soundness);
     tests[count++] = (struct CMUnitTest)cmocka_unit_test(test_no_cancel_takes_the_isr_below_the_minimum);

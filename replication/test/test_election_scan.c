@@ -50,9 +50,6 @@ static void test_scan_moves(void **state)
     assert_int_equal(scan.deadline_ms, 510);
     stele_election_scan_begin(&scan);
     assert_int_equal(stele_election_scan_next(&scan, 9, 20), 0);
-    stele_election_scan_hurry(&scan, 30);
-    assert_int_equal(scan.deadline_ms, 30);
-    assert_int_equal(stele_election_scan_next(&scan, 9, 30), 0);
 }
 
 int main(void)

@@ -81,10 +81,8 @@ static void test_question(void **state)
     assert_int_equal(fixture.question.line.damaged_offset, -1);
     assert_true(fixture.question.line.known_high_watermark == STELE_HIGH_WATERMARK_NO_WAKE);
     step(&fixture, (struct stele_follower_event){.kind = STELE_FOLLOWER_READERS, .is_read_from = true});
-    step(&fixture, (struct stele_follower_event){.kind = STELE_FOLLOWER_DAMAGE, .damaged_offset = 4});
     assert_true(ask(&fixture));
     assert_int_equal(fixture.question.line.known_high_watermark, 5);
-    assert_int_equal(fixture.question.line.damaged_offset, 4);
     follow(&fixture, STELE_NO_NODE, 6, 10);
     assert_true(fixture.update.stops);
     assert_false(ask(&fixture));
@@ -276,6 +274,24 @@ static void test_out_of_range(void **state)
         assert_int_equal(fixture.update.lost_committed, cases[i].lost_committed);
         assert_false(fixture.update.has_high_watermark);
         assert_int_equal(ask(&fixture), !cases[i].is_delayed);
+    }
+}
+
+static void test_corrupt_last_epoch(void **state)
+{
+    (void)state;
+    for (int is_relied_on = 0; is_relied_on < 2; is_relied_on++) {
+        struct fixture fixture;
+        begin(&fixture, 10);
+        fixture.follower.is_relied_on = is_relied_on;
+        fixture.log.last_epoch = 1 << 16;
+        struct stele_follower_event event = answer_of(&fixture);
+        event.answer.err = STELE_OFFSET_OUT_OF_RANGE;
+        event.answer.log_start_offset = 0;
+        event.answer.log_end_offset = 40;
+        step(&fixture, event);
+        assert_int_equal(fixture.update.has_cut ? fixture.update.cut_offset : -1,
+                         is_relied_on ? -1 : fixture.log.high_watermark);
     }
 }
 
@@ -529,6 +545,7 @@ int main(void)
         cmocka_unit_test(test_divergence_at_the_own_start),
         cmocka_unit_test(test_nonsense_divergence),
         cmocka_unit_test(test_out_of_range),
+        cmocka_unit_test(test_corrupt_last_epoch),
         cmocka_unit_test(test_log_behind_the_leader_begins_anew),
         cmocka_unit_test(test_log_that_cannot_be_compared_begins_anew),
         cmocka_unit_test(test_empty_log_keeps_its_end),

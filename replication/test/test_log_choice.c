@@ -1,13 +1,18 @@
 /* Which log wins an election with an empty ISR, and what an unclean election loses. */
 #include "replication/forced_election.h"
+#include "replication/guard.h"
 #include "replication/test/partition_text.h"
 
+#include <stdlib.h>
 #include <string.h>
+
+int stele_mutation;
 
 enum { NODES = 3, OFFSETS_MAX = 16 };
 
 /* A log as text, one character for each offset: a digit is a record of that epoch, '-' a deleted record and 'x' a
- * damaged one. '|' marks the high watermark. NULL: the replica did not respond. */
+ * damaged one. '|' marks the high watermark, and '>' an offset that is yet to be refetched. NULL: the replica did not
+ * respond. */
 struct logs {
     struct stele_replica_log items[NODES];
     struct stele_epoch_start epochs[NODES][OFFSETS_MAX];
@@ -22,6 +27,11 @@ static void add_log(struct logs *logs, int32_t node_id, const char *text)
     for (; *text != 0; text++) {
         if (*text == '|') {
             log.high_watermark = log.end_offset;
+            continue;
+        }
+        if (*text == '>') {
+            log.high_watermark = stele_max_i64(log.high_watermark, log.end_offset) + 1;
+            log.is_refetching = true;
             continue;
         }
         const int32_t epoch = *text - '0';
@@ -45,6 +55,11 @@ static void parse(struct logs *logs, const char *const texts[NODES])
 
 enum kind { CLEAN, AUTOMATIC, OPERATOR };
 
+static enum kind kind_of(const struct stele_log_choice *choice)
+{
+    return choice->needs_operator ? OPERATOR : choice->is_clean ? CLEAN : AUTOMATIC;
+}
+
 static void test_choice(void **unused)
 {
     static const struct {
@@ -67,6 +82,8 @@ static void test_choice(void **unused)
         {"unless an election discarded them", "", "1", {"4|66", NULL, "444|"}, 6, 1, AUTOMATIC, 0},
         {"an emptied log loses to later records", "", "12", {"---", "44444", NULL}, 0, 2, AUTOMATIC, 3},
         {"deleted records do not come back", "", "12", {"44", "----", NULL}, 0, 2, AUTOMATIC, 4},
+        {"nor after a clean election", "12", "", {"44444", "--44", NULL}, 0, 1, CLEAN, 2},
+        {"but there only a member's start counts", "1", "", {"44444", "--44", NULL}, 0, 1, CLEAN, 0},
         {"a missing tail does not count", "", "12", {"4xxx", "44", NULL}, 0, 2, AUTOMATIC, 0},
         {"intact before damaged", "", "12", {"4x4", "444", NULL}, 0, 2, AUTOMATIC, 0},
         {"a gap that reaches into an uncommitted tail", "", "12", {"4xx|x6", "455", NULL}, 0, 2, AUTOMATIC, 0},
@@ -81,18 +98,69 @@ static void test_choice(void **unused)
     (void)unused;
     for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
         const struct stele_partition_state state = {.leader_id = STELE_NO_NODE,
+                                                    .last_leader_id = STELE_NO_NODE,
                                                     .replicas = set_of_text("123"),
                                                     .elr = set_of_text(cases[i].elr),
                                                     .last_known_elr = set_of_text(cases[i].last_known),
                                                     .unclean_epoch = cases[i].unclean_epoch};
         struct logs logs;
         parse(&logs, cases[i].logs);
-        const struct stele_log_choice choice = stele_log_choose(&state, logs.items, logs.count);
-        const enum kind kind = choice.is_clean ? CLEAN : choice.needs_operator ? OPERATOR : AUTOMATIC;
+        const struct stele_log_choice choice = stele_log_choose(&state, logs.items, logs.count, STELE_CONSENT_NONE);
+        const enum kind kind = kind_of(&choice);
         if (choice.log->node_id != cases[i].leader_id || kind != cases[i].kind ||
             choice.start_offset != cases[i].start_offset)
             fail_msg("%s: leader %d, kind %d, start offset %d", cases[i].name, (int)choice.log->node_id, (int)kind,
                      (int)choice.start_offset);
+    }
+}
+
+/* `leaders`: who is elected without consent, with the setting and by an operator; 0: nobody. */
+static void test_incomplete_logs(void **unused)
+{
+    static const struct {
+        const char *name, *elr, *last_known, *logs[NODES];
+        int32_t last_leader_id, leaders[3];
+        bool is_clean;
+    } cases[] = {
+        {"a follower with a hole, alone", "12", "", {NULL, "4x44|", NULL}, 1, {0, 0, 2}, false},
+        {"and beside a short intact log", "12", "", {NULL, "4x44|", "44|"}, 1, {0, 3, 2}, false},
+        {"and beside an empty log", "12", "", {NULL, "4x44|", ""}, 1, {0, 0, 2}, false},
+        {"and the last leader was wiped", "", "12", {"", "4x44|", "4"}, 1, {0, 3, 2}, false},
+        {"an intact ELR member before the last leader", "12", "", {"4x4|44", "444|", NULL}, 1, {2, 2, 2}, true},
+        {"an intact last known member before it", "", "12", {"4x4|4", "444|", "4"}, 1, {2, 2, 2}, false},
+        {"the last leader, alone in the ELR", "1", "", {"4x44|", NULL, NULL}, 1, {1, 1, 1}, true},
+        {"the last leader, with an ELR member absent", "12", "", {"4x44|", NULL, "44|"}, 1, {1, 1, 1}, true},
+        {"every log has a hole", "23", "", {"x444|", "4x44|4", "44x4|"}, 3, {3, 3, 3}, true},
+        {"every log has a hole, after a crash", "", "123", {"x444|", "4x44|", "444x|"}, 3, {3, 3, 3}, false},
+        {"the same with a replica absent", "", "23", {NULL, "4x44|", "44x4|"}, 3, {0, 3, 3}, false},
+        {"the last leader became shorter", "", "12", {"4x|", "x4|44", "x"}, 1, {0, 0, 2}, false},
+        {"the last leader was rolled back in the ELR", "1", "2", {"4x|", "x444|", "x"}, 1, {0, 0, 2}, false},
+        {"the last leader is not recorded", "", "12", {"4x|", "x444|", "x"}, STELE_NO_NODE, {2, 2, 2}, false},
+        {"refetching, and its source was wiped", "", "12", {"", "44>>", ""}, 1, {0, 0, 2}, false},
+        {"the same before its first fetch", "", "12", {"", ">>>>", ""}, 1, {0, 1, 1}, false},
+        {"an ELR member's high watermark lags", "2", "1", {"444|", "x4|44", "4"}, 1, {0, 1, 2}, false},
+        {"and the intact log has all of its records", "2", "1", {"444|4", "x4|44", "4"}, 1, {1, 1, 1}, false},
+        {"the last leader's files were removed", "", "12", {"xxxx|", "4x44|", "x"}, 1, {0, 0, 2}, false},
+        {"the same before level 6", "", "12", {"", "44>>", ""}, STELE_NO_NODE, {0, 0, 2}, false},
+        {"refetching, and its source is back", "", "12", {"4444|", "44>>", NULL}, 1, {1, 1, 1}, false},
+        {"refetching, and its source has a hole", "", "12", {"4|x44", "44>>", "4"}, 1, {1, 1, 1}, false},
+    };
+    (void)unused;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases) * 3; i++) {
+        const size_t at = i / 3;
+        const struct stele_partition_state state = {.leader_id = STELE_NO_NODE,
+                                                    .last_leader_id = cases[at].last_leader_id,
+                                                    .replicas = set_of_text("123"),
+                                                    .elr = set_of_text(cases[at].elr),
+                                                    .last_known_elr = set_of_text(cases[at].last_known)};
+        struct logs logs;
+        parse(&logs, cases[at].logs);
+        const struct stele_log_choice choice =
+            stele_log_choose(&state, logs.items, logs.count, (enum stele_consent)(i % 3));
+        const int32_t leader_id = choice.needs_operator ? 0 : choice.log->node_id;
+        if (leader_id != cases[at].leaders[i % 3] || choice.is_clean != cases[at].is_clean)
+            fail_msg("%s, consent %d: leader %d, clean %d", cases[at].name, (int)(i % 3), (int)leader_id,
+                     (int)choice.is_clean);
     }
 }
 
@@ -125,8 +193,10 @@ static void test_loss(void **unused)
     }
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_choice), cmocka_unit_test(test_loss)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_choice), cmocka_unit_test(test_incomplete_logs),
+                                       cmocka_unit_test(test_loss)};
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -620,13 +620,6 @@ static void test_table(void **state)
     assert_int_equal(view.nodes[1].node_id, 6);
     assert_int_equal(view.nodes[1].node_epoch, epoch_of(f, 6));
     assert_true(view.nodes[1].is_active);
-    struct stele_registry copy;
-    stele_registry_init(&copy, &f->mem.mem, SETTINGS);
-    assert_ok(stele_registry_copy(&copy, &f->registry));
-    assert_int_equal(copy.count, 19);
-    assert_int_equal(stele_registry_find(&copy, 19)->node_epoch, epoch_of(f, 19));
-    assert_int_equal(stele_registry_deadline(&copy), INT64_MAX);
-    stele_registry_deinit(&copy);
 }
 
 /* The table has its bound, for registering and for replaying. */
@@ -648,8 +641,6 @@ static void test_bound(void **state)
 static void test_no_memory(void **state)
 {
     struct fixture *f = *state;
-    struct stele_registry copy;
-    stele_registry_init(&copy, &f->mem.mem, SETTINGS);
     for (int32_t i = 0; i < 20; i++) {
         const struct stele_node_request request = request_of(i, 1);
         stele_test_mem_fail(&f->mem, 1, false);
@@ -662,11 +653,6 @@ static void test_no_memory(void **state)
         }
         assert_int_equal(f->registry.count, i + 1);
     }
-    stele_test_mem_fail(&f->mem, 1, false);
-    assert_int_equal(stele_registry_copy(&copy, &f->registry), STELE_NO_MEMORY);
-    assert_int_equal(copy.count, 0);
-    assert_ok(stele_registry_copy(&copy, &f->registry));
-    stele_registry_deinit(&copy);
 }
 
 int main(void)

@@ -3,6 +3,7 @@
 #include "base/crc32c.h"
 #include "base/cursor.h"
 #include "proto/record_batch.h"
+#include "storage/files/resync.h"
 
 enum {
     VERSION = 0,
@@ -113,7 +114,7 @@ enum stele_err stele_compaction_file_read(struct stele_env *env, const char *dir
     size_t count = 0;
     enum stele_err err = stele_path_join(path, dir, STELE_COMPACTION_FILE);
     if (err == STELE_OK)
-        err = stele_vfs_read_whole(env->vfs, env->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &bytes, &count);
+        err = stele_stored_read_whole(env->vfs, env->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &bytes, &count);
     if (err != STELE_OK)
         return err == STELE_TOO_LARGE ? STELE_CORRUPT : err;
     err = stele_compaction_file_parse(env->mem, bytes, count, out_file);
@@ -228,8 +229,8 @@ enum stele_err stele_compacted_segment_check(struct stele_vfs *vfs, const char *
     if (err == STELE_OK && bytes != segment->bytes)
         err = STELE_CORRUPT;
     if (err == STELE_OK && bytes > 0) {
-        err = stele_file_read(file, header, sizeof(header), segment->last_pos);
-        if (err == STELE_END || (err == STELE_OK && stele_crc32c(0, header, sizeof(header)) != segment->last_crc))
+        err = stele_stored_read(file, header, sizeof(header), segment->last_pos);
+        if (err == STELE_OK && stele_crc32c(0, header, sizeof(header)) != segment->last_crc)
             err = STELE_CORRUPT;
     }
     vfs->ops->close(file);

@@ -87,7 +87,7 @@ enum stele_err stele_history_append(struct stele_env *env, const char *dir, cons
                           (long long)event->bytes_before);
     else if (event->kind == STELE_HISTORY_DELETE && event->end_offset > 0)
         bytes += snprintf(line + bytes, sizeof(line) - (size_t)bytes, " %lld", (long long)event->end_offset);
-    line[bytes++] = '\n';
+    bytes += snprintf(line + bytes, sizeof(line) - (size_t)bytes, " +\n");
     return append_line(env, dir, line, (size_t)bytes);
 }
 
@@ -96,38 +96,9 @@ enum stele_err stele_history_create(struct stele_env *env, const char *dir)
     return append_line(env, dir, "", 0);
 }
 
-enum stele_err stele_history_sync(struct stele_env *env, const char *dir)
+enum stele_err stele_history_adopt(struct stele_env *env, const char *dir)
 {
-    char path[STELE_PATH_BYTES];
-    struct stele_file *file = NULL;
-    enum stele_err err = stele_path_join(path, dir, STELE_HISTORY_FILE);
-    if (err == STELE_OK)
-        err = env->vfs->ops->open(env->vfs, path, STELE_OPEN_WRITE, &file);
-    if (err != STELE_OK)
-        return err == STELE_NOT_FOUND ? STELE_OK : err;
-    err = stele_sync_marked(file, dir);
-    env->vfs->ops->close(file);
-    return err == STELE_OK ? env->vfs->ops->sync_dir(env->vfs, dir) : err;
-}
-
-void stele_history_set_gap(struct stele_env *env, const char *dir, bool has_gap)
-{
-    char path[STELE_PATH_BYTES];
-    struct stele_file *file = NULL;
-    if (stele_history_has_gap(env, dir) == has_gap || stele_path_join(path, dir, STELE_HISTORY_GAP_FILE) != STELE_OK)
-        return;
-    if (!has_gap)
-        (void)env->vfs->ops->unlink(env->vfs, path);
-    else if (env->vfs->ops->open(env->vfs, path, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file) == STELE_OK)
-        env->vfs->ops->close(file);
-}
-
-bool stele_history_has_gap(struct stele_env *env, const char *dir)
-{
-    char path[STELE_PATH_BYTES];
-    struct stele_stat stat;
-    return stele_path_join(path, dir, STELE_HISTORY_GAP_FILE) == STELE_OK &&
-           env->vfs->ops->stat(env->vfs, path, &stat) == STELE_OK;
+    return append_line(env, dir, "+\n", 2);
 }
 
 static int index_of(const char *const *words, int count, const char *word, size_t bytes)
@@ -170,6 +141,37 @@ static bool parse_line(const char *line, size_t bytes, struct stele_history_even
            stele_text_number(word[3], count[3], &out_event->bytes);
 }
 
+/* A crash can put anything in place of the end of a line. */
+static bool is_printable(const char *line, size_t bytes)
+{
+    while (bytes > 0 && line[bytes - 1] >= ' ' && line[bytes - 1] <= 'z')
+        bytes--;
+    return bytes == 0;
+}
+
+bool stele_history_is_foreign(struct stele_env *env, const char *dir)
+{
+    char path[STELE_PATH_BYTES], tail[4 * LINE_BYTES_MAX];
+    struct stele_history_event event;
+    struct stele_file *file = NULL;
+    int64_t end = 0;
+    if (stele_path_join(path, dir, STELE_HISTORY_FILE) != STELE_OK ||
+        env->vfs->ops->open(env->vfs, path, STELE_OPEN_READ, &file) != STELE_OK)
+        return false;
+    enum stele_err err = env->vfs->ops->size(file, &end);
+    size_t bytes = stele_min_size((size_t)end, sizeof(tail));
+    if (err == STELE_OK)
+        err = stele_file_read(file, tail, bytes, end - (int64_t)bytes);
+    env->vfs->ops->close(file);
+    struct stele_text_scan lines = {.at = tail, .end = tail + (err == STELE_OK ? bytes : 0)};
+    bool is_foreign = false;
+    for (const char *line; stele_text_line(&lines, &line, &bytes) && lines.at[-1] == '\n';)
+        is_foreign = bytes > 0 && line[bytes - 1] == '+'
+                         ? false
+                         : is_foreign || (is_printable(line, bytes) && parse_line(line, bytes, &event));
+    return is_foreign;
+}
+
 enum stele_err stele_history_read(struct stele_env *env, const char *dir,
                                   void (*each)(void *arg, const struct stele_history_event *event), void *arg)
 {
@@ -180,7 +182,7 @@ enum stele_err stele_history_read(struct stele_env *env, const char *dir,
     struct stele_history_event event;
     enum stele_err err = stele_path_join(path, dir, STELE_HISTORY_FILE);
     if (err == STELE_OK)
-        err = stele_vfs_read_whole(env->vfs, env->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX * 2, &text, &count);
+        err = stele_stored_read_whole(env->vfs, env->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX * 2, &text, &count);
     if (err == STELE_NOT_FOUND)
         return STELE_OK;
     if (err != STELE_OK)

@@ -1,16 +1,14 @@
 /* Why segments came and went: one small append-only text file beside the segments, "stele-history", a line an event:
  * wall_ms SP kind SP offset SP bytes SP reason; a clean adds SP end_offset SP bytes_before, and a deletion may add SP
- * end_offset. Every release ignores further words. Kafka ignores the name (no dot). Kept short: above 1 MiB the older
- * half is dropped. */
+ * end_offset. Every release ignores further words. Releases that keep stele-log-state end each line with SP "+". Kafka
+ * ignores the name (no dot). Kept short: above 1 MiB the older half is dropped. The file has no checksum and is not
+ * synced, so it only explains. */
 #ifndef STELE_STORAGE_HISTORY_H
 #define STELE_STORAGE_HISTORY_H
 
 #include "base/env.h"
 
 #define STELE_HISTORY_FILE "stele-history"
-/* An empty file. It exists while the last deletion from the front of the log has no entry, because the disk was full.
- */
-#define STELE_HISTORY_GAP_FILE "stele-history-gap"
 
 /* STELE_REASON(NAME, "text") */
 #define STELE_REASONS(R)                                                                                               \
@@ -33,7 +31,8 @@
     R(SNAPSHOT, "a snapshot of the metadata was taken")                                                                \
     R(REPAIRED, "fetched from another replica")                                                                        \
     R(COMPACTED, "compacted")                                                                                          \
-    R(GAP, "the log ended in a gap that compaction left")
+    R(GAP, "the log ended in a gap that compaction left")                                                              \
+    R(SET_ASIDE, "set aside to be fetched again")
 
 enum stele_reason {
 #define R(name, text) STELE_REASON_##name,
@@ -72,13 +71,10 @@ STELE_MUST_CHECK enum stele_err stele_history_append(struct stele_env *env, cons
                                                      const struct stele_history_event *event);
 /** Creates the file if it is missing; not synced. */
 STELE_MUST_CHECK enum stele_err stele_history_create(struct stele_env *env, const char *dir);
-/** Syncs the file and its name: for the lines that recovery acts on, deletions from the front of a log before they are
- * carried out and damaged ranges. A missing file is fine. */
-STELE_MUST_CHECK enum stele_err stele_history_sync(struct stele_env *env, const char *dir);
-/** Creates or removes STELE_HISTORY_GAP_FILE. Best effort: without the file, recovery may refill a log needlessly. */
-void stele_history_set_gap(struct stele_env *env, const char *dir, bool has_gap);
-/** False also on an error. */
-bool stele_history_has_gap(struct stele_env *env, const char *dir);
+/** Whether an older release wrote the last event. False also if that cannot be read. */
+bool stele_history_is_foreign(struct stele_env *env, const char *dir);
+/** Appends a line without an event, after which the history is not foreign. */
+STELE_MUST_CHECK enum stele_err stele_history_adopt(struct stele_env *env, const char *dir);
 /** Calls `each` for every whole line; lines that do not parse are skipped. A missing file is empty. */
 STELE_MUST_CHECK enum stele_err stele_history_read(struct stele_env *env, const char *dir,
                                                    void (*each)(void *arg, const struct stele_history_event *event),

@@ -39,17 +39,46 @@ enum stele_err stele_sync_marked(struct stele_file *file, const char *dir)
     return err;
 }
 
+enum stele_err stele_stored_read(struct stele_file *file, void *out_bytes, size_t bytes, int64_t pos)
+{
+    int64_t size = 0;
+    enum stele_err err = stele_file_read(file, out_bytes, bytes, pos);
+    if (err == STELE_IO)
+        err = stele_file_read(file, out_bytes, bytes, pos);
+    const bool is_unreadable = err == STELE_IO && file->vfs->ops->size(file, &size) == STELE_OK;
+    return is_unreadable || err == STELE_END ? STELE_CORRUPT : err;
+}
+
+enum stele_err stele_stored_read_whole(struct stele_vfs *vfs, struct stele_mem *mem, int tag, const char *path,
+                                       size_t bytes_max, uint8_t **out_bytes, size_t *out_count)
+{
+    struct stele_file *file = NULL;
+    enum stele_err err = stele_vfs_read_whole(vfs, mem, tag, path, bytes_max, out_bytes, out_count);
+    if (err == STELE_IO)
+        err = stele_vfs_read_whole(vfs, mem, tag, path, bytes_max, out_bytes, out_count);
+    if (err != STELE_IO || vfs->ops->open(vfs, path, STELE_OPEN_READ, &file) != STELE_OK)
+        return err;
+    vfs->ops->close(file);
+    return STELE_CORRUPT;
+}
+
 static enum stele_err write_over(struct stele_file *file, uint8_t *piece)
 {
-    for (int64_t pos = 0;;) {
-        size_t count = 0;
-        enum stele_err err = file->vfs->ops->pread(file, piece, PIECE_BYTES, pos, &count);
-        if (err == STELE_OK && count > 0)
-            err = stele_file_write(file, piece, count, pos);
-        if (err != STELE_OK || count == 0)
-            return err;
-        pos += (int64_t)count;
+    int64_t end = 0, slow_end = 0; /* up to there it reads single sectors */
+    enum stele_err err = file->vfs->ops->size(file, &end);
+    for (int64_t pos = 0; pos < end && err == STELE_OK;) {
+        const int64_t count = stele_min_i64(end - pos, pos < slow_end ? STELE_SECTOR_BYTES : PIECE_BYTES);
+        err = stele_stored_read(file, piece, (size_t)count, pos);
+        if (err == STELE_CORRUPT && pos >= slow_end)
+            slow_end = pos + count;
+        else
+            pos += count;
+        if (err == STELE_OK)
+            err = stele_file_write(file, piece, (size_t)count, pos - count);
+        else if (err == STELE_CORRUPT)
+            err = STELE_OK;
     }
+    return err;
 }
 
 enum stele_err stele_resync_file(struct stele_env *env, const char *dir, const char *name)

@@ -19,14 +19,23 @@
 
 #define STELE_SYNC_FAILED_FILE "stele-sync-failed"
 
+enum { STELE_SECTOR_BYTES = 512 };
+
 /** Syncs `file`, one of the partition in `dir`; a failure leaves the mark. May run in a job. */
 STELE_MUST_CHECK enum stele_err stele_sync_marked(struct stele_file *file, const char *dir);
+/** Reads exactly `bytes` that were stored before. A read that fails twice while the file can still be examined has met
+ * an unreadable sector. Errors: CORRUPT (that, or the file is too short), IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_stored_read(struct stele_file *file, void *out_bytes, size_t bytes, int64_t pos);
+/** stele_vfs_read_whole, with CORRUPT for an unreadable sector. */
+STELE_MUST_CHECK enum stele_err stele_stored_read_whole(struct stele_vfs *vfs, struct stele_mem *mem, int tag,
+                                                        const char *path, size_t bytes_max, uint8_t **out_bytes,
+                                                        size_t *out_count);
 /** Leaves the mark in `dir`. Errors: IO, NO_SPACE. */
 STELE_MUST_CHECK enum stele_err stele_resync_mark(struct stele_vfs *vfs, const char *dir);
 /** Whether it is there. Errors: IO. */
 STELE_MUST_CHECK enum stele_err stele_resync_is_due(struct stele_vfs *vfs, const char *dir, bool *out_is_due);
-/** Writes the bytes of DIR/NAME over themselves and syncs them. A missing file is fine. Errors: IO (also of a read:
- * what cannot be read cannot be saved), NO_SPACE, NO_MEMORY. */
+/** Writes the bytes of DIR/NAME over themselves and syncs them. A missing file and an unreadable sector are fine.
+ * Errors: IO, NO_SPACE, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_resync_file(struct stele_env *env, const char *dir, const char *name);
 /** Takes the mark away, after all that is in doubt was written anew. */
 STELE_MUST_CHECK enum stele_err stele_resync_done(struct stele_env *env, const char *dir);

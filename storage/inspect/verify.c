@@ -1,13 +1,13 @@
 /* Walks what is to be verified: every file of a partition is held against its log, every checkpoint of a log directory
  * against the logs. The batches of a segment are read once into a table; the rest must agree with it. */
 #include "storage/inspect/verify_struct.h"
-#include "storage/segment/segment.h"
+#include "storage/recovery/set_aside.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { FILE_BYTES_MAX = INT32_MAX };
+enum { FILE_BYTES_MAX = INT32_MAX, SECTOR_BYTES = 4096 };
 
 void stele_verify__found(struct stele_verifying *v, enum stele_finding_kind kind, const char *path, int64_t pos,
                          const char *format, ...)
@@ -39,10 +39,47 @@ enum stele_err stele_verify__grow(struct stele_verifying *v, void **inout_array,
     return STELE_OK;
 }
 
+/* Unreadable sectors are a finding and read as zeros, so that the rest of the file is still verified. Without one,
+ * the failure was the disk's and stays an error. */
+static enum stele_err read_by_sector(struct stele_verifying *v, const char *path, uint8_t **out_bytes,
+                                     size_t *out_count)
+{
+    struct stele_vfs *vfs = v->env->vfs;
+    struct stele_file *file = NULL;
+    int64_t size = 0;
+    enum stele_err err = vfs->ops->open(vfs, path, STELE_OPEN_READ, &file);
+    if (err != STELE_OK)
+        return err;
+    err = vfs->ops->size(file, &size);
+    uint8_t *bytes = err == STELE_OK ? stele_mem_raw(v->env->mem, STELE_MEM_TOOL, (size_t)size + 1) : NULL;
+    bool was_readable = true, has_found = false;
+    for (int64_t pos = 0; bytes != NULL && pos < size; pos += SECTOR_BYTES) {
+        const size_t count = (size_t)stele_min_i64(SECTOR_BYTES, size - pos);
+        const bool is_readable = stele_file_read(file, bytes + pos, count, pos) == STELE_OK;
+        if (!is_readable)
+            memset(bytes + pos, 0, count);
+        if (!is_readable && was_readable)
+            stele_verify__found(v, STELE_FINDING_DAMAGE, path, pos, "the disk cannot read the sector");
+        was_readable = is_readable;
+        has_found |= !is_readable;
+    }
+    vfs->ops->close(file);
+    if (!has_found) {
+        stele_mem_free(v->env->mem, bytes);
+        return bytes == NULL && err == STELE_OK ? STELE_NO_MEMORY : STELE_IO;
+    }
+    bytes[size] = 0;
+    *out_bytes = bytes;
+    *out_count = (size_t)size;
+    return STELE_OK;
+}
+
 enum stele_err stele_verify__read(struct stele_verifying *v, const char *path, uint8_t **out_bytes, size_t *out_count)
 {
     enum stele_err err =
         stele_vfs_read_whole(v->env->vfs, v->env->mem, STELE_MEM_TOOL, path, FILE_BYTES_MAX, out_bytes, out_count);
+    if (err == STELE_IO)
+        err = read_by_sector(v, path, out_bytes, out_count);
     if (err == STELE_OK) {
         v->report->files++;
         v->report->bytes += (int64_t)*out_count;
@@ -126,11 +163,19 @@ static bool is_metadata_snapshot(const char *name, int64_t *out_epoch)
 static enum stele_err see_file(struct stele_verifying *v, const char *name, const char *path)
 {
     const char *suffix;
+    struct stele_aside_name aside;
     int64_t offset, epoch;
     v->has_swap_file = v->has_swap_file || ends_with(name, ".swap");
     if (ends_with(name, ".deleted") || ends_with(name, ".cleaned") || ends_with(name, ".swap") ||
         ends_with(name, ".tmp") || ends_with(name, ".part")) {
         stele_verify__found(v, STELE_FINDING_CRASH, path, -1, "a leftover of a deletion, a clean or a crash");
+        return STELE_OK;
+    }
+    if (stele_aside_name_parse(name, &aside)) {
+        v->has_aside |= !aside.is_kept;
+        stele_verify__found(v, STELE_FINDING_CRASH, path, -1,
+                            aside.is_kept ? "set aside and never refetched: salvage or delete it"
+                                          : "set aside until the replica has refetched it");
         return STELE_OK;
     }
     if (is_metadata_snapshot(name, &epoch))
@@ -201,7 +246,7 @@ static void begin(struct stele_verifying *v, const char *dir, const char *topic,
     v->has_next = false;
     v->has_epoch_file = v->is_epoch_file_bad = v->is_epoch_told = v->was_lost = false;
     stele_verify__points_of(v, topic, partition);
-    v->has_swap_file = false;
+    v->has_swap_file = v->has_aside = false;
 }
 
 static enum stele_err read_segments(struct stele_verifying *v)
@@ -234,7 +279,7 @@ static enum stele_err verify_partition(struct stele_verifying *v, const char *di
         err = stele_verify__epochs(v);
     if (err == STELE_OK)
         err = check_metadata(v, topic);
-    if (err == STELE_OK && v->base_count > 0 && v->log_dir != NULL && !v->was_lost)
+    if (err == STELE_OK && v->base_count > 0 && v->log_dir != NULL && !v->was_lost && !v->has_aside)
         stele_verify__points_compare(v);
     if (err == STELE_OK && is_named && v->log_dir != NULL)
         stele_verify__points_missing(v, topic);

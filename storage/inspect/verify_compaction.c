@@ -1,35 +1,23 @@
 /* Where a partition may have gaps, by its compaction state, and whether its segments are those that the state lists. */
 #include "base/crc32c.h"
 #include "storage/files/history.h"
+#include "storage/files/log_state.h"
 #include "storage/inspect/verify_struct.h"
-
-struct history_summary {
-    bool has_swap;
-    int64_t deleted_base; /* the highest; -1: none */
-};
-
-static void summarize(void *arg, const struct stele_history_event *event)
-{
-    struct history_summary *summary = arg;
-    summary->has_swap = summary->has_swap || event->kind == STELE_HISTORY_CLEAN;
-    if (event->kind == STELE_HISTORY_DELETE && event->reason != STELE_REASON_TRUNCATED)
-        summary->deleted_base = stele_max_i64(summary->deleted_base, event->offset);
-}
 
 enum stele_err stele_verify__compaction_load(struct stele_verifying *v)
 {
     char path[STELE_PATH_BYTES];
-    struct history_summary history = {.deleted_base = -1};
+    struct stele_log_state state = STELE_LOG_STATE_NONE;
     stele_mem_free(v->env->mem, v->compaction.segments);
     v->compaction = (struct stele_compaction_file){.segments = NULL};
     enum stele_err err = stele_path_join(path, v->dir, STELE_COMPACTION_FILE);
     if (err == STELE_OK)
-        err = stele_history_read(v->env, v->dir, summarize, &history);
-    if (err == STELE_OK || err == STELE_TOO_LARGE)
+        err = stele_log_state_read(v->env->vfs, v->dir, &state);
+    if (err == STELE_OK)
         err = stele_compaction_file_read(v->env, v->dir, &v->compaction);
     if (err != STELE_OK && err != STELE_NOT_FOUND && err != STELE_CORRUPT)
         return err;
-    const bool is_lost = err == STELE_CORRUPT || (err == STELE_NOT_FOUND && history.has_swap);
+    const bool is_lost = err == STELE_CORRUPT || (err == STELE_NOT_FOUND && state.cleaned_to > 0);
     if (is_lost)
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "the file is %s, so gaps cannot be told from lost data",
                             err == STELE_CORRUPT ? "corrupt" : "missing although the log was cleaned");
@@ -37,8 +25,8 @@ enum stele_err stele_verify__compaction_load(struct stele_verifying *v)
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "the state of the offsets below %lld was lost",
                             (long long)v->compaction.lost_below);
     v->report->files += err == STELE_OK;
-    v->deleted_base =
-        v->compaction.count > 0 && stele_history_has_gap(v->env, v->dir) ? INT64_MAX : history.deleted_base;
+    const bool is_front_known = state.first_base >= 0 && !state.may_be_old && !stele_history_is_foreign(v->env, v->dir);
+    v->deleted_base = is_front_known ? state.first_base - 1 : INT64_MAX;
     /* Kafka keeps no such file, and a log that its cleaner checkpoint names may have gaps anywhere. */
     v->allows_any_gap =
         v->options->is_compacted || is_lost || (err == STELE_NOT_FOUND && v->point[STELE_POINT_CLEANER] >= 0);

@@ -77,6 +77,7 @@ struct stele_verifying {
     int64_t deleted_base; /* segments up to this base were deleted on purpose */
     bool allows_any_gap;  /* also between segments, without an entry of the state */
     bool has_swap_file;
+    bool has_aside; /* the checkpoints may still describe the log that was set aside */
 
     /* of the segment */
     struct stele_seen_batch *batches;

@@ -1,7 +1,10 @@
 #include "storage/log/epoch_cache.h"
 
 #include "base/check.h"
+#include "base/crc32c.h"
+#include "base/cursor.h"
 #include "storage/files/checkpoint.h"
+#include "storage/files/resync.h"
 #include "storage/files/text_scan.h"
 
 #include <stdio.h>
@@ -96,6 +99,24 @@ int32_t stele_epoch_cache_epoch_at(const struct stele_epoch_cache *cache, int64_
     return -1;
 }
 
+bool stele_epoch_cache_contradicts(const struct stele_epoch_cache *cache, int64_t offset, int32_t epoch)
+{
+    const int32_t known = stele_epoch_cache_epoch_at(cache, offset);
+    return known >= 0 && epoch != -1 && epoch != known;
+}
+
+int64_t stele_epoch_cache_checksum(const struct stele_epoch_cache *cache)
+{
+    uint8_t bytes[12];
+    uint32_t crc = 0;
+    for (int i = 0; i < cache->count; i++) {
+        stele_put_i32(bytes, cache->entries[i].epoch);
+        stele_put_i64(bytes + 4, cache->entries[i].start_offset);
+        crc = stele_crc32c(crc, bytes, sizeof(bytes));
+    }
+    return (int64_t)crc + 1;
+}
+
 void stele_epoch_cache_end_offset(const struct stele_epoch_cache *cache, int32_t epoch, int64_t log_end_offset,
                                   int32_t *out_epoch, int64_t *out_end_offset)
 {
@@ -160,7 +181,7 @@ enum stele_err stele_epoch_cache_load(struct stele_epoch_cache *cache, struct st
     cache->count = 0;
     enum stele_err err = stele_path_join(path, dir, STELE_LEADER_EPOCH_FILE);
     if (err == STELE_OK)
-        err = stele_vfs_read_whole(vfs, cache->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &text, &count);
+        err = stele_stored_read_whole(vfs, cache->mem, STELE_MEM_LOG, path, FILE_BYTES_MAX, &text, &count);
     if (err == STELE_NOT_FOUND)
         return STELE_OK;
     if (err == STELE_TOO_LARGE)

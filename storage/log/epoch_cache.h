@@ -35,6 +35,10 @@ void stele_epoch_cache_clear(struct stele_epoch_cache *cache);
 int32_t stele_epoch_cache_latest(const struct stele_epoch_cache *cache); /* -1 none */
 /** The epoch of the batch at `offset`, -1 when unknown. */
 int32_t stele_epoch_cache_epoch_at(const struct stele_epoch_cache *cache, int64_t offset);
+/** Whether a batch at `offset` cannot have `epoch`. False if either epoch is not known. */
+bool stele_epoch_cache_contradicts(const struct stele_epoch_cache *cache, int64_t offset, int32_t epoch);
+/** Of the entries; never 0. */
+int64_t stele_epoch_cache_checksum(const struct stele_epoch_cache *cache);
 /** KIP-320's OffsetForLeaderEpoch: the largest known epoch <= `epoch` and its end offset; (-1, -1) when undefined. */
 void stele_epoch_cache_end_offset(const struct stele_epoch_cache *cache, int32_t epoch, int64_t log_end_offset,
                                   int32_t *out_epoch, int64_t *out_end_offset);

@@ -1,5 +1,6 @@
 /* Life, offsets and the helpers that the parts of a log share. Invariants: log.h. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/files/checkpoint.h"
 #include "storage/log/log_struct.h"
 #include "storage/log/producer_pool.h"
@@ -17,7 +18,7 @@ enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_lo
     log->env = open->env;
     log->config = open->config;
     log->last_snapshot = -1;
-    log->suspect_offset = -1;
+    log->state = STELE_LOG_STATE_NONE;
     log->compaction.state = STELE_COMPACTION_NONE;
     log->opened_point = open->recovery_point;
     log->last_flush_ms = stele_env_mono_ms(open->env);
@@ -141,12 +142,20 @@ enum stele_err stele_log__usable(const struct stele_log *log)
     return log->is_failed ? STELE_OFFLINE : log->is_closed ? STELE_CLOSED : STELE_OK;
 }
 
-enum stele_err stele_log__note_event(struct stele_log *log, const struct stele_history_event *event)
+enum stele_err stele_log__write_state(struct stele_log *log, bool syncs)
 {
-    enum stele_err err = stele_history_append(log->env, log->dir, event);
-    if (err != STELE_OK)
+    return stele_log_state_write(log->env->vfs, log->dir, &log->state, syncs);
+}
+
+int64_t stele_log__bound(const struct stele_log *log, int at)
+{
+    return at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : log->log_end_offset;
+}
+
+void stele_log__note_event(struct stele_log *log, const struct stele_history_event *event)
+{
+    if (stele_history_append(log->env, log->dir, event) != STELE_OK)
         stele_trace(log->env, STELE_TRACE_CHECKPOINT_BAD, log->dir, "its history could not be written", 0, 0, 0);
-    return err;
 }
 
 void stele_log__note(struct stele_log *log, enum stele_history_kind kind, int64_t offset, int64_t bytes,
@@ -154,8 +163,7 @@ void stele_log__note(struct stele_log *log, enum stele_history_kind kind, int64_
 {
     struct stele_history_event event = {
         .wall_ms = stele_env_wall_ms(log->env), .kind = kind, .offset = offset, .bytes = bytes, .reason = reason};
-    enum stele_err ignored = stele_log__note_event(log, &event);
-    (void)ignored; /* history explains; no operation fails with it */
+    stele_log__note_event(log, &event);
 }
 
 static enum stele_err snapshot_path(const struct stele_log *log, int64_t offset, const char *suffix,
@@ -207,35 +215,23 @@ enum stele_err stele_log__condemn_snapshot(struct stele_log *log, int64_t base_o
 }
 
 /* Renames may become durable in any order. Of segments deleted from the front a later one must not go for good while an
- * earlier one comes back: recovery would take the hole for a lost tail. So the lines of history go first, durably, and
- * recovery finishes what they say. Without them (a full disk must be freed all the same) `*out_one_by_one`.
+ * earlier one comes back: recovery would take the hole for a lost tail. So the new first base is synced first, and
+ * recovery finishes the deletion. If even that finds no space, the disk must be freed all the same: `*out_one_by_one`.
  *
- * Before the lines the names as they are become durable: what a truncation took from the end must not be all that is
- * left when the front goes and a new end is lost. */
-static enum stele_err note_drops(struct stele_log *log, int from, int to, const enum stele_reason *reasons,
-                                 bool *out_one_by_one)
+ * Before that the names as they are become durable: what a truncation took from the end must not be all that is left
+ * when the front goes and a new end is lost. */
+static enum stele_err record_first_base(struct stele_log *log, int64_t first_base, bool *out_one_by_one)
 {
-    bool is_at_front = from == 0 && reasons[0] != STELE_REASON_TRUNCATED;
-    enum stele_err err = STELE_OK;
-    if (is_at_front && log->has_new_names)
-        err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
-    log->has_new_names = log->has_new_names && (!is_at_front || err != STELE_OK);
-    for (int i = from; i < to && err == STELE_OK; i++) {
-        struct stele_history_event event = {
-            .wall_ms = stele_env_wall_ms(log->env),
-            .kind = STELE_HISTORY_DELETE,
-            .offset = log->segments[i]->base_offset,
-            .bytes = log->segments[i]->bytes,
-            .reason = reasons[i - from],
-            .end_offset = is_at_front && i + 1 < log->segment_count ? log->segments[i + 1]->base_offset : 0};
-        err = stele_log__note_event(log, &event);
-    }
-    if (err == STELE_OK && is_at_front)
-        err = stele_history_sync(log->env, log->dir);
-    *out_one_by_one = err != STELE_OK && is_at_front;
-    if (is_at_front || (from == 0 && err != STELE_OK))
-        stele_history_set_gap(log->env, log->dir, err != STELE_OK);
-    return err == STELE_IO && is_at_front ? err : STELE_OK;
+    enum stele_err err = log->has_new_names ? log->env->vfs->ops->sync_dir(log->env->vfs, log->dir) : STELE_OK;
+    if (err != STELE_OK && err != STELE_NO_SPACE)
+        return err;
+    log->has_new_names = true;
+    log->state.first_base = err == STELE_OK ? first_base : -1;
+    (void)stele_log_state_keep_damage(&log->state, first_base, INT64_MAX);
+    if (STELE_GUARD(120))
+        err = stele_log__write_state(log, true);
+    *out_one_by_one = err != STELE_OK || log->state.first_base < 0;
+    return err == STELE_NO_SPACE && log->state.generation == 0 ? STELE_OK : err;
 }
 
 enum stele_err stele_log__drop_segments(struct stele_log *log, int from, int to, const enum stele_reason *reasons)
@@ -243,7 +239,8 @@ enum stele_err stele_log__drop_segments(struct stele_log *log, int from, int to,
     int64_t due = stele_env_mono_ms(log->env) + stele_min_i64(log->config.file_delete_delay_ms, INT64_MAX / 4);
     bool one_by_one = false;
     stele_log__touch(log);
-    enum stele_err err = note_drops(log, from, to, reasons, &one_by_one);
+    const bool is_at_front = from == 0 && reasons[0] != STELE_REASON_TRUNCATED;
+    enum stele_err err = is_at_front ? record_first_base(log, log->segments[to]->base_offset, &one_by_one) : STELE_OK;
     int dropped = 0;
     for (int i = from; i < to && err == STELE_OK; i++, dropped++) {
         struct stele_segment *seg = log->segments[i];
@@ -261,6 +258,12 @@ enum stele_err stele_log__drop_segments(struct stele_log *log, int from, int to,
         int64_t next = i + 1 < log->segment_count ? log->segments[i + 1]->base_offset : log->log_end_offset;
         log->unlinks[log->unlink_count++] = (struct stele_unlink_due){
             .base_offset = seg->base_offset, .next_offset = next, .bytes = seg->bytes, .due_ms = due};
+        stele_log__note_event(log, &(struct stele_history_event){.wall_ms = stele_env_wall_ms(log->env),
+                                                                 .kind = STELE_HISTORY_DELETE,
+                                                                 .offset = seg->base_offset,
+                                                                 .bytes = seg->bytes,
+                                                                 .reason = reasons[i - from],
+                                                                 .end_offset = is_at_front ? next : 0});
         STELE_METRIC_ADD(log->env->metrics, log_segments_deleted, 1);
         stele_trace(log->env, STELE_TRACE_LOG_SEGMENT_DELETED, log->name, stele_reason_text(reasons[i - from]),
                     seg->base_offset, seg->bytes, 0);
@@ -431,6 +434,11 @@ enum stele_err stele_log_begin_epoch(struct stele_log *log, int32_t epoch, int64
     return stele_epoch_cache_assign(&log->epochs, epoch, offset);
 }
 
+const struct stele_log_aside *stele_log_aside(const struct stele_log *log)
+{
+    return &log->aside;
+}
+
 int stele_log_damaged_count(const struct stele_log *log)
 {
     return log->damaged_count;
@@ -442,14 +450,9 @@ const struct stele_damaged_range *stele_log_damaged(const struct stele_log *log,
     return &log->damaged[index];
 }
 
-int64_t stele_log_suspect_offset(const struct stele_log *log)
-{
-    return log->suspect_offset >= log->log_start_offset ? log->suspect_offset : -1;
-}
-
 int64_t stele_log_damage_offset(const struct stele_log *log)
 {
-    int64_t offset = stele_log_suspect_offset(log);
+    int64_t offset = -1;
     for (int i = 0; i < log->damaged_count; i++) {
         int64_t first_offset = stele_max_i64(log->damaged[i].first_offset, log->log_start_offset);
         offset = offset < 0 ? first_offset : stele_min_i64(offset, first_offset);

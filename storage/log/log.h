@@ -55,9 +55,9 @@ struct stele_recovery_report {
     bool found_damage;  /* an invalid batch below max(recovery point, high watermark): kept, see damaged ranges */
 };
 
-/** Loads and, after an unclean stop, recovers (facts 8; storage/log/recover.c). Runs in a job or at start; makes no use
- * of the file cache. An empty directory becomes a log with an empty active segment at log_start_offset. Errors: IO,
- * NO_SPACE, NO_MEMORY, CORRUPT (with file and way out in `error`). */
+/** Loads and, after an unclean stop, recovers (facts 8; storage/recovery/recover.c). Runs in a job or at start; makes
+ * no use of the file cache. An empty directory becomes a log with an empty active segment at log_start_offset. Errors:
+ * IO, NO_SPACE, NO_MEMORY, CORRUPT (with file and way out in `error`). */
 STELE_MUST_CHECK enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_log **out_log,
                                                struct stele_recovery_report *out_report, struct stele_error *error);
 /** The caller synced the directory after the log was opened. In a new directory that is not done by opening it: it is
@@ -100,8 +100,6 @@ void stele_log_set_config(struct stele_log *log, const struct stele_log_config *
 bool stele_log_is_failed(const struct stele_log *log);
 /** Changes whenever positions in its files become void: at every truncation and every swap. */
 int64_t stele_log_cut_count(const struct stele_log *log);
-/** A slice of it could not be read: the log is FAILED. */
-void stele_log_unreadable(struct stele_log *log);
 /** Raised by whoever knows (one node: the end offset after every append). Lower values are ignored but by truncation.
  */
 void stele_log_set_high_watermark(struct stele_log *log, int64_t offset);
@@ -155,11 +153,16 @@ struct stele_read {
     bool min_one; /* return the first batch even when it is larger than max_bytes */
 };
 
-/** Errors: OFFSET_OUT_OF_RANGE (below start or above end), DAMAGED_RANGE, IO (the log is now FAILED), OFFLINE,
- * NO_MEMORY. An offset at the bound gives an empty slice. */
+/** No CRC covers the base offset and the leader epoch of a batch, so they are verified here for the whole slice, unless
+ * the log is warm at that offset. The slice ends before a corrupt batch, which may be recorded as damage although the
+ * read succeeds. An offset at the bound gives an empty slice. Errors: OFFSET_OUT_OF_RANGE (below start or above end),
+ * DAMAGED_RANGE, IO (the log is now FAILED), OFFLINE, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_read(struct stele_log *log, const struct stele_read *read,
                                                struct stele_slice *out_slice);
 void stele_slice_release(struct stele_slice *slice);
+/** A pinned slice could not be read. Verifies its batches, which blocks, and records the damage. The log is FAILED only
+ * if the disk takes no writes either. */
+void stele_log_slice_unreadable(struct stele_log *log, const struct stele_slice *slice);
 /** To be asked after an append: true when log.write.back.bytes have come since the last time, with the range of the
  * last segment that they are, for sync_range of its file in a job: that may take long. Only a hint is lost with the
  * range. */
@@ -183,27 +186,35 @@ STELE_MUST_CHECK enum stele_err stele_log_aborted(struct stele_log *log, int64_t
                                                   const struct stele_slice *slice, struct stele_aborted_txn **out_txns,
                                                   size_t *out_count);
 
+/** A place between two batches of a segment, and what the next one must be. */
+struct stele_log_cursor {
+    int64_t pos, next_offset;
+    int64_t gaps_below, bound; /* `bound`: where the segment ends */
+    const struct stele_epoch_cache *epochs;
+};
+
 /** A look at a batch whose bytes did not check where they came: the wire may have spoilt them, or they rotted here
  * since a start read them. */
 struct stele_log_doubt {
-    int64_t offset; /* that the batch holds */
+    int64_t offset, end_offset; /* the batches that hold these are verified */
+    int64_t bytes, max_bytes;   /* of those: verified so far, and after which to stop */
 
     /* the log's */
-    int64_t segment_base;
-    int64_t cut_count, gaps_below;
+    int64_t segment_base, cut_count;
+    struct stele_log_cursor cursor;
+    struct stele_epoch_entry epoch;
     struct stele_slice slice;
     struct stele_file *file;
     struct stele_mem *mem;
     enum stele_err err;
-    int64_t bad_pos, first_offset; /* of what does not check; -1: not known */
 };
-/** Errors: END (nothing is there, or damage that is known), DAMAGED_RANGE (met on the way), IO, OFFLINE, NO_MEMORY,
- * NO_SPACE. After OK work is due, in a job, then end. */
+/** Errors: END (nothing is there, or damage that is known), IO, OFFLINE, NO_MEMORY, NO_SPACE. After OK work is due, in
+ * a job, then end. */
 STELE_MUST_CHECK enum stele_err stele_log_doubt_begin(struct stele_log *log, int64_t offset,
                                                       struct stele_log_doubt *out_doubt);
 void stele_log_doubt_work(struct stele_log_doubt *doubt);
-/** Errors: DAMAGED_RANGE: it is bad, and known as damaged now: reads of it are refused, damage_offset names it, and
- * suspect_offset until the log is opened anew. IO, NO_MEMORY. */
+/** Errors: DAMAGED_RANGE: it or a batch just before it is corrupt or unreadable, and known as damaged now. IO (the log
+ * is now FAILED), NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_doubt_end(struct stele_log *log, struct stele_log_doubt *doubt);
 
 struct stele_time_offset {
@@ -327,23 +338,28 @@ STELE_MUST_CHECK enum stele_err stele_log_flush(struct stele_log *log);
 /** Monotonic ms when flush.ms asks for a flush; INT64_MAX when there is nothing to flush. */
 int64_t stele_log_flush_due(const struct stele_log *log);
 
-/** Damaged ranges that recovery kept: [first, last] offsets, the file position where the scan failed, and the one where
+/** Damaged ranges: [first, last] offsets, the file position where the scan failed, and the one where
  * it went on, INT64_MAX when no sound batch of the segment lies behind. */
 struct stele_damaged_range {
     int64_t first_offset, last_offset, segment_base, pos, end_pos;
-    int64_t
-        pos_offset; /* of the batch that belongs at `pos`: first_offset, or less where the log's start lies between */
 };
 int stele_log_damaged_count(const struct stele_log *log);
 const struct stele_damaged_range *stele_log_damaged(const struct stele_log *log, int index);
 
 /** The first offset after the known damaged range that holds `offset`; 0: none holds it. */
 int64_t stele_log_damage_end(const struct stele_log *log, int64_t offset);
-/** Where what is damaged begins: of the known ranges and of what a read met since; -1: nothing is. */
+/** The first offset of known damage; -1: there is none. */
 int64_t stele_log_damage_offset(const struct stele_log *log);
-/** A read met damage that is in no known range yet: opened anew, is_suspect from this offset on, the log knows it. -1:
- * none did. */
-int64_t stele_log_suspect_offset(const struct stele_log *log);
+
+/** The segments that are set aside (storage/recovery/set_aside.h). All zero: there are none. */
+struct stele_log_aside {
+    int count;
+    int64_t bytes;
+    int64_t first_offset, end_offset; /* the lowest base and the highest end */
+    int64_t release_offset;           /* the lowest end */
+};
+/** As the open or the last release found them. Valid as long as the log. */
+const struct stele_log_aside *stele_log_aside(const struct stele_log *log);
 
 /** The part of the log below `offset_max`, also of a FAILED log. */
 struct stele_log_extent stele_log_extent(const struct stele_log *log, int64_t offset_max);

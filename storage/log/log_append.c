@@ -279,6 +279,14 @@ static enum stele_err roll_to(struct stele_log *log, int64_t base_offset, enum s
     const bool needs_history = log->config.cleanup_compact && log->segment_count == 1;
     if (err == STELE_OK && needs_history)
         err = stele_history_create(log->env, log->dir);
+    /* From now on a segment can be deleted, and the file that records it must not need space then. */
+    if (err == STELE_OK && (log->state.generation == 0 || base_offset < log->state.first_roll)) {
+        const int64_t first_roll = log->state.first_roll;
+        log->state.first_roll = stele_min_i64(first_roll, base_offset);
+        err = stele_log__write_state(log, true);
+        if (err != STELE_OK)
+            log->state.first_roll = first_roll;
+    }
     if (err == STELE_OK && (log->is_first_unnamed || needs_history)) /* the new name must not outlive these */
         err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
     if (err != STELE_OK)

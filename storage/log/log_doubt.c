@@ -1,162 +1,240 @@
-/* Batches that a reader or another replica could not use, looked at where they lie. */
-#include "base/check.h"
+/* Verifies batches of an open log, and turns corrupt and unreadable ones into damaged ranges. A job only finds out
+ * whether something is wrong. The event loop then reads that place again to measure it, because the log may have
+ * changed. A base offset is checked against the batch before it, and a leader epoch against the epoch cache. */
+#include "base/guard.h"
 #include "storage/log/log_struct.h"
 #include "storage/segment/batch_order.h"
 #include "storage/segment/scan.h"
 
-/* Also the batches before it since an entry of the index: an offset or an epoch that rotted is told by its neighbours
- * alone, for no checksum covers them. */
-static enum stele_err pin(struct stele_segment *seg, int64_t pos, const struct stele_batch_header *header,
-                          struct stele_log_doubt *doubt)
+/* A job reads up to one buffer more than it verifies. */
+enum { BUFFERS_PER_STEP = 8, BUFFER_BYTES_MIN = 4 << 10, BUFFER_BYTES_MAX = 128 << 10 };
+
+bool stele_log__advance(void *arg, const struct stele_batch_header *header)
 {
-    struct stele_segment_range range = {.pos = pos};
-    enum stele_err err = STELE_OK;
-    if (seg->joint_count == 0)
-        err = stele_segment_range_of(seg, doubt->offset, 0, &range);
+    struct stele_log_cursor *cursor = arg;
+    const struct stele_batch_order order = {cursor->next_offset, cursor->gaps_below, -1};
+    if (stele_batch_place(&order, header) != STELE_BATCH_FOLLOWS || stele_batch_last_offset(header) >= cursor->bound ||
+        (STELE_GUARD(129) &&
+         stele_epoch_cache_contradicts(cursor->epochs, header->base_offset, header->partition_leader_epoch)))
+        return false;
+    cursor->next_offset = stele_batch_last_offset(header) + 1;
+    cursor->pos += STELE_BATCH_PREFIX_BYTES + header->length;
+    return true;
+}
+
+/* The last place before position `pos` whose offset is certain: a batch that agrees with its index entry, the first
+ * batch behind damage, or the start of the segment. */
+static enum stele_err seek_before(struct stele_log *log, int at, int64_t pos, struct stele_log_cursor *cursor)
+{
+    struct stele_segment *seg = log->segments[at];
+    struct stele_offset_entry entry = {.offset = INT64_MAX};
+    struct stele_batch_header header;
+    int64_t ignored = 0;
+    *cursor = (struct stele_log_cursor){.next_offset = seg->base_offset,
+                                        .gaps_below = log->compaction.state.gaps_below,
+                                        .bound = stele_log__bound(log, at),
+                                        .epochs = &log->epochs};
+    enum stele_err err = stele_offset_index_at_pos(&seg->offsets, pos, &entry);
+    for (int64_t below = entry.offset; err == STELE_OK || err == STELE_END || err == STELE_CORRUPT;
+         below = entry.offset) {
+        err = stele_offset_index_lookup(&seg->offsets, stele_max_i64(below, 0) - 1, &entry, &ignored);
+        if (err != STELE_OK || entry.pos <= 0 || entry.offset >= below)
+            break;
+        err = entry.pos < pos ? stele_segment_header_at(seg, entry.pos, &header, &ignored) : STELE_END;
+        if (err == STELE_OK && stele_batch_last_offset(&header) == entry.offset) {
+            cursor->pos = entry.pos;
+            cursor->next_offset = header.base_offset;
+            break;
+        }
+    }
+    for (int i = 0; i < seg->joint_count; i++) {
+        if (seg->joints[i].pos > cursor->pos && seg->joints[i].pos <= pos) {
+            cursor->pos = seg->joints[i].pos;
+            cursor->next_offset = seg->joints[i].offset;
+        }
+    }
+    return err;
+}
+
+/* Moves the cursor from a bad batch to the next valid one, or to the end of the segment. */
+static enum stele_err skip_damage(struct stele_scan *scan, struct stele_log_cursor *cursor)
+{
+    struct stele_scanned batch;
+    enum stele_err err = stele_scan_start(scan, scan->file, cursor->pos, scan->end);
+    while (err == STELE_OK) {
+        struct stele_log_cursor behind = {0, cursor->next_offset + 1, INT64_MAX, cursor->bound, cursor->epochs};
+        err = stele_scan_next(scan, &batch);
+        if (err == STELE_CORRUPT)
+            err = stele_scan_resync(scan, behind.next_offset);
+        else if (err == STELE_OK && batch.pos > cursor->pos && stele_log__advance(&behind, &batch.header))
+            break;
+    }
+    if (err != STELE_OK && err != STELE_END)
+        return err;
+    cursor->pos = err == STELE_OK ? batch.pos : scan->end;
+    cursor->next_offset = err == STELE_OK ? batch.header.base_offset : cursor->bound;
+    return stele_scan_start(scan, scan->file, cursor->pos, scan->end);
+}
+
+/* Records the damage between two places, unless it is known or deleted. Errors: as stele_log__examine. */
+static enum stele_err record(struct stele_log *log, struct stele_segment *seg, const struct stele_log_cursor *from,
+                             const struct stele_log_cursor *to)
+{
+    const struct stele_damaged_range range = {
+        .first_offset = stele_max_i64(stele_log__gap_start(log, from->next_offset), log->log_start_offset),
+        .last_offset = to->next_offset - 1,
+        .segment_base = seg->base_offset,
+        .pos = from->pos,
+        .end_pos = to->pos};
+    enum stele_err err = stele_segment_add_joint(seg, to->next_offset, to->pos);
+    if (err != STELE_OK || range.last_offset < range.first_offset ||
+        (stele_log__is_damaged(log, range.first_offset) && stele_log__is_damaged(log, range.last_offset)))
+        return err;
+    err = stele_log__add_damaged(log, &range);
     if (err != STELE_OK)
         return err;
-    range.pos = stele_min_i64(range.pos, pos);
-    range.bytes = pos + STELE_BATCH_PREFIX_BYTES + header->length - range.pos;
-    err = stele_log__pin_range(seg, &range, &doubt->slice);
+    stele_segment_hides(seg, -1);
+    STELE_METRIC_ADD(log->env->metrics, log_damaged_ranges, 1);
+    stele_trace(log->env, STELE_TRACE_LOG_ROTTED, log->name, stele_cached_file_path(seg->file), range.first_offset,
+                range.last_offset, range.pos);
+    stele_log__note(log, STELE_HISTORY_DAMAGE, from->next_offset, range.end_pos - range.pos, STELE_REASON_DAMAGE);
+    (void)stele_log_state_add_damage(&log->state, range.first_offset, to->next_offset);
+    return stele_log__write_state(log, true) == STELE_IO ? STELE_IO : STELE_DAMAGED_RANGE;
+}
+
+static enum stele_err examine(struct stele_log *log, struct stele_segment *seg, struct stele_scan *scan,
+                              struct stele_log_cursor cursor, int64_t to)
+{
+    struct stele_log_cursor before_gap = cursor; /* before the last batch if that left a gap, otherwise the cursor */
+    struct stele_scanned batch;
+    enum stele_err result = STELE_OK;
+    while (cursor.pos <= to && cursor.pos < seg->bytes) {
+        const struct stele_log_cursor before = cursor;
+        enum stele_err err = stele_scan_next(scan, &batch);
+        if (err == STELE_OK && stele_log__advance(&cursor, &batch.header)) {
+            before_gap = batch.header.base_offset > before.next_offset ? before : cursor;
+            continue;
+        }
+        /* A base offset that has grown looks like a legal gap, until the next batch overlaps it. */
+        if (err == STELE_OK && batch.header.base_offset < cursor.next_offset)
+            cursor = before_gap;
+        const struct stele_log_cursor from = cursor;
+        if (err == STELE_OK || err == STELE_CORRUPT)
+            err = skip_damage(scan, &cursor);
+        if (err == STELE_OK)
+            err = record(log, seg, &from, &cursor);
+        if (err != STELE_OK && err != STELE_DAMAGED_RANGE)
+            return err;
+        result = err == STELE_OK ? result : err;
+        before_gap = cursor;
+    }
+    return result;
+}
+
+enum stele_err stele_log__examine(struct stele_log *log, int at, int64_t from, int64_t to)
+{
+    struct stele_segment *seg = log->segments[at];
+    struct stele_log_cursor cursor;
+    struct stele_file *file = NULL;
+    struct stele_scan scan;
+    enum stele_err err = seek_before(log, at, from, &cursor);
     if (err == STELE_OK)
-        doubt->file = stele_cached_file_send(doubt->slice.file)->file;
-    return err;
+        err = stele_cached_file_pin(seg->file, &file);
+    if (err != STELE_OK)
+        return stele_log__settle_read(log, err);
+    stele_scan_init(&scan, log->env->mem);
+    scan.background_bytes = BUFFER_BYTES_MAX;
+    err = stele_scan_start(&scan, file, cursor.pos, seg->bytes);
+    if (err == STELE_OK)
+        err = examine(log, seg, &scan, cursor, to);
+    stele_scan_deinit(&scan);
+    stele_cached_file_unpin(seg->file);
+    return stele_log__settle_read(log, err);
+}
+
+void stele_log_slice_unreadable(struct stele_log *log, const struct stele_slice *slice)
+{
+    for (int at = 0; at < log->segment_count && stele_log__usable(log) == STELE_OK; at++) {
+        if (log->segments[at]->file == slice->file)
+            (void)stele_log__examine(log, at, slice->pos, slice->pos + (int64_t)slice->bytes - 1);
+    }
+}
+
+enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct stele_log_doubt *doubt)
+{
+    const struct stele_scrub_mark *mark = &log->scrub_mark;
+    struct stele_segment *seg = log->segments[at];
+    struct stele_segment_range range;
+    doubt->segment_base = seg->base_offset;
+    doubt->cut_count = log->cut_count;
+    doubt->mem = log->env->mem;
+    doubt->epoch = (struct stele_epoch_entry){stele_epoch_cache_epoch_at(&log->epochs, doubt->offset), doubt->offset};
+    for (int i = log->epochs.count - 1; i >= 0 && log->epochs.entries[i].start_offset > doubt->offset; i--)
+        doubt->end_offset = stele_min_i64(doubt->end_offset, log->epochs.entries[i].start_offset); /* one epoch a job */
+    const bool is_marked = mark->pos > 0 && mark->offset == doubt->offset && mark->segment_base == seg->base_offset &&
+                           mark->cut_count == log->cut_count;
+    enum stele_err err = stele_segment_range_of(seg, doubt->offset, 0, &range);
+    for (int i = 0; i < seg->joint_count && err == STELE_OK; i++)
+        range.pos = seg->joints[i].offset <= doubt->offset ? stele_max_i64(range.pos, seg->joints[i].pos) : range.pos;
+    if (err == STELE_OK)
+        err = seek_before(log, at, is_marked ? 0 : range.pos + 1, &doubt->cursor);
+    if (is_marked) {
+        doubt->cursor.pos = mark->pos;
+        doubt->cursor.next_offset = mark->offset;
+    }
+    range = (struct stele_segment_range){.pos = doubt->cursor.pos, .bytes = seg->bytes - doubt->cursor.pos};
+    if (err == STELE_OK)
+        err = stele_log__pin_range(seg, &range, &doubt->slice);
+    if (err != STELE_OK || range.bytes <= 0)
+        return err == STELE_OK ? STELE_END : stele_log__settle_read(log, err);
+    doubt->file = stele_cached_file_send(doubt->slice.file)->file;
+    return STELE_OK;
 }
 
 enum stele_err stele_log_doubt_begin(struct stele_log *log, int64_t offset, struct stele_log_doubt *out_doubt)
 {
-    struct stele_batch_header header;
-    struct stele_log_doubt doubt = {.offset = offset,
-                                    .bad_pos = -1,
-                                    .first_offset = -1,
-                                    .cut_count = log->cut_count,
-                                    .gaps_below = log->compaction.state.gaps_below,
-                                    .mem = log->env->mem};
-    int64_t pos = 0;
-    enum stele_err err = stele_log__usable(log);
+    const enum stele_err err = stele_log__usable(log);
     if (err != STELE_OK)
         return err;
     if (offset < log->log_start_offset || offset >= log->log_end_offset || stele_log__is_damaged(log, offset))
         return STELE_END;
-    int at = stele_log__floor(log, offset);
-    err = stele_log__find(log, at, offset, &pos, &header);
-    /* A read that starts in the gap after a segment is served from a later one. */
-    while (err == STELE_END && at + 1 < log->segment_count && log->segments[at + 1]->base_offset <= doubt.gaps_below) {
-        doubt.offset = log->segments[++at]->base_offset;
-        err = stele_log__find(log, at, doubt.offset, &pos, &header);
-    }
-    if (err == STELE_CORRUPT)
-        return stele_log__report_damage(log, log->segments[at], offset, pos);
-    if (err == STELE_OK) {
-        doubt.segment_base = log->segments[at]->base_offset;
-        err = pin(log->segments[at], pos, &header, &doubt);
-    }
-    if (err == STELE_END) /* a gap */
-        return err;
-    if (err != STELE_OK)
-        return stele_log__settle_read(log, err);
-    *out_doubt = doubt;
-    return STELE_OK;
+    const int at = stele_log__first_to_read(log, offset);
+    offset = stele_max_i64(offset, log->segments[at]->base_offset);
+    *out_doubt = (struct stele_log_doubt){.offset = offset, .end_offset = offset + 1, .max_bytes = INT64_MAX};
+    return stele_log__verify_begin(log, at, out_doubt);
 }
 
-/* As recovery takes batches (recover_scan.c): one that it would take too is in no doubt. */
 void stele_log_doubt_work(struct stele_log_doubt *doubt)
 {
+    const struct stele_epoch_cache epochs = {.entries = &doubt->epoch, .count = 1};
+    struct stele_log_cursor *cursor = &doubt->cursor;
     struct stele_scan scan;
     struct stele_scanned batch;
-    /* What precedes the first batch is not known, so it may begin anywhere in the segment. */
-    struct stele_batch_order order = {.next_offset = doubt->segment_base, .gaps_below = INT64_MAX, .epoch = -1};
     stele_scan_init(&scan, doubt->mem);
-    enum stele_err err =
-        stele_scan_start(&scan, doubt->file, doubt->slice.pos, doubt->slice.pos + (int64_t)doubt->slice.bytes);
-    while (err == STELE_OK) {
-        doubt->bad_pos = scan.pos;
+    scan.background_bytes =
+        (size_t)stele_min_i64(stele_max_i64(doubt->max_bytes / BUFFERS_PER_STEP, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX);
+    cursor->epochs = &epochs;
+    enum stele_err err = stele_scan_start(&scan, doubt->file, cursor->pos, cursor->pos + (int64_t)doubt->slice.bytes);
+    while (err == STELE_OK && doubt->bytes < doubt->max_bytes && cursor->next_offset < doubt->end_offset) {
         err = stele_scan_next(&scan, &batch);
-        if (err == STELE_CORRUPT && doubt->bad_pos > doubt->slice.pos)
-            doubt->first_offset = order.next_offset;
-        if (err != STELE_OK)
-            break;
-        const enum stele_batch_place place = stele_batch_place(&order, &batch.header);
-        if (place == STELE_BATCH_LEAVES_GAP)
-            doubt->first_offset = order.next_offset;
-        if (place != STELE_BATCH_FOLLOWS)
+        if (err == STELE_OK && !stele_log__advance(cursor, &batch.header))
             err = STELE_CORRUPT;
-        order = (struct stele_batch_order){.next_offset = stele_batch_last_offset(&batch.header) + 1,
-                                           .gaps_below = doubt->gaps_below,
-                                           .epoch = batch.header.partition_leader_epoch};
+        doubt->bytes += err == STELE_OK && cursor->next_offset > doubt->offset ? batch.bytes : 0;
     }
+    cursor->epochs = NULL;
     stele_scan_deinit(&scan);
-    doubt->err = err == STELE_END ? STELE_OK : err;
-}
-
-/* How far the bad batch at doubt->bad_pos goes, by what follows it. END: nobody knows. */
-static enum stele_err measure(struct stele_log *log, int at, const struct stele_log_doubt *doubt,
-                              struct stele_damaged_range *out_range)
-{
-    struct stele_segment *seg = log->segments[at];
-    struct stele_batch_header header, next;
-    int64_t bytes = 0, ignored = 0;
-    enum stele_err err = stele_segment_header_at(seg, doubt->bad_pos, &header, &bytes);
-    if (err != STELE_OK)
-        return err == STELE_CORRUPT ? STELE_END : err;
-    int64_t first_offset = doubt->first_offset >= 0 ? doubt->first_offset : header.base_offset;
-    if (first_offset <= doubt->gaps_below) /* with the gap before it, from which reads lead here */
-        first_offset = stele_min_i64(first_offset, doubt->offset);
-    const int64_t gap_start = stele_log__gap_start(log, first_offset);
-    struct stele_damaged_range range = {.first_offset = stele_max_i64(gap_start, log->log_start_offset),
-                                        .segment_base = seg->base_offset,
-                                        .pos = doubt->bad_pos,
-                                        .end_pos = doubt->bad_pos + bytes,
-                                        .pos_offset = first_offset};
-    err = stele_segment_header_at(seg, range.end_pos, &next, &ignored);
-    if (err == STELE_OK) {
-        range.last_offset = next.base_offset - 1;
-    } else if (err == STELE_END) {
-        range.last_offset =
-            (at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : log->log_end_offset) - 1;
-        range.end_pos = INT64_MAX;
-    } else {
-        return err == STELE_CORRUPT ? STELE_END : err;
-    }
-    if (range.last_offset < range.first_offset || range.first_offset > doubt->offset)
-        return STELE_END;
-    *out_range = range;
-    return STELE_OK;
-}
-
-/* What recovery will find in any case when the log is opened anew; until then, or where that is not to be, readers of
- * the range are told, and later starts. */
-enum stele_err stele_log__note_damage(struct stele_log *log, int at, const struct stele_log_doubt *doubt)
-{
-    struct stele_segment *seg = log->segments[at];
-    struct stele_damaged_range range = {.first_offset = doubt->offset, .last_offset = doubt->offset};
-    enum stele_err err = measure(log, at, doubt, &range);
-    if (err == STELE_OK)
-        err = stele_log__add_damaged(log, &range);
-    if (err == STELE_OK) {
-        STELE_METRIC_ADD(log->env->metrics, log_damaged_ranges, 1);
-        stele_log__note(log, STELE_HISTORY_DAMAGE, range.pos_offset,
-                        stele_min_i64(range.end_pos, seg->bytes) - range.pos, STELE_REASON_DAMAGE);
-    } else if (err != STELE_END) {
-        return stele_log__settle_read(log, err);
-    }
-    stele_trace(log->env, STELE_TRACE_LOG_ROTTED, log->name, stele_cached_file_path(seg->file), range.first_offset,
-                range.last_offset, doubt->bad_pos);
-    int64_t suspect = stele_min_i64(range.first_offset, doubt->offset);
-    log->suspect_offset = log->suspect_offset < 0 ? suspect : stele_min_i64(log->suspect_offset, suspect);
-    return STELE_DAMAGED_RANGE;
+    doubt->err = err;
 }
 
 enum stele_err stele_log_doubt_end(struct stele_log *log, struct stele_log_doubt *doubt)
 {
     stele_slice_release(&doubt->slice);
-    if (doubt->err == STELE_OK || stele_log__usable(log) != STELE_OK || doubt->cut_count != log->cut_count)
+    if (doubt->err == STELE_OK || doubt->err == STELE_END || stele_log__usable(log) != STELE_OK ||
+        doubt->cut_count != log->cut_count)
         return STELE_OK;
-    if (doubt->err != STELE_CORRUPT)
-        return stele_log__settle_read(log, doubt->err);
-    int at = stele_log__floor(log, doubt->segment_base);
-    if (log->segments[at]->base_offset != doubt->segment_base || doubt->offset < log->log_start_offset ||
-        stele_log__is_damaged(log, doubt->offset))
-        return STELE_OK; /* deleted meanwhile, or known */
-    return stele_log__note_damage(log, at, doubt);
+    const int at = stele_log__floor(log, doubt->segment_base);
+    if (log->segments[at]->base_offset != doubt->segment_base)
+        return STELE_OK; /* deleted meanwhile */
+    return doubt->err == STELE_CORRUPT ? stele_log__examine(log, at, doubt->cursor.pos, doubt->cursor.pos)
+                                       : stele_log__settle_read(log, doubt->err);
 }

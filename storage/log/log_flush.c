@@ -18,6 +18,7 @@ struct stele_log_flush {
     int snapshot_count;
     char *epochs; /* text of the epoch file, when it changed */
     size_t epochs_bytes;
+    int64_t epochs_checksum;
     bool sync_dir, is_partial;
     bool lacks_room; /* run: for the epoch file, or for a descriptor; no sync of data failed */
 };
@@ -102,8 +103,9 @@ static enum stele_err begin(struct stele_log *log, int segments_max, struct stel
             return err;
         return stele_log__fail(log, err, "a flush that could not write an index");
     }
-    if (flush->epochs != NULL)
-        log->epochs.is_dirty = false;
+    if (flush->epochs != NULL && log->epochs.count > 0)
+        flush->epochs_checksum = stele_epoch_cache_checksum(&log->epochs);
+    log->epochs.is_dirty = false;
     mark_unsynced(log, flush, false);
     log->has_new_names = false;
     log->is_flushing = true;
@@ -186,6 +188,12 @@ void stele_log_flush_end(struct stele_log *log, struct stele_log_flush *flush, e
         /* A truncation meanwhile took the end back. */
         log->recovery_point = stele_max_i64(log->recovery_point, stele_min_i64(flush->target, log->log_end_offset));
         stele_log__raise_checkpoint_point(log);
+        if (flush->epochs_checksum != 0 && flush->epochs_checksum != log->state.epochs_checksum) {
+            stele_log__touch(log);
+            log->state.epochs_checksum = flush->epochs_checksum;
+            const enum stele_err ignored = stele_log__write_state(log, false);
+            (void)ignored; /* recovery then compares the epochs with the batches */
+        }
     } else if (flush->lacks_room) { /* the old file is there still, and no sync failed but that of its successor */
         log->epochs.is_dirty = true;
         mark_unsynced(log, flush, true); /* the next flush finds their snapshots by this */

@@ -1,13 +1,11 @@
 /* Reads and aborted transactions (facts 5.3). */
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/log/log_struct.h"
-#include "storage/segment/batch_order.h"
-#include "storage/segment/scan.h"
 
 enum {
     LOAD_BYTES = 256 << 10,
-    WARM_MS = 1000,             /* so long what was written is not written back yet, and stays in the page cache */
-    BEHIND_BYTES_MAX = 4 << 20, /* so far a sound batch behind damage is looked for on the loop */
+    WARM_MS = 1000, /* so long what was written is not written back yet, and stays in the page cache */
 };
 
 int64_t stele_log_damage_end(const struct stele_log *log, int64_t offset)
@@ -24,28 +22,14 @@ bool stele_log__is_damaged(const struct stele_log *log, int64_t offset)
     return stele_log_damage_end(log, offset) > 0;
 }
 
-/* Damage met while reading is an answer that names the place, not a reason to take the log offline. */
-enum stele_err stele_log__report_damage(struct stele_log *log, const struct stele_segment *seg, int64_t offset,
-                                        int64_t pos)
-{
-    stele_trace(log->env, STELE_TRACE_LOG_DAMAGED, log->name, stele_cached_file_path(seg->file), offset, pos, 0);
-    if (!stele_log__is_damaged(log, offset))
-        log->suspect_offset = log->suspect_offset < 0 ? offset : stele_min_i64(log->suspect_offset, offset);
-    return STELE_DAMAGED_RANGE;
-}
-
 /* What a lookup ran into: memory and space come back, files that cannot be read do not. */
 enum stele_err stele_log__settle_read(struct stele_log *log, enum stele_err err)
 {
     if (err == STELE_OK || err == STELE_DAMAGED_RANGE || err == STELE_NO_MEMORY || err == STELE_NO_SPACE)
         return err;
-    return stele_log__fail(log, err, "a read that failed");
-}
-
-void stele_log_unreadable(struct stele_log *log)
-{
-    if (stele_log__usable(log) == STELE_OK)
-        (void)stele_log__fail(log, STELE_IO, "a read that failed");
+    if (log->is_failed)
+        return err;
+    return stele_log__fail(log, err == STELE_CORRUPT ? STELE_END : err, "a read that failed"); /* an open rebuilds it */
 }
 
 /* Where from `pos` on the next damage that is known of this segment begins, or its end. */
@@ -79,8 +63,53 @@ static enum stele_err end_of_reading(struct stele_log *log, int at, int64_t from
     return STELE_OK;
 }
 
+struct header_walk {
+    struct stele_log_cursor cursor;
+    int64_t certain_pos; /* the cursor's, or that of the last batch if it left a gap */
+};
+
+/* A base offset that has grown looks like a legal gap, until the next batch overlaps it. */
+static bool follow_header(void *arg, const struct stele_batch_header *header)
+{
+    struct header_walk *walk = arg;
+    const struct stele_log_cursor before = walk->cursor;
+    if (!stele_log__advance(&walk->cursor, header))
+        return false;
+    walk->certain_pos = header->base_offset > before.next_offset ? before.pos : walk->cursor.pos;
+    return true;
+}
+
+/* Lowers `*inout_bytes` to the batches whose headers follow each other. That the first one is right shows only by what
+ * comes after it, unless the place was examined. Errors: CORRUPT (that is in doubt), IO, NO_MEMORY. */
+static enum stele_err check_headers(struct stele_log *log, int at, const struct stele_read *read,
+                                    const struct stele_slice *slice, bool is_examined, int64_t *inout_bytes)
+{
+    struct stele_segment *seg = log->segments[at];
+    struct header_walk walk = {.certain_pos = slice->pos};
+    walk.cursor = (struct stele_log_cursor){
+        .pos = slice->pos,
+        .next_offset = stele_min_i64(slice->base_offset, stele_max_i64(read->offset, seg->base_offset)),
+        .gaps_below = log->compaction.state.gaps_below,
+        .bound = stele_log__bound(log, at),
+        .epochs = &log->epochs};
+    const int64_t second = slice->pos + slice->first_bytes;
+    const int64_t end = stele_max_i64(slice->pos + *inout_bytes, second + !is_examined);
+    int64_t pos = slice->pos;
+    enum stele_err err =
+        stele_segment_walk(seg, &pos, stele_min_i64(end, sound_bytes(log, seg, pos)), follow_header, &walk);
+    if (err == STELE_CORRUPT)
+        pos = stele_min_i64(pos, walk.certain_pos);
+    if (err == STELE_OK && second == seg->bytes &&
+        walk.cursor.bound > stele_max_i64(walk.cursor.next_offset, walk.cursor.gaps_below))
+        err = STELE_CORRUPT;
+    if (err != STELE_CORRUPT || pos < second + !is_examined)
+        return err;
+    *inout_bytes = stele_min_i64(*inout_bytes, pos - slice->pos);
+    return STELE_OK;
+}
+
 static enum stele_err make_slice(struct stele_log *log, int at, const struct stele_read *read, int64_t pos,
-                                 const struct stele_batch_header *header, struct stele_slice *out)
+                                 const struct stele_batch_header *header, bool is_examined, struct stele_slice *out)
 {
     struct stele_segment *seg = log->segments[at];
     struct stele_slice slice = {.pos = pos, .base_offset = header->base_offset};
@@ -90,7 +119,7 @@ static enum stele_err make_slice(struct stele_log *log, int at, const struct ste
     if (err != STELE_OK)
         return err;
     if (pos >= sound_bytes(log, seg, pos)) /* the batch after a gap that holds the offset */
-        return stele_log__report_damage(log, seg, read->offset, pos);
+        return STELE_DAMAGED_RANGE;
     int64_t wanted = (int64_t)stele_min_size(read->max_bytes, INT32_MAX);
     if (wanted < first && read->min_one)
         wanted = first;
@@ -100,14 +129,19 @@ static enum stele_err make_slice(struct stele_log *log, int at, const struct ste
         bytes = 0;
     }
     if (bytes > 0) {
-        err = stele_cached_file_pin(seg->file, &file);
+        const int64_t unchecked = bytes;
+        slice.first_bytes = (int32_t)first;
+        if (STELE_GUARD(130) && !stele_log_is_warm(log, read->offset))
+            err = check_headers(log, at, read, &slice, is_examined, &bytes);
+        if (err == STELE_OK)
+            err = stele_cached_file_pin(seg->file, &file);
         if (err != STELE_OK)
             return err;
         slice.file = seg->file;
         slice.bytes = (size_t)bytes;
-        slice.first_bytes = (int32_t)first;
-        slice.readable_end = (int32_t)end;
-        slice.has_more = at + 1 < log->segment_count && log->segments[at + 1]->base_offset < read->bound;
+        slice.readable_end = (int32_t)(bytes < unchecked ? pos + bytes : end);
+        slice.has_more =
+            bytes < unchecked || (at + 1 < log->segment_count && log->segments[at + 1]->base_offset < read->bound);
         STELE_METRIC_ADD(log->env->metrics, log_read_bytes, bytes);
     }
     *out = slice;
@@ -138,8 +172,7 @@ bool stele_log_is_warm(const struct stele_log *log, int64_t offset)
     return age_ms >= 0 && age_ms < WARM_MS;
 }
 
-/* The segment in which a read of `offset` finds its first batch, as far as that is known without reading. */
-static int first_to_read(const struct stele_log *log, int64_t offset)
+int stele_log__first_to_read(const struct stele_log *log, int64_t offset)
 {
     int at = stele_log__floor(log, offset);
     for (; at + 1 < log->segment_count; at++) {
@@ -154,7 +187,7 @@ static int first_to_read(const struct stele_log *log, int64_t offset)
 bool stele_log_could_hold(const struct stele_log *log, int64_t offset, enum stele_hold hold)
 {
     return stele_log__usable(log) != STELE_OK || offset < log->log_start_offset || offset >= log->log_end_offset ||
-           stele_cached_file_could_hold(log->segments[first_to_read(log, offset)]->file, hold);
+           stele_cached_file_could_hold(log->segments[stele_log__first_to_read(log, offset)]->file, hold);
 }
 
 enum stele_err stele_log_locate(struct stele_log *log, int64_t offset, size_t max_bytes, struct stele_slice *out_slice)
@@ -164,7 +197,7 @@ enum stele_err stele_log_locate(struct stele_log *log, int64_t offset, size_t ma
     *out_slice = (struct stele_slice){.file = NULL};
     if (err != STELE_OK || offset < log->log_start_offset || offset >= log->log_end_offset)
         return err;
-    struct stele_segment *seg = log->segments[first_to_read(log, offset)];
+    struct stele_segment *seg = log->segments[stele_log__first_to_read(log, offset)];
     err = stele_segment_range_of(seg, offset, (int64_t)stele_min_size(max_bytes, INT32_MAX), &range);
     if (err == STELE_OK)
         err = stele_log__pin_range(seg, &range, out_slice);
@@ -183,111 +216,6 @@ enum stele_err stele_slice_load(struct stele_mem *mem, struct stele_file *file, 
     return err;
 }
 
-/* From where a find of `offset` begins on, checksums and all, up to the batch that reaches it: the first ones behind
- * damage are joints then, where a find goes on. END: none is near. */
-static enum stele_err join_behind(struct stele_log *log, int at, int64_t offset, struct stele_scan *scan)
-{
-    struct stele_segment *seg = log->segments[at];
-    int64_t bound = at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : log->log_end_offset;
-    int64_t next = seg->base_offset;
-    struct stele_scanned batch;
-    bool is_behind = false;
-    enum stele_err err = STELE_OK;
-    while (err == STELE_OK && next <= offset) {
-        err = stele_scan_next(scan, &batch);
-        if (err == STELE_CORRUPT) {
-            err = stele_scan_resync(scan, next);
-            is_behind = true;
-            continue;
-        }
-        if (err != STELE_OK)
-            break;
-        if (batch.header.base_offset >= bound || batch.header.base_offset < next)
-            return STELE_END;
-        if (is_behind)
-            err = stele_segment_add_joint(seg, batch.header.base_offset, batch.pos);
-        is_behind = false;
-        next = stele_batch_last_offset(&batch.header) + 1;
-    }
-    return err;
-}
-
-/* A find ran into damage at `*inout_pos` that no start has seen: it does not take what lies behind it along. */
-static enum stele_err find_behind(struct stele_log *log, int at, int64_t offset, int64_t *inout_pos,
-                                  struct stele_batch_header *out_header)
-{
-    struct stele_segment *seg = log->segments[at];
-    struct stele_segment_range range;
-    struct stele_file *file = NULL;
-    struct stele_scan scan;
-    enum stele_err err = stele_segment_range_of(seg, offset, 0, &range);
-    if (err == STELE_OK)
-        err = stele_cached_file_pin(seg->file, &file);
-    if (err != STELE_OK)
-        return err;
-    stele_scan_init(&scan, log->env->mem);
-    err = stele_scan_start(&scan, file, stele_min_i64(range.pos, *inout_pos),
-                           stele_min_i64(seg->bytes, *inout_pos + BEHIND_BYTES_MAX));
-    if (err == STELE_OK)
-        err = join_behind(log, at, offset, &scan);
-    stele_scan_deinit(&scan);
-    stele_cached_file_unpin(seg->file);
-    if (err == STELE_OK)
-        err = stele_segment_find(seg, offset, inout_pos, out_header);
-    return err == STELE_END ? STELE_CORRUPT : err;
-}
-
-/* Whether a batch that is read from its middle on claims offsets of the batch behind it: a last offset that rotted
- * hides others. */
-static enum stele_err claims_others(struct stele_log *log, int at, int64_t pos, const struct stele_batch_header *header,
-                                    bool *out_claims)
-{
-    struct stele_batch_header next;
-    int64_t bytes = 0, behind = pos + STELE_BATCH_PREFIX_BYTES + header->length;
-    enum stele_err err = stele_segment_header_at(log->segments[at], behind, &next, &bytes);
-    *out_claims = err == STELE_OK && stele_batch_last_offset(header) >= next.base_offset;
-    return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
-}
-
-/* Whether the batch that a find returned leaves an illegal gap after the offset that was wanted. */
-static bool skips_offsets(const struct stele_log *log, int at, int64_t offset, const struct stele_batch_header *header)
-{
-    const struct stele_batch_order order = {.next_offset = stele_max_i64(offset, log->segments[at]->base_offset),
-                                            .gaps_below = log->compaction.state.gaps_below,
-                                            .epoch = -1};
-    return stele_batch_place(&order, header) == STELE_BATCH_LEAVES_GAP;
-}
-
-/* No checksum covers a base offset, and one that has grown looks like a legal gap. A reader that believed it would skip
- * the batches that it overlaps. Errors: CORRUPT (it reaches into the next batch or the next segment), IO. */
-static enum stele_err check_after_gap(struct stele_log *log, int at, int64_t pos,
-                                      const struct stele_batch_header *header)
-{
-    const int64_t bound = at + 1 < log->segment_count ? log->segments[at + 1]->base_offset : log->log_end_offset;
-    bool claims = stele_batch_last_offset(header) >= bound;
-    enum stele_err err = STELE_OK;
-    if (!claims && pos + STELE_BATCH_PREFIX_BYTES + header->length < sound_bytes(log, log->segments[at], pos))
-        err = claims_others(log, at, pos, header, &claims);
-    return claims ? STELE_CORRUPT : err;
-}
-
-enum stele_err stele_log__find(struct stele_log *log, int at, int64_t offset, int64_t *out_pos,
-                               struct stele_batch_header *out_header)
-{
-    bool claims = false;
-    if (stele_segment_find_recent(log->segments[at], offset, out_pos, out_header))
-        return STELE_OK;
-    enum stele_err err = stele_segment_find(log->segments[at], offset, out_pos, out_header);
-    if (err == STELE_OK && out_header->base_offset < offset)
-        err = claims_others(log, at, *out_pos, out_header, &claims);
-    /* A corrupt size may have led over batches that are there. */
-    if (err == STELE_CORRUPT || claims || (err == STELE_OK && skips_offsets(log, at, offset, out_header)))
-        err = find_behind(log, at, offset, out_pos, out_header);
-    if (err != STELE_OK || out_header->base_offset <= offset)
-        return err;
-    return skips_offsets(log, at, offset, out_header) ? STELE_CORRUPT : check_after_gap(log, at, *out_pos, out_header);
-}
-
 /* A read that starts in a gap must not skip a damaged range on its way to the next batch. */
 static bool passes_damage(const struct stele_log *log, int64_t from, int64_t to)
 {
@@ -296,6 +224,44 @@ static bool passes_damage(const struct stele_log *log, int64_t from, int64_t to)
             return true;
     }
     return false;
+}
+
+/* Errors: END (the segment has no batch from the offset on), CORRUPT (something is wrong at *out_pos or just after it),
+ * DAMAGED_RANGE, IO, NO_MEMORY. */
+static enum stele_err read_segment(struct stele_log *log, int at, const struct stele_read *read, bool is_examined,
+                                   int64_t *out_pos, struct stele_slice *out_slice)
+{
+    struct stele_segment *seg = log->segments[at];
+    struct stele_batch_header header;
+    enum stele_err err = STELE_OK;
+    if (!stele_segment_find_recent(seg, read->offset, out_pos, &header))
+        err = seg->bytes == 0 ? STELE_END : stele_segment_find(seg, read->offset, out_pos, &header);
+    if (err == STELE_END && !is_examined && seg->bytes > 0 &&
+        stele_log__bound(log, at) > log->compaction.state.gaps_below)
+        return STELE_CORRUPT;
+    if (err == STELE_OK && passes_damage(log, read->offset, header.base_offset))
+        return STELE_DAMAGED_RANGE;
+    return err == STELE_OK ? make_slice(log, at, read, *out_pos, &header, is_examined, out_slice) : err;
+}
+
+/* Examines from where the lookup began, since a corrupt length may have led it over batches, then reads again. */
+static enum stele_err read_examined(struct stele_log *log, int at, const struct stele_read *read, int64_t pos,
+                                    struct stele_slice *out_slice)
+{
+    struct stele_segment *seg = log->segments[at];
+    struct stele_segment_range range;
+    struct stele_batch_header header;
+    int64_t bytes = 0;
+    enum stele_err err = stele_segment_range_of(seg, read->offset, 0, &range);
+    if (err == STELE_OK && stele_segment_header_at(seg, pos, &header, &bytes) != STELE_OK)
+        bytes = 0;
+    if (err == STELE_OK)
+        err = stele_log__examine(log, at, stele_min_i64(range.pos, pos),
+                                 stele_max_i64(pos + bytes, range.pos + range.bytes));
+    if (err != STELE_OK && err != STELE_DAMAGED_RANGE)
+        return err;
+    err = stele_log__is_damaged(log, read->offset) ? STELE_CORRUPT : read_segment(log, at, read, true, &pos, out_slice);
+    return err == STELE_CORRUPT ? STELE_DAMAGED_RANGE : err;
 }
 
 enum stele_err stele_log_read(struct stele_log *log, const struct stele_read *read, struct stele_slice *out_slice)
@@ -311,17 +277,12 @@ enum stele_err stele_log_read(struct stele_log *log, const struct stele_read *re
     if (read->offset >= read->bound || read->max_bytes == 0)
         return STELE_OK;
     for (int at = stele_log__floor(log, read->offset); at < log->segment_count; at++) {
-        struct stele_batch_header header;
         int64_t pos = 0;
         if (log->segments[at]->base_offset >= read->bound)
             break;
-        err = log->segments[at]->bytes == 0 ? STELE_END : stele_log__find(log, at, read->offset, &pos, &header);
-        if (err == STELE_OK && passes_damage(log, read->offset, header.base_offset))
-            return STELE_DAMAGED_RANGE;
-        if (err == STELE_OK)
-            return stele_log__settle_read(log, make_slice(log, at, read, pos, &header, out_slice));
+        err = read_segment(log, at, read, false, &pos, out_slice);
         if (err == STELE_CORRUPT)
-            return stele_log__report_damage(log, log->segments[at], read->offset, pos);
+            err = read_examined(log, at, read, pos, out_slice);
         if (err != STELE_END)
             return stele_log__settle_read(log, err);
     }
@@ -343,9 +304,7 @@ static enum stele_err upper_bound(struct stele_log *log, int at, const struct st
     enum stele_err err = stele_segment_offset_after(log->segments[at], slice->pos + (int64_t)slice->bytes, &offset);
     if (err != STELE_OK && err != STELE_END)
         return err;
-    *out_offset = err == STELE_OK               ? offset
-                  : at + 1 < log->segment_count ? log->segments[at + 1]->base_offset
-                                                : log->log_end_offset;
+    *out_offset = err == STELE_OK ? offset : stele_log__bound(log, at);
     return STELE_OK;
 }
 

@@ -4,7 +4,6 @@
 #define STELE_STORAGE_LOG_LOG_SCRUB_H
 
 #include "storage/log/log.h"
-#include "storage/segment/batch_order.h"
 
 struct stele_log_scrub {
     /* Set by the caller. */
@@ -16,17 +15,14 @@ struct stele_log_scrub {
 
     /* The log's. */
     struct stele_log_doubt doubt; /* its slice must be released if end is never called */
-    struct stele_batch_order order;
-    int64_t segment_end_offset;
 };
 
 /** After OK, work and end must follow. Errors: END (this step has nothing to read, and `offset` has advanced),
- * DAMAGED_RANGE and IO (as for end), NO_MEMORY, NO_SPACE, OFFLINE (the log is FAILED). */
+ * NO_MEMORY, NO_SPACE, IO and OFFLINE (the log is FAILED). */
 STELE_MUST_CHECK enum stele_err stele_log_scrub_begin(struct stele_log *log, struct stele_log_scrub *scrub);
 void stele_log_scrub_work(struct stele_log_scrub *scrub);
 /** `log` may be the successor of the one that began. After a truncation or a swap, `offset` stays where it was.
- * Errors: DAMAGED_RANGE (a corrupt batch that was not known; `offset` is past it), IO (the segment cannot be read;
- * `offset` is past it and the log stays open), NO_MEMORY, NO_SPACE, OFFLINE. */
+ * Errors: DAMAGED_RANGE (a corrupt or unreadable batch that was not known), those of begin but END. */
 STELE_MUST_CHECK enum stele_err stele_log_scrub_end(struct stele_log *log, struct stele_log_scrub *scrub);
 
 #endif

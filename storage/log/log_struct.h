@@ -2,6 +2,7 @@
 #ifndef STELE_STORAGE_LOG_STRUCT_H
 #define STELE_STORAGE_LOG_STRUCT_H
 
+#include "storage/files/log_state.h"
 #include "storage/log/log_compaction.h"
 
 struct stele_unlink_due {
@@ -13,7 +14,6 @@ struct stele_unlink_due {
 struct stele_scrub_mark {
     int64_t offset, segment_base, cut_count;
     int64_t pos; /* 0: there is no mark */
-    int32_t epoch;
 };
 
 struct stele_log {
@@ -44,6 +44,9 @@ struct stele_log {
     bool is_first_unnamed; /* the first and only segment's name is perhaps the page cache's alone */
     int64_t last_flush_ms; /* monotonic */
 
+    struct stele_log_state state; /* as last written, or as it is to be */
+    struct stele_log_aside aside;
+
     struct stele_compaction_file compaction;
     bool is_writing_compaction; /* an update or the commit of a swap is under way */
     int64_t swap_end;           /* end offset of the open swap; 0: none */
@@ -55,7 +58,6 @@ struct stele_log {
 
     struct stele_damaged_range *damaged;
     int damaged_count, damaged_capacity;
-    int64_t suspect_offset; /* the lowest one at which a read met damage that is not known; -1 none */
     struct stele_scrub_mark scrub_mark;
 
     struct stele_batch_header *headers; /* scratch of an append: the batches' headers */
@@ -89,27 +91,30 @@ static inline void stele_log__touch(struct stele_log *log)
 {
     log->is_as_closed = false;
 }
+/** Writes log->state. Errors: as stele_log_state_write. */
+STELE_MUST_CHECK enum stele_err stele_log__write_state(struct stele_log *log, bool syncs);
 /** Writes a line of history; a failure of it is not the operation's. */
 void stele_log__note(struct stele_log *log, enum stele_history_kind kind, int64_t offset, int64_t bytes,
                      enum stele_reason reason);
-STELE_MUST_CHECK enum stele_err stele_log__note_event(struct stele_log *log, const struct stele_history_event *event);
+void stele_log__note_event(struct stele_log *log, const struct stele_history_event *event);
 /** Renames the producer snapshot of a segment that goes to *.deleted; OK when there is none. */
 STELE_MUST_CHECK enum stele_err stele_log__condemn_snapshot(struct stele_log *log, int64_t base_offset);
 /** Renames the files of segments [from, to) and forgets them; they are unlinked after file.delete.delay.ms. */
 STELE_MUST_CHECK enum stele_err stele_log__drop_segments(struct stele_log *log, int from, int to,
                                                          const enum stele_reason *reasons);
-/** Damage met while reading is an answer that names the place, not a reason to take the log offline: DAMAGED_RANGE. */
-enum stele_err stele_log__report_damage(struct stele_log *log, const struct stele_segment *seg, int64_t offset,
-                                        int64_t pos);
-/** Records the corrupt batch that a job found in segment `at`. Errors: DAMAGED_RANGE (it is recorded), IO, NO_MEMORY.
- */
-enum stele_err stele_log__note_damage(struct stele_log *log, int at, const struct stele_log_doubt *doubt);
+/** Where segment `at` ends: the next base, or the log end offset. */
+int64_t stele_log__bound(const struct stele_log *log, int at);
+/** The segment in which a read of `offset` finds its first batch, as far as that is known without reading. */
+int stele_log__first_to_read(const struct stele_log *log, int64_t offset);
+/** Moves a struct stele_log_cursor over the batch if its offsets and its epoch are right there. */
+bool stele_log__advance(void *cursor, const struct stele_batch_header *header);
+/** Verifies the batches of segment `at` from before position `from` to position `to`, and records those that are
+ * corrupt or unreadable. Blocks. Errors: DAMAGED_RANGE (some were not known), IO (the log is now FAILED), NO_MEMORY. */
+enum stele_err stele_log__examine(struct stele_log *log, int at, int64_t from, int64_t to);
+/** stele_log_doubt_begin for the offsets and the limit that `doubt` names, within segment `at`. */
+STELE_MUST_CHECK enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct stele_log_doubt *doubt);
 /** In a range that is known. */
 bool stele_log__is_damaged(const struct stele_log *log, int64_t offset);
-/** The batch of segment `at` that holds the offset, or the next one, also behind damage. Errors: END (none), CORRUPT
- * (damage at *out_pos), IO, NO_MEMORY, NO_SPACE. */
-STELE_MUST_CHECK enum stele_err stele_log__find(struct stele_log *log, int at, int64_t offset, int64_t *out_pos,
-                                                struct stele_batch_header *out_header);
 /** What a lookup ran into: memory and space come back, files that cannot be read do not (the log is FAILED). */
 enum stele_err stele_log__settle_read(struct stele_log *log, enum stele_err err);
 /** A slice of the range; an empty one of an empty range. */

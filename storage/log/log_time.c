@@ -78,6 +78,12 @@ static enum stele_err choose(struct stele_log *log, struct stele_time_query *que
     return query->largest_base < 0 ? STELE_END : STELE_OK;
 }
 
+static enum stele_err report_damage(struct stele_log *log, int at, const struct stele_time_query *query)
+{
+    const enum stele_err err = stele_log__examine(log, at, query->batch.pos, query->batch.pos);
+    return err == STELE_OK ? STELE_DAMAGED_RANGE : err;
+}
+
 /* Looks for the record in the segment that was chosen. END: it is in none of its batches. */
 static enum stele_err search(struct stele_log *log, struct stele_time_query *query, bool *out_waits)
 {
@@ -97,7 +103,7 @@ static enum stele_err search(struct stele_log *log, struct stele_time_query *que
     }
     err = stele_segment_time_next(seg, &query->search, &query->batch);
     if (err == STELE_CORRUPT)
-        return stele_log__report_damage(log, seg, seg->base_offset, query->batch.pos);
+        return report_damage(log, at, query);
     if (err == STELE_OK)
         err = stele_log__pin_range(seg, &query->batch, &query->slice);
     if (err != STELE_OK)
@@ -135,7 +141,7 @@ static enum stele_err take_work(struct stele_log *log, struct stele_time_query *
     }
     int at = segment_at(log, query->segment_base);
     if (err == STELE_CORRUPT && at >= 0)
-        return stele_log__report_damage(log, log->segments[at], query->segment_base, query->batch.pos);
+        return report_damage(log, at, query);
     if (err != STELE_OK)
         return err;
     query->found = (struct stele_time_offset){

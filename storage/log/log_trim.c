@@ -1,5 +1,6 @@
 /* What takes away: truncation, retention, delete-records, unlinking (facts 6 and 8.6). */
 #include "base/check.h"
+#include "base/guard.h"
 #include "storage/files/checkpoint.h"
 #include "storage/files/resync.h"
 #include "storage/log/log_struct.h"
@@ -42,23 +43,13 @@ static enum stele_err load_snapshot(struct stele_log *log, int64_t offset)
 
 static enum stele_err apply_scanned(struct stele_log *log, const struct stele_scanned *batch)
 {
-    struct stele_record_walker walker;
-    struct stele_record record;
     struct stele_control control;
     struct stele_completed_txn txn;
     bool has_control =
         (batch->header.attributes & STELE_BATCH_CONTROL) != 0 && batch->header.record_count > 0 && batch->batch != NULL;
     enum stele_err err = stele_producers_reserve(log->producers, batch->header.producer_id, 1);
-    if (err == STELE_OK && has_control) {
-        err =
-            stele_record_walker_init(&walker, log->env->mem, batch->batch, (size_t)batch->bytes, (size_t)batch->bytes);
-        if (err != STELE_OK)
-            return err;
-        err = stele_record_next(&walker, &record);
-        if (err == STELE_OK)
-            err = stele_control_read(&record, &control);
-        stele_record_walker_deinit(&walker);
-    }
+    if (err == STELE_OK && has_control)
+        err = stele_log__read_control(log->env, batch->batch, &batch->header, &control);
     if (err == STELE_OK)
         (void)stele_producers_apply(log->producers, &batch->header, has_control ? &control : NULL, &txn);
     return err;
@@ -158,6 +149,13 @@ static void lower_to(struct stele_log *log, int64_t offset)
     stele_epoch_cache_truncate_from_end(&log->epochs, offset);
 }
 
+/* A file that found no space has been emptied, and says nothing wrong. */
+static enum stele_err sync_state(struct stele_log *log)
+{
+    const enum stele_err err = stele_log__write_state(log, true);
+    return err == STELE_NO_SPACE && log->state.generation == 0 ? STELE_OK : err;
+}
+
 enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
 {
     struct snapshot_search search = {.log = log, .target = -1, .best = -1};
@@ -167,11 +165,12 @@ enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
     if (log->is_flushing || log->is_writing_compaction || log->swap_end > 0)
         return STELE_EXISTS;
     stele_log__touch(log);
-    /* Tells recovery, before a segment of the new life is there, that deletions told of before are no longer true. */
     stele_log__note(log, STELE_HISTORY_CUT, offset, stele_log_bytes(log), STELE_REASON_TRUNCATED);
-    bool must_know = offset < log->log_start_offset || log->damaged_count > 0;
-    err = stele_history_sync(log->env, log->dir);
-    if (err == STELE_OK || (!must_know && err != STELE_IO))
+    /* Recovery must neither delete the new segment nor miss the old ones. */
+    log->state.first_base = -1;
+    if (STELE_GUARD(121))
+        err = sync_state(log);
+    if (err == STELE_OK)
         err = stele_log__compaction_before_restart(log);
     if (err == STELE_OK)
         err = replace_all(log, offset);
@@ -182,6 +181,12 @@ enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
         err = log->env->vfs->ops->sync_dir(log->env->vfs, log->dir);
     if (err == STELE_OK)
         err = stele_log__compaction_after_restart(log);
+    if (err == STELE_OK) {
+        log->state.first_base = offset;
+        log->state.cleaned_to = 0;
+        (void)stele_log_state_keep_damage(&log->state, 0, 0);
+        err = sync_state(log);
+    }
     if (err != STELE_OK) {
         log->log_start_offset = stele_min_i64(log->log_start_offset, offset);
         log->recovery_point = log->checkpoint_point = log->log_start_offset;
@@ -194,7 +199,6 @@ enum stele_err stele_log_restart_at(struct stele_log *log, int64_t offset)
     log->recovery_point = log->checkpoint_point = offset;
     log->last_snapshot = -1;
     log->damaged_count = 0;
-    log->suspect_offset = -1;
     log->has_new_names = true;
     STELE_METRIC_ADD(log->env->metrics, log_truncations, 1);
     stele_trace(log->env, STELE_TRACE_LOG_TRUNCATED, log->name, "the log restarts there", offset, 0, 0);
@@ -234,7 +238,6 @@ static enum stele_err roll_behind_hole(struct stele_log *log, int64_t offset, bo
     return err == STELE_END || err == STELE_CORRUPT ? stele_log_roll(log, STELE_REASON_DAMAGE) : err;
 }
 
-/* Durable before the cut: recovery must know where bytes of before may lie. */
 static enum stele_err note_cut(struct stele_log *log, int64_t offset)
 {
     struct stele_batch_header header;
@@ -246,8 +249,7 @@ static enum stele_err note_cut(struct stele_log *log, int64_t offset)
     for (int i = at; i < log->segment_count; i++)
         bytes += log->segments[i]->bytes;
     stele_log__note(log, STELE_HISTORY_CUT, offset, bytes - pos, STELE_REASON_TRUNCATED);
-    err = stele_history_sync(log->env, log->dir);
-    return err == STELE_NO_SPACE || err == STELE_NO_MEMORY ? STELE_OK : err;
+    return STELE_OK;
 }
 
 /* What is appended next may be of the size of what was cut, byte for byte behind it. A loss of power that took the
@@ -289,10 +291,16 @@ static enum stele_err cut(struct stele_log *log, int64_t offset)
 {
     bool ends_in_gap = false;
     enum stele_err err = stele_log__compaction_before_cut(log, offset, &ends_in_gap);
+    if (err == STELE_OK && log->state.first_base > log->segments[0]->base_offset) { /* a deletion failed */
+        log->state.first_base = -1;
+        err = sync_state(log);
+    }
     if (err == STELE_OK)
         err = note_cut(log, offset);
     if (err == STELE_OK)
         err = cut_files(log, offset);
+    if (err == STELE_OK && stele_log_state_keep_damage(&log->state, 0, offset))
+        err = sync_state(log);
     if (err != STELE_OK)
         return err;
     lower_to(log, offset);
@@ -310,8 +318,6 @@ static enum stele_err cut(struct stele_log *log, int64_t offset)
         kept++;
     }
     log->damaged_count = kept;
-    if (log->suspect_offset >= offset)
-        log->suspect_offset = -1;
     err = stele_log__rebuild_producers(log, offset);
     if (err == STELE_OK)
         err = ends_in_gap ? stele_log_roll(log, STELE_REASON_GAP) : roll_behind_hole(log, offset, is_damaged);

@@ -1,5 +1,6 @@
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "storage/files/resync.h"
 #include "storage/log/producer_struct.h"
 
 #pragma GCC diagnostic push
@@ -630,8 +631,8 @@ static enum stele_err load_pieces(struct stele_producers *producers, struct stel
         const int count = (int)stele_min_i64(entries - at, LOAD_ENTRIES);
         const size_t bytes = (size_t)count * STELE_SNAPSHOT_ENTRY_BYTES;
         enum stele_err err = at == 0 ? STELE_OK
-                                     : stele_file_read(file, piece, bytes,
-                                                       STELE_SNAPSHOT_HEADER_BYTES + at * STELE_SNAPSHOT_ENTRY_BYTES);
+                                     : stele_stored_read(file, piece, bytes,
+                                                         STELE_SNAPSHOT_HEADER_BYTES + at * STELE_SNAPSHOT_ENTRY_BYTES);
         if (err == STELE_OK)
             err = load_entries(producers, buffer, STELE_SNAPSHOT_HEADER_BYTES + bytes, count);
         if (err != STELE_OK)
@@ -651,7 +652,7 @@ static enum stele_err load_file(struct stele_producers *producers, struct stele_
     const size_t first_bytes =
         (size_t)stele_min_i64(bytes, STELE_SNAPSHOT_HEADER_BYTES + LOAD_ENTRIES * STELE_SNAPSHOT_ENTRY_BYTES);
     uint8_t *buffer = stele_mem_raw(producers->mem, STELE_MEM_LOG, first_bytes);
-    err = buffer != NULL ? stele_file_read(file, buffer, first_bytes, 0) : STELE_NO_MEMORY;
+    err = buffer != NULL ? stele_stored_read(file, buffer, first_bytes, 0) : STELE_NO_MEMORY;
     if (err == STELE_OK)
         err = check_header(buffer, (size_t)bytes, &entries);
     if (err == STELE_OK)

@@ -40,17 +40,6 @@ static bool has_damage(const struct stele_log *log, const struct stele_swap_rang
         if (log->damaged[i].first_offset < range->end_offset && log->damaged[i].last_offset >= range->base_offset)
             return true;
     }
-    const int64_t suspect = stele_log_suspect_offset(log);
-    return suspect >= range->base_offset && suspect < range->end_offset;
-}
-
-/* A repair must replace all of the damage that begins in its range. */
-static bool splits_damage(const struct stele_log *log, int64_t end_offset)
-{
-    for (int i = 0; i < log->damaged_count; i++) {
-        if (log->damaged[i].segment_base < end_offset && log->damaged[i].last_offset >= end_offset)
-            return true;
-    }
     return false;
 }
 
@@ -60,8 +49,6 @@ static enum stele_err check_range(const struct stele_log *log, const struct stel
     if (first >= next || log->segments[first]->base_offset != range->base_offset ||
         log->segments[next]->base_offset != range->end_offset || range->end_offset > log->recovery_point)
         return STELE_INVALID_ARGUMENT;
-    if (range->is_repair)
-        return first > 0 || splits_damage(log, range->end_offset) ? STELE_INVALID_ARGUMENT : STELE_OK;
     return has_damage(log, range) ? STELE_DAMAGED_RANGE : STELE_OK;
 }
 
@@ -152,8 +139,7 @@ void stele_swap_cancel(struct stele_swap *swap)
 static void replace_entries(const struct stele_swap_writer *writer, struct stele_compaction_file *file)
 {
     int from = 0;
-    while (from < file->count && file->segments[from].base_offset < writer->range.base_offset &&
-           !writer->range.is_repair)
+    while (from < file->count && file->segments[from].base_offset < writer->range.base_offset)
         from++;
     int to = from;
     while (to < file->count && file->segments[to].base_offset < writer->range.end_offset)
@@ -170,7 +156,7 @@ static enum stele_err prepare_commit(struct stele_swap *swap)
     struct stele_log *log = swap->log;
     const struct stele_swap_range *range = &swap->writer.range;
     enum stele_err err = stele_log__usable(log);
-    if (err == STELE_OK && !range->is_repair && has_damage(log, range))
+    if (err == STELE_OK && has_damage(log, range))
         err = STELE_DAMAGED_RANGE;
     if (err == STELE_OK && log->compaction.generation == 0)
         err = stele_log__compaction_copy(log, 0, &swap->first_state);
@@ -183,13 +169,6 @@ static enum stele_err prepare_commit(struct stele_swap *swap)
     replace_entries(&swap->writer, &swap->state);
     state->gaps_below = stele_max_i64(state->gaps_below, swap->gaps_below);
     state->tombstone_horizon = stele_max_i64(state->tombstone_horizon, swap->tombstone_horizon);
-    if (range->is_repair) {
-        swap->state.lost_below = 0;
-        swap->state.first_base = swap->writer.outputs[0].entry.base_offset;
-        state->tombstone_horizon = stele_max_i64(swap->tombstone_horizon, 0);
-        state->cleaned_offset = 0;
-        state->tombstones_due_ms = 0;
-    }
     stele_log__touch(log);
     log->is_writing_compaction = true;
     return STELE_OK;
@@ -242,8 +221,6 @@ static void forget_damage(struct stele_log *log, const struct stele_swap_range *
             log->damaged[kept++] = log->damaged[i];
     }
     log->damaged_count = kept;
-    if (log->suspect_offset >= range->base_offset && log->suspect_offset < range->end_offset)
-        log->suspect_offset = -1;
 }
 
 static void replace_segments(struct stele_swap *swap)
@@ -254,8 +231,7 @@ static void replace_segments(struct stele_swap *swap)
     struct stele_history_event event = {.wall_ms = stele_env_wall_ms(log->env),
                                         .kind = STELE_HISTORY_CLEAN,
                                         .offset = writer->range.base_offset,
-                                        .reason =
-                                            writer->range.is_repair ? STELE_REASON_REPAIRED : STELE_REASON_COMPACTED,
+                                        .reason = STELE_REASON_COMPACTED,
                                         .end_offset = writer->range.end_offset,
                                         .bytes_before = swap->source_bytes};
     STELE_ASSERT(log->segments[next]->base_offset == writer->range.end_offset);
@@ -274,8 +250,10 @@ static void replace_segments(struct stele_swap *swap)
     log->cut_count++;
     forget_damage(log, &writer->range);
     stele_log__compaction_adopt(log, &swap->state);
-    const enum stele_err ignored = stele_log__note_event(log, &event);
-    (void)ignored; /* the state file is the record that counts */
+    stele_log__note_event(log, &event);
+    log->state.cleaned_to = stele_max_i64(log->state.cleaned_to, writer->range.end_offset);
+    const enum stele_err ignored = stele_log__write_state(log, false);
+    (void)ignored; /* the compaction state is the record that counts */
 }
 
 /* The state on disk may list the new files, so the log cannot go on with the old ones. The next open decides. */

@@ -1,4 +1,4 @@
-/* Crash-safe replacement of a run of sealed segments, for the cleaner and for the repair of a compacted prefix.
+/* Crash-safe replacement of a run of sealed segments, for the cleaner.
  *
  *   loop  stele_swap_begin
  *   jobs  stele_swap_append and stele_swap_add_aborted, any number of times
@@ -28,15 +28,10 @@ enum { STELE_SWAP_SOURCES_MAX = 256 };
 struct stele_swap_range {
     int64_t base_offset; /* of the first source segment */
     int64_t end_offset;  /* base of the segment after the last source; at most the recovery point */
-    /* The batches come from another replica and replace the log from its first segment on. They are checked, split by
-     * segment.bytes and indexed for aborted transactions here. The commit clears the damage in the range and resets
-     * cleaned_offset. The first batch may begin below base_offset. Reopen the log as suspect afterwards, to rebuild
-     * leader epochs and producer state. */
-    bool is_repair;
 };
 
 /** Touches no file. Errors: EXISTS (the log has a swap), INVALID_ARGUMENT (the range is not as described above),
- * DAMAGED_RANGE (it holds damage and this is no repair), OFFLINE, NO_MEMORY. */
+ * DAMAGED_RANGE (it holds damage), OFFLINE, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_swap_begin(struct stele_log *log, const struct stele_swap_range *range,
                                                  struct stele_swap **out_swap);
 
@@ -49,8 +44,7 @@ STELE_MUST_CHECK enum stele_err stele_swap_append(struct stele_swap *swap, const
 STELE_MUST_CHECK enum stele_err stele_swap_add_aborted(struct stele_swap *swap, const struct stele_aborted_txn *txn);
 
 /** All batches are appended; none is fine too. The commit raises gaps_below to `end_offset`, and both offsets of the
- * state to the values given here (0: no change). A repair sets tombstone_horizon exactly, because it replaces the
- * content. */
+ * state to the values given here (0: no change). */
 void stele_swap_finish(struct stele_swap *swap, int64_t gaps_below, int64_t tombstone_horizon);
 /** Gives the swap up, at any time when none of its jobs runs. No effect once it is committed. */
 void stele_swap_cancel(struct stele_swap *swap);

@@ -85,18 +85,16 @@ static enum stele_err seal_output(struct stele_swap_writer *writer, int64_t next
     return err;
 }
 
-static enum stele_err start_if_first(struct stele_swap_writer *writer, int64_t base_offset)
+static enum stele_err start_if_first(struct stele_swap_writer *writer)
 {
     if (writer->count > 0)
         return STELE_OK;
     struct stele_mem *mem = writer->env->mem;
     writer->epoch = -1;
     writer->headers = stele_mem_raw(mem, STELE_MEM_LOG, HEADERS_MAX * sizeof(*writer->headers));
-    if (writer->range.is_repair)
-        writer->producers = stele_producers_new(mem, writer->config.producer_id_expiration_ms);
-    if (writer->headers == NULL || (writer->range.is_repair && writer->producers == NULL))
+    if (writer->headers == NULL)
         return STELE_NO_MEMORY;
-    return start_output(writer, base_offset);
+    return start_output(writer, writer->range.base_offset);
 }
 
 static int64_t size_of(const struct stele_batch_header *header)
@@ -110,8 +108,7 @@ static enum stele_err read_header(struct stele_swap_writer *writer, const uint8_
     const int64_t bytes = left < STELE_BATCH_HEADER_BYTES ? 0 : stele_batch_size(at);
     if (bytes < STELE_BATCH_HEADER_BYTES || (size_t)bytes > left || bytes > INT32_MAX)
         return STELE_CORRUPT_MESSAGE;
-    const enum stele_err err = writer->range.is_repair ? stele_batch_check(at, (size_t)bytes, out_header)
-                                                       : stele_batch_header_read(at, left, out_header);
+    const enum stele_err err = stele_batch_header_read(at, left, out_header);
     if (err != STELE_OK || out_header->last_offset_delta < 0)
         return STELE_CORRUPT_MESSAGE;
     const int64_t end_offset = writer->range.end_offset;
@@ -126,9 +123,7 @@ static enum stele_err read_header(struct stele_swap_writer *writer, const uint8_
 /* Whether the open segment can hold the batch at position `pos`. */
 static bool fits(const struct stele_swap_writer *writer, int64_t pos, const struct stele_batch_header *header)
 {
-    const int64_t bytes_max =
-        writer->range.is_repair ? stele_min_i64(writer->config.segment_bytes, INT32_MAX) : INT32_MAX;
-    return (pos == 0 || pos + size_of(header) <= bytes_max) &&
+    return (pos == 0 || pos + size_of(header) <= INT32_MAX) &&
            stele_batch_last_offset(header) - writer->open->base_offset <= INT32_MAX;
 }
 
@@ -139,28 +134,6 @@ static enum stele_err roll(struct stele_swap_writer *writer, const struct stele_
         base_offset = header->base_offset;
     const enum stele_err err = seal_output(writer, base_offset);
     return err == STELE_OK ? start_output(writer, base_offset) : err;
-}
-
-static enum stele_err find_aborted(struct stele_swap_writer *writer, const uint8_t *batch,
-                                   const struct stele_batch_header *header)
-{
-    struct stele_control control;
-    struct stele_completed_txn txn;
-    if ((header->attributes & STELE_BATCH_TRANSACTIONAL) == 0 || header->producer_id == STELE_NO_PRODUCER_ID)
-        return STELE_OK;
-    const bool has_control = (header->attributes & STELE_BATCH_CONTROL) != 0 && header->record_count > 0;
-    enum stele_err err = has_control ? stele_log__read_control(writer->env, batch, header, &control) : STELE_OK;
-    if (err != STELE_OK)
-        return err == STELE_NO_MEMORY ? err : STELE_CORRUPT_MESSAGE;
-    err = stele_producers_reserve(writer->producers, header->producer_id, 1);
-    if (err != STELE_OK || !stele_producers_apply(writer->producers, header, has_control ? &control : NULL, &txn))
-        return err;
-    const struct stele_aborted_txn aborted = {.producer_id = txn.producer_id,
-                                              .first_offset = txn.first_offset,
-                                              .last_offset = txn.last_offset,
-                                              .last_stable_offset = stele_producers_lso_after(writer->producers, &txn)};
-    stele_producers_on_high_watermark(writer->producers, txn.last_offset + 1);
-    return txn.is_aborted ? stele_txn_index_append(&writer->open->txns, &aborted) : STELE_OK;
 }
 
 /* Writes the first `batches` of writer->headers, which take `count` bytes. */
@@ -178,11 +151,7 @@ static enum stele_err write_run(struct stele_swap_writer *writer, const uint8_t 
     entry->file_crc = stele_crc32c(entry->file_crc, bytes, count);
     if (stele_segment_take_write_back(writer->open, &writer->config, &pos, &dirty_bytes))
         writer->env->vfs->ops->sync_range(writer->file, pos, dirty_bytes);
-    for (int i = 0; i < batches && writer->range.is_repair && err == STELE_OK; i++) {
-        err = find_aborted(writer, bytes, &writer->headers[i]);
-        bytes += size_of(&writer->headers[i]);
-    }
-    return err;
+    return STELE_OK;
 }
 
 /* Writes as many batches as one write can take, or starts the segment that the first one needs. */
@@ -207,20 +176,9 @@ static enum stele_err append_some(struct stele_swap_writer *writer, const uint8_
     return batches == 0 ? roll(writer, &writer->headers[0]) : write_run(writer, bytes, taken, batches);
 }
 
-/* A segment that recovery recreated may be named after a log start offset in the middle of a batch. */
-static int64_t first_base(const struct stele_swap_writer *writer, const uint8_t *batches, size_t count)
-{
-    struct stele_batch_header header;
-    const int64_t base_offset = writer->range.base_offset;
-    const bool spans_base = writer->range.is_repair && stele_batch_header_read(batches, count, &header) == STELE_OK &&
-                            header.base_offset >= 0 && header.base_offset < base_offset &&
-                            base_offset - header.base_offset <= header.last_offset_delta;
-    return spans_base ? header.base_offset : base_offset;
-}
-
 enum stele_err stele_swap_writer_append(struct stele_swap_writer *writer, const uint8_t *batches, size_t count)
 {
-    enum stele_err err = start_if_first(writer, first_base(writer, batches, count));
+    enum stele_err err = start_if_first(writer);
     for (size_t at = 0, taken = 0; at < count && err == STELE_OK; at += taken)
         err = append_some(writer, batches + at, count - at, &taken);
     return err;
@@ -228,13 +186,13 @@ enum stele_err stele_swap_writer_append(struct stele_swap_writer *writer, const 
 
 enum stele_err stele_swap_writer_add_aborted(struct stele_swap_writer *writer, const struct stele_aborted_txn *txn)
 {
-    const enum stele_err err = start_if_first(writer, writer->range.base_offset);
+    const enum stele_err err = start_if_first(writer);
     return err == STELE_OK ? stele_txn_index_append(&writer->open->txns, txn) : err;
 }
 
 enum stele_err stele_swap_writer_seal(struct stele_swap_writer *writer)
 {
-    const enum stele_err err = start_if_first(writer, writer->range.base_offset);
+    const enum stele_err err = start_if_first(writer);
     return err == STELE_OK ? seal_output(writer, writer->range.end_offset) : err;
 }
 
@@ -258,5 +216,4 @@ void stele_swap_writer_deinit(struct stele_swap_writer *writer)
         stele_segment_free(writer->outputs[i].segment);
     stele_mem_free(writer->env->mem, writer->outputs);
     stele_mem_free(writer->env->mem, writer->headers);
-    stele_producers_free(writer->producers);
 }

@@ -1,4 +1,4 @@
-/* The one rule for which batch may follow which. Append, reads, recovery, verification and repair all use it. */
+/* The one rule for which batch may follow which. Append, reads, recovery, verification and salvage all use it. */
 #ifndef STELE_STORAGE_BATCH_ORDER_H
 #define STELE_STORAGE_BATCH_ORDER_H
 

@@ -111,13 +111,6 @@ void stele_cached_file_attach(struct stele_cached_file *cached, struct stele_fil
     cached->cache = cache;
 }
 
-struct stele_cached_file *stele_cached_file_ref(struct stele_cached_file *cached)
-{
-    STELE_ASSERT(cached->refs > 0);
-    cached->refs++;
-    return cached;
-}
-
 void stele_cached_file_unref(struct stele_cached_file *cached)
 {
     if (cached == NULL)

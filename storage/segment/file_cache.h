@@ -29,7 +29,6 @@ struct stele_cached_file;
 STELE_MUST_CHECK enum stele_err stele_cached_file_new(struct stele_env *env, struct stele_file_cache *cache,
                                                       const char *path, struct stele_cached_file **out_file);
 void stele_cached_file_attach(struct stele_cached_file *cached, struct stele_file_cache *cache);
-struct stele_cached_file *stele_cached_file_ref(struct stele_cached_file *cached);
 void stele_cached_file_unref(struct stele_cached_file *cached);
 
 /** Opens (with `flags` of vfs.h; the cache opens for reading and writing) when needed and keeps it open until unpin.

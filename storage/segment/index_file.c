@@ -128,6 +128,13 @@ static enum stele_err map_file(struct stele_index *index, struct stele_file *fil
     if (index->cache != NULL)
         make_room(stele_file_cache_maps(index->cache), map_cost(wanted));
     err = file->vfs->ops->map(file, wanted, &index->mapped);
+    if (err == STELE_IO)
+        err = file->vfs->ops->map(file, wanted, &index->mapped);
+    if (err == STELE_IO && file->vfs->ops->size(file, &bytes) == STELE_OK) { /* unreadable: a lookup rebuilds it */
+        index->count = 0;
+        index->is_cut_due = true;
+        return STELE_OK;
+    }
     if (err != STELE_OK)
         return err;
     index->mapped_bytes = wanted;

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "storage/files/resync.h"
 
 #include <string.h>
 
@@ -42,6 +43,43 @@ enum stele_err stele_scan_start(struct stele_scan *scan, struct stele_file *file
     return STELE_OK;
 }
 
+/* A read past the end touches no sector. It fails only if the file system refuses the whole file, as after it has shut
+ * down, and that says nothing about the bytes. */
+static bool refuses_every_read(struct stele_file *file)
+{
+    int64_t bytes = 0;
+    uint8_t byte = 0;
+    size_t count = 0;
+    return file->vfs->ops->size(file, &bytes) != STELE_OK ||
+           file->vfs->ops->pread(file, &byte, 1, bytes, &count) != STELE_OK;
+}
+
+/* Fills the buffer up to `full` bytes sector by sector, and after many failures gives up the rest. An unreadable sector
+ * becomes bytes that no header and no CRC accepts. */
+static enum stele_err fill_around_errors(struct stele_scan *scan, size_t full)
+{
+    enum { FAILURES_MAX = 64 };
+    for (int failures = 0; scan->count < full;) {
+        const int64_t pos = scan->at + (int64_t)scan->count;
+        const size_t count =
+            stele_min_size(full - scan->count, (size_t)(STELE_SECTOR_BYTES - pos % STELE_SECTOR_BYTES));
+        const enum stele_err err = failures < FAILURES_MAX
+                                       ? stele_stored_read(scan->file, scan->buffer + scan->count, count, pos)
+                                       : STELE_CORRUPT;
+        if (err != STELE_OK && err != STELE_CORRUPT)
+            return err;
+        if (err == STELE_CORRUPT && failures == 0 && refuses_every_read(scan->file))
+            return STELE_IO;
+        if (err == STELE_CORRUPT) {
+            memset(scan->buffer + scan->count, 0xff, count);
+            scan->has_met_unreadable = true;
+            failures++;
+        }
+        scan->count += count;
+    }
+    return STELE_OK;
+}
+
 /* Brings [pos, pos + need) into the buffer, and as much after it as fits. END: the file is shorter than it should be.
  */
 static enum stele_err fill(struct stele_scan *scan, int64_t pos, size_t need)
@@ -63,7 +101,7 @@ static enum stele_err fill(struct stele_scan *scan, int64_t pos, size_t need)
         enum stele_err err = (scan->background_bytes > 0 && ops->pread_once != NULL ? ops->pread_once : ops->pread)(
             scan->file, scan->buffer + scan->count, full - scan->count, scan->at + (int64_t)scan->count, &count);
         if (err != STELE_OK)
-            return err;
+            return err == STELE_IO ? fill_around_errors(scan, full) : err;
         if (count == 0)
             return scan->count >= need ? STELE_OK : STELE_END;
         scan->count += count;

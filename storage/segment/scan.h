@@ -15,7 +15,8 @@ struct stele_scan {
     uint8_t *buffer;         /* `count` bytes of the file from `at` on */
     size_t capacity, count;
     int64_t at;
-    int64_t bad_bytes; /* after CORRUPT: size of the bad batch when its header makes sense, else 0 */
+    int64_t bad_bytes;       /* after CORRUPT: size of the bad batch when its header makes sense, else 0 */
+    bool has_met_unreadable; /* a sector, which counts as corrupt; only the caller clears it */
     /* Set before start, for a scan in the background: the size of the buffer. It then spares the page cache. */
     size_t background_bytes;
 };

@@ -123,6 +123,12 @@ const struct stele_segment_recent *stele_segment_recent(const struct stele_segme
 STELE_MUST_CHECK enum stele_err stele_segment_header_at(struct stele_segment *seg, int64_t pos,
                                                         struct stele_batch_header *out_header, int64_t *out_bytes);
 
+/** Passes the headers of the batches that begin in [*inout_pos, end) to `is_valid`. Of large batches it reads nothing
+ * else. Errors: CORRUPT (the header at *inout_pos is invalid), END, IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_segment_walk(struct stele_segment *seg, int64_t *inout_pos, int64_t end,
+                                                   bool (*is_valid)(void *arg, const struct stele_batch_header *header),
+                                                   void *arg);
+
 /** The offset after the last batch that ends below `offset`; the base offset if there is none. Reads headers from an
  * index entry on. Errors: CORRUPT, IO, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_segment_end_before(struct stele_segment *seg, int64_t offset, int64_t *out_end);

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "proto/record_stream.h"
 #include "storage/files/history.h"
+#include "storage/files/resync.h"
 #include "storage/segment/scan.h"
 #include "storage/segment/segment.h"
 
@@ -22,7 +23,7 @@ struct header_scan {
     struct stele_segment *seg;
     struct stele_file *file; /* pinned */
     int64_t window_pos;
-    size_t window_bytes;
+    size_t window_bytes, window_max;
     bool has_healed; /* what was read from an index before is stale */
     int64_t missed;  /* entries that an index would have had between its entry and the batch found */
     uint8_t window[WINDOW_BYTES];
@@ -33,6 +34,7 @@ static enum stele_err scan_begin(struct header_scan *scan, struct stele_segment 
     scan->seg = seg;
     scan->window_pos = 0;
     scan->window_bytes = 0;
+    scan->window_max = WINDOW_BYTES;
     scan->missed = 0;
     scan->has_healed = false;
     return stele_cached_file_pin(seg->file, &scan->file);
@@ -61,11 +63,15 @@ static enum stele_err scan_header(struct header_scan *scan, int64_t pos, struct 
     if (left < STELE_BATCH_HEADER_BYTES)
         return STELE_CORRUPT; /* an append moves the end by whole batches, and recovery cuts what is torn */
     if (pos < scan->window_pos || pos + STELE_BATCH_HEADER_BYTES > scan->window_pos + (int64_t)scan->window_bytes) {
-        size_t count = (size_t)stele_min_i64(left, WINDOW_BYTES);
+        size_t count = (size_t)stele_min_i64(left, (int64_t)scan->window_max);
         scan->window_bytes = 0;
         enum stele_err err = stele_file_read(scan->file, scan->window, count, pos);
+        if (err == STELE_IO || err == STELE_END) {
+            count = STELE_BATCH_HEADER_BYTES;
+            err = stele_stored_read(scan->file, scan->window, count, pos);
+        }
         if (err != STELE_OK)
-            return err == STELE_END ? STELE_CORRUPT : err; /* the file is shorter than it was */
+            return err;
         scan->window_pos = pos;
         scan->window_bytes = count;
     }
@@ -88,6 +94,26 @@ enum stele_err stele_segment_header_at(struct stele_segment *seg, int64_t pos, s
     if (err != STELE_OK)
         return err;
     err = scan_header(&scan, pos, out_header, out_bytes);
+    scan_end(&scan);
+    return err;
+}
+
+enum stele_err stele_segment_walk(struct stele_segment *seg, int64_t *inout_pos, int64_t end,
+                                  bool (*is_valid)(void *arg, const struct stele_batch_header *header), void *arg)
+{
+    struct header_scan scan;
+    struct stele_batch_header header;
+    int64_t bytes = WINDOW_BYTES;
+    enum stele_err err = scan_begin(&scan, seg);
+    if (err != STELE_OK)
+        return err;
+    while (err == STELE_OK && *inout_pos < end) {
+        scan.window_max = bytes <= WINDOW_BYTES / 4 ? WINDOW_BYTES : STELE_BATCH_HEADER_BYTES;
+        err = scan_header(&scan, *inout_pos, &header, &bytes);
+        if (err == STELE_OK && !is_valid(arg, &header))
+            err = STELE_CORRUPT;
+        *inout_pos += err == STELE_OK ? bytes : 0;
+    }
     scan_end(&scan);
     return err;
 }
@@ -196,7 +222,7 @@ static enum stele_err heal(struct header_scan *scan)
     return STELE_OK;
 }
 
-enum verdict { SOUND, WRONG, UNREADABLE };
+enum verdict { SOUND, WRONG };
 
 /* Whether the batch at the entry's position is the one that it names. */
 static enum stele_err check_entry(struct header_scan *scan, const struct stele_offset_entry *entry,
@@ -211,12 +237,12 @@ static enum stele_err check_entry(struct header_scan *scan, const struct stele_o
     enum stele_err err = scan_header(scan, entry->pos, &header, &bytes);
     if (err != STELE_OK && err != STELE_CORRUPT)
         return err;
-    *out_verdict = err != STELE_OK ? UNREADABLE : stele_batch_last_offset(&header) == entry->offset ? SOUND : WRONG;
+    *out_verdict = err == STELE_OK && stele_batch_last_offset(&header) == entry->offset ? SOUND : WRONG;
     return STELE_OK;
 }
 
-/* Whether the batches from the entry before lead to the position of `entry`, where no batch can be read: then the index
- * is right and the log is damaged. */
+/* Whether the batches from the entry before lead to the position of `entry`, where no batch can be read, or one that
+ * would match the entry if it followed them: then the index is right and the log is damaged. */
 static enum stele_err leads_there(struct header_scan *scan, const struct stele_offset_entry *entry, bool *out_leads)
 {
     struct stele_offset_entry before;
@@ -228,14 +254,18 @@ static enum stele_err leads_there(struct header_scan *scan, const struct stele_o
         err = check_entry(scan, &before, &verdict);
     if (err != STELE_OK)
         return err;
-    int64_t pos = before.pos;
+    int64_t pos = before.pos, last = -1;
     while (verdict == SOUND && pos < entry->pos && err == STELE_OK) {
         err = scan_header(scan, pos, &header, &bytes);
         pos += err == STELE_OK ? bytes : 0;
+        last = err == STELE_OK ? stele_batch_last_offset(&header) : -1;
     }
+    if (err == STELE_OK)
+        err = scan_header(scan, pos, &header, &bytes);
     if (err != STELE_OK && err != STELE_END && err != STELE_CORRUPT)
         return err;
-    *out_leads = verdict == SOUND && pos == entry->pos;
+    *out_leads = verdict == SOUND && pos == entry->pos && pos > 0 &&
+                 (err == STELE_CORRUPT || (err == STELE_OK && entry->offset - 1 - header.last_offset_delta == last));
     return STELE_OK;
 }
 
@@ -263,7 +293,7 @@ static enum stele_err scan_start(struct header_scan *scan, int64_t offset, int64
             return STELE_OK;
         err = check_entry(scan, &entry, &verdict);
     }
-    if (err == STELE_OK && verdict == UNREADABLE)
+    if (err == STELE_OK && verdict != SOUND)
         err = leads_there(scan, &entry, &leads);
     if (err != STELE_OK)
         return err;
@@ -282,17 +312,6 @@ static enum stele_err scan_start(struct header_scan *scan, int64_t offset, int64
     return STELE_OK;
 }
 
-/* A last offset that rotted may claim what the next batch holds; CORRUPT then. */
-static enum stele_err check_reach(struct header_scan *scan, int64_t last, int64_t next_pos)
-{
-    struct stele_batch_header next;
-    int64_t bytes = 0;
-    enum stele_err err = scan_header(scan, next_pos, &next, &bytes);
-    if (err == STELE_END || err == STELE_CORRUPT)
-        return STELE_OK; /* nothing is there to hold it against */
-    return err == STELE_OK && next.base_offset <= last ? STELE_CORRUPT : err;
-}
-
 /* From the batch at *inout_pos on the first one that reaches `offset`. */
 static enum stele_err scan_for(struct header_scan *scan, int64_t offset, int64_t *inout_pos,
                                struct stele_batch_header *out_header)
@@ -308,7 +327,7 @@ static enum stele_err scan_for(struct header_scan *scan, int64_t offset, int64_t
         last = stele_batch_last_offset(&header);
         if (last >= offset) {
             *out_header = header;
-            return header.base_offset < offset ? check_reach(scan, last, *inout_pos + bytes) : STELE_OK;
+            return STELE_OK;
         }
         if (since_entry > scan->seg->index_interval_bytes) {
             scan->missed++;
@@ -539,9 +558,7 @@ enum stele_err stele_segment_time_in_batch(struct stele_mem *mem, struct stele_f
     uint8_t *batch = stele_mem_raw(mem, STELE_MEM_LOG, bytes);
     if (batch == NULL)
         return STELE_NO_MEMORY;
-    enum stele_err err = stele_file_read(file, batch, bytes, range->pos);
-    if (err == STELE_END)
-        err = STELE_CORRUPT; /* the file is shorter than it was */
+    enum stele_err err = stele_stored_read(file, batch, bytes, range->pos);
     if (err == STELE_OK)
         err = as_stored(stele_batch_check(batch, bytes, &header));
     if (err == STELE_OK) {

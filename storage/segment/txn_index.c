@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/cursor.h"
+#include "storage/files/resync.h"
 
 #include <string.h>
 
@@ -83,8 +84,8 @@ enum stele_err stele_txn_index_load(struct stele_txn_index *index)
     size_t count = 0;
     if (index->is_loaded)
         return STELE_OK;
-    enum stele_err err = stele_vfs_read_whole(index->env->vfs, index->env->mem, STELE_MEM_INDEX,
-                                              stele_cached_file_path(index->file), FILE_BYTES_MAX, &bytes, &count);
+    enum stele_err err = stele_stored_read_whole(index->env->vfs, index->env->mem, STELE_MEM_INDEX,
+                                                 stele_cached_file_path(index->file), FILE_BYTES_MAX, &bytes, &count);
     if (err == STELE_NOT_FOUND)
         index->exists = false;
     else if (err != STELE_OK)

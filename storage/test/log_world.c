@@ -31,6 +31,7 @@ void world_init(struct log_world *w, struct sim_disk *disk)
     w->disk = disk;
     w->test.env.vfs = sim_disk_vfs(w->disk);
     sim_disk_allow_unsynced_rename(w->disk, "*.deleted");
+    sim_disk_allow_unsynced_rename(w->disk, "*.aside-*");
     w->cache = stele_file_cache_new(&w->test.env, 4, 1 << 20);
     assert_non_null(w->cache);
     w->open = (struct stele_log_open){.env = &w->test.env, .dir = WORLD_DIR, .name = "t-0", .high_watermark = -1};
@@ -363,6 +364,14 @@ void world_delete(struct log_world *w, struct path path)
     assert_ok(world_vfs(w)->ops->unlink(world_vfs(w), path.text));
 }
 
+void world_begin_deletion(struct log_world *w, int64_t first_base)
+{
+    struct stele_log_state state;
+    assert_ok(stele_log_state_read(world_vfs(w), WORLD_DIR, &state));
+    state.first_base = first_base;
+    assert_ok(stele_log_state_write(world_vfs(w), WORLD_DIR, &state, true));
+}
+
 static enum stele_err check_name(void *arg, const char *name)
 {
     static const char *const known[] = {".log",
@@ -371,7 +380,7 @@ static enum stele_err check_name(void *arg, const char *name)
                                         ".txnindex",
                                         ".snapshot",
                                         STELE_HISTORY_FILE,
-                                        STELE_HISTORY_GAP_FILE,
+                                        STELE_LOG_STATE_FILE,
                                         STELE_LEADER_EPOCH_FILE,
                                         STELE_COMPACTION_FILE};
     bool *is_known = arg;

@@ -7,6 +7,7 @@
 
 #include "base/test/support.h"
 #include "cluster-tests/sim/runtime/sim_disk.h"
+#include "storage/files/log_state.h"
 #include "storage/log/log_compaction.h"
 
 enum { WORLD_SEGMENT_BYTES = 600, WORLD_TIME = 1000000 };
@@ -84,6 +85,8 @@ void world_write(struct log_world *w, struct path path, const void *bytes, size_
 void world_copy(struct log_world *w, struct path from, struct path to, int64_t to_pos);
 void world_resize(struct log_world *w, struct path path, int64_t bytes);
 void world_flip(struct log_world *w, struct path path, int64_t pos);
+/** Writes the state file as a deletion of the segments below `first_base` does before it begins. */
+void world_begin_deletion(struct log_world *w, int64_t first_base);
 void world_delete(struct log_world *w, struct path path);
 
 /* Where a log stands. */

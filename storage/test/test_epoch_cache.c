@@ -229,7 +229,7 @@ static void test_failures(void **state)
     disk_put_text(f->disk, PATH, "0\n6\n0 0\n1 1\n2 2\n3 3\n4 4\n5 5\n");
     int64_t io_failures = 0, memory_failures = 0;
     for (bool is_done = false; !is_done; io_failures++) {
-        disk_fail(f->disk, io_failures + 1, STELE_IO, false);
+        disk_fail(f->disk, io_failures + 1, STELE_IO, true);
         enum stele_err err = stele_epoch_cache_load(&f->cache, sim_disk_vfs(f->disk), "/log");
         is_done = !sim_disk_has_struck(f->disk);
         assert_int_equal(err, is_done ? STELE_OK : STELE_IO);

@@ -181,7 +181,7 @@ static void test_a_read_in_a_gap_reads_only_headers(void **state)
                              &slice));
     assert_true(slice.base_offset == 10 && slice.bytes > VALUE_BYTES);
     stele_slice_release(&slice);
-    assert_int_equal(sim_disk_stats(w->disk)->calls[SIM_DISK_READ] - reads, 1);
+    assert_int_equal(sim_disk_stats(w->disk)->calls[SIM_DISK_READ] - reads, 2); /* to find it, and to verify it */
     assert_int_equal(stele_log_damage_offset(w->log), -1);
 }
 
@@ -397,6 +397,7 @@ static void test_an_imported_log(void **state)
     world_stop(w);
     world_delete(w, STATE);
     world_delete(w, world_path(STELE_HISTORY_FILE));
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
     w->open.expected = (struct stele_log_extent){.is_known = false};
     w->open.config.cleanup_compact = true;
     for (int round = 0; round < 2; round++) {

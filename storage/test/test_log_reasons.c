@@ -361,8 +361,9 @@ static void test_every_reason_is_told(void **state)
         assert_int_equal(world_tear_down(state), 0);
     }
     for (int reason = 0; reason < STELE_REASON_COUNT; reason++) {
-        /* test_repair.c and test_swap.c have these two */
-        if (!is_seen[reason] && reason != STELE_REASON_REPAIRED && reason != STELE_REASON_COMPACTED)
+        /* test_set_aside.c and test_swap.c have these three */
+        if (!is_seen[reason] && reason != STELE_REASON_REPAIRED && reason != STELE_REASON_SET_ASIDE &&
+            reason != STELE_REASON_COMPACTED)
             fail_msg("never seen: %s", stele_reason_text((enum stele_reason)reason));
     }
 }

@@ -475,7 +475,7 @@ static void every_call_may_fail(void **state)
             memory_vfs_fail(&world->memory, kind > 0 ? at : 0, kind == 1 ? STELE_NO_SPACE : STELE_IO, false);
             enum stele_err err = life(world, &index);
             has_failed = world->test.mem.has_failed || world->memory.has_failed;
-            assert_int_equal(err == STELE_OK, !has_failed);
+            assert_true(err == STELE_OK ? !has_failed || kind == 2 : has_failed); /* a map is tried twice */
             stele_test_mem_fail(&world->test.mem, 0, false);
             memory_vfs_fail(&world->memory, 0, STELE_OK, false);
             if (index.file != NULL) {

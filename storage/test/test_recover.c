@@ -156,16 +156,13 @@ static void test_damage_below_the_mark_is_kept(void **state)
     }
 }
 
-/* Where a truncation cut the file before, what is synced was written after it: what lies below the recovery point or
- * the high watermark, or all after a clean stop. Of what lies higher behind the damage nobody knows when it was
- * written: the rest of the segment is lost too. */
+/* A truncation is durable before anything is appended, so what lies behind damage is of the present history. */
 static void test_damage_where_a_truncation_was(void **state)
 {
     static const struct {
         bool is_clean;
         int high_watermark; /* from the second segment's base on */
-        bool takes_segment;
-    } cases[] = {{false, 4, false}, {true, 3, false}, {false, 3, true}};
+    } cases[] = {{false, 4}, {true, 3}, {false, 3}};
     struct log_world *w = *state;
     world_fill(w, 30);
     int64_t second = world_base(w, 1);
@@ -189,10 +186,9 @@ static void test_damage_where_a_truncation_was(void **state)
         copy.open.high_watermark = second + cases[i].high_watermark;
         world_open(&copy);
         stele_log_set_high_watermark(copy.log, stele_log_end_offset(copy.log));
-        world_check_damaged(&copy, second + 2, cases[i].takes_segment ? end - 1 : second + 2);
+        world_check_damaged(&copy, second + 2, second + 2);
         world_check_readable(&copy, 0, second + 2);
-        if (!cases[i].takes_segment)
-            world_check_readable(&copy, second + 3, end);
+        world_check_readable(&copy, second + 3, end);
         world_deinit(&copy);
     }
 }
@@ -469,16 +465,9 @@ static void lose_the_first_live_segment(int returned, bool is_lost)
     const int64_t live = world_base(&w, DELETED), next = world_base(&w, DELETED + 1);
     w.open.is_replicated = true;
     w.open.expected = stele_log_extent(w.log, INT64_MAX);
-    for (int i = 0; i < DELETED; i++) {
-        const struct path file = world_file(world_base(&w, i), ".log");
-        const struct stele_history_event deletion = {.kind = STELE_HISTORY_DELETE,
-                                                     .offset = world_base(&w, i),
-                                                     .bytes = world_size(&w, file),
-                                                     .reason = STELE_REASON_LOG_START};
-        assert_ok(stele_history_append(&w.test.env, WORLD_DIR, &deletion));
-        if (i < DELETED - returned)
-            world_delete(&w, file);
-    }
+    world_begin_deletion(&w, live);
+    for (int i = 0; i < DELETED - returned; i++)
+        world_delete(&w, world_file(world_base(&w, i), ".log"));
     if (is_lost)
         world_delete(&w, world_file(live, ".log"));
     world_reopen(&w, 50, 50);
@@ -771,6 +760,7 @@ static void test_segment_that_begins_above_its_base(void **state)
     world_drop(w);
     assert_ok(world_vfs(w)->ops->rename(world_vfs(w), world_file(0, ".log").text, world_path("kept").text));
     assert_ok(world_vfs(w)->ops->rename(world_vfs(w), world_file(second, ".log").text, world_file(3, ".log").text));
+    world_begin_deletion(w, 3);
     w->open.imported_gaps_below = INT64_MAX;
     world_reopen(w, 0, 16);
     world_check_untouched(w);
@@ -799,8 +789,8 @@ static void test_unreadable_files_are_named(void **state)
         {"00000000000000000000.log", false},
         {"00000000000000000007.log", false},
         {"00000000000000000021.log", true},
-        {STELE_HISTORY_FILE, false},
-        {STELE_HISTORY_FILE, true},
+        {STELE_LOG_STATE_FILE, false},
+        {STELE_LOG_STATE_FILE, true},
         {"leader-epoch-checkpoint", true},
         {"leader-epoch-checkpoint", false},
         {"00000000000000000021.index", true},

@@ -91,8 +91,9 @@ static void test_resync_makes_durable(void **state)
         for (int64_t at = 1;; at++) {
             arm(at, 0, STELE_IO);
             enum stele_err err = stele_resync_file(&test.env, dir, "f");
-            assert_int_equal(err, sim_disk_has_struck(disk) ? STELE_IO : STELE_OK);
-            if (err == STELE_OK)
+            const bool has_failed = sim_disk_has_struck(disk) && sim_disk_struck_op(disk) != SIM_DISK_READ;
+            assert_int_equal(err, has_failed ? STELE_IO : STELE_OK); /* a read is tried twice */
+            if (!sim_disk_has_struck(disk))
                 break;
         }
         arm(0, 0, STELE_IO);

@@ -1,10 +1,16 @@
 /* Bit rot at rest in one file of a log: damage is named as narrowly as can be, all other records stay, and what carries
  * no checksum is held against what does. */
 #include "storage/files/checkpoint.h"
+#include "storage/log/log_scrub.h"
+#include "storage/recovery/set_aside.h"
 #include "storage/test/log_world.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+#ifdef STELE_MUTATIONS
+int stele_mutation;
+#endif
 
 enum { RECORDS = 30, MANY = 60 };
 
@@ -328,7 +334,7 @@ static void test_doubt_of_every_bit(void **state)
         if (!is_uncovered) {
             assert_int_equal(doubt(&copy, bad), STELE_DAMAGED_RANGE);
             assert_int_equal(stele_log_damage_offset(copy.log), bad);
-            assert_int_equal(stele_log_suspect_offset(copy.log), bad);
+            assert_int_equal(stele_log_damage_offset(copy.log), bad);
             world_check_readable(&copy, 0, bad);
             world_check_readable(&copy, bad + 1, RECORDS);
             if (stele_log_damaged_count(copy.log) > 0) {
@@ -368,7 +374,7 @@ static void test_doubt_of_what_no_checksum_covers(void **state)
         assert_int_equal(doubt(&copy, 9), STELE_DAMAGED_RANGE);
         assert_in_range(stele_log_damage_offset(copy.log), 8, 9);
         copy.open.is_suspect = true;
-        copy.open.suspect_offset = stele_log_suspect_offset(copy.log);
+        copy.open.suspect_offset = stele_log_damage_offset(copy.log);
         world_reopen(&copy, RECORDS, RECORDS);
         check_all_but(&copy, 9, RECORDS);
         world_deinit(&copy);
@@ -537,11 +543,226 @@ static void test_every_bit_of_the_history(void **state)
 
 #define CASE(function) cmocka_unit_test_setup_teardown(function, set_up, world_tear_down)
 
-int main(void)
+static void scrub(struct log_world *w)
 {
+    struct stele_log_scrub step = {.end_offset = stele_log_end_offset(w->log), .max_bytes = 300};
+    while (step.offset < step.end_offset) {
+        enum stele_err err = stele_log_scrub_begin(w->log, &step);
+        if (err == STELE_OK) {
+            stele_log_scrub_work(&step);
+            err = stele_log_scrub_end(w->log, &step);
+        }
+        assert_true(err == STELE_OK || err == STELE_END || err == STELE_DAMAGED_RANGE);
+    }
+}
+
+/* Reads as a consumer does, in large slices, and checks that none holds the bytes [pos, end) of that file. */
+static void consume(struct log_world *w, struct path path, int64_t pos, int64_t end)
+{
+    for (int64_t offset = 0; offset < RECORDS; offset++) {
+        const struct stele_read read = {.offset = offset, .bound = RECORDS, .max_bytes = 1 << 20};
+        struct stele_slice slice = {.file = NULL};
+        enum stele_err err = stele_log_read(w->log, &read, &slice);
+        if (err == STELE_OK && stele_slice_load(w->test.env.mem, stele_cached_file_send(slice.file)->file, slice.pos,
+                                                (int64_t)slice.bytes) == STELE_IO) {
+            stele_log_slice_unreadable(w->log, &slice);
+            stele_slice_release(&slice);
+            err = stele_log_read(w->log, &read, &slice);
+        }
+        assert_true(err == STELE_OK || err == STELE_DAMAGED_RANGE);
+        if (err == STELE_OK && strcmp(stele_cached_file_path(slice.file), path.text) == 0)
+            assert_true(slice.pos >= end || slice.pos + (int64_t)slice.bytes <= pos);
+        stele_slice_release(&slice);
+    }
+}
+
+enum finder { BY_READ, BY_SCRUB, BY_CLEAN_START, BY_RECOVERY, FINDER_COUNT };
+
+/* After the fault: the log knows exactly [first, last] as damaged, also after restarts. */
+static void find_and_check(struct log_world *w, enum finder finder, int64_t first, int64_t last)
+{
+    if (finder >= BY_CLEAN_START) {
+        world_drop(w);
+        w->open.was_clean = finder == BY_CLEAN_START;
+        w->open.is_suspect = finder == BY_RECOVERY;
+        world_open(w);
+        w->open.is_suspect = false;
+    }
+    if (finder == BY_SCRUB || finder == BY_CLEAN_START)
+        scrub(w);
+    for (int round = 0; round < 3; round++) {
+        w->report.found_damage = true;
+        assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+        world_check_damaged(w, first, last);
+        world_check_readable(w, 0, first);
+        world_check_readable(w, last + 1, RECORDS);
+        if (round == 0)
+            world_stop(w);
+        world_drop(w);
+        w->open.was_clean = round == 0;
+        world_open(w);
+    }
+}
+
+/* No CRC covers these fields. The batches are first and last in a segment, in an epoch and in the log. */
+static void test_corrupt_base_offset_or_epoch(void **state)
+{
+    static const struct {
+        int at;
+        uint8_t mask;
+    } flips[] = {{7, 1}, {7, 2}, {7, 0x40}, {4, 1}, {1, 1}, {0, 0x80}, {15, 1}, {15, 2}, {15, 0x40}, {12, 0x80}};
+    static const int64_t batches[] = {0, 6, 7, 9, 10, 12, 28, 29};
+    struct log_world *w = *state;
+    world_open(w);
+    world_append(w, 10, 2);
+    world_append(w, RECORDS - 10, 3);
+    const int64_t bytes = world_pos(w, 1, 0);
+    world_stop(w);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(batches) * STELE_ARRAY_LEN(flips) * FINDER_COUNT; i++) {
+        const enum finder finder = (enum finder)(i % FINDER_COUNT);
+        const size_t flip = i / FINDER_COUNT % STELE_ARRAY_LEN(flips);
+        const int64_t bad = batches[i / FINDER_COUNT / STELE_ARRAY_LEN(flips)], pos = bad % 7 * bytes;
+        const struct path path = world_file(bad / 7 * 7, ".log");
+        struct log_world copy;
+        begin_open_copy(&copy, w);
+        assert_ok(sim_disk_flip(copy.disk, path.text, pos + flips[flip].at, flips[flip].mask));
+        if (finder == BY_READ)
+            consume(&copy, path, pos, pos + bytes);
+        find_and_check(&copy, finder, bad, bad);
+        world_deinit(&copy);
+    }
+}
+
+/* A log that an older release wrote has no checksum of its epochs. The next batch shows which one is corrupt. */
+static void test_raised_epoch_without_a_checksum(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, RECORDS);
+    world_flip(w, world_file(7, ".log"), world_pos(w, 13, 7) + 15);
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    struct log_world copy;
+    begin_copy(&copy, w);
+    world_reopen(w, 0, RECORDS);
+    check_all_but(w, 13, RECORDS);
+
+    /* If it was committed but not synced, the log is truncated before it and not after it. */
+    copy.open.expected = (struct stele_log_extent){.is_known = true, .high_watermark = RECORDS, .end_offset = RECORDS};
+    world_reopen(&copy, 0, 0);
+    assert_int_equal(stele_log_end_offset(copy.log), 13);
+    world_deinit(&copy);
+}
+
+static void test_unreadable_sectors(void **state)
+{
+    struct log_world *w = *state;
+    const struct path path = world_file(0, ".log");
+    fill_one_segment(w);
+    const int64_t bytes = world_pos(w, 1, 0);
+    world_stop(w);
+    for (int64_t i = 0; i < (int64_t)5 * FINDER_COUNT; i++) {
+        const int64_t pos = i / FINDER_COUNT * 512;
+        struct log_world copy;
+        begin_open_copy(&copy, w);
+        assert_ok(sim_disk_spoil(copy.disk, path.text, pos, pos + 512));
+        if (i % FINDER_COUNT == BY_READ)
+            consume(&copy, path, pos, pos + 512);
+        find_and_check(&copy, (enum finder)(i % FINDER_COUNT), pos / bytes,
+                       stele_min_i64((pos + 511) / bytes, RECORDS - 1));
+        world_append(&copy, 2, 0);
+        world_check_readable(&copy, RECORDS, RECORDS + 2);
+        world_deinit(&copy);
+    }
+
+    /* It is no torn tail, even above all checkpoints. */
+    assert_ok(sim_disk_spoil(w->disk, path.text, 512, 1024));
+    world_reopen(w, 0, 0);
+    world_check_damaged(w, 512 / bytes, 1023 / bytes);
+    assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+}
+
+static void test_other_unreadable_files_are_rebuilt(void **state)
+{
+    struct log_world *w = *state;
+    const struct path paths[] = {world_file(7, ".index"),
+                                 world_file(28, ".index"),
+                                 world_file(7, ".timeindex"),
+                                 world_file(0, ".txnindex"),
+                                 world_file(RECORDS, ".snapshot"),
+                                 world_path(STELE_HISTORY_FILE),
+                                 world_path(STELE_LEADER_EPOCH_FILE)};
+    world_open(w);
+    world_append_txn(w, 7, 0);
+    world_append_abort(w, 7);
+    world_append(w, RECORDS - 2, 1);
+    world_stop(w);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(paths); i++)
+        assert_ok(sim_disk_spoil(w->disk, paths[i].text, 0, 1));
+    world_open(w);
+    world_check_readable(w, 0, RECORDS);
+    assert_int_equal(stele_log_epochs(w->log)->count, 2);
+    world_append(w, 8, 1);
+    world_stop(w);
+}
+
+static void test_a_failed_disk_is_no_damage(void **state)
+{
+    struct log_world *w = *state;
+    int64_t ignored = 0;
+    world_fill(w, RECORDS);
+    sim_disk_break(w->disk, "*", SIM_DISK_BIT(SIM_DISK_READ) | SIM_DISK_BIT(SIM_DISK_WRITE), STELE_IO, 0);
+    assert_int_equal(world_read(w, 3, &ignored), STELE_IO);
+    assert_true(stele_log_is_failed(w->log));
+}
+
+/* A backup has put a segment with other boundaries over the log. */
+static void test_mixed_copies_damage_the_whole_log(void **state)
+{
+    struct log_world *w = *state;
+    w->open.is_replicated = true;
+    world_fill(w, RECORDS);
+    world_stop(w);
+    world_copy(w, world_file(14, ".log"), world_file(7, ".log"), world_size(w, world_file(7, ".log")));
+    for (int round = 0; round < 2; round++) {
+        world_drop(w);
+        world_open(w);
+        world_check_damaged(w, 0, RECORDS - 1);
+        assert_int_equal(w->report.bytes_cut, 0);
+        assert_true(stele_set_aside_plan(w->log, false).is_all);
+    }
+}
+
+/* A hole at the end keeps its offsets when the checkpoints have been lowered and the roll behind it is lost. */
+static void test_known_hole_at_the_end_keeps_its_size(void **state)
+{
+    struct log_world *w = *state;
+    world_fill(w, 26);
+    world_resize(w, world_file(21, ".log"), world_pos(w, 22, 21) + 30);
+    world_reopen(w, 0, 26);
+    world_drop(w);
+    world_delete(w, world_file(26, ".log"));
+    world_reopen(w, 0, 0);
+    world_check_damaged(w, 22, 25);
+}
+
+/* An argument switches that guard off (base/guard.h). */
+int main(int argc, char **argv)
+{
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
     const struct CMUnitTest tests[] = {
         CASE(test_every_bit_of_a_batch),
         CASE(test_doubt_of_every_bit),
+        CASE(test_corrupt_base_offset_or_epoch),
+        CASE(test_raised_epoch_without_a_checksum),
+        CASE(test_unreadable_sectors),
+        CASE(test_other_unreadable_files_are_rebuilt),
+        CASE(test_a_failed_disk_is_no_damage),
+        CASE(test_mixed_copies_damage_the_whole_log),
+        CASE(test_known_hole_at_the_end_keeps_its_size),
         CASE(test_doubt_of_what_no_checksum_covers),
         CASE(test_doubt_of_what_is_gone),
         CASE(test_doubt_that_fails),

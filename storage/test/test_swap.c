@@ -38,7 +38,7 @@ static void test_replaces_a_run_of_segments(void **state)
         assert_int_equal(stele_log_compaction(w->log)->tombstone_horizon, 14);
         assert_false(stele_log_has_lost_files(w->log));
         assert_int_equal(world_verify(w, true), 0);
-        if (round == 2)
+        if (round == 1)
             world_reopen(w, 0, -1); /* the checkpoints are lost: everything is scanned */
         else
             world_restart(w, round == 1);
@@ -132,7 +132,7 @@ static void test_a_flush_across_a_swap(void **state)
 static void test_refuses_what_it_cannot_replace(void **state)
 {
     static const struct stele_swap_range ranges[] = {
-        {1, 14, false}, {0, 15, false}, {7, 7, false}, {28, 35, false}, {35, 40, false}, {7, 14, true},
+        {1, 14}, {0, 15}, {7, 7}, {28, 35}, {35, 40},
     };
     struct log_world *w = *state;
     struct stele_swap *swap = NULL;
@@ -234,11 +234,10 @@ struct scenario {
 };
 
 static const struct scenario scenarios[] = {
-    {"the first swap", SPAN(0, 21), {0, 21, false}, THIN},
-    {"a merge of cleaned segments", THIN, {0, 28, false}, BIT(3) | BIT(18) | BIT(22)},
-    {"a merge that leaves the first file as it is", THIN, {0, 21, false}, THIN &SPAN(0, 14)},
-    {"a swap to nothing", THIN, {14, 28, false}, 0},
-    {"a repair that splits", THIN, {0, 28, true}, SPAN(1, 12) | SPAN(16, 26)},
+    {"the first swap", SPAN(0, 21), {0, 21}, THIN},
+    {"a merge of cleaned segments", THIN, {0, 28}, BIT(3) | BIT(18) | BIT(22)},
+    {"a merge that leaves the first file as it is", THIN, {0, 21}, THIN &SPAN(0, 14)},
+    {"a swap to nothing", THIN, {14, 28}, 0},
 };
 
 static void prepare(struct log_world *w, const struct scenario *scenario, uint64_t seed)
@@ -350,36 +349,30 @@ static void test_every_call_and_allocation_fails(void **state)
 
 /* --- repair, history --- */
 
-static void test_repair_replaces_damage(void **state)
+/* Release 0.4 replaced a damaged prefix by a swap, with a mark that the epochs and the producers are to be rebuilt. */
+static void test_an_old_repair_is_completed(void **state)
 {
+    static const char line[] = "1 damage 2 84 DAMAGE\n";
     struct log_world *w = *state;
     struct stele_swap *swap = NULL;
     fill(w);
-    world_clean(w, 0, 14, THIN);
-    world_clean(w, 14, 21, THIN);
-    struct stele_compaction cleaned = *stele_log_compaction(w->log);
-    cleaned.cleaned_offset = cleaned.tombstone_horizon = 21;
-    assert_ok(stele_log_compaction_set(w->log, &cleaned));
-    world_checkpoint(w);
-    world_drop(w);
-    world_delete(w, world_path(STELE_COMPACTION_FILE));
-    world_restart(w, false);
-    assert_int_equal(world_refused(w), SPAN(0, 21));
-    assert_int_equal(world_swap(w, &(struct stele_swap_range){0, 21, false}, THIN), STELE_DAMAGED_RANGE);
-    assert_int_equal(world_swap(w, &(struct stele_swap_range){0, 14, true}, THIN), STELE_INVALID_ARGUMENT);
-    assert_ok(stele_swap_begin(w->log, &(struct stele_swap_range){0, 21, true}, &swap));
+    assert_ok(stele_swap_begin(w->log, &(struct stele_swap_range){0, 21}, &swap));
     assert_ok(world_feed(w, swap, SPAN(3, 20)));
-    stele_swap_finish(swap, 25, 3);
-    assert_ok(world_drive(swap));
-    for (int round = 0; round < 2; round++) {
-        const struct stele_compaction *repaired = stele_log_compaction(w->log);
-        assert_int_equal(world_offsets(w), SPAN(3, 20) | SPAN(21, 30));
-        assert_int_equal(stele_log_segment_count(w->log), 5);
-        assert_true(repaired->gaps_below == 25 && repaired->tombstone_horizon == 3 && repaired->cleaned_offset == 0);
-        world_restart(w, true);
-        assert_int_equal(w->report.segments_scanned, 0); /* the history no longer points at damage */
+    stele_swap_finish(swap, 0, 0);
+    for (int job = 0; job < 2; job++) {
+        assert_int_equal(stele_swap_step(swap), STELE_SWAP_WORK);
+        stele_swap_work(swap);
     }
-    assert_int_equal(world_history(w, STELE_HISTORY_CLEAN, STELE_REASON_REPAIRED), 1);
+    assert_int_equal(stele_swap_end(swap), STELE_CLOSED);
+    world_write(w, world_path("stele-rescan"), "", 0, 0);
+    world_write(w, world_path(STELE_HISTORY_FILE), line, sizeof(line) - 1,
+                world_size(w, world_path(STELE_HISTORY_FILE)));
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    world_restart(w, false);
+    assert_int_equal(world_offsets(w), SPAN(3, 20) | SPAN(21, 30));
+    assert_true(world_has_only_known_names(w));
+    world_restart(w, true);
+    assert_int_equal(w->report.segments_scanned, 0);
 }
 
 static void feed_transaction(struct log_world *w, struct stele_swap *swap)
@@ -406,24 +399,23 @@ static size_t aborted_count(struct log_world *w)
     return count;
 }
 
-/* The cleaner names them, a repair finds them, and recovery rebuilds them after an interrupted swap. */
+/* The cleaner names them, and recovery rebuilds them after an interrupted swap. */
 static void test_aborted_transactions(void **state)
 {
     struct log_world *w = *state;
     struct stele_swap *swap = NULL;
     fill(w);
-    for (int round = 0; round < 3; round++) {
-        assert_ok(stele_swap_begin(w->log, &(struct stele_swap_range){0, 14, round == 1}, &swap));
+    for (int round = 0; round < 2; round++) {
+        assert_ok(stele_swap_begin(w->log, &(struct stele_swap_range){0, 14}, &swap));
         feed_transaction(w, swap);
-        if (round != 1)
-            assert_ok(stele_swap_add_aborted(swap, &(struct stele_aborted_txn){7, 2, 9, 10}));
+        assert_ok(stele_swap_add_aborted(swap, &(struct stele_aborted_txn){7, 2, 9, 10}));
         stele_swap_finish(swap, 0, 0);
-        for (int job = 0; job < 2 && round == 2; job++) {
+        for (int job = 0; job < 2 && round == 1; job++) {
             assert_int_equal(stele_swap_step(swap), STELE_SWAP_WORK);
             stele_swap_work(swap);
         }
-        assert_int_equal(round == 2 ? stele_swap_end(swap) : world_drive(swap), round == 2 ? STELE_CLOSED : STELE_OK);
-        assert_true(round == 2 || aborted_count(w) == 1);
+        assert_int_equal(round == 1 ? stele_swap_end(swap) : world_drive(swap), round == 1 ? STELE_CLOSED : STELE_OK);
+        assert_true(round == 1 || aborted_count(w) == 1);
         world_restart(w, false);
         assert_int_equal(aborted_count(w), 1);
         world_clean(w, 0, 14, BIT(1));
@@ -461,7 +453,7 @@ int main(void)
         TEST(test_a_flush_across_a_swap),           TEST(test_refuses_what_it_cannot_replace),
         TEST(test_sources_stay_while_it_is_open),   TEST(test_giving_up_at_every_step),
         cmocka_unit_test(test_crash_at_every_call), cmocka_unit_test(test_every_call_and_allocation_fails),
-        TEST(test_repair_replaces_damage),          TEST(test_aborted_transactions),
+        TEST(test_an_old_repair_is_completed),      TEST(test_aborted_transactions),
         TEST(test_explain_shows_past_cleans),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

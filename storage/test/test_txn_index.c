@@ -258,8 +258,8 @@ static void every_call_may_fail(void **state)
             if (err == STELE_OK)
                 err = stele_txn_index_load(&index);
             has_failed = world->test.mem.has_failed || world->memory.has_failed;
-            /* An entry that finds no room waits in memory. */
-            assert_true(err == STELE_OK ? !has_failed || kind == 1 : has_failed);
+            /* An entry that finds no room waits in memory, and a read is tried twice. */
+            assert_true(err == STELE_OK ? !has_failed || kind > 0 : has_failed);
             stele_txn_index_close(&index);
             stele_test_mem_fail(&world->test.mem, 0, false);
             memory_vfs_fail(&world->memory, 0, STELE_OK, false);

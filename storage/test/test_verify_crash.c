@@ -353,7 +353,7 @@ static void verify_round(void *arg, struct sim_disk *disk)
     test->env.vfs = sim_disk_vfs(disk);
     enum stele_err err = stele_verify(&test->env, round->path, &options, &report);
     if (sim_disk_has_struck(disk))
-        assert_true(err == STELE_IO || (err == STELE_OK && round->path != verified[0]));
+        assert_true(err == STELE_IO || err == STELE_OK); /* some reads are tried twice */
     else
         assert_ok(err);
     assert_int_equal(report.damages, err == STELE_OK ? 0 : -1);

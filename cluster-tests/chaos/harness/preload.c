@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
@@ -26,8 +27,10 @@ struct control {
     _Atomic int64_t failing; /* enum operation values, added up */
     _Atomic int64_t error;
     _Atomic int64_t affected_calls;
+    _Atomic int64_t bad_device, bad_inode, bad_pos; /* an unreadable sector; inode 0: none */
 };
 
+enum { SECTOR_BYTES = 4096 };
 enum operation { OPERATION_READ = 1, OPERATION_WRITE = 2, OPERATION_SYNC = 4 };
 
 static struct control no_faults;
@@ -60,6 +63,23 @@ static bool must_fail(enum operation operation)
     return true;
 }
 
+/* As the kernel does, a read returns what precedes the unreadable sector, and fails only if it begins there. */
+static bool hits_bad_sector(int fd, off_t pos, size_t *inout_count)
+{
+    struct stat file;
+    const int64_t inode = control->bad_inode, bad_pos = control->bad_pos;
+    if (inode == 0 || pos >= bad_pos + SECTOR_BYTES || pos + (int64_t)*inout_count <= bad_pos ||
+        fstat(fd, &file) != 0 || (int64_t)file.st_ino != inode || (int64_t)file.st_dev != control->bad_device)
+        return false;
+    if (pos < bad_pos) {
+        *inout_count = (size_t)(bad_pos - pos);
+        return false;
+    }
+    control->affected_calls++;
+    errno = EIO;
+    return true;
+}
+
 static void *find_next(void *_Atomic *cached, const char *name)
 {
     if (*cached == NULL)
@@ -67,21 +87,24 @@ static void *find_next(void *_Atomic *cached, const char *name)
     return *cached;
 }
 
-/* Defines a function that calls the C library's unless the operation must fail. */
-#define INTERPOSE(operation, type, name, parameters, ...)                                                              \
+/* Defines a function that calls the C library's unless it `fails`. */
+#define INTERPOSE(fails, type, name, parameters, ...)                                                                  \
     type name parameters                                                                                               \
     {                                                                                                                  \
         static void *_Atomic next;                                                                                     \
-        return must_fail(operation) ? -1 : ((__typeof__(&(name)))find_next(&next, #name))(__VA_ARGS__);                \
+        return (fails) ? -1 : ((__typeof__(&(name)))find_next(&next, #name))(__VA_ARGS__);                             \
     }
 
 /* The node makes these calls only on the files of its log directories (host/disk/vfs_posix.c, host/net/tcp.c). */
-INTERPOSE(OPERATION_READ, ssize_t, pread, (int fd, void *bytes, size_t count, off_t pos), fd, bytes, count, pos)
-INTERPOSE(OPERATION_READ, ssize_t, sendfile, (int to, int from, off_t *pos, size_t count), to, from, pos, count)
-INTERPOSE(OPERATION_WRITE, ssize_t, pwritev, (int fd, const struct iovec *iov, int n, off_t pos), fd, iov, n, pos)
-INTERPOSE(OPERATION_SYNC, int, fsync, (int fd), fd)
-INTERPOSE(OPERATION_SYNC, int, fdatasync, (int fd), fd)
-INTERPOSE(OPERATION_SYNC, int, msync, (void *address, size_t bytes, int flags), address, bytes, flags)
+INTERPOSE(must_fail(OPERATION_READ) || hits_bad_sector(fd, pos, &count), ssize_t, pread,
+          (int fd, void *bytes, size_t count, off_t pos), fd, bytes, count, pos)
+INTERPOSE(must_fail(OPERATION_READ) || hits_bad_sector(from, *pos, &count), ssize_t, sendfile,
+          (int to, int from, off_t *pos, size_t count), to, from, pos, count)
+INTERPOSE(must_fail(OPERATION_WRITE), ssize_t, pwritev, (int fd, const struct iovec *iov, int n, off_t pos), fd, iov, n,
+          pos)
+INTERPOSE(must_fail(OPERATION_SYNC), int, fsync, (int fd), fd)
+INTERPOSE(must_fail(OPERATION_SYNC), int, fdatasync, (int fd), fd)
+INTERPOSE(must_fail(OPERATION_SYNC), int, msync, (void *address, size_t bytes, int flags), address, bytes, flags)
 
 int clock_gettime(clockid_t clock, struct timespec *out_time)
 {

@@ -3,6 +3,7 @@
 import ctypes
 import errno
 import mmap
+import os
 from pathlib import Path
 
 from .common import require_programs, run
@@ -14,6 +15,7 @@ class Control(ctypes.Structure):
     _fields_ = [
         (name, ctypes.c_int64)
         for name in ("clock_offset_s", "delay_us", "is_hung", "failing", "error", "affected_calls")
+        + ("bad_device", "bad_inode", "bad_pos")
     ]
 
 
@@ -29,6 +31,7 @@ class Preload:
 
     def __init__(self, library: Path, control_file: Path) -> None:
         self.environment = {"LD_PRELOAD": str(library), "FAULT_CONTROL": str(control_file)}
+        self._spoiled: int | None = None
         control_file.write_bytes(bytes(ctypes.sizeof(Control)))
         with control_file.open("r+b") as file:
             self._control = Control.from_buffer(mmap.mmap(file.fileno(), 0))
@@ -49,6 +52,17 @@ class Preload:
         """Fails the operations "read", "write" and "sync", or only those that are named."""
         self._control.error = error
         self._control.failing = sum(OPERATIONS[name] for name in set(operations or OPERATIONS))
+
+    def spoil_sector(self, path: Path, pos: int) -> None:
+        """Fails reads of the 4 KiB around `pos` of this file, under any name, in place of an earlier such sector."""
+        # An open file keeps its inode number from passing to a new one.
+        previous, self._spoiled = self._spoiled, os.open(path, os.O_RDONLY)
+        file = os.fstat(self._spoiled)
+        self._control.bad_inode = 0
+        self._control.bad_device, self._control.bad_pos = file.st_dev, pos - pos % 4096
+        self._control.bad_inode = file.st_ino
+        if previous is not None:
+            os.close(previous)
 
     def heal_disk(self) -> None:
         self._control.delay_us = self._control.failing = self._control.is_hung = 0

@@ -250,18 +250,10 @@ static bool is_forgotten(const struct cluster_partition *partition, const struct
     return record->offset >= 0 && record->offset < partition->start_offset;
 }
 
-/* Nor does a forced leader know the batches of its damaged range. `epoch` is that of the batch with the retry. */
-static bool is_unseen(struct cluster_partition *partition, const struct cluster_record *record, int32_t epoch)
-{
-    return record->offset >= partition->unseen_from && record->offset < partition->unseen_to &&
-           cluster_epoch_at(partition, epoch)->leader == partition->unseen_by;
-}
-
 static void place(struct cluster *run, const struct cluster_commit *commit, int64_t offset, int64_t tag)
 {
     struct cluster_topic *topic = commit->topic;
     const int partition = commit->partition;
-    const int32_t epoch = commit->header.partition_leader_epoch;
     struct cluster_book *book = &run->book;
     struct cluster_partition *it = &topic->partitions[partition];
     struct cluster_record *record = &book->records[tag];
@@ -276,15 +268,11 @@ static void place(struct cluster *run, const struct cluster_commit *commit, int6
         record->places = 0;
     }
     int64_t *last = &book->orders[record->producer].last[number][partition];
-    const bool is_repeated = record->is_once && (record->places > 0 || *last >= tag);
-    if (*last >= 0 && book->records[*last].life == number &&
-        (is_forgotten(it, &book->records[*last]) ||
-         cluster_excuse(run, CLUSTER_EXCUSE_DUPLICATE, is_repeated && is_unseen(it, &book->records[*last], epoch)))) {
+    if (*last >= 0 && book->records[*last].life == number && is_forgotten(it, &book->records[*last])) {
         record->places = 0;
         *last = -1;
     }
-    if (record->places > 0 && (is_forgotten(it, record) || cluster_excuse(run, CLUSTER_EXCUSE_DUPLICATE,
-                                                                          is_repeated && is_unseen(it, record, epoch))))
+    if (is_forgotten(it, record))
         record->places = 0;
     if (record->is_once && record->places > 0)
         sim_world_fail(&run->world,
@@ -487,6 +475,34 @@ void cluster_book_lose(struct cluster *run, struct cluster_topic *topic, int par
     cluster_book_note_loss(it, stele_min_i64(from_offset, it->end_offset), end_offset);
     for (int64_t i = 0; i < book->producer_count; i++) /* a retry may bring it again */
         book->orders[i].last[topic - book->topics][partition] = -1;
+}
+
+void cluster_book_drop(struct cluster *run, struct cluster_topic *topic, int partition, int64_t index)
+{
+    struct cluster_book *book = &run->book;
+    struct cluster_partition *it = &topic->partitions[partition];
+    struct cluster_batch *batch = &it->batches[index];
+    for (int64_t offset = batch->base_offset; offset < batch->end_offset; offset++) {
+        struct cluster_keyed *keyed = cluster_book_keyed(it, offset);
+        if (keyed != NULL)
+            keyed->key = 0;
+        if (it->tags[offset] < 0)
+            continue;
+        struct cluster_record *record = &book->records[it->tags[offset]];
+        record->is_lost = true;
+        record->places -= record->life == (int)(topic - book->topics);
+        book->orders[record->producer].last[topic - book->topics][partition] = -1; /* a retry may bring it again */
+        it->tags[offset] = -1;
+    }
+    memmove(batch, batch + 1, (size_t)(--it->count - index) * sizeof(*batch));
+}
+
+bool cluster_book_is_gap(const struct cluster_partition *partition, int64_t offset)
+{
+    if (offset >= partition->salvaged_to)
+        return false;
+    const struct cluster_batch *batch = cluster_book_batch(partition, offset);
+    return batch == NULL || batch->base_offset > offset;
 }
 
 /* The end. */

@@ -101,10 +101,10 @@ struct cluster_partition {
     int32_t least_min_isr;                  /* the lowest min.insync.replicas of any leader so far; 0: there was none */
     bool was_overruled;                     /* a client may have forced an election while a replica was absent */
     int64_t overruled_below;                /* what was committed before that election ends here at the latest */
-    int unseen_by;                          /* node + 1 */
-    int64_t unseen_from, unseen_to; /* the last damaged range of a forced leader, which may take its batches again */
     int64_t given_up_to;     /* the end of a damaged log that a client made the leader while a replica was absent */
     int64_t lost_gaps_below; /* the highest gaps_below of a replica at the time that it lost files */
+    int64_t salvaged_to;     /* the highest end of a salvaged log, which may have gaps below */
+    int64_t hole_seen_us;    /* since when the operator has seen its leader with a hole; 0: it has none */
     bool has_state;
     struct stele_partition_state state; /* of the highest partition epoch that any node has applied */
 };
@@ -204,6 +204,10 @@ static inline bool cluster_book_was_lost(const struct cluster_partition *partiti
 {
     return partition->was_forced && offset >= partition->lost_from && offset < partition->lost_to;
 }
+/** A salvage has not found batch number `index`. Its offsets stay a gap. */
+void cluster_book_drop(struct cluster *run, struct cluster_topic *topic, int partition, int64_t index);
+/** Whether a salvage has left a gap at the offset. */
+bool cluster_book_is_gap(const struct cluster_partition *partition, int64_t offset);
 /** When all is over. */
 void cluster_book_end(struct cluster *run);
 void cluster_book_free(struct cluster_book *book);

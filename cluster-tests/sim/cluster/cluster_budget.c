@@ -142,7 +142,8 @@ static bool disturbs(const struct cluster_fault *fault, int spared)
 {
     const enum cluster_class class = cluster_fault_class(fault->kind);
     if (cluster_class_is_call(class) || class == CLUSTER_CLASS_CLOCK || class == CLUSTER_CLASS_CLOCK_ERROR ||
-        class == CLUSTER_CLASS_DELAY || class == CLUSTER_CLASS_RESET || fault->kind == CLUSTER_BACK_UP)
+        class == CLUSTER_CLASS_DELAY || class == CLUSTER_CLASS_RESET || fault->kind == CLUSTER_BACK_UP ||
+        fault->kind == CLUSTER_AMBUSH)
         return false;
     const bool is_of_network = class >= CLUSTER_CLASS_DELAY && class <= CLUSTER_CLASS_PARTITION;
     return is_of_network || fault->kind == CLUSTER_KILL_ALL || fault->kind == CLUSTER_POWER_ALL || fault->a != spared;
@@ -195,6 +196,7 @@ static enum cluster_harm harm_of(const struct cluster_fault *fault)
     case CLUSTER_LOSE_FILES:
     case CLUSTER_BIT_ROT:
     case CLUSTER_HEADER_ROT:
+    case CLUSTER_BAD_SECTOR:
         return CLUSTER_HARM_FILES;
     default:
         return CLUSTER_HARM_NONE;

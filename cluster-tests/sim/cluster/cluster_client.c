@@ -230,11 +230,16 @@ static void delivered(void *arg, const struct stele_delivery *delivery)
     const struct cluster_producer *producer = arg;
     struct cluster_client *self = producer->client;
     const struct cluster_strict_topic topic = topic_of(producer);
-    sim_world_log(&self->run->world, "%s: record %llu in partition %d: %s, offset %lld, durability %d", name_of(self),
-                  (unsigned long long)delivery->tag, delivery->partition,
+    sim_world_log(&self->run->world, "%s: record %llu in partition %d of %s: %s, offset %lld, durability %d",
+                  name_of(self), (unsigned long long)delivery->tag, delivery->partition, topic.id,
                   delivery->result.code == 0 ? "acknowledged" : delivery->result.text, (long long)delivery->offset,
                   delivery->durability);
-    cluster_strict_delivered(self->run->strict, &topic, delivery);
+    /* A lagging node can send a producer back to the id of a deleted topic while a request to the new one is under
+     * way. The report then does not say which topic has the record; D6 below looks in all of that name. */
+    const struct stele_uuid id = sim_client_writes(producer->producer);
+    const struct cluster_topic *known = cluster_book_topic(self->run, &id);
+    if (known == NULL || !known->is_gone)
+        cluster_strict_delivered(self->run->strict, &topic, delivery);
     cluster_book_delivered(self->run, delivery);
     if (delivery->result.code == 0 && self->run->book.records[delivery->tag].acks == -1)
         cluster_watch_acknowledged(self->run, (int64_t)delivery->tag);

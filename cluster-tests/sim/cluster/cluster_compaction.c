@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
 #include "storage/log/log_struct.h"
 
@@ -209,6 +208,9 @@ void cluster_compaction_check_skipped(struct cluster_client *client, int32_t num
     struct cluster *run = client->run;
     const struct cluster_topic *topic = client->life;
     const struct cluster_partition *partition = &topic->partitions[number];
+    while (client->expected[number] < to &&
+           cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, client->expected[number])))
+        client->expected[number]++;
     if (topic->keys.count == 0 || to <= client->expected[number])
         return;
     cluster_reach(run, CLUSTER_POINT_GAP_READ);
@@ -216,7 +218,8 @@ void cluster_compaction_check_skipped(struct cluster_client *client, int32_t num
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
         if (offset < partition->start_offset || (keyed != NULL && keyed->is_superseded))
             continue;
-        if (cluster_excuse(run, CLUSTER_EXCUSE_SKIPPED, cluster_book_was_lost(partition, offset)))
+        if (cluster_excuse(run, CLUSTER_EXCUSE_SKIPPED, cluster_book_was_lost(partition, offset)) ||
+            cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, offset)))
             continue;
         if (keyed == NULL || !keyed->is_tombstone || !may_have_expired(run, topic, keyed))
             sim_world_fail(&run->world, "C5: %s skips offset %lld of %s-%d, which compaction may not remove",

@@ -10,16 +10,13 @@
     E(REFETCH, "a damaged replica is truncated")                                                                       \
     E(LOSS, "loss after min.insync.replicas replicas lost data")                                                       \
     E(OVERRULED, "loss in an election forced without a replica")                                                       \
-    E(TRIM, "the operator deletes a lost range")                                                                       \
-    E(MIN_ISR, "the operator lowers min.insync.replicas")                                                              \
-    E(DUPLICATE, "a duplicate of a forced leader's lost batch")                                                        \
-    E(OLDER_HISTORY, "an older history returns")                                                                       \
-    E(HOLE, "a commit over a hole")                                                                                    \
+    E(SALVAGE, "the operator salvages a partition")                                                                    \
+    E(STALE, "a salvage leaves out a cleaned batch")                                                                   \
+    E(GAP, "a consumer skips a gap of a salvaged log")                                                                 \
     E(TRUNCATION, "truncation after a loss")                                                                           \
     E(RESET, "a reset in a lost range")                                                                                \
     E(SKIPPED, "a consumer skips a lost offset")                                                                       \
     E(UNREAD, "a group skips a lost offset")                                                                           \
-    E(NO_RESTORE, "not injected: a restore of another history")                                                        \
     E(NO_HIDDEN_LOSS, "not injected: a loss without evidence")
 
 enum cluster_excuse {

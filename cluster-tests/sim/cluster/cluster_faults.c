@@ -65,6 +65,7 @@ static void set_reads(struct cluster_node *node, const struct cluster_fault *fau
     char pattern[40];
     (void)snprintf(pattern, sizeof(pattern), "*%s*", fault->words.word);
     node->is_disk_unreadable = is_on;
+    node->has_scripted_damage = true;
     node->has_disk_trouble = true;
     if (is_on)
         sim_disk_break(node->server.disk, pattern, SIM_DISK_BIT(SIM_DISK_READ), STELE_IO, 0);
@@ -77,6 +78,7 @@ static void rot(struct cluster_node *node, const struct cluster_fault *fault)
     char pattern[40], path[STELE_PATH_BYTES];
     int64_t pos = 0;
     cluster_note_data_loss(node);
+    node->has_scripted_damage = true;
     (void)snprintf(pattern, sizeof(pattern), "*%s*", fault->words.word);
     if (sim_disk_rot(node->server.disk, pattern, path, &pos) == STELE_OK)
         sim_world_log(&node->run->world, "%s: %s is damaged at %lld", node->server.process.name, path, (long long)pos);
@@ -235,6 +237,35 @@ static void set_partition(struct cluster *run, const struct cluster_fault *fault
         set_both(run, fault->a, run->node_count + i, is_on);
 }
 
+/* Refetches, which are over too soon for faults at random times to hit them. */
+
+static void run_sprung(struct sim_event *event)
+{
+    struct cluster_node *node = STELE_CONTAINER_OF(event, struct cluster_node, sprung.begin);
+    cluster_reach(node->run, CLUSTER_POINT_AMBUSHED);
+    cluster_budget_strike(node->run, &node->sprung);
+}
+
+void cluster_faults_set_aside(struct cluster_node *node, int leader)
+{
+    static const enum cluster_fault_kind kinds[CLUSTER_AMBUSH_COUNT] = {CLUSTER_CRASH, CLUSTER_KILL, CLUSTER_POWER,
+                                                                        CLUSTER_KILL, CLUSTER_STOP};
+    const struct cluster_fault *ambush = node->ambush;
+    cluster_reach(node->run, CLUSTER_POINT_SET_ASIDE);
+    if (ambush == NULL)
+        return;
+    const int64_t how = ambush->arg % CLUSTER_AMBUSH_COUNT, when = ambush->arg / CLUSTER_AMBUSH_COUNT;
+    const bool is_in_call = how == CLUSTER_AMBUSH_CRASH;
+    node->ambush = NULL;
+    node->sprung.fault = (struct cluster_fault){.kind = kinds[how],
+                                                .a = how >= CLUSTER_AMBUSH_KILL_LEADER ? leader : node->number,
+                                                .b = CLUSTER_NOBODY,
+                                                .at_us = node->run->world.now_us,
+                                                .for_us = ambush->for_us,
+                                                .arg = is_in_call ? when : how == CLUSTER_AMBUSH_POWER};
+    sim_event_after(&node->run->world, &node->sprung.begin, is_in_call ? 0 : when);
+}
+
 /* One line. */
 
 static bool is_lasting(enum cluster_fault_kind kind)
@@ -354,13 +385,17 @@ static void strike(struct cluster *run, const struct cluster_fault *fault)
         break;
     case CLUSTER_BIT_ROT:
     case CLUSTER_HEADER_ROT:
+    case CLUSTER_BAD_SECTOR:
         if (run->plan.frame.is_strict)
-            cluster_rot_any(node, (uint64_t)fault->arg, fault->kind == CLUSTER_HEADER_ROT);
-        else if (fault->kind == CLUSTER_BIT_ROT)
-            cluster_rot(node, (uint64_t)fault->arg);
+            cluster_rot_any(node, fault);
+        else if (fault->kind != CLUSTER_HEADER_ROT)
+            cluster_rot(node, fault);
         break;
     case CLUSTER_ROT:
         rot(node, fault);
+        break;
+    case CLUSTER_AMBUSH:
+        node->ambush = fault;
         break;
     case CLUSTER_ELECT:
         run->wants_election = true;
@@ -444,8 +479,10 @@ void cluster_faults_begin(struct cluster *run)
     sim_event_init(&run->fault, "fault", NULL, run_fault);
     cluster_watch_begin(run);
     cluster_budget_begin(run);
-    for (int i = 0; i < run->node_count; i++)
+    for (int i = 0; i < run->node_count; i++) {
         cluster_disk_quiet(&run->nodes[i]);
+        sim_event_init(&run->nodes[i].sprung.begin, "ambush", NULL, run_sprung);
+    }
     if (run->plan.count > 0)
         sim_event_at(&run->world, &run->fault, run->plan.lines[0].fault.at_us);
 }
@@ -463,6 +500,8 @@ void cluster_faults_end(struct cluster *run)
     }
     for (int i = 0; i < run->node_count; i++) {
         struct cluster_node *node = &run->nodes[i];
+        node->ambush = NULL;
+        sim_event_cancel(&run->world, &node->sprung.begin);
         if (!sim_disk_is_stopped(node->server.disk))
             sim_disk_arm(node->server.disk, 0, NULL);
         /* Whoever runs the cluster starts a node anew whose disk had failed. */

@@ -4,7 +4,6 @@
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "node/partition/partition_struct.h"
 #include "storage/files/history.h"
 #include "storage/files/resync.h"
 
@@ -144,8 +143,6 @@ static bool leaves_evidence(struct cluster_node *node, const struct cluster_topi
     const struct stele_log_extent extent = cluster_checkpointed(node, topic, number);
     if (!extent.is_known || loss <= SIM_LOSS_OTHER_FILES)
         return extent.is_known;
-    if (loss <= SIM_LOSS_LAST_SEGMENT && has_file(node->server.disk, dir, STELE_HISTORY_GAP_FILE))
-        return false; /* a removed first segment looks like the deletion that a full disk kept out of the history */
     const int64_t start = stele_max_i64(extent.start_offset, topic->partitions[number].start_offset);
     struct sim_disk *trial = sim_disk_copy(node->server.disk);
     bool is_evident =
@@ -163,7 +160,7 @@ static bool has_open_log(struct cluster_node *node, const struct cluster_topic *
     for (struct stele_list *at = all->next; at != all; at = at->next) {
         const struct stele_partition *it = STELE_CONTAINER_OF(at, struct stele_partition, all);
         if (it->key.number == number && stele_uuid_equal(&it->key.topic_id, &topic->id) &&
-            (it->log != NULL || it->opened != NULL))
+            (it->log != NULL || cluster_probe_holds_log_back(it)))
             return true;
     }
     return false;
@@ -181,40 +178,10 @@ static void remember_disk(struct cluster_node *node, struct sim_disk *disk)
         sim_disk_free(disk);
 }
 
-/* Two limits in docs/durability.md: a first segment that looks like retention, and the marker of a failed sync. */
+/* A limit in docs/durability.md: the marker of a failed sync. */
 static bool is_beyond_limits(struct sim_disk *disk, const char *dir, enum sim_file_loss loss)
 {
-    if (loss >= SIM_LOSS_FIRST_SEGMENT && loss <= SIM_LOSS_LAST_SEGMENT)
-        return has_file(disk, dir, STELE_HISTORY_GAP_FILE);
     return loss == SIM_LOSS_OTHER_FILES && has_file(disk, dir, STELE_SYNC_FAILED_FILE);
-}
-
-struct history {
-    const struct cluster_partition *partition;
-    bool is_other;
-};
-
-static void compare_history(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
-{
-    struct history *history = arg;
-    (void)bytes;
-    (void)count;
-    if (header == NULL || stele_batch_last_offset(header) < history->partition->lost_from)
-        return;
-    const struct cluster_batch *known = cluster_book_batch(history->partition, header->base_offset);
-    history->is_other = history->is_other || known == NULL || known->epoch != header->partition_leader_epoch;
-}
-
-/* Whether the node's backup of the partition has batches that an unclean election gave up. */
-static bool has_lost_history(const struct cluster_node *node, const struct cluster_topic *topic, int number)
-{
-    struct history history = {.partition = &topic->partitions[number]};
-    for (int i = 0; i < node->dir_count && node->backup != NULL && history.partition->was_forced; i++) {
-        char dir[64];
-        (void)snprintf(dir, sizeof(dir), "%c/%s-%d", 'a' + i, topic->name, number);
-        cluster_log_each(node->backup, dir, compare_history, &history);
-    }
-    return history.is_other;
 }
 
 /* The topic whose files are in `dir`. A node that lags still has there a deleted topic of the same name. */
@@ -238,10 +205,6 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
 {
     struct cluster *run = node->run;
     const struct cluster_rot anywhere = {.to = INT64_MAX, .is_latent = true};
-    const bool is_open = cluster_node_lives(node) && has_open_log(node, topic, number);
-    if ((loss == SIM_LOSS_OLDER_FILES || (loss == SIM_LOSS_OLDER_COPY && is_open)) &&
-        cluster_excuse(run, CLUSTER_EXCUSE_NO_RESTORE, has_lost_history(node, topic, number)))
-        return; /* It would mix two histories in one log: a limit in docs/durability.md. */
     for (int i = 0; i < node->dir_count; i++) {
         char dir[64];
         (void)snprintf(dir, sizeof(dir), "%c/%s-%d", 'a' + i, topic->name, number);

@@ -7,7 +7,6 @@
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "node/coordinator/group_service.h"
 #include "node/partition/internal_log.h"
-#include "node/partition/partition_struct.h"
 
 /* Both the node and the group machine configure uthash. This file changes no table. */
 #undef uthash_malloc
@@ -423,6 +422,7 @@ static int64_t first_unprocessed(struct cluster *run, int life, int32_t number)
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
         if ((offset >= it->capacity || !it->processed[offset]) &&
             (keyed == NULL || (!keyed->is_superseded && !keyed->is_tombstone)) &&
+            !cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, offset)) &&
             !cluster_excuse(run, CLUSTER_EXCUSE_UNREAD, cluster_book_was_lost(partition, offset)))
             return offset;
     }

@@ -3,7 +3,6 @@
  * are over. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
-#include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -91,99 +90,6 @@ static void delete_records(struct cluster_operator *self, const struct cluster_f
     int32_t partition = (fault->b < 0 ? 0 : fault->b) % topic->partition_count;
     int64_t wanted = topic->partitions[partition].end_offset * stele_min_i64(fault->arg, 1000) / 1000;
     delete_below(self, topic, partition, fault->arg > 1000 ? STELE_OFFSET_LATEST : wanted);
-}
-
-/* The leader lost the follower's last epoch, so it cannot validate the follower's copy and never lets it take over. */
-static bool is_held_back(const struct cluster_replica *leader, const struct cluster_replica *follower)
-{
-    return follower->of->log != NULL &&
-           stele_replica__may_have_lost_epoch(leader->of, stele_epoch_cache_latest(stele_log_epochs(follower->of->log)),
-                                              follower->end_offset);
-}
-
-static bool is_nowhere_else(struct cluster *run, struct cluster_topic *topic, int32_t partition,
-                            const struct cluster_replica *leader, const struct stele_damaged_range *range)
-{
-    for (int i = 0; i < run->node_count; i++) {
-        const struct cluster_node *node = &run->nodes[i];
-        const struct cluster_replica *other = &node->replicas[topic - run->book.topics][partition];
-        if (other == leader || node->is_gone ||
-            !stele_node_set_has(&topic->partitions[partition].state.replicas, i + 1))
-            continue;
-        if (!cluster_node_lives(node) || other->of == NULL)
-            return false;
-        if (other->end_offset > range->last_offset && !is_held_back(leader, other))
-            return false;
-    }
-    return true;
-}
-
-static void note_next_batch(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
-{
-    struct stele_damaged_range *range = arg;
-    (void)bytes;
-    (void)count;
-    if (header != NULL && header->base_offset > range->first_offset)
-        range->last_offset = stele_min_i64(range->last_offset, header->base_offset - 1);
-}
-
-/* The leader's first damaged range that no other replica has. False: there is none, or a replica is down. */
-static bool first_lost_range(struct cluster *run, struct cluster_topic *topic, int32_t partition,
-                             struct stele_damaged_range *out_range)
-{
-    const struct cluster_replica *leader = cluster_replicas_leader(run, topic, partition);
-    const struct stele_log *log = leader != NULL ? leader->of->log : NULL;
-    for (int i = 0; log != NULL && i < stele_log_damaged_count(log); i++) {
-        *out_range = *stele_log_damaged(log, i);
-        if (is_nowhere_else(run, topic, partition, leader, out_range))
-            return true;
-    }
-    if (log == NULL || stele_log_suspect_offset(log) < 0)
-        return false;
-    /* The node cannot tell where this corruption ends. An operator asks `stele dump --verify`. */
-    *out_range = (struct stele_damaged_range){.first_offset = stele_log_suspect_offset(log),
-                                              .last_offset = stele_log_end_offset(log) - 1};
-    cluster_log_each(run->nodes[leader->of->shard->node->node_id - 1].server.disk, stele_log_dir(log), note_next_batch,
-                     out_range);
-    return is_nowhere_else(run, topic, partition, leader, out_range);
-}
-
-/* Followers cannot pass a lost range, so the ISR may be too small for the high watermark to reach its end, and records
- * above the high watermark cannot be deleted. This is the way out that docs/durability.md gives. */
-static void lower_min_isr_if_stuck(struct cluster_operator *self, struct cluster_topic *topic, int32_t partition,
-                                   int64_t end)
-{
-    const struct stele_partition_state *state = &topic->partitions[partition].state;
-    const struct cluster_replica *leader = cluster_replicas_leader(self->run, topic, partition);
-    if (stele_log_high_watermark(leader->of->log) >= end || state->isr.count >= cluster_min_isr(topic, state))
-        return;
-    (void)cluster_excuse(self->run, CLUSTER_EXCUSE_MIN_ISR, true);
-    struct stele_setting settings[] = {{"min.insync.replicas", "1"}, {NULL, NULL}};
-    struct stele_result result = stele_config_alter(self->sim.client, STELE_CONFIG_TOPIC, topic->name, settings, false);
-    sim_world_log(&self->run->world, "%s: min.insync.replicas=1 for %s: %s", name_of(self), topic->name,
-                  result.code == 0 ? "done" : result.text);
-}
-
-/* What rotted where it was the last copy, for those that are lost came by force or with the power, nobody gives again:
- * then its partition goes on when it is deleted. */
-static void delete_what_rotted(struct cluster_operator *self)
-{
-    struct cluster *run = self->run;
-    for (int i = 0; i < run->book.topic_count && run->strict == NULL; i++) {
-        struct cluster_topic *topic = cluster_book_last(run, i);
-        for (int32_t partition = 0; partition < topic->partition_count && !topic->is_gone; partition++) {
-            struct stele_damaged_range range;
-            if (!first_lost_range(run, topic, partition, &range))
-                continue;
-            const int64_t end = range.last_offset + 1;
-            (void)cluster_excuse(run, CLUSTER_EXCUSE_TRIM, true);
-            if (range.first_offset >= topic->partitions[partition].overruled_below)
-                cluster_check_loss(run, topic, partition, range.first_offset);
-            lower_min_isr_if_stuck(self, topic, partition, end);
-            cluster_keys_set_policy(self, &(struct cluster_fault){.a = i, .arg = CLUSTER_POLICY_BOTH});
-            delete_below(self, topic, partition, end);
-        }
-    }
 }
 
 /* Replicas and leaders. */
@@ -392,7 +298,8 @@ static void end_moves(struct cluster_operator *self)
     }
     if (run->has_changed_voters)
         add_missing_voters(self);
-    delete_what_rotted(self);
+    if (run->strict == NULL)
+        cluster_salvage_look(self);
     sim_client_pause(&self->sim, LOOK_US);
 }
 
@@ -473,15 +380,17 @@ static void script(struct sim_client *sim)
         else
             run_order(self, &self->orders[self->taken++ % CLUSTER_ORDERS_MAX]);
     }
-    /* A short run is over before MOVES_US has passed. Each round gives up one range of a partition. */
-    for (int round = 0; self->number == 1 && round < 8; round++)
-        delete_what_rotted(self);
     if (self->number == 1)
         cluster_keys_compact_all(self);
-    stele_client_free(self->sim.client);
-    self->sim.client = NULL;
     self->step = NULL;
     run->done_count++;
+    /* The last consumers, or the cleaner, may yet find a hole. */
+    while (self->number == 1 && run->strict == NULL && !run->is_checked) {
+        cluster_salvage_look(self);
+        wait_for_orders(self);
+    }
+    stele_client_free(self->sim.client);
+    self->sim.client = NULL;
 }
 
 void cluster_operators_order(struct cluster *run, const struct cluster_fault *fault)

@@ -67,7 +67,9 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "lost files",
                                                            "remounts",
                                                            "policies",
-                                                           "rotten headers"};
+                                                           "rotten headers",
+                                                           "unreadable sectors",
+                                                           "refetch faults"};
     return names[class];
 }
 
@@ -241,6 +243,15 @@ static void draw_file_loss(struct maker *maker, struct cluster_fault *fault)
     fault->for_us = draw(maker, 0, 2) == 0 ? draw_log(maker, SECOND_US / 100, 10 * SECOND_US) : 0;
 }
 
+static void draw_ambush(struct maker *maker, struct cluster_fault *fault)
+{
+    const int64_t how = draw(maker, 0, 2) == 0 ? CLUSTER_AMBUSH_CRASH : draw(maker, 0, CLUSTER_AMBUSH_COUNT - 1);
+    fault->kind = CLUSTER_AMBUSH;
+    fault->arg = how + CLUSTER_AMBUSH_COUNT *
+                           (how == CLUSTER_AMBUSH_CRASH ? draw(maker, 3, 300) : draw_log(maker, 200, SECOND_US / 5));
+    fault->for_us = draw_log(maker, SECOND_US / 100, 10 * (int64_t)SECOND_US);
+}
+
 static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cluster_class class)
 {
     static const enum cluster_fault_kind of[] = {
@@ -281,6 +292,11 @@ static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cl
     } else if (class == CLUSTER_CLASS_ROT || class == CLUSTER_CLASS_HEADER_ROT) {
         fault->kind = class == CLUSTER_CLASS_ROT ? CLUSTER_BIT_ROT : CLUSTER_HEADER_ROT;
         fault->arg = draw(maker, 0, INT32_MAX);
+    } else if (class == CLUSTER_CLASS_BAD_SECTOR) {
+        fault->kind = CLUSTER_BAD_SECTOR;
+        fault->arg = draw(maker, 0, INT32_MAX);
+    } else if (class == CLUSTER_CLASS_AMBUSH) {
+        draw_ambush(maker, fault);
     } else if (class >= CLUSTER_CLASS_DELAY) {
         draw_link(maker, fault, class);
     } else {
@@ -438,7 +454,8 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
             if (class == CLUSTER_CLASS_VOTERS && (plan->node_count < 3 || has_gone))
                 continue;
             bool is_of_one = class == CLUSTER_CLASS_CLOCK_ERROR || class == CLUSTER_CLASS_WIPE ||
-                             (!is_strict && (class == CLUSTER_CLASS_FILE_LOSS || class == CLUSTER_CLASS_ROT));
+                             (!is_strict && (class == CLUSTER_CLASS_FILE_LOSS || class == CLUSTER_CLASS_ROT ||
+                                             class == CLUSTER_CLASS_BAD_SECTOR));
             if (is_of_one && (node != wiped || plan->node_count < 3))
                 continue;
             make_class(&maker, (enum cluster_class) class, mean_us);

@@ -66,7 +66,10 @@
     F(LOSE_FILES, "lose-files", FILE_LOSS)                                                                             \
     F(REMOUNT, "remount", CACHE_LOSS)       /* killed, and its page cache is lost within the same boot */              \
     F(BIT_ROT, "bit-rot", ROT)              /* of a batch that a has synced, and another in sync too; arg: seed */     \
-    F(HEADER_ROT, "header-rot", HEADER_ROT) /* strict runs: of its base offset or leader epoch, which no CRC covers */
+    F(HEADER_ROT, "header-rot", HEADER_ROT) /* strict runs: of its base offset or leader epoch, which no CRC covers */ \
+    F(BAD_SECTOR, "bad-sector", BAD_SECTOR) /* as bit-rot, but reads of one sector of the batch fail */                \
+    /* Waits until a sets segments aside. arg % 5: enum cluster_ambush; arg / 5: the delay in us, or a crash's arg. */ \
+    F(AMBUSH, "ambush", AMBUSH)
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -106,10 +109,21 @@ enum cluster_class {
     CLUSTER_CLASS_CACHE_LOSS,
     CLUSTER_CLASS_POLICY,
     CLUSTER_CLASS_HEADER_ROT,
+    CLUSTER_CLASS_BAD_SECTOR,
+    CLUSTER_CLASS_AMBUSH,
     CLUSTER_CLASS_COUNT
 };
 
 enum cluster_policy { CLUSTER_POLICY_DELETE, CLUSTER_POLICY_COMPACT, CLUSTER_POLICY_BOTH, CLUSTER_POLICY_COUNT };
+
+enum cluster_ambush {
+    CLUSTER_AMBUSH_CRASH,
+    CLUSTER_AMBUSH_KILL,
+    CLUSTER_AMBUSH_POWER,
+    CLUSTER_AMBUSH_KILL_LEADER,
+    CLUSTER_AMBUSH_STOP_LEADER,
+    CLUSTER_AMBUSH_COUNT
+};
 
 enum { CLUSTER_FOR_EVER = -1, CLUSTER_NOBODY = -1 };
 

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "node/partition/partition_struct.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -39,22 +38,17 @@ static bool is_rotten(const struct look *look, const struct cluster_log_place *p
     struct stele_batch_header checked;
     size_t bytes = 0;
     bool is_anywhere = sim_disk_stats(look->node->server.disk)->rotten > 0; /* by a script, not cluster_rot */
-    if (look->replica->files == CLUSTER_FILES_UNNOTICED ||
-        (look->replica->files == CLUSTER_FILES_REFILLING &&
-         (stele_log_damaged_count(look->of->log) > 0 || look->of->replica.role != STELE_REPLICA_LEADER)))
-        return cluster_excuse(look->run, CLUSTER_EXCUSE_REFILLING,
-                              true); /* check_refilled compares the whole log when it rejoins the ISR */
-    if (known->end_offset <= look->partition->start_offset && stele_log_damaged_count(look->of->log) > 0)
-        return true; /* it was deleted, and the replica takes that for a loss */
-    if (known->end_offset <= look->partition->start_offset && place != NULL && header->base_offset >= known->end_offset)
-        return true; /* a repair left out deleted records, and a crash lowered the log start offset again */
     const struct cluster_rot *rot = &past_of(look)->rot;
-    /* Recovery may also give up what follows the corrupt batch. */
-    const bool is_given_up =
-        rot->to > 0 && known->base_offset >= rot->from && stele_log_damage_end(look->of->log, known->base_offset) > 0;
-    if (!is_anywhere && !is_given_up && (known->end_offset <= rot->from || known->base_offset >= rot->to))
+    const bool is_absent = place == NULL || header->base_offset > known->base_offset;
+    /* Once it has noticed, it does not follow without the batch. check_refilled compares the whole log later. */
+    if (cluster_excuse(look->run, CLUSTER_EXCUSE_REFILLING,
+                       look->replica->files == CLUSTER_FILES_UNNOTICED ||
+                           (look->replica->files == CLUSTER_FILES_REFILLING && is_absent &&
+                            look->of->replica.role != STELE_REPLICA_FOLLOWER)))
+        return true;
+    if (!is_anywhere && (known->end_offset <= rot->from || known->base_offset >= rot->to))
         return false;
-    if (place == NULL || header->base_offset > known->base_offset)
+    if (is_absent)
         return cluster_excuse(look->run, CLUSTER_EXCUSE_ROTTEN, true);
     /* What a client sends twice is the same in another epoch. */
     if (header->crc == known->crc && (is_anywhere || rot->is_latent || header->partition_leader_epoch == known->epoch))
@@ -171,12 +165,7 @@ static void lose_what_is_not_there(struct look *look)
         bool is_same = is_there && header.base_offset == known->base_offset &&
                        (header.crc == known->crc || is_cleaned || may_be_cleaned(look, known)) &&
                        header.partition_leader_epoch == known->epoch;
-        /* A damaged log can also hold the history that an earlier unclean election gave up. */
-        const bool is_older_history = is_there && look->partition->was_forced &&
-                                      known->end_offset > look->partition->lost_from && header.base_offset <= at &&
-                                      header.crc != known->crc && header.partition_leader_epoch < known->epoch;
-        if (cluster_excuse(look->run, CLUSTER_EXCUSE_OLDER_HISTORY, is_older_history) ||
-            (!is_same && !is_rotten(look, is_there ? &place : NULL, &header, known)))
+        if (!is_same && !is_rotten(look, is_there ? &place : NULL, &header, known))
             break;
         at = stele_min_i64(known->end_offset, end_offset); /* a damaged log may end inside the batch */
     }
@@ -200,13 +189,6 @@ static void lose_what_is_not_there(struct look *look)
     bool is_excused = cluster_epoch_at(look->partition, look->of->replica.leader.leader_epoch)->is_excused;
     if (is_excused && look->partition->was_overruled && stele_log_damaged_count(look->of->log) > 0)
         look->partition->given_up_to = at;
-    if (stele_log_damaged_count(look->of->log) > 0) {
-        const struct stele_damaged_range *range =
-            stele_log_damaged(look->of->log, stele_log_damaged_count(look->of->log) - 1);
-        look->partition->unseen_by = look->node->number + 1;
-        look->partition->unseen_from = range->first_offset;
-        look->partition->unseen_to = range->last_offset + 1;
-    }
     is_excused = is_excused || look->partition->end_offset <= look->partition->given_up_to;
     (void)cluster_excuse(look->run, CLUSTER_EXCUSE_OVERRULED, at < overruled_below);
     cluster_check_loss(look->run, look->topic, look->of->key.number, stele_max_i64(at, overruled_below));
@@ -221,8 +203,9 @@ static uint8_t *read_from(struct sim_disk *disk, const struct look *look, struct
 {
     const char *dir = stele_log_dir(look->of->log);
     out->is_cleaned =
-        look->partition->was_forced &&
-        offset < stele_max_i64(cluster_gaps_below(look->topic, look->of->log), look->partition->lost_gaps_below);
+        offset < look->partition->salvaged_to ||
+        (look->partition->was_forced &&
+         offset < stele_max_i64(cluster_gaps_below(look->topic, look->of->log), look->partition->lost_gaps_below));
     bool is_there = cluster_log_find(disk, dir, place, offset, &out->header) &&
                     (out->header.base_offset <= offset || out->is_cleaned);
     return is_there ? cluster_log_batch(disk, dir, place, &out->header, &out->count) : NULL;
@@ -266,16 +249,6 @@ static void commit(struct look *look, int64_t to)
             free(bytes);
             replica->checked_to = look->partition->end_offset = to;
             break;
-        }
-        int64_t damage_end = stele_log_damage_end(look->of->log, look->partition->end_offset);
-        const bool is_trimming = look->run->is_calm && look->topic->min_isr == 1;
-        if (cluster_excuse(look->run, CLUSTER_EXCUSE_HOLE,
-                           bytes == NULL && damage_end > 0 && (is_trimming || look->partition->was_forced))) {
-            /* The operator lowered min.insync.replicas to trim a lost range that was never committed, or a second
-             * unclean election brought back a history whose records are lost. */
-            replica->checked_to = look->partition->end_offset = stele_min_i64(damage_end, to);
-            replica->place.is_known = false;
-            continue;
         }
         if (bytes == NULL)
             sim_world_fail(&look->run->world, "%s has a high watermark of %lld, and its files have nothing at %lld",
@@ -327,7 +300,7 @@ static void check_members(struct look *look, const struct stele_node_set *member
         bool has_lost = node->is_amnesiac || !has_heard_of(look, node);
         bool may_lack = (has_lost && (!look->topic->flushes_before_ack || node->is_wiped)) ||
                         replica->files == CLUSTER_FILES_REFILLING;
-        if (replica->of == NULL || replica->of->state != STELE_PARTITION_OPEN || may_lack)
+        if (replica->of == NULL || !cluster_probe_is_online(replica->of) || may_lack)
             continue;
         int64_t end_offset = stele_log_end_offset(replica->of->log);
         if (end_offset < high_watermark)
@@ -509,26 +482,26 @@ static bool lost_unsynced_segment(const struct look *look)
 {
     const struct stele_log *log = look->of->log;
     return look->node->is_amnesiac && !look->topic->flushes_before_ack && stele_log_damaged_count(log) > 0 &&
-           stele_log_damage_offset(log) >= look->of->open.recovery_point;
+           stele_log_damage_offset(log) >= cluster_probe_opened_at(look->of);
 }
 
-/* D33: a replica that lost files is complete again before it is in the ISR, unless an unclean election chose it. */
+/* D33: a log with a hole never follows. One that lost files is compared as a whole when it is back in the ISR. */
 static void check_refilled(struct look *look)
 {
     struct cluster_replica *replica = look->replica;
     const struct stele_partition_state *state = &look->of->replica.state;
+    const bool has_hole = stele_log_damaged_count(look->of->log) > 0;
+    if (has_hole && replica->role == STELE_REPLICA_FOLLOWER && look->of->replica.role == STELE_REPLICA_FOLLOWER &&
+        stele_log_end_offset(look->of->log) > replica->end_offset && replica->had_hole)
+        sim_world_fail(&look->run->world, "D33: %s follows, and lacks offset %lld", look->name,
+                       (long long)stele_log_damage_offset(look->of->log));
+    replica->had_hole = has_hole;
     if (replica->files == CLUSTER_FILES_INTACT && lost_unsynced_segment(look))
         replica->files = CLUSTER_FILES_REFILLING;
-    if (replica->files != CLUSTER_FILES_REFILLING || state->leader_id == STELE_NO_NODE ||
-        !stele_node_set_has(&state->isr, look->node->number + 1))
-        return;
-    if (stele_log_damaged_count(look->of->log) == 0) {
+    if (replica->files == CLUSTER_FILES_REFILLING && state->leader_id != STELE_NO_NODE && !has_hole &&
+        stele_node_set_has(&state->isr, look->node->number + 1)) {
         replica->files = CLUSTER_FILES_INTACT;
         replica->checked_to = 0;
-    } else if (look->of->replica.role == STELE_REPLICA_LEADER && state->unclean_epoch == 0 &&
-               past_of(look)->rot.to == 0) {
-        sim_world_fail(&look->run->world, "D33: %s leads, and lacks offset %lld", look->name,
-                       (long long)stele_log_damage_offset(look->of->log));
     }
 }
 
@@ -541,13 +514,13 @@ static bool is_discarded(const struct look *look)
            !stele_node_set_has(&state->elr, id);
 }
 
-/* A truncation ends the divergence, unless it removed a whole leader epoch, after which the follower asks again, or
- * stopped at the end of the leader's damaged range. At the latest, joining the ISR ends it. */
+/* A truncation ends the divergence, unless it removed a whole leader epoch, after which the follower asks again. At the
+ * latest, joining the ISR ends it. */
 static bool is_reconciled(const struct look *look)
 {
     const int64_t end_offset = stele_log_end_offset(look->of->log);
     return stele_node_set_has(&look->of->replica.state.isr, look->node->number + 1) ||
-           (end_offset < look->replica->end_offset && end_offset != look->partition->unseen_to &&
+           (end_offset < look->replica->end_offset &&
             stele_epoch_cache_latest(stele_log_epochs(look->of->log)) == look->replica->last_epoch);
 }
 
@@ -558,7 +531,8 @@ static bool may_be_truncated(const struct look *look)
     const struct stele_partition_state *state = &look->partition->state;
     const int32_t id = look->node->number + 1;
     const bool is_relied_on = stele_node_set_has(&state->isr, id) || stele_node_set_has(&state->elr, id);
-    return cluster_excuse(look->run, CLUSTER_EXCUSE_REFETCH, past_of(look)->rot.to > 0 && !is_relied_on) ||
+    const bool is_damaged = past_of(look)->rot.to > 0 || look->node->has_scripted_damage;
+    return cluster_excuse(look->run, CLUSTER_EXCUSE_REFETCH, is_damaged && !is_relied_on) ||
            cluster_excuse(look->run, CLUSTER_EXCUSE_TRUNCATION,
                           past_of(look)->rejoined_after < look->partition->loss_count);
 }
@@ -633,7 +607,7 @@ static void take_loss(struct look *look)
 /* True when something moved. */
 static bool has_moved(const struct cluster_replica *replica, const struct stele_partition *of)
 {
-    return replica->of != of || replica->end_offset != stele_log_end_offset(of->log) ||
+    return replica->of != of || replica->was_closed || replica->end_offset != stele_log_end_offset(of->log) ||
            replica->start_offset != stele_log_start_offset(of->log) ||
            replica->high_watermark != stele_log_high_watermark(of->log) || replica->role != of->replica.role ||
            replica->leader_epoch != of->replica.leader.leader_epoch;
@@ -706,11 +680,14 @@ static void check_left(struct cluster_node *node, struct cluster_known *known)
     *known->replica = (struct cluster_replica){.stale_from = -1};
 }
 
-/* It is in another log directory now, and has there all that it had. */
+/* Its log was opened again, or is in another log directory now. */
 static void look_anew(struct cluster_known *known)
 {
     struct cluster_replica *replica = known->replica;
-    if (replica->log != NULL && replica->log != known->of->log) {
+    if (replica->was_closed) {
+        replica->place.is_known = false;
+        replica->needs_audit = true;
+    } else if (replica->log != NULL && replica->log != known->of->log) {
         replica->place.is_known = false;
         replica->needs_audit = true;
         replica->checked_to = stele_log_start_offset(known->of->log);
@@ -756,14 +733,20 @@ void cluster_replicas_check(struct cluster_node *node)
         node->known[i].is_there = false;
     for (struct stele_list *at = all->next; at != all; at = at->next) {
         const struct stele_partition *of = STELE_CONTAINER_OF(at, struct stele_partition, all);
-        if (of->state == STELE_PARTITION_REMOVED)
+        if (cluster_probe_is_removed(of))
             continue;
-        bool is_open = of->state != STELE_PARTITION_OPENING && of->log != NULL;
+        const bool has_run = of->shard->env == node->server.stepped_env; /* only its shard changes a partition */
+        const bool is_open = has_run && cluster_probe_uses_log(of);
+        if (has_run)
+            stele_partition_check(of);
         struct cluster_known *known = know(node, of, is_open);
         if (known == NULL)
             continue;
         known->is_there = true;
-        if (!is_open && of->opened == NULL && known->replica->files == CLUSTER_FILES_UNNOTICED) {
+        if (!has_run)
+            continue;
+        known->replica->was_closed = known->replica->was_closed || !is_open;
+        if (!is_open && !cluster_probe_holds_log_back(of) && known->replica->files == CLUSTER_FILES_UNNOTICED) {
             struct look last = look_at(node, known);
             if (of->log != NULL && stele_log_start_offset(of->log) > known->replica->start_offset)
                 check_start(&last, stele_log_start_offset(of->log)); /* retention ran in the same event */
@@ -796,8 +779,9 @@ void cluster_replicas_check(struct cluster_node *node)
         if (is_first)
             take_loss(&look);
         check_replica(&look);
-        if (is_first)
+        if (is_first || known->replica->was_closed)
             cluster_forget_repaired_rot(node, known);
+        known->replica->was_closed = false;
         cluster_compaction_check(node, known);
     }
     forget_others(node);

@@ -4,14 +4,14 @@
  * lost. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
-#include "node/partition/partition_struct.h"
+#include "cluster-tests/sim/runtime/sim_image.h"
 #include "storage/files/checkpoint.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { ROT_BYTES_MAX = 512, CHECKPOINT_BYTES = 16384 };
+enum { ROT_BYTES_MAX = 512, CHECKPOINT_BYTES = 16384, FRESH_MS = 1000, FRESH_BATCHES = 8 };
 
 /* Another in sync has it as it is, on its disk. */
 static bool is_elsewhere(struct cluster *run, const struct cluster_node *node, const struct cluster_known *known,
@@ -23,7 +23,7 @@ static bool is_elsewhere(struct cluster *run, const struct cluster_node *node, c
         const struct cluster_replica *replica = &other->replicas[known->topic - run->book.topics][known->number];
         if (other == node || !cluster_node_lives(other) || replica->of == NULL || other->rots > 0)
             continue;
-        if (replica->of->state == STELE_PARTITION_OPEN && replica->start_offset <= batch->base_offset &&
+        if (cluster_probe_is_online(replica->of) && replica->start_offset <= batch->base_offset &&
             stele_log_recovery_point(replica->of->log) >= batch->end_offset)
             return true;
     }
@@ -32,10 +32,10 @@ static bool is_elsewhere(struct cluster *run, const struct cluster_node *node, c
 
 /* Up to there a start takes what does not check for damage, and behind it for what a crash tore: what the checkpoint in
  * the log directory says. */
-static int64_t checkpointed(const struct cluster_node *node, const struct stele_partition *of)
+static int64_t checkpointed(const struct cluster_node *node, const char *dir)
 {
     char path[STELE_PATH_BYTES], text[CHECKPOINT_BYTES], line[300];
-    const char *dir = stele_log_dir(of->log), *slash = strrchr(dir, '/');
+    const char *slash = strrchr(dir, '/');
     const char *name = slash == NULL ? dir : slash + 1, *dash = strrchr(name, '-');
     STELE_ASSERT(slash != NULL && dash != NULL);
     (void)snprintf(path, sizeof(path), "%.*s/%s", (int)(slash - dir), dir, STELE_RECOVERY_POINT_FILE);
@@ -51,7 +51,7 @@ static int64_t end_of(const struct cluster_node *node, const struct cluster_know
     const struct stele_partition *of = known->of;
     int64_t end = stele_min_i64(stele_log_recovery_point(of->log), stele_log_high_watermark(of->log));
     return stele_min_i64(stele_min_i64(end, known->topic->partitions[known->number].end_offset),
-                         checkpointed(node, of));
+                         checkpointed(node, stele_log_dir(of->log)));
 }
 
 /* The batch at `offset` if it may rot, or NULL. */
@@ -70,7 +70,7 @@ static const struct cluster_batch *pick(struct cluster_node *node, const struct 
 {
     const struct stele_partition *of = known->of;
     const struct cluster_partition *partition = &known->topic->partitions[known->number];
-    if (of->state != STELE_PARTITION_OPEN || of->log == NULL || !partition->has_state || known->topic->is_gone)
+    if (!cluster_probe_is_online(of) || of->log == NULL || !partition->has_state || known->topic->is_gone)
         return NULL;
     int64_t start = stele_log_start_offset(of->log), end = end_of(node, known);
     return start < end ? usable(node, known, stele_prng_range(prng, start, end - 1)) : NULL;
@@ -113,33 +113,103 @@ void cluster_forget_repaired_rot(struct cluster_node *node, const struct cluster
 {
     struct cluster_rot *rot = &cluster_past_of(node, known->topic, known->number)->rot;
     bool is_invalid = false;
-    if (rot->to == 0 || rot->is_latent || stele_log_damaged_count(known->of->log) > 0)
+    if (rot->to == 0 || rot->is_latent)
         return;
     cluster_log_each(node->server.disk, stele_log_dir(known->of->log), note_invalid, &is_invalid);
     if (!is_invalid)
         *rot = (struct cluster_rot){.to = 0};
 }
 
-static void note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number,
-                     const struct stele_batch_header *header, bool has_valid_crc)
+static struct cluster_rot range_of(const struct stele_batch_header *header)
 {
-    cluster_note_rot(node, topic, number,
-                     (struct cluster_rot){.from = header->base_offset,
-                                          .to = stele_batch_last_offset(header) + 1,
-                                          .is_latent = has_valid_crc});
+    return (struct cluster_rot){.from = header->base_offset, .to = stele_batch_last_offset(header) + 1};
+}
+
+static void note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot)
+{
+    cluster_note_rot(node, topic, number, rot);
     cluster_note_replica_loss(node, topic, number);
     cluster_reach(node->run, CLUSTER_POINT_ROTTEN);
     sim_world_log(&node->run->world, "%s: offsets %lld to %lld of %s-%d rot", node->server.process.name,
-                  (long long)header->base_offset, (long long)stele_batch_last_offset(header), topic->name, number);
+                  (long long)rot.from, (long long)rot.to - 1, topic->name, number);
 }
 
-void cluster_rot(struct cluster_node *node, uint64_t seed)
+/* Unreadable sectors. */
+
+struct sector {
+    int64_t pos;
+    struct cluster_rot offsets; /* of the batches that have bytes in it */
+};
+
+/* Destroys the bytes of a sector, so that the checkers, whose reads never fail, see corruption. Returns their end. */
+static int64_t destroy(struct sim_disk *disk, const char *path, int64_t pos)
+{
+    int64_t end = pos;
+    while (end < pos + SIM_SECTOR_BYTES && sim_disk_flip(disk, path, end, (uint8_t)(1 + end % 255)) == STELE_OK)
+        end++;
+    return end;
+}
+
+/* The valid batches of a log. */
+struct batches {
+    struct cluster_rot *items;
+    int64_t count, capacity;
+};
+
+static void list_batch(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
+{
+    struct batches *batches = arg;
+    (void)bytes;
+    (void)count;
+    if (header == NULL)
+        return;
+    batches->items = sim_grow(batches->items, &batches->capacity, batches->count + 1, sizeof(*batches->items));
+    batches->items[batches->count++] = range_of(header);
+}
+
+/* A random sector of the batch at `place`. Earlier faults may have hit its neighbours, so a trial finds its batches. */
+static struct sector pick_sector(struct sim_disk *disk, const char *dir, const char *path,
+                                 const struct cluster_log_place *place, struct cluster_rot offsets,
+                                 struct stele_prng *prng)
+{
+    const int64_t pos = stele_prng_range(prng, place->at, place->pos - 1);
+    struct sector sector = {.pos = pos - pos % SIM_SECTOR_BYTES, .offsets = offsets};
+    struct batches before = {.items = NULL}, after = {.items = NULL};
+    struct sim_disk *trial = sim_disk_copy(disk);
+    (void)destroy(trial, path, sector.pos);
+    cluster_log_each(disk, dir, list_batch, &before);
+    cluster_log_each(trial, dir, list_batch, &after);
+    for (int64_t i = 0, kept = 0; i < before.count; i++) {
+        if (kept < after.count && after.items[kept].from == before.items[i].from) {
+            kept++;
+            continue;
+        }
+        sector.offsets.from = stele_min_i64(sector.offsets.from, before.items[i].from);
+        sector.offsets.to = stele_max_i64(sector.offsets.to, before.items[i].to);
+        /* If the sector ends before its length, the batch is still listed, with another base offset. */
+        kept += before.count - i == after.count - kept;
+    }
+    sim_disk_free(trial);
+    free(before.items);
+    free(after.items);
+    return sector;
+}
+
+static void spoil(struct cluster_node *node, const char *path, int64_t pos)
+{
+    const enum stele_err err = sim_disk_spoil(node->server.disk, path, pos, destroy(node->server.disk, path, pos));
+    STELE_ASSERT(err == STELE_OK);
+    cluster_reach(node->run, CLUSTER_POINT_UNREADABLE);
+    sim_world_log(&node->run->world, "%s: %s is unreadable at %lld", node->server.process.name, path, (long long)pos);
+}
+
+void cluster_rot(struct cluster_node *node, const struct cluster_fault *fault)
 {
     struct stele_prng prng;
     struct cluster_log_place place = {.is_known = false};
     struct stele_batch_header header;
     char path[STELE_PATH_BYTES];
-    stele_prng_init(&prng, node->run->world.seed, seed);
+    stele_prng_init(&prng, node->run->world.seed, (uint64_t)fault->arg);
     if (node->known_count == 0 || !cluster_node_lives(node))
         return;
     const struct cluster_known *known = &node->known[stele_prng_below(&prng, (uint64_t)node->known_count)];
@@ -153,8 +223,17 @@ void cluster_rot(struct cluster_node *node, uint64_t seed)
     if (batch == NULL || header.base_offset != batch->base_offset || (header.crc != batch->crc && !is_cleaned))
         return;
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
-    damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
-    note_rot(node, known->topic, known->number, &header, false);
+    struct cluster_rot rot = range_of(&header);
+    if (fault->kind == CLUSTER_BAD_SECTOR) {
+        const struct sector sector = pick_sector(node->server.disk, dir, path, &place, rot, &prng);
+        rot = sector.offsets;
+        if (usable(node, known, rot.from) == NULL || usable(node, known, rot.to - 1) == NULL)
+            return;
+        spoil(node, path, sector.pos);
+    } else {
+        damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
+    }
+    note_rot(node, known->topic, known->number, rot);
 }
 
 /* Strict runs. */
@@ -184,14 +263,37 @@ static void flip_bit(struct cluster_node *node, const char *path, int64_t at, in
                   mask);
 }
 
-void cluster_rot_any(struct cluster_node *node, uint64_t seed, bool is_of_header)
+/* A limit in docs/durability.md: the headers of the last few batches are trusted for a second after an append. */
+static bool is_fresh(const struct cluster_node *node, const char *dir, const char *path, struct cluster_log_place place)
+{
+    struct stele_batch_header next;
+    const int64_t now_ms = sim_wall_ms(&node->run->world, node->server.wall_skew_ms);
+    int count = 0;
+    if (!cluster_node_lives(node) || sim_disk_peek_mtime(node->server.disk, path) + FRESH_MS <= now_ms)
+        return false;
+    while (count < FRESH_BATCHES && cluster_log_find(node->server.disk, dir, &place, place.offset, &next))
+        count++;
+    return count < FRESH_BATCHES;
+}
+
+/* Another limit: there, a corrupt epoch is noticed only if no leader has had it. So its lowest byte is spared. */
+static bool ends_unsynced_epoch(const struct cluster_node *node, const char *dir, struct cluster_log_place place,
+                                const struct stele_batch_header *header)
+{
+    struct stele_batch_header next;
+    return place.offset > checkpointed(node, dir) &&
+           (!cluster_log_find(node->server.disk, dir, &place, place.offset, &next) ||
+            next.partition_leader_epoch != header->partition_leader_epoch);
+}
+
+void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *fault)
 {
     struct cluster *run = node->run;
     struct stele_prng prng;
     struct cluster_log_place place = {.is_known = false};
     struct stele_batch_header header;
     char dir[STELE_PATH_BYTES], path[STELE_PATH_BYTES + 32];
-    stele_prng_init(&prng, run->world.seed, seed);
+    stele_prng_init(&prng, run->world.seed, (uint64_t)fault->arg);
     struct cluster_topic *topic = cluster_target(run, (int)stele_prng_range(&prng, 0, CLUSTER_TOPICS_MAX));
     const int number = (int)stele_prng_below(&prng, (uint64_t)topic->partition_count);
     const struct cluster_strict_files files = cluster_target_files(topic, number);
@@ -207,15 +309,27 @@ void cluster_rot_any(struct cluster_node *node, uint64_t seed, bool is_of_header
         header.base_offset != choice.offset)
         return;
     (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
-    /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/durability.md. */
-    const bool is_of_epoch = is_of_header && (stele_prng_chance(&prng, 1, 2) || files.is_compacted);
-    if (is_of_epoch)
-        flip_bit(node, path, place.at, stele_prng_range(&prng, STELE_BATCH_POS_EPOCH, STELE_BATCH_POS_MAGIC - 1),
+    struct cluster_rot rot = range_of(&header);
+    if (fault->kind == CLUSTER_BAD_SECTOR) {
+        const struct sector sector = pick_sector(node->server.disk, dir, path, &place, rot, &prng);
+        rot = sector.offsets;
+        if (rot.to > choice.to)
+            return;
+        spoil(node, path, sector.pos);
+    } else if (fault->kind == CLUSTER_HEADER_ROT) {
+        if (is_fresh(node, dir, path, place))
+            return;
+        /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/durability.md. */
+        const bool is_of_epoch = stele_prng_chance(&prng, 1, 2) || files.is_compacted;
+        const int64_t last_byte = STELE_BATCH_POS_MAGIC - 1 - ends_unsynced_epoch(node, dir, place, &header);
+        flip_bit(node, path, place.at,
+                 is_of_epoch ? stele_prng_range(&prng, STELE_BATCH_POS_EPOCH, last_byte)
+                             : stele_prng_range(&prng, 0, STELE_BATCH_POS_LENGTH - 1),
                  &prng);
-    else if (is_of_header)
-        flip_bit(node, path, place.at, stele_prng_range(&prng, 0, STELE_BATCH_POS_LENGTH - 1), &prng);
-    else
+        rot.is_latent = true;
+    } else {
         damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
-    cluster_budget_note_damage(node, topic, number, stele_batch_last_offset(&header) >= checkpointed_to);
-    note_rot(node, topic, number, &header, is_of_header);
+    }
+    cluster_budget_note_damage(node, topic, number, rot.to > checkpointed_to);
+    note_rot(node, topic, number, rot);
 }

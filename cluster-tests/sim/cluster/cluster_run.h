@@ -16,6 +16,7 @@
 #include "cluster-tests/sim/cluster/cluster_budget.h"
 #include "cluster-tests/sim/cluster/cluster_excuses.h"
 #include "cluster-tests/sim/cluster/cluster_plan.h"
+#include "cluster-tests/sim/cluster/cluster_probe.h"
 #include "cluster-tests/sim/cluster/cluster_watch.h"
 #include "cluster-tests/sim/runtime/sim_client.h"
 #include "cluster-tests/sim/runtime/sim_server.h"
@@ -87,7 +88,10 @@ enum {
     P(RECOVERED, "automatic unclean elections")                                                                        \
     P(WIPED, "disks wiped")                                                                                            \
     P(ROTTEN, "batches that rotted")                                                                                   \
+    P(UNREADABLE, "sectors that became unreadable")                                                                    \
     P(ROT_TOLD, "rot found by who read it")                                                                            \
+    P(SET_ASIDE, "replicas set aside")                                                                                 \
+    P(AMBUSHED, "faults aimed at a refetch")                                                                           \
     P(REPAIRED, "damaged ranges fetched again")                                                                        \
     P(GROUP_LOADED, "group coordinators loaded")                                                                       \
     P(GROUP_COMMIT, "offset commits acknowledged")                                                                     \
@@ -145,6 +149,8 @@ struct cluster_replica {
     struct cluster_log_place place;
     const struct stele_log *log; /* that it is of */
     enum cluster_files files;
+    bool had_hole;       /* its log, at the last look */
+    bool was_closed;     /* its log, since the last look */
     bool needs_audit;    /* its compacted range has to be compared, */
     int64_t audited;     /* as after every change of this version of the log */
     int64_t gaps_below;  /* when it was last open */
@@ -205,6 +211,9 @@ struct cluster_node {
     int64_t sent_at_loss; /* the number of records sent before it last lost data of any replica */
     int64_t failed_calls; /* of its disk, before this life */
     bool has_lost_data;
+    bool has_scripted_damage;           /* rot or read-fail, which name files and not a replica */
+    const struct cluster_fault *ambush; /* waits for its next set-aside; NULL: none */
+    struct cluster_line sprung;         /* the fault that the last one became */
     bool wants_remount;
     bool wants_mount;        /* a directory works again, when it is mounted anew */
     bool is_short_of_memory; /* or was, in this life */
@@ -308,6 +317,7 @@ struct cluster {
     struct cluster_book book;
     struct cluster_groups *groups;    /* NULL: the run has no consumer group */
     bool is_calm, is_over, is_ending; /* no faults any more; programs stop; nodes stop */
+    bool is_checked;                  /* the last checks have passed */
     bool has_changed_voters;          /* somebody tried to */
     bool is_replacing;                /* replace-voters is in progress */
     int voter_count;                  /* expected at the end of the run */
@@ -380,6 +390,8 @@ void cluster_node_mount(struct cluster_node *node);
 /** A line of a fault, its hosts known, begins; and what lasts ends. */
 void cluster_fault_strike(struct cluster *run, struct cluster_line *line);
 void cluster_fault_mend(struct cluster *run, struct cluster_line *line);
+/** The node is about to set segments aside and refetch them from node number `leader`. */
+void cluster_faults_set_aside(struct cluster_node *node, int leader);
 /** No more; what lasted ends, but for what never does. */
 void cluster_faults_end(struct cluster *run);
 
@@ -401,10 +413,11 @@ void cluster_check_loss(struct cluster *run, const struct cluster_topic *topic, 
 
 /* cluster_rot.c */
 
-/** Damages a batch of the node, by a seed, or none. */
-void cluster_rot(struct cluster_node *node, uint64_t seed);
-/** The same in a strict run: any committed batch of any topic, synced or not, on a node that may be down. */
-void cluster_rot_any(struct cluster_node *node, uint64_t seed, bool is_of_header);
+/** Damages a batch of the node, or none. The fault is bit-rot or bad-sector, and its arg a seed. */
+void cluster_rot(struct cluster_node *node, const struct cluster_fault *fault);
+/** The same in a strict run: any committed batch of any topic, synced or not, on a node that may be down. Also
+ * header-rot. */
+void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *fault);
 
 void cluster_note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot);
 /** When a replica's log was opened: if its files are valid, no rot excuses it any more. */
@@ -492,6 +505,11 @@ void cluster_operators_order(struct cluster *run, const struct cluster_fault *fa
 /** Starts a reassignment, or cancels it if `replicas` is NULL. True if the controller accepted the request. */
 bool cluster_operator_reassign(struct cluster_operator *self, const char *topic, int32_t partition,
                                const int32_t *replicas, size_t count);
+
+/* cluster_salvage.c */
+
+/** Salvages a partition whose leader has had a hole for a while, unless another replica should be able to take over. */
+void cluster_salvage_look(struct cluster_operator *by);
 
 /* cluster_replace.c */
 

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
-#include "node/partition/partition_struct.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -78,7 +77,7 @@ static bool are_all_there(const struct cluster_node *by, const struct cluster_to
         const struct cluster_node *node = &by->run->nodes[replicas->ids[i] - 1];
         const struct cluster_replica *replica = &node->replicas[topic - by->run->book.topics][number];
         const struct stele_image_member *member = stele_image_member_of(image, replicas->ids[i]);
-        if (!cluster_node_lives(node) || replica->of == NULL || replica->of->state != STELE_PARTITION_OPEN ||
+        if (!cluster_node_lives(node) || replica->of == NULL || !cluster_probe_is_online(replica->of) ||
             node->is_wiped || member == NULL || member->is_fenced)
             return false;
         if (member->node_epoch != node->server.node->context.node_epoch) /* restarted, and not registered yet */

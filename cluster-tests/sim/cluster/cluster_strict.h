@@ -4,7 +4,7 @@
  *  ST1. A record that was acknowledged with acks=all is read back at its offset, unless it was deleted or compacted.
  *  ST2. No offset shows two values. An idempotent producer's record is in the log once, and in order.
  *  ST3. No unclean election happens. A consumer that has read a record is reset only because records were deleted.
- *  ST4. In the end every replica is in the ISR, every CRC holds, and the replicas are equal.
+ *  ST4. In the end every replica is in the ISR, every CRC holds, the replicas are equal, and no set-aside file is left.
  *
  * A violation ends the process (sim_world_fail). Fix it in the product, never here. Every function that takes `strict`
  * does nothing if that is NULL, as it is in other runs. Topic ids are in their text form. */

@@ -26,6 +26,7 @@ struct copy {
     struct item *items;
     int64_t count, capacity;
     int64_t end;
+    int32_t epoch; /* of the last batch */
     bool is_corrupt;
 };
 
@@ -64,7 +65,9 @@ static void add_batch(void *arg, const struct stele_batch_header *header, const 
     }
     if (stele_batch_last_offset(header) < copy->files->start)
         return;
-    copy->is_corrupt = copy->is_corrupt || header->base_offset < copy->end;
+    copy->is_corrupt =
+        copy->is_corrupt || header->base_offset < copy->end || header->partition_leader_epoch < copy->epoch;
+    copy->epoch = header->partition_leader_epoch;
     copy->end = stele_batch_last_offset(header) + 1;
     if (copy->files->is_compacted)
         add_records(copy, header->partition_leader_epoch, bytes, count);
@@ -104,14 +107,23 @@ bool cluster_strict_find(struct sim_disk *disk, const struct cluster_strict_file
     return false;
 }
 
+static void note_aside(void *arg, const char *name)
+{
+    *(bool *)arg |= strstr(name, ".aside-") != NULL;
+}
+
 /* NULL and a hash of the content, or what is wrong. */
 static const char *hash_copy(const struct cluster_strict_files *files, struct sim_disk *disk, uint64_t *out_hash)
 {
     char dir[STELE_PATH_BYTES];
-    struct copy copy = {.files = files};
+    struct copy copy = {.files = files, .epoch = INT32_MIN};
     *out_hash = 0;
     if (!cluster_strict_find(disk, files, dir))
         return "a replica has no directory";
+    bool has_aside = false;
+    sim_disk_peek_names(disk, dir, note_aside, &has_aside);
+    if (has_aside)
+        return "a replica still has a set-aside file";
     stele_mem_init(&copy.mem, (struct stele_mem_source){.resize = resize}, 0);
     cluster_log_each(disk, dir, add_batch, &copy);
     if (copy.count > 0)

@@ -200,6 +200,8 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
         cluster_strict_unclean(node->run->strict, event->subject);
     if (event->kind == STELE_TRACE_LOG_ROTTED)
         cluster_reach(node->run, CLUSTER_POINT_ROT_TOLD);
+    if (event->kind == STELE_TRACE_REPLICA_SET_ASIDE)
+        cluster_faults_set_aside(node, (int)event->c - 1);
     if (event->kind == STELE_TRACE_REPLICA_REPAIRED)
         cluster_reach(node->run, CLUSTER_POINT_REPAIRED);
     if (event->kind == STELE_TRACE_CLEANER_DONE)
@@ -208,7 +210,7 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
                                      : CLUSTER_POINT_CLEANED);
     if (event->kind == STELE_TRACE_CLEANER_FAILED)
         cluster_reach(node->run, CLUSTER_POINT_CLEAN_FAILED);
-    if (event->kind == STELE_TRACE_REPLICA_REBUILT)
+    if (event->kind == STELE_TRACE_REPLICA_SET_ASIDE)
         cluster_reach(node->run, CLUSTER_POINT_REBUILT);
     if (event->kind == STELE_TRACE_REPLICA_REFILLS) {
         cluster_reach(node->run, CLUSTER_POINT_REFILLED);
@@ -610,6 +612,9 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     cluster_quorum_check_settings(run);
     cluster_replicas_check_all(run);
     cluster_book_end(run);
+    run->is_checked = true;
+    while (!run->operators[1].sim.is_done)
+        step_until(run, run->world.now_us + LOOK_US);
     stop_nodes(run);
     free_run(run, out_result);
 }

@@ -7,7 +7,7 @@
  *   stele-sim --one-node ...            a node alone, see sim_node.c
  *   stele-sim-mutations --mutation N ...  with a guard off (replication/guard.h), see test_mutations.sh
  *
- * Without arguments it runs seeds 1 to SEEDS, each in a process of its own, some of them twice to see
+ * Without arguments it makes SEEDS runs, half of them strict, each in a process of its own, some of them twice to see
  * that they go the same way; prints what they reached, and fails when something was never reached (--reach-all) or when
  * half of them have fewer than ACKNOWLEDGED_MIN records acknowledged (--acknowledged). With --seed it replays one, with
  * --script the faults of a file, with --seeds in as many worlds, from its seed on; --shrink leaves out what a failure
@@ -176,7 +176,8 @@ static bool is_outside_budget(int point)
 /* Strict runs must reach these themselves, or the budget lets too little through. */
 static bool is_due_in_strict(int point)
 {
-    return point >= CLUSTER_POINT_POSTPONED || point == CLUSTER_POINT_ROTTEN || point == CLUSTER_POINT_WIPED ||
+    return point >= CLUSTER_POINT_POSTPONED || point == CLUSTER_POINT_ROTTEN || point == CLUSTER_POINT_REPAIRED ||
+           point == CLUSTER_POINT_AMBUSHED || point == CLUSTER_POINT_UNREADABLE || point == CLUSTER_POINT_WIPED ||
            point == CLUSTER_POINT_LOST_WHILE_OPEN || point == CLUSTER_POINT_LOST_WHILE_CLOSED;
 }
 
@@ -397,6 +398,7 @@ int main(int argc, char **argv)
     }
     if (wish.seeds == 0) {
         wish.seeds = SEEDS;
+        wish.is_half_strict = true;
         wish.must_reach_all = true;
         wish.acknowledged_min = ACKNOWLEDGED_MIN;
     }

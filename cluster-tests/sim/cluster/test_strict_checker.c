@@ -187,12 +187,17 @@ static void test_replicas_are_valid_and_equal(void **state)
     assert_string_equal(compare(false, 0, "ab", -1), "the replicas differ");
     assert_string_equal(compare(false, 0, "-ba", -1), "the replicas differ");
     assert_string_equal(compare(false, 0, "aca", -1), "the replicas differ");
-    assert_string_equal(compare(false, 0, "aba", STELE_BATCH_POS_EPOCH), "the replicas differ");
+    assert_string_equal(compare(false, 0, "aba", STELE_BATCH_POS_EPOCH), "a replica has a corrupt batch");
     assert_string_equal(compare(false, 0, "aba", STELE_BATCH_POS_CRC), "a replica has a corrupt batch");
     assert_string_equal(compare(false, 1, "aba", STELE_BATCH_POS_CRC), "equal");
     assert_string_equal(compare(true, 0, "-ba", -1), "equal");
     assert_string_equal(compare(true, 0, "a-a", -1), "the replicas differ");
     assert_string_equal(compare(true, 0, "aba", STELE_BATCH_POS_CRC), "a replica has a corrupt batch");
+    struct sim_disk *disk = replica("aba");
+    append(disk, "a/t-0/00000000000000000000.log.aside-1-3", "a", 1);
+    assert_string_equal(cluster_strict_compare(&(struct cluster_strict_files){.topic = topic}, disk, disk),
+                        "a replica still has a set-aside file");
+    sim_disk_free(disk);
 }
 
 int main(void)

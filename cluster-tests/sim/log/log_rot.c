@@ -156,45 +156,20 @@ static struct hit find_hit(struct crash_world *world, const struct rot_file *fil
     return hit;
 }
 
-struct cuts {
-    int64_t base_offset;
-    bool has_cut;
-};
-
-static void see_cut(void *arg, const struct stele_history_event *event)
-{
-    struct cuts *cuts = arg;
-    cuts->has_cut |= event->kind == STELE_HISTORY_CUT && event->reason != STELE_REASON_TORN_TAIL &&
-                     event->offset >= cuts->base_offset;
-}
-
-/* Does history tell of a truncation inside the segment or behind it? */
-static bool has_cut(struct crash_world *world, int64_t base_offset)
-{
-    struct cuts cuts = {.base_offset = base_offset};
-    enum stele_err err = stele_history_read(&world->test.env, CRASH_DIR, see_cut, &cuts);
-    MODEL_CHECK(&world->model, err == STELE_OK, "%s", stele_err_name(err));
-    return cuts.has_cut;
-}
-
-/* Below the recovery point, and where the file was never cut below the high watermark and the start too, damage is
- * kept, and the log goes on with the next sound batch; without one it goes on at the point. Above all of them it is
- * cut. Where the file was cut the rest of the segment is lost with it, which other tests ask for. False: leave it. */
-static bool lower_promises(struct crash_world *world, const struct hit *hit, int64_t base_offset)
+/* Below the recovery point, the high watermark or the start, damage is kept, and the log goes on with the next sound
+ * batch; without one it goes on at the point. Above all of them it is cut. */
+static void lower_promises(struct crash_world *world, const struct hit *hit)
 {
     const struct crash_checkpoint *checkpoint = &world->checkpoint;
     int64_t point = stele_max_i64(checkpoint->recovery_point, checkpoint->high_watermark);
     int64_t offset = stele_max_i64(hit->first, checkpoint->log_start_offset);
     bool is_cut = offset >= point && (hit->first >= checkpoint->recovery_point || hit->is_alive);
-    if (!is_cut && hit->first >= checkpoint->recovery_point && has_cut(world, base_offset))
-        return false;
     int64_t end = is_cut && hit->first >= checkpoint->recovery_point ? hit->first : hit->above_point;
     if (is_cut || !hit->has_sound)
         world->kept_end = stele_min_i64(world->kept_end, end);
     if (is_cut || !hit->has_durable)
         world->durable_end = stele_min_i64(world->durable_end, end);
     world->reached[POINT_ROT_ABOVE_THE_POINT] += is_cut;
-    return true;
 }
 
 void crash_lower_for_rot(struct crash_world *world)
@@ -232,7 +207,9 @@ static void rot_log(struct crash_world *world)
     draw_range(world, file.count, &pos, &end);
     if (keep_off_uncovered(world, &file, &pos, &end)) {
         struct hit hit = find_hit(world, &file, pos, end);
-        if (!hit.is_behind_loss && (hit.first < 0 || lower_promises(world, &hit, walk_of(&file).next))) {
+        if (!hit.is_behind_loss) {
+            if (hit.first >= 0)
+                lower_promises(world, &hit);
             damage(world, &file, pos, end);
             log_model_push_ghosts(&world->model, world->pending, world->pending_count);
             crash_drop_pending(world);
@@ -313,9 +290,8 @@ void crash_rot(struct crash_world *world)
             world->had_bad_epochs = true;
         }
         break;
-    case 3: /* Not while a deletion from the front or the place of damage rests on it. */
-        if (world->checkpoint.is_clean && !world->had_damage && !log_model_has_rot(&world->model, 0, INT64_MAX))
-            world->reached[POINT_ROT_HISTORY] += rot_other(world, STELE_HISTORY_FILE, &file);
+    case 3:
+        world->reached[POINT_ROT_HISTORY] += rot_other(world, STELE_HISTORY_FILE, &file);
         break;
     case 4:
         rot_checkpoint(world);

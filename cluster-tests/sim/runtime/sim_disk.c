@@ -558,6 +558,12 @@ size_t sim_disk_peek(struct sim_disk *disk, const char *path, void *out_bytes, s
     return node == NULL ? 0 : sim_image_read(&node->image, out_bytes, bytes, pos);
 }
 
+int64_t sim_disk_peek_mtime(struct sim_disk *disk, const char *path)
+{
+    const struct sim_node *node = look_at(disk, path, false);
+    return node == NULL ? 0 : node->mtime_ms;
+}
+
 void sim_disk_peek_names(struct sim_disk *disk, const char *path, void (*each)(void *arg, const char *name), void *arg)
 {
     const struct sim_node *node = look_at(disk, path, true);

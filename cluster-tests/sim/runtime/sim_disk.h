@@ -114,6 +114,8 @@ void sim_disk_free(struct sim_disk *disk);
  * there; and the names in a directory. */
 size_t sim_disk_peek(struct sim_disk *disk, const char *path, void *out_bytes, size_t bytes, int64_t pos);
 void sim_disk_peek_names(struct sim_disk *disk, const char *path, void (*each)(void *arg, const char *name), void *arg);
+/** The same for a file's modification time; 0 if it is not there. */
+int64_t sim_disk_peek_mtime(struct sim_disk *disk, const char *path);
 /** Open files, locks and maps. */
 int64_t sim_disk_in_use(const struct sim_disk *disk);
 /** Gives back what a program that is gone left open: its handles are not to be touched any more. */
@@ -176,8 +178,8 @@ void sim_disk_crash(struct sim_disk *disk, enum sim_disk_crash_mode mode);
 void sim_disk_evict(struct sim_disk *disk);
 /** Flips the bits of `mask` in one byte at rest. NOT_FOUND without such a file or byte. */
 enum stele_err sim_disk_flip(struct sim_disk *disk, const char *path, int64_t pos, uint8_t mask);
-/** The sectors of [pos, end) cannot be read (IO) until they are written anew; that outlives every crash. NOT_FOUND
- * without such a file. */
+/** The sectors of [pos, end) cannot be read (IO) until they are written anew or truncated; that outlives every crash. A
+ * file has one such range. NOT_FOUND without such a file. */
 enum stele_err sim_disk_spoil(struct sim_disk *disk, const char *path, int64_t pos, int64_t end);
 /** A write that went astray, found at rest: sector `to` holds what belongs to sector `from` (indexes of 512 bytes),
  * which is as if it had never been written. NOT_FOUND without such a file or sectors. */

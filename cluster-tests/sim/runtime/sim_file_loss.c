@@ -57,6 +57,8 @@ static void copy_files(struct sim_disk *disk, const char *dir, const struct sim_
     const struct sim_entries *entries = &from->entries[SIM_LIVE];
     for (int64_t i = 0; i < entries->count; i++) {
         const struct sim_node *source = entries->items[i].node;
+        if (source->is_dir)
+            continue;
         const size_t count = (size_t)source->image.bytes;
         char path[STELE_PATH_BYTES];
         struct sim_place place;
@@ -72,6 +74,15 @@ static void copy_files(struct sim_disk *disk, const char *dir, const struct sim_
         resize(disk, file, (int64_t)count);
     }
     sim_names_sync_dir(&disk->names, find(disk, dir));
+}
+
+void sim_replace_files(struct sim_disk *disk, const char *dir, struct sim_disk *from, const char *from_dir)
+{
+    struct sim_place place;
+    if (sim_names_find(&disk->names, SIM_LIVE, dir, &place) != STELE_OK)
+        abort();
+    remove_files(disk, place.node != NULL ? place.node : sim_names_make(&disk->names, &place, true, 0), "*", true);
+    copy_files(disk, dir, find(from, from_dir));
 }
 
 static bool has_same_topic(struct sim_disk *disk, struct sim_disk *backup, const char *dir)
@@ -123,8 +134,7 @@ bool sim_lose_files(struct sim_disk *disk, const char *dir, enum sim_file_loss l
         halve(disk, segment_at(node, count - 1));
         break;
     case SIM_LOSS_OLDER_COPY:
-        remove_files(disk, node, "*", true);
-        copy_files(disk, dir, find(backup, dir));
+        sim_replace_files(disk, dir, backup, dir);
         break;
     case SIM_LOSS_OLDER_FILES:
         copy_files(disk, dir, find(backup, dir));

@@ -178,13 +178,13 @@ static void fill_unwritten(struct sim_image *image, int64_t from, int64_t to)
 
 bool sim_image_is_bad(const struct sim_image *image, int64_t pos, int64_t end)
 {
-    return image->bad.from < image->bad.to && pos < image->bad.to && end > image->bad.from;
+    return stele_max_i64(pos, image->bad.from) < stele_min_i64(stele_min_i64(end, image->bytes), image->bad.to);
 }
 
 /* A sector that is written anew can be read again; one in the middle takes those behind it along. */
 static void heal_bad(struct sim_image *image, int64_t pos, int64_t end)
 {
-    if (!sim_image_is_bad(image, pos, end))
+    if (pos >= image->bad.to || end <= image->bad.from)
         return;
     if (pos <= image->bad.from)
         image->bad.from = stele_min_i64(image->bad.to, end);
@@ -242,6 +242,7 @@ void sim_image_truncate(struct sim_image *image, int64_t bytes)
     if (image->unwritten_count > 0)
         fill_unwritten(image, bytes, INT64_MAX);
     image->bytes = bytes;
+    image->bad.to = stele_min_i64(image->bad.to, bytes);
     image->low_bytes = stele_min_i64(image->low_bytes, bytes);
 }
 

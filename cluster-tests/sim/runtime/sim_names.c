@@ -110,8 +110,10 @@ static int64_t entry_index(const struct sim_entries *entries, const char *text, 
         int order = strncmp(name, text, bytes);
         if (order == 0 && name[bytes] != 0)
             order = 1;
-        if (order == 0)
+        if (order == 0) {
             *out_is_there = true;
+            return middle;
+        }
         if (order < 0)
             low = middle + 1;
         else

@@ -90,6 +90,7 @@ static void use_disk(struct sim_server *server, struct sim_disk *disk)
                                    .sync_failed = disk_sync_failed};
     sim_disk_set_hooks(server->disk, &hooks);
     sim_disk_allow_unsynced_rename(server->disk, "*.deleted");            /* on its way out */
+    sim_disk_allow_unsynced_rename(server->disk, "*.aside-*");            /* it replaces no file */
     sim_disk_allow_unsynced_rename(server->disk, "*/partition.metadata"); /* synced before the first synced answer */
 }
 
@@ -166,6 +167,7 @@ static void run_timer(struct sim_event *event)
 static void after_event(struct sim_env *env)
 {
     struct sim_server *server = env->owner;
+    server->stepped_env = &env->env;
     if (server->stepped != NULL && server->node != NULL)
         server->stepped(server);
     if (sim_disk_is_stopped(server->disk) && server->end.slot == 0) {

@@ -57,6 +57,7 @@ struct sim_server {
     void (*before_death)(struct sim_server *server);
     void (*dead)(struct sim_server *server);
     void (*stepped)(struct sim_server *server); /* after each event of a node that lives */
+    struct stele_env *stepped_env;              /* whose event that was */
     void (*traced)(struct sim_server *server, const struct stele_trace_event *event);
     void (*sync_failed)(struct sim_server *server, const char *path);
     void *arg;

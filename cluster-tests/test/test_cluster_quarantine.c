@@ -1,0 +1,474 @@
+/* A log with a hole never follows: it waits untouched for an intact leader, sets its segments aside, and gives each up
+ * only for a synced replacement. In the build with guards that can be switched off, an argument names the guard. */
+#include "base/test/support.h"
+#include "cluster-tests/sim/runtime/cluster_log.h"
+#include "cluster-tests/test/one_partition.h"
+#include "replication/guard.h"
+#include "storage/files/checkpoint.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { RECORDS = 5, SEGMENT_RECORDS = 3 * RECORDS, SEGMENTS = 6, END = SEGMENTS * SEGMENT_RECORDS };
+enum { CHECKPOINT_US = 6 * SECOND_US };
+
+static int32_t leader, victim;
+static char dir[STELE_PATH_BYTES]; /* of the partition, the same on every node */
+static int traced[STELE_TRACE_KIND_COUNT];
+
+static struct sim_server *server(int32_t node_id)
+{
+    return &cluster.nodes[node_id - 1];
+}
+
+static void count_traces(struct sim_server *from, const struct stele_trace_event *event)
+{
+    (void)from;
+    traced[event->kind]++;
+}
+
+static void watch(void)
+{
+    memset(traced, 0, sizeof(traced));
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++)
+        server(id)->traced = count_traces;
+    leader = others[0];
+    victim = others[1];
+}
+
+static void set_up_unrecorded(size_t replica_count)
+{
+    const int replicas[] = {1, 2, 0};
+    begin_nodes(1, "log.dirs", "a");
+    cluster_nodes_set(&cluster, "log.segment.bytes", "2000");
+    begin_topic(replicas, replica_count, replica_count > 2 ? "2" : "1");
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL));
+    cluster_nodes_run(&cluster, SECOND_US / 10);
+    watch();
+    (void)snprintf(dir, sizeof(dir), "%s", replica(leader)->path);
+    for (int i = 0; i < END / RECORDS; i++)
+        assert_ok(put_sized(-1, RECORDS, 100));
+    assert_int_equal(stele_log_segment_count(replica(leader)->log), SEGMENTS);
+}
+
+static void set_up(size_t replica_count)
+{
+    set_up_unrecorded(replica_count);
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+}
+
+static struct stele_fetch_result fetch(int32_t node_id, int64_t offset, int64_t doubted_offset)
+{
+    struct stele_fetch_partition line = {STELE_FETCH_PARTITION_OF_CONSUMER, .topic_id = topic_id,
+                                         .fetch_offset = offset, .max_bytes = 100};
+    const struct stele_request request = {.header.api = STELE_API_FETCH,
+                                          .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_bytes = 100, .partitions = &line,
+                                                         .partition_count = 1, .rack = "here"}};
+    line.doubted_offset = doubted_offset;
+    return cluster_nodes_ask(&cluster, node_id, &request)->body.fetch.results[0];
+}
+
+static void rot_unnoticed(int32_t node_id, int segment)
+{
+    char path[STELE_PATH_BYTES + 32];
+    (void)snprintf(path, sizeof(path), "%s/%020d.log", dir, segment * SEGMENT_RECORDS);
+    assert_ok(sim_disk_flip(server(node_id)->disk, path, 100, 0x10));
+    sim_disk_evict(server(node_id)->disk);
+}
+
+/* A consumer reports the first batch of the segment. */
+static void rot(int32_t node_id, int segment)
+{
+    rot_unnoticed(node_id, segment);
+    (void)fetch(node_id, (int64_t)segment * SEGMENT_RECORDS, (int64_t)segment * SEGMENT_RECORDS);
+}
+
+static void note_aside(void *arg, const char *name)
+{
+    struct stele_aside_name parts;
+    if (stele_aside_name_parse(name, &parts) && !parts.is_kept)
+        *(unsigned *)arg |= 1U << (parts.base_offset / SEGMENT_RECORDS);
+}
+
+/* A bit for each segment that is set aside. */
+static unsigned aside_of(int32_t node_id)
+{
+    unsigned segments = 0;
+    sim_disk_peek_names(server(node_id)->disk, dir, note_aside, &segments);
+    return segments;
+}
+
+static void count_kept(void *arg, const char *name)
+{
+    *(int *)arg += strstr(name, ".kept") != NULL;
+}
+
+static int kept_of(int32_t node_id)
+{
+    int count = 0;
+    sim_disk_peek_names(server(node_id)->disk, dir, count_kept, &count);
+    return count;
+}
+
+static bool has_set_aside(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return replica(victim) != NULL && replica(victim)->state == STELE_PARTITION_OPEN && aside_of(victim) != 0;
+}
+
+static bool is_healed(struct cluster_nodes *nodes)
+{
+    bool is_so = is_whole(nodes);
+    for (int32_t i = 0; is_so && i < partition()->replicas.count; i++) {
+        const int32_t id = partition()->replicas.ids[i];
+        is_so =
+            replica(id) != NULL && replica(id)->state == STELE_PARTITION_OPEN && !replica(id)->quarantine.is_damaged;
+    }
+    return is_so;
+}
+
+static void expect_healed(int64_t start_offset)
+{
+    cluster_nodes_until(&cluster, is_healed, "every replica is intact and in the ISR");
+    for (int32_t i = 0; i < partition()->replicas.count; i++) {
+        const int32_t id = partition()->replicas.ids[i];
+        assert_int_equal(aside_of(id) + (unsigned)kept_of(id), 0);
+        for (int64_t offset = start_offset; offset < END; offset += RECORDS) {
+            struct cluster_log_place place = {.is_known = false};
+            struct stele_batch_header header;
+            assert_true(cluster_log_find(server(id)->disk, dir, &place, offset, &header));
+            assert_int_equal(header.base_offset, offset);
+        }
+    }
+    assert_ok(put(-1, 1));
+}
+
+static void restart(int32_t node_id, enum sim_death death)
+{
+    kill_node(node_id, death);
+    cluster_nodes_start(&cluster);
+}
+
+static void unlink_file(int32_t node_id, const char *in, const char *name)
+{
+    struct stele_vfs *vfs = sim_disk_vfs(server(node_id)->disk);
+    char path[STELE_PATH_BYTES];
+    assert_ok(stele_path_join(path, in, name));
+    assert_ok(vfs->ops->unlink(vfs, path));
+}
+
+static void throttle(const char *rate)
+{
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "follower.replication.throttled.replicas", "*"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "follower.replication.throttled.rate", rate));
+}
+
+static void test_refetches_from_the_damage_on(void **unused)
+{
+    (void)unused;
+    for (int is_leader = 0; is_leader <= 1; is_leader++) {
+        set_up(3);
+        victim = is_leader ? leader : victim;
+        const int64_t bytes = stele_log_segment(replica(victim)->log, 0)->bytes;
+        rot(victim, 4);
+        cluster_nodes_run(&cluster, SECOND_US);
+        assert_int_not_equal(partition()->leader_id, victim);
+        expect_healed(0);
+        assert_int_equal(metric(victim, "stele_repaired_ranges_total"), 1);
+        assert_int_equal(metric(victim, "stele_repaired_bytes_total"), 2 * bytes);
+        end();
+    }
+}
+
+static bool is_victim_out(struct cluster_nodes *nodes)
+{
+    return is_led(nodes) && !stele_node_set_has(&partition()->isr, victim);
+}
+
+static void trim(int64_t offset)
+{
+    const struct stele_delete_records_partition part = {
+        .topic_id = topic_id, .current_leader_epoch = -1, .offset = offset};
+    const struct stele_request request = {
+        .header.api = STELE_API_DELETE_RECORDS,
+        .body.delete_records = {.partitions = &part, .partition_count = 1, .timeout_ms = 8000}};
+    assert_ok(cluster_nodes_ask(&cluster, leader, &request)->body.delete_records.results[0].err);
+}
+
+static void test_nothing_moves_without_an_intact_replica(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    cut(leader, victim, true);
+    rot(victim, 3);
+    cluster_nodes_until(&cluster, is_victim_out, "the follower is out");
+    rot(leader, 1);
+    cut(leader, victim, false);
+    for (int life = 0; life < 2; life++) {
+        assert_ok(put(1, 1));
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        assert_int_equal(traced[STELE_TRACE_REPLICA_SET_ASIDE], 0);
+        assert_int_equal(traced[STELE_TRACE_REPLICA_UNREPAIRED], life + 1);
+        assert_int_equal(stele_log_end_offset(replica(victim)->log), END);
+        assert_int_equal(metric(victim, "stele_damaged_partitions"), 1);
+        assert_int_equal(fetch(leader, SEGMENT_RECORDS, -1).damaged_end_offset, SEGMENT_RECORDS + RECORDS);
+        assert_true(fetch(leader, SEGMENT_RECORDS + RECORDS, -1).records_bytes > 0);
+        kill_node(victim, SIM_DEATH_KILL);
+        restart(leader, SIM_DEATH_KILL);
+        cluster_nodes_until(&cluster, is_led, "the last leader serves again");
+        cluster_nodes_run(&cluster, SECOND_US);
+        assert_int_equal(partition()->leader_id, leader);
+    }
+    trim(SEGMENT_RECORDS + RECORDS);
+    expect_healed(SEGMENT_RECORDS + RECORDS);
+    end();
+}
+
+/* The refetch meets damage that the leader did not know of, and no third replica exists. */
+static void test_keeps_what_the_leader_cannot_replace(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    rot_unnoticed(leader, 3);
+    rot(victim, 1);
+    for (int life = 0; life < 2; life++) {
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        assert_int_equal(stele_log_end_offset(replica(victim)->log), 3 * SEGMENT_RECORDS);
+        assert_int_equal(aside_of(victim), 1 << 3 | 1 << 4 | 1 << 5);
+        assert_int_equal(metric(victim, "stele_damaged_partitions"), 1);
+        restart(victim, SIM_DEATH_POWER_ADVERSARIAL);
+    }
+    end();
+}
+
+static void test_releases_only_what_is_synced(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    throttle("1000");
+    rot(victim, 1);
+    cluster_nodes_until(&cluster, has_set_aside, "it has set segments aside");
+    for (int i = 0; aside_of(victim) != 0; i++) {
+        const struct stele_log *log = replica(victim)->log;
+        assert_true(i < 100000);
+        for (int segment = 1; segment < SEGMENTS; segment++)
+            assert_true((aside_of(victim) >> segment & 1) != 0 ||
+                        stele_log_recovery_point(log) >= (int64_t)(segment + 1) * SEGMENT_RECORDS);
+        cluster_nodes_run(&cluster, 2000);
+    }
+    assert_true(metric(victim, "stele_throttle_held_fetches_total") > 0);
+    expect_healed(0);
+    end();
+}
+
+/* While a set-aside segment exists, a start believes no checkpoint and would not notice a loss. */
+static void test_stays_out_until_all_is_released(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    sim_disk_break(server(victim)->disk, "*.aside-*", SIM_DISK_BIT(SIM_DISK_UNLINK), STELE_IO, 0);
+    rot(victim, 1);
+    cluster_nodes_run(&cluster, 3 * SECOND_US);
+    assert_int_equal(stele_log_end_offset(replica(victim)->log), END);
+    assert_true(is_victim_out(&cluster));
+    sim_disk_mend(server(victim)->disk, "*.aside-*");
+    expect_healed(0);
+    end();
+}
+
+static void test_leader_dies_during_the_refetch(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    throttle("100");
+    rot(victim, 1);
+    cluster_nodes_until(&cluster, has_set_aside, "it has set segments aside");
+    restart(leader, SIM_DEATH_POWER_ADVERSARIAL);
+    cluster_nodes_until(&cluster, is_led, "somebody leads");
+    assert_int_not_equal(aside_of(victim), 0);
+    throttle(NULL);
+    expect_healed(0);
+    end();
+}
+
+static void test_forced_leader_keeps_its_old_segments(void **unused)
+{
+    (void)unused;
+    set_up(2);
+    rot_unnoticed(leader, 3);
+    rot(victim, 1);
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    kill_node(leader, SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, is_leaderless, "nobody leads");
+    const struct stele_partition_name name = {"t", 0};
+    const struct stele_request request = {
+        .header.api = STELE_API_ELECT_LEADERS,
+        .body.elect_leaders = {.mode = STELE_ELECTION_UNCLEAN, .partitions = &name, .partition_count = 1}};
+    assert_ok(ask(&request)->body.elect_leaders.results[0].err);
+    cluster_nodes_run(&cluster, SECOND_US);
+    for (int i = 0; i < END / RECORDS; i++)
+        assert_ok(put_sized(-1, RECORDS, 100));
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.ms", "1"));
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    assert_int_equal(kept_of(victim), 3);
+    assert_int_equal(metric(victim, "stele_damaged_partitions"), 0);
+    end();
+}
+
+/* Both replicas lose the end of the log, and only the set-aside segments still have it. */
+static void test_shorter_leader_replaces_nothing(void **unused)
+{
+    (void)unused;
+    for (int restarts = 0; restarts <= 1; restarts++) {
+        set_up(2);
+        throttle("100");
+        rot(victim, 1);
+        cluster_nodes_until(&cluster, has_set_aside, "it has set segments aside");
+        if (restarts)
+            restart(victim, SIM_DEATH_KILL);
+        kill_node(leader, SIM_DEATH_KILL);
+        unlink_file(leader, dir, "00000000000000000075.log");
+        unlink_file(leader, "a", STELE_REPLICA_CHECKPOINT_FILE);
+        unlink_file(leader, "a", "replication-offset-checkpoint");
+        unlink_file(leader, "a", "recovery-point-offset-checkpoint");
+        cluster_nodes_start(&cluster);
+        throttle(NULL);
+        cluster_nodes_until(&cluster, is_healed, "both are in the ISR");
+        assert_int_equal(stele_log_end_offset(replica(leader)->log), END - SEGMENT_RECORDS);
+        assert_in_range(kept_of(victim), 1, restarts ? 1 : SEGMENTS);
+        assert_int_equal(traced[STELE_TRACE_REPLICA_UNREPAIRED], 1);
+        end();
+    }
+}
+
+static void test_crash_at_every_step(void **unused)
+{
+    (void)unused;
+    bool has_struck = true;
+    for (int64_t at = 1; has_struck; at += stele_test_stride(7)) {
+        const struct sim_disk_fault fault = {.err = STELE_IO, .is_crash = true};
+        set_up(3);
+        rot(victim, 4);
+        sim_disk_arm(server(victim)->disk, at, &fault);
+        cluster_nodes_run(&cluster, SECOND_US / 2);
+        has_struck = sim_disk_has_struck(server(victim)->disk);
+        sim_disk_heal(server(victim)->disk);
+        if (server(victim)->state != SIM_SERVER_DOWN)
+            kill_node(victim, at % 2 == 0 ? SIM_DEATH_KILL : SIM_DEATH_POWER_ADVERSARIAL);
+        cluster_nodes_start(&cluster);
+        cluster_nodes_until(&cluster, is_healed, "it is back");
+        (void)fetch(victim, 4 * SEGMENT_RECORDS, 4 * SEGMENT_RECORDS); /* the crash may have come before it knew */
+        cluster_nodes_run(&cluster, SECOND_US / 10);
+        expect_healed(0);
+        assert_int_equal(partition()->unclean_epoch, 0);
+        end();
+    }
+}
+
+/* Directories. */
+
+static void test_killed_while_created_is_not_lost(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    sim_disk_break(server(victim)->disk, "*u-0/*.log", SIM_DISK_BIT(SIM_DISK_OPEN), STELE_NO_SPACE, 0);
+    const struct stele_assigned_partition assigned = {
+        .partition = 0, .replicas = (const int32_t[]){leader, victim, controller}, .replica_count = 3};
+    const struct stele_request request = {.header.api = STELE_API_CREATE_TOPIC,
+                                          .body.create_topic = {.name = "u",
+                                                                .partition_count = 1,
+                                                                .replication_factor = -1,
+                                                                .assignments = &assigned,
+                                                                .assignment_count = 1,
+                                                                .timeout_ms = 3000}};
+    assert_ok(ask(&request)->body.create_topic.err);
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_int_equal(metric(victim, "stele_partitions_opening"), 1);
+    kill_node(victim, SIM_DEATH_KILL);
+    sim_disk_mend(server(victim)->disk, "*u-0/*.log");
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_healed, "all are in sync");
+    assert_int_equal(traced[STELE_TRACE_REPLICA_INCOMPLETE], 0);
+    end();
+}
+
+static void remove_id_at_recovery(struct sim_server *from, const struct stele_trace_event *event)
+{
+    if (event->kind == STELE_TRACE_LOG_RECOVERED && strcmp(event->subject, "t-0") == 0 && traced[event->kind]++ == 0)
+        unlink_file(leader, dir, STELE_PARTITION_METADATA_FILE);
+    (void)from;
+}
+
+static void expect_id(void)
+{
+    struct stele_uuid found;
+    assert_ok(stele_partition_metadata_read(sim_disk_vfs(server(leader)->disk), &cluster.process.mem, dir, &found));
+    assert_true(stele_uuid_equal(&found, &topic_id));
+}
+
+static void test_id_lost_after_the_listing_is_restored(void **unused)
+{
+    (void)unused;
+    set_up(1);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.ms", "1"));
+    cluster_nodes_run(&cluster, CHECKPOINT_US);
+    server(leader)->traced = remove_id_at_recovery;
+    restart(leader, SIM_DEATH_KILL);
+    expect_healed(0);
+    assert_true(traced[STELE_TRACE_LOG_RECOVERED] > 0);
+    expect_id();
+    end();
+}
+
+static void test_id_lost_under_an_open_log_is_restored(void **unused)
+{
+    (void)unused;
+    set_up(3);
+    unlink_file(leader, dir, STELE_PARTITION_METADATA_FILE);
+    cluster_nodes_run(&cluster, 2 * SECOND_US);
+    expect_id();
+    assert_int_equal(partition()->leader_id, leader);
+    end();
+}
+
+static void test_last_copy_without_an_id_is_kept(void **unused)
+{
+    (void)unused;
+    set_up_unrecorded(1);
+    kill_node(leader, SIM_DEATH_KILL);
+    unlink_file(leader, dir, STELE_PARTITION_METADATA_FILE);
+    cluster_nodes_start(&cluster);
+    expect_healed(0);
+    expect_id();
+    end();
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_refetches_from_the_damage_on),
+        cmocka_unit_test(test_nothing_moves_without_an_intact_replica),
+        cmocka_unit_test(test_keeps_what_the_leader_cannot_replace),
+        cmocka_unit_test(test_releases_only_what_is_synced),
+        cmocka_unit_test(test_stays_out_until_all_is_released),
+        cmocka_unit_test(test_leader_dies_during_the_refetch),
+        cmocka_unit_test(test_forced_leader_keeps_its_old_segments),
+        cmocka_unit_test(test_shorter_leader_replaces_nothing),
+        cmocka_unit_test(test_killed_while_created_is_not_lost),
+        cmocka_unit_test(test_id_lost_after_the_listing_is_restored),
+        cmocka_unit_test(test_id_lost_under_an_open_log_is_restored),
+        cmocka_unit_test(test_last_copy_without_an_id_is_kept),
+#ifndef STELE_MUTATIONS
+        cmocka_unit_test(test_crash_at_every_step),
+#endif
+    };
+#ifdef STELE_MUTATIONS
+    (void)test_crash_at_every_step;
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,302 @@
+#include "node/access/access_filters.h"
+
+#include "coordinator/groups.h"
+#include "node/metadata/metadata_view.h"
+
+#include <string.h>
+
+enum stele_err stele_access_require_id(struct stele_server_call *call, enum stele_operation operation,
+                                       const struct stele_uuid *topic_id)
+{
+    const struct stele_uuid denied = stele_denied_topic_id();
+    const struct stele_metadata_view *view = call->shard->view;
+    const struct stele_metadata_topic *topic = view != NULL ? stele_metadata_view_topic_of(view, topic_id) : NULL;
+    if (topic != NULL)
+        return stele_access_require(call, operation, STELE_RESOURCE_TOPIC, topic->name, NULL);
+    return stele_uuid_equal(topic_id, &denied) ? STELE_TOPIC_AUTHORIZATION_FAILED : STELE_UNKNOWN_TOPIC_ID;
+}
+
+enum stele_operation stele_access_fetch_operation(const struct stele_fetch_request *request)
+{
+    for (size_t i = 0; i < request->partition_count; i++) {
+        if (request->partitions[i].fetch_offset != INT64_MAX || request->partitions[i].doubted_offset >= 0)
+            return STELE_OPERATION_READ;
+    }
+    return STELE_OPERATION_DESCRIBE;
+}
+
+static bool may_see_topic(struct stele_server_call *call, const char *name)
+{
+    return stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC, name);
+}
+
+static bool may_see_group(struct stele_server_call *call, const char *name)
+{
+    return stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_GROUP, name);
+}
+
+/* Keeps the elements of an array of a response for which `condition`, an expression of `item`, is true. */
+#define KEEP(type, array, count, condition)                                                                            \
+    do {                                                                                                               \
+        __typeof__(type) *items_ = stele_access_writable(array);                                                       \
+        size_t kept_ = 0;                                                                                              \
+        for (size_t i_ = 0; i_ < (count); i_++) {                                                                      \
+            const __typeof__(type) *item = &items_[i_];                                                                \
+            if (condition)                                                                                             \
+                items_[kept_++] = items_[i_];                                                                          \
+        }                                                                                                              \
+        (count) = kept_;                                                                                               \
+    } while (0)
+
+/* Results in the order of the request's items. Runs `statement` with `result` and `item` for each refused one. */
+#define FOR_REFUSED(type, array, count, statement)                                                                     \
+    for (size_t i_ = 0; call->access->items != NULL && i_ < (count); i_++) {                                           \
+        const struct stele_refused_item *item = &call->access->items[i_];                                              \
+        __typeof__(type) *result = stele_access_writable(&(array)[i_]);                                                \
+        if (item->err != STELE_OK) {                                                                                   \
+            statement;                                                                                                 \
+        }                                                                                                              \
+    }
+
+/* Topics that are named by id. */
+
+#define RESTORE_ID (result->err = item->err, result->topic_id = item->topic_id)
+#define RESTORE_ID_AND_MESSAGE (RESTORE_ID, result->message = item->message != NULL ? item->message : result->message)
+
+void stele_filter_produce(struct stele_server_call *call)
+{
+    const struct stele_produce_response *response = &call->response.body.produce;
+    FOR_REFUSED(struct stele_produce_result, response->results, response->result_count, RESTORE_ID_AND_MESSAGE)
+}
+
+/* A fetch waits for as long as its client likes, so a right may have been revoked meanwhile. */
+static void check_fetch_again(struct stele_server_call *call)
+{
+    const struct stele_fetch_response *response = &call->response.body.fetch;
+    const enum stele_operation operation = stele_access_fetch_operation(&call->request.body.fetch);
+    struct stele_fetch_result *results = stele_access_writable(response->results);
+    const struct stele_piece *piece = call->pieces;
+    call->piece_count = 0;
+    call->piece_bytes = 0;
+    for (size_t i = 0; i < response->result_count; i++) {
+        const struct stele_piece *records = piece;
+        for (size_t bytes = 0; bytes < results[i].records_bytes; piece++)
+            bytes += piece->bytes;
+        enum stele_err err =
+            results[i].err == STELE_OK ? stele_access_require_id(call, operation, &results[i].topic_id) : STELE_OK;
+        if (err != STELE_OK) {
+            results[i] = (struct stele_fetch_result){STELE_FETCH_RESULT_PLAIN,
+                                                     .err = err,
+                                                     .topic_id = results[i].topic_id,
+                                                     .partition = results[i].partition,
+                                                     .high_watermark = -1,
+                                                     .last_stable_offset = -1,
+                                                     .log_start_offset = -1,
+                                                     .current_leader_id = -1,
+                                                     .current_leader_epoch = -1};
+            continue;
+        }
+        for (; records != piece; records++) {
+            call->piece_bytes += records->bytes;
+            call->pieces[call->piece_count++] = *records;
+        }
+    }
+}
+
+void stele_filter_fetch(struct stele_server_call *call)
+{
+    const struct stele_fetch_response *response = &call->response.body.fetch;
+    const struct stele_metadata_view *view = call->shard->view;
+    FOR_REFUSED(struct stele_fetch_result, response->results, response->result_count, RESTORE_ID)
+    if (view == NULL || view->offset != call->access->view_offset || call->shard->node->is_view_stale)
+        check_fetch_again(call);
+}
+
+void stele_filter_list_offsets(struct stele_server_call *call)
+{
+    const struct stele_list_offsets_response *response = &call->response.body.list_offsets;
+    FOR_REFUSED(struct stele_list_offsets_result, response->results, response->result_count, RESTORE_ID)
+}
+
+void stele_filter_delete_records(struct stele_server_call *call)
+{
+    const struct stele_delete_records_response *response = &call->response.body.delete_records;
+    FOR_REFUSED(struct stele_delete_records_result, response->results, response->result_count, RESTORE_ID_AND_MESSAGE)
+}
+
+void stele_filter_describe_log(struct stele_server_call *call)
+{
+    const struct stele_describe_log_response *response = &call->response.body.describe_log;
+    FOR_REFUSED(struct stele_described_log, response->logs, response->log_count, RESTORE_ID_AND_MESSAGE)
+}
+
+void stele_filter_offset_lag(struct stele_server_call *call)
+{
+    const struct stele_offset_lag_response *response = &call->response.body.offset_lag;
+    FOR_REFUSED(struct stele_offset_lag_result, response->results, response->result_count, result->err = item->err)
+}
+
+/* Topics that are named by name. */
+
+void stele_filter_metadata(struct stele_server_call *call)
+{
+    const struct stele_metadata_request *request = &call->request.body.metadata;
+    struct stele_metadata_response *response = &call->response.body.metadata;
+    struct stele_metadata_topic *topics = stele_access_writable(response->topics);
+    if (request->all_topics) {
+        KEEP(struct stele_metadata_topic, topics, response->topic_count, may_see_topic(call, item->name));
+        return;
+    }
+    FOR_REFUSED(struct stele_metadata_topic, topics, response->topic_count,
+                (result->err = item->err, result->name = item->name))
+    bool creates = request->allow_auto_topic_creation && call->shard->node->limits.auto_creates_topics;
+    for (size_t i = 0; creates && i < response->topic_count; i++) {
+        if (topics[i].err == STELE_UNKNOWN_TOPIC_OR_PARTITION && !stele_access_may_create(call, i) &&
+            stele_access_require(call, STELE_OPERATION_CREATE, STELE_RESOURCE_TOPIC, topics[i].name, NULL) != STELE_OK)
+            topics[i].err = STELE_TOPIC_AUTHORIZATION_FAILED;
+    }
+}
+
+void stele_filter_describe_topic(struct stele_server_call *call)
+{
+    struct stele_describe_topic_response *response = &call->response.body.describe_topic;
+    struct stele_described_topic *topics = stele_access_writable(response->topics);
+    const size_t count = response->topic_count;
+    if (call->request.body.describe_topic.all_topics)
+        KEEP(struct stele_described_topic, topics, response->topic_count, may_see_topic(call, item->name));
+    if (response->topic_count < count &&
+        stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE))
+        response->hidden_count = (int32_t)(count - response->topic_count);
+    FOR_REFUSED(struct stele_described_topic, topics, response->topic_count,
+                (result->err = item->err, result->name = item->name))
+    for (size_t i = 0; i < response->topic_count; i++) {
+        if (!stele_access_allows(call, STELE_OPERATION_DESCRIBE_CONFIGS, STELE_RESOURCE_TOPIC, topics[i].name))
+            topics[i].setting_count = 0;
+    }
+}
+
+/* Groups. */
+
+#define RESTORE_TOPIC (result->err = item->err, result->topic = item->name, result->message = item->message)
+
+void stele_filter_offset_commit(struct stele_server_call *call)
+{
+    const struct stele_offset_commit_response *response = &call->response.body.offset_commit;
+    FOR_REFUSED(struct stele_group_partition_result, response->results, response->result_count, RESTORE_TOPIC)
+}
+
+void stele_filter_offset_delete(struct stele_server_call *call)
+{
+    const struct stele_offset_delete_response *response = &call->response.body.offset_delete;
+    FOR_REFUSED(struct stele_group_partition_result, response->results, response->result_count, RESTORE_TOPIC)
+}
+
+void stele_filter_offset_fetch(struct stele_server_call *call)
+{
+    struct stele_offset_fetch_response *response = &call->response.body.offset_fetch;
+    if (call->request.body.offset_fetch.all_partitions)
+        KEEP(struct stele_group_offset, response->offsets, response->offset_count, may_see_topic(call, item->topic));
+    FOR_REFUSED(struct stele_group_offset, response->offsets, response->offset_count,
+                (result->is_denied = 1, result->topic = item->name))
+}
+
+void stele_filter_list_groups(struct stele_server_call *call)
+{
+    struct stele_list_groups_response *response = &call->response.body.list_groups;
+    if (!stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE))
+        KEEP(struct stele_listed_group, response->groups, response->group_count, may_see_group(call, item->group_id));
+}
+
+static void filter_partitions(struct stele_server_call *call, const struct stele_topic_partitions *topics,
+                              size_t *inout_count)
+{
+    KEEP(struct stele_topic_partitions, topics, *inout_count, may_see_topic(call, item->topic));
+}
+
+static void filter_member(struct stele_server_call *call, struct stele_group_member *member)
+{
+    KEEP(const char *, member->topics, member->topic_count, may_see_topic(call, *item));
+    filter_partitions(call, member->assignment, &member->assignment_count);
+    filter_partitions(call, member->revoking, &member->revoking_count);
+    filter_partitions(call, member->target, &member->target_count);
+}
+
+void stele_filter_describe_group(struct stele_server_call *call)
+{
+    struct stele_describe_group_response *response = &call->response.body.describe_group;
+    struct stele_group_rebalance *rebalances = stele_access_writable(response->rebalances);
+    KEEP(struct stele_group_offset, response->offsets, response->offset_count, may_see_topic(call, item->topic));
+    for (size_t i = 0; i < response->member_count; i++)
+        filter_member(call, stele_access_writable(&response->members[i]));
+    for (size_t i = 0; i < response->rebalance_count; i++) {
+        bool names_topic =
+            strstr(rebalances[i].cause, "topic") != NULL || strstr(rebalances[i].cause, "partition") != NULL;
+        if (names_topic && !may_see_topic(call, rebalances[i].detail))
+            rebalances[i].detail = "";
+    }
+}
+
+/* Listings of the cluster and of a node. */
+
+static void filter_shadows(struct stele_server_call *call, const struct stele_setting_shadow *shadows,
+                           size_t *inout_count)
+{
+    KEEP(struct stele_setting_shadow, shadows, *inout_count,
+         item->origin != STELE_SETTING_OF_TOPIC ||
+             stele_access_allows(call, STELE_OPERATION_DESCRIBE_CONFIGS, STELE_RESOURCE_TOPIC, item->subject));
+}
+
+void stele_filter_describe_settings(struct stele_server_call *call)
+{
+    struct stele_describe_settings_response *response = &call->response.body.describe_settings;
+    filter_shadows(call, response->shadows, &response->shadow_count);
+}
+
+void stele_filter_alter_settings(struct stele_server_call *call)
+{
+    struct stele_alter_settings_response *response = &call->response.body.alter_settings;
+    filter_shadows(call, response->shadows, &response->shadow_count);
+}
+
+void stele_filter_describe_log_dirs(struct stele_server_call *call)
+{
+    const struct stele_describe_log_dirs_response *response = &call->response.body.describe_log_dirs;
+    for (size_t i = 0; i < response->directory_count; i++) {
+        struct stele_described_log_dir *dir = stele_access_writable(&response->directories[i]);
+        KEEP(struct stele_described_replica, dir->replicas, dir->replica_count, may_see_topic(call, item->topic));
+    }
+}
+
+void stele_filter_replica_health(struct stele_server_call *call)
+{
+    struct stele_replica_health_response *response = &call->response.body.replica_health;
+    KEEP(struct stele_replica_health, response->replicas, response->replica_count, may_see_topic(call, item->topic));
+}
+
+/* `metric` is NAME or NAME{LABEL="VALUE"}. */
+static bool may_see_metric(struct stele_server_call *call, const char *metric)
+{
+    static const char of_topic[] = "{topic=\"", of_group[] = "{group=\"";
+    char value[STELE_GROUP_ID_BYTES_MAX + 1];
+    const char *label = strchr(metric, '{');
+    bool is_of_topic = label != NULL && strncmp(label, of_topic, strlen(of_topic)) == 0;
+    if (!is_of_topic && (label == NULL || strncmp(label, of_group, strlen(of_group)) != 0))
+        return true;
+    const char *start = strchr(label, '"') + 1, *end = strrchr(label, '"');
+    if (end < start || (size_t)(end - start) >= sizeof(value))
+        return false;
+    memcpy(value, start, (size_t)(end - start));
+    value[end - start] = 0;
+    return is_of_topic ? may_see_topic(call, value) : may_see_group(call, value);
+}
+
+void stele_filter_node_status(struct stele_server_call *call)
+{
+    struct stele_node_status_response *response = &call->response.body.node_status;
+    struct stele_slow_request *slow = stele_access_writable(response->slow_requests);
+    KEEP(struct stele_node_metric, response->metrics, response->metric_count, may_see_metric(call, item->name));
+    if (stele_access_allows(call, STELE_OPERATION_ALTER, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE))
+        return;
+    for (size_t i = 0; i < response->slow_request_count; i++) /* they identify other users' clients */
+        slow[i].client_id = slow[i].peer = "";
+}

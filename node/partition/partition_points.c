@@ -1,0 +1,130 @@
+#include "node/partition/partition_struct.h"
+#include "node/partition/partitions.h"
+
+#include <stdio.h>
+
+void stele_points_name(struct stele_log_points *points, const char *topic, int32_t number, int dir)
+{
+    *points = (struct stele_log_points){.dir = dir, .partition = number};
+    (void)snprintf(points->topic, sizeof(points->topic), "%s", topic);
+}
+
+void stele_points_take(struct stele_log_points *points, const struct stele_log *log)
+{
+    points->recovery_point = stele_log_checkpoint_point(log);
+    points->log_start_offset = stele_log_start_offset(log);
+    /* Below a written high watermark a torn batch is damage that another replica heals. There is no other one: what a
+     * loss of power takes behind the recovery point is cut away, or readers would stumble over it for ever. */
+    points->high_watermark = stele_min_i64(stele_log_high_watermark(log), stele_log_recovery_point(log));
+    points->first_segment_base = stele_log_first_base(log);
+}
+
+/* The truncation that is under way is to drop every segment. In the middle of that there is none: then a start finds
+ * only in the checkpoint where the log starts, which otherwise says nothing of a start that is the first segment's. */
+static bool begins_anew(const struct stele_partition *partition)
+{
+    const struct stele_truncate_op *truncate = partition->truncation.op;
+    return truncate->is_restart || truncate->offset < stele_log_first_base(partition->log);
+}
+
+/* What no checkpoint may be above when the truncation that is under way takes bytes. A start that is kept stays there:
+ * whoever starts then has the batch around it and begins behind its first records, or has nothing and begins there. */
+static void cut_floor(const struct stele_partition *partition, int64_t *out_floor, int64_t *out_point)
+{
+    const struct stele_truncate_op *truncate = partition->truncation.op;
+    const struct stele_log *log = partition->log;
+    bool is_restart = begins_anew(partition);
+    *out_floor = is_restart ? stele_min_i64(truncate->offset, stele_log_start_offset(log)) : truncate->offset;
+    *out_point = is_restart ? *out_floor : stele_log_point_after_cut(log, truncate->offset);
+}
+
+bool stele_points_are_lowered(const struct stele_partition *partition)
+{
+    int64_t floor, point;
+    cut_floor(partition, &floor, &point);
+    return !begins_anew(partition) && partition->points.told_recovery_point <= point &&
+           partition->points.told_log_start <= floor && partition->points.told_high_watermark <= floor;
+}
+
+void stele_points_lowered(struct stele_partition *partition)
+{
+    int64_t floor, point;
+    cut_floor(partition, &floor, &point);
+    partition->points.told_recovery_point = stele_min_i64(partition->points.told_recovery_point, point);
+    partition->points.told_log_start =
+        stele_min_i64(partition->points.told_log_start, stele_max_i64(floor, partition->truncation.op->kept_start));
+    partition->points.told_high_watermark = stele_min_i64(partition->points.told_high_watermark, floor);
+}
+
+void stele_points_told(struct stele_partition *partition, const struct stele_log_points *points)
+{
+    struct stele_points *told = &partition->points;
+    told->told_recovery_point = stele_max_i64(told->told_recovery_point, points->recovery_point);
+    told->told_log_start = stele_max_i64(told->told_log_start, points->log_start_offset);
+    told->told_high_watermark =
+        stele_max_i64(told->told_high_watermark, stele_max_i64(points->high_watermark, points->extent.high_watermark));
+}
+
+/* A log of several replicas may be cut down to its high watermark at any time, not lower but after an unclean election.
+ * So its checkpoint stays where a cut at the high watermark would leave it: then nothing has to be written before a
+ * cut. It costs nothing at a clean start, and after a crash the segments from that of the high watermark on are
+ * scanned, mostly the one that would be scanned anyway. */
+static void cap(struct stele_partition *partition, struct stele_log_points *points)
+{
+    const struct stele_log *log = partition->log;
+    if (partition->replica.replica_count > 1)
+        points->recovery_point =
+            stele_min_i64(points->recovery_point, stele_log_point_after_cut(log, stele_log_high_watermark(log)));
+    int64_t floor = INT64_MAX, point;
+    if (partition->truncation.op != NULL) {
+        cut_floor(partition, &floor, &point);
+        points->recovery_point = stele_min_i64(points->recovery_point, point);
+        points->log_start_offset =
+            stele_min_i64(points->log_start_offset, stele_max_i64(floor, partition->truncation.op->kept_start));
+        if (begins_anew(partition))
+            points->first_segment_base = -1;
+        points->high_watermark = stele_min_i64(points->high_watermark, floor);
+    }
+    /* A power loss may remove a directory whose name is not synced. */
+    points->extent = partition->names.are_synced || partition->open.expected.is_known ? stele_log_extent(log, floor)
+                                                                                      : partition->open.expected;
+    stele_points_told(partition, points);
+}
+
+void stele_points_of(struct stele_partition *partition, struct stele_log_points *out_points)
+{
+    const struct stele_log_open *open = &partition->open;
+    stele_points_name(out_points, partition->topic, partition->key.number, partition->dir);
+    out_points->topic_id = partition->key.topic_id;
+    if (partition->points.are_frozen) {
+        out_points->recovery_point = open->recovery_point;
+        out_points->log_start_offset = open->log_start_offset;
+        out_points->high_watermark = stele_max_i64(open->high_watermark, 0);
+        out_points->extent = open->expected;
+        return;
+    }
+    stele_points_take(out_points, partition->log);
+    cap(partition, out_points);
+    if (!partition->names.are_synced) /* a recovery point says that the names are synced */
+        out_points->recovery_point = out_points->high_watermark =
+            stele_min_i64(out_points->recovery_point, open->recovery_point);
+}
+
+void stele_points_freeze(struct stele_partition *partition)
+{
+    struct stele_log_open *open = &partition->open;
+    struct stele_log_points points;
+    stele_points_of(partition, &points);
+    /* A start within a batch is kept: that batch comes again (keep_behind_cut of partition_follow.c). */
+    if (partition->truncation.op != NULL) {
+        points.log_start_offset = stele_max_i64(points.log_start_offset, partition->truncation.op->kept_start);
+        stele_points_told(partition, &points);
+    }
+    open->was_clean = false;
+    open->was_open = true;
+    open->recovery_point = points.recovery_point;
+    open->log_start_offset = points.log_start_offset;
+    open->high_watermark = points.high_watermark;
+    open->expected = points.extent;
+    partition->points.are_frozen = true;
+}

@@ -1,0 +1,262 @@
+/* Produce: validation, the append, and the wait for its acknowledgement. */
+#include "node/partition/partition_struct.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static struct stele_produce_op *produce_of(struct stele_op *op)
+{
+    return STELE_CONTAINER_OF(op, struct stele_produce_op, op);
+}
+
+static void timer_fired(struct stele_timer *timer)
+{
+    struct stele_produce_op *produce = STELE_CONTAINER_OF(timer, struct stele_produce_op, timer);
+    stele_op__leave_acks(produce);
+    stele_op__finish(&produce->op, STELE_REQUEST_TIMED_OUT);
+}
+
+/* Answered at once, or when the machine says so, or when its time is over. */
+static void wait_for_ack(struct stele_partition *partition, struct stele_produce_op *produce)
+{
+    struct stele_shard *shard = partition->shard;
+    produce->wait = (struct stele_produce_wait){.leader_epoch = partition->replica.leader.leader_epoch,
+                                                .acks = produce->acks,
+                                                .required_offset = produce->appended.last_offset + 1};
+    stele_timer_init(&produce->timer, timer_fired);
+    stele_list_push(produce->acks == -1 ? &partition->waiters.acks : &partition->waiters.written_acks,
+                    &produce->op.link);
+    stele_partition__name(partition);
+    if (produce->acks != 0 && !produce->is_internal)
+        stele_shard_arm(shard, &produce->timer, stele_env_mono_ms(shard->env) + stele_max_i64(produce->timeout_ms, 0));
+}
+
+static void set_message(struct stele_produce_op *produce, const char *text)
+{
+    /* Without memory the error goes out without its sentence. */
+    if (produce->message == NULL && text[0] != 0)
+        produce->message = stele_mem_string(produce->op.shard->env->mem, STELE_MEM_REQUEST, text);
+}
+
+static void refuse_full(struct stele_produce_op *produce)
+{
+    struct stele_error error;
+    const struct stele_node_context *node = produce->op.shard->node;
+    (void)stele_error_set(&error, STELE_NO_SPACE,
+                          "the disk of node %d is full: %s has too little space above log.dir.reserve.bytes (%lld) for "
+                          "%s; make room, and the node resumes by itself",
+                          (int)node->node_id, node->dir_paths[produce->op.partition->dir],
+                          (long long)stele_log_dirs_reserve(node->log_dirs), produce->op.partition->name);
+    set_message(produce, error.text);
+    stele_op__finish(&produce->op, STELE_NO_SPACE);
+}
+
+/* NO_SPACE: full followers keep an acks=all write from being committed. */
+static enum stele_err check_followers(struct stele_produce_op *produce)
+{
+    struct stele_error error;
+    const struct stele_partition *partition = produce->op.partition;
+    const int32_t node_id = stele_leader_blocking_follower(&partition->replica.leader);
+    if (produce->acks != -1 || node_id == STELE_NO_NODE)
+        return STELE_OK;
+    (void)stele_error_set(
+        &error, STELE_NO_SPACE,
+        "the disk of node %d is full, and %s needs its replica for min.insync.replicas=%d; make room, "
+        "and the node resumes by itself",
+        (int)node_id, partition->name, (int)stele_leader_min_isr(&partition->replica.leader));
+    set_message(produce, error.text);
+    return STELE_NO_SPACE;
+}
+
+static void validate_work(struct stele_job *job)
+{
+    struct stele_produce_op *produce = STELE_CONTAINER_OF(job, struct stele_produce_op, job);
+    produce->validate_err = stele_validate(job->env->mem, &produce->config, produce->bytes, produce->count,
+                                           produce->timestamp_ms, &produce->validated, &produce->error);
+}
+
+static void append(struct stele_partition *partition, struct stele_produce_op *produce)
+{
+    struct stele_buf *rebuilt = produce->validated.rebuilt;
+    struct stele_append in = {.bytes = rebuilt != NULL ? rebuilt->bytes : produce->bytes,
+                              .count = produce->validated.bytes,
+                              .origin = produce->is_internal ? STELE_ORIGIN_COORDINATOR : STELE_ORIGIN_CLIENT,
+                              .leader_epoch = partition->replica.leader.leader_epoch};
+    struct stele_env *env = partition->shard->env;
+    enum stele_err err = stele_log_append(partition->log, &in, &produce->appended);
+    produce->appended_us = stele_env_mono_us(env);
+    produce->op.stages.append_us = produce->appended_us - produce->op.sent_us - produce->op.stages.queue_us;
+    STELE_METRIC_OBSERVE(env->metrics, request_append, produce->op.stages.append_us);
+    stele_buf_unref(rebuilt);
+    produce->validated.rebuilt = NULL;
+    if (err == STELE_NO_SPACE) {
+        stele_log_dirs_take(partition->shard->node->log_dirs, partition->dir, INT64_MAX);
+        refuse_full(produce);
+        return;
+    }
+    if (err != STELE_OK) {
+        if (err == STELE_RECORD_LIST_TOO_LARGE) {
+            struct stele_error error;
+            (void)stele_error_set(&error, err, "the batch of %zu bytes is larger than segment.bytes (%lld)", in.count,
+                                  (long long)stele_log_config(partition->log)->segment_bytes);
+            set_message(produce, error.text);
+        }
+        stele_op__finish(&produce->op, err);
+        stele_partition__check_log(partition);
+        return;
+    }
+    stele_log_dirs_take(partition->shard->node->log_dirs, partition->dir, (int64_t)in.count);
+    partition->shard->is_changed = true;
+    wait_for_ack(partition, produce);
+    if (!produce->appended.is_duplicate) {
+        stele_partition__correct_mtime(partition);
+        stele_replica__appended(partition, (int64_t)in.count);
+    }
+    if (produce->appended.wants_flush)
+        stele_partition__flush(partition);
+    stele_partition__write_back(partition);
+    stele_replica__lead_advance(partition);
+    stele_partition__arm_flush(partition);
+    if (partition->shard->is_stopping)
+        stele_partition__hurry_acks(partition);
+}
+
+/* Again when its turn comes: it may have been validated while the lead passed on. */
+static enum stele_err admit(struct stele_produce_op *produce)
+{
+    struct stele_partition *partition = produce->op.partition;
+    enum stele_err err = stele_op__check(&produce->op);
+    if (err == STELE_OK && partition->truncation.op != NULL)
+        err = STELE_NOT_LEADER_OR_FOLLOWER;
+    if (err != STELE_OK || produce->is_internal)
+        return err;
+    /* A timestamp from a clock that is far behind would make the record expire at once. */
+    if (stele_log_config(partition->log)->log_append_time && stele_partition__clock(partition).is_pending)
+        return STELE_NOT_LEADER_OR_FOLLOWER;
+    err = check_followers(produce);
+    return err != STELE_OK ? err : stele_leader_admits(&partition->replica.leader, produce->acks);
+}
+
+/* No coordinator writes the marker that ends a transaction, so it would pin the last stable offset for ever. The
+ * storage layer accepts such batches, because followers and logs imported from Kafka need them. */
+static void refuse_transactional(struct stele_produce_op *produce)
+{
+    stele_buf_unref(produce->validated.rebuilt);
+    produce->validated.rebuilt = NULL;
+    set_message(produce, "transactions are not supported: send the batch without the transactional attribute");
+    stele_op__finish(&produce->op, STELE_INVALID_RECORD);
+}
+
+/* Every client retries NOT_ENOUGH_REPLICAS, and knows from it that the batch was not stored. */
+static void refuse_producer(struct stele_produce_op *produce)
+{
+    char budget[STELE_BUDGET_ERROR_BYTES];
+    struct stele_error error;
+    stele_buf_unref(produce->validated.rebuilt);
+    produce->validated.rebuilt = NULL;
+    produce->is_over_budget = true;
+    (void)stele_error_set(&error, STELE_NOT_ENOUGH_REPLICAS, "too many new producers wait for replication: %s",
+                          stele_budget_error(produce->op.shard->env->mem, STELE_BUDGET_PRODUCERS, budget));
+    set_message(produce, error.text);
+    stele_op__finish(&produce->op, error.err);
+}
+
+static void produce_internal(struct stele_partition *partition, struct stele_produce_op *produce)
+{
+    produce->validated.bytes = produce->count;
+    if (produce->count > 0) {
+        append(partition, produce);
+        return;
+    }
+    produce->appended.last_offset = stele_log_end_offset(partition->log) - 1;
+    produce->appended_us = stele_env_mono_us(partition->shard->env);
+    wait_for_ack(partition, produce);
+    stele_replica__lead_advance(partition);
+}
+
+static void produce_now(struct stele_op *op)
+{
+    struct stele_produce_op *produce = produce_of(op);
+    struct stele_partition *partition = op->partition;
+    enum stele_err err = admit(produce);
+    if (err != STELE_OK) {
+        stele_buf_unref(produce->validated.rebuilt);
+        produce->validated.rebuilt = NULL;
+        stele_op__finish(&produce->op, err);
+        return;
+    }
+    stele_op__begin(&produce->op);
+    if (produce->is_internal) {
+        produce_internal(partition, produce);
+        return;
+    }
+    if (!produce->is_validated) {
+        struct stele_env *env = partition->shard->env;
+        produce->is_validated = true;
+        produce->error.text[0] = 0;
+        produce->validate_err =
+            stele_validate(env->mem, stele_log_config(partition->log), produce->bytes, produce->count,
+                           stele_partition__clock(partition).timestamp_ms, &produce->validated, &produce->error);
+    }
+    if (produce->validate_err != STELE_OK) {
+        set_message(produce, produce->error.text);
+        stele_op__finish(&produce->op, produce->validate_err);
+        return;
+    }
+    const int64_t producer_id = produce->validated.header.producer_id;
+    produce->is_new_producer =
+        producer_id != STELE_NO_PRODUCER_ID && !stele_producers_has(stele_log_producers(partition->log), producer_id);
+    if ((produce->validated.header.attributes & STELE_BATCH_TRANSACTIONAL) != 0)
+        refuse_transactional(produce);
+    else if (produce->is_new_producer && !stele_producer_budget_admits(partition, produce))
+        refuse_producer(produce);
+    else
+        append(partition, produce);
+}
+
+static void validate_done(struct stele_job *job)
+{
+    struct stele_produce_op *produce = STELE_CONTAINER_OF(job, struct stele_produce_op, job);
+    struct stele_partition *partition = produce->op.partition;
+    produce->op.now = produce_now;
+    produce->is_validated = true;
+    if (produce->validate_err != STELE_OK)
+        produce->validated.rebuilt = NULL;
+    stele_partition__drain(partition);
+    stele_partition__job_done(partition);
+}
+
+void stele_partition_produce(struct stele_op *op)
+{
+    struct stele_produce_op *produce = produce_of(op);
+    struct stele_partition *partition = op->partition;
+    if (partition->is_internal && !produce->is_internal) {
+        set_message(produce,
+                    "the topic is internal and only the group coordinator writes to it: commit offsets instead");
+        stele_op__finish(op, STELE_INVALID_TOPIC_EXCEPTION);
+        return;
+    }
+    bool is_barrier = produce->is_internal && produce->count == 0;
+    if (!is_barrier && stele_log_dirs_is_full(partition->shard->node->log_dirs, partition->dir)) {
+        refuse_full(produce);
+        return;
+    }
+    enum stele_err err = admit(produce);
+    if (err != STELE_OK) {
+        stele_op__finish(op, err);
+        return;
+    }
+    op->now = produce_now;
+    stele_list_push(&partition->waiters.queue, &op->link);
+    if (!produce->is_internal && stele_validate_is_long(produce->bytes, produce->count)) {
+        produce->config = *stele_log_config(partition->log);
+        if (partition->shard->node->feature_level < STELE_FEATURE_LARGE_BATCHES)
+            produce->config.max_unpacked_bytes = stele_log_config_held_bytes(&produce->config);
+        produce->timestamp_ms = stele_partition__clock(partition).timestamp_ms;
+        produce->error.text[0] = 0;
+        op->now = NULL;
+        produce->job = (struct stele_job){.work = validate_work, .done = validate_done};
+        stele_partition__run(partition, &produce->job);
+    }
+    stele_partition__drain(partition);
+}

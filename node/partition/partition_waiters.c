@@ -1,0 +1,254 @@
+#include "node/partition/partition_waiters.h"
+
+#include "node/partition/partition_struct.h"
+
+static void op_home(struct stele_task *task)
+{
+    struct stele_op *op = STELE_CONTAINER_OF(task, struct stele_op, task);
+    op->done(op);
+}
+
+void stele_op__finish(struct stele_op *op, enum stele_err err)
+{
+    op->err = err;
+    op->task.run = op_home;
+    stele_shard_send(op->shard, op->home, &op->task);
+}
+
+void stele_op__post(struct stele_op *op)
+{
+    op->err = STELE_OK;
+    op->task.run = op_home;
+    op->home->env->ops->post(op->home->env, &op->task);
+}
+
+void stele_op__begin(struct stele_op *op)
+{
+    struct stele_env *env = op->shard->env;
+    op->stages.queue_us = stele_env_mono_us(env) - op->sent_us;
+    STELE_METRIC_OBSERVE(env->metrics, request_queue, op->stages.queue_us);
+}
+
+enum stele_err stele_op__check(struct stele_op *op)
+{
+    const struct stele_replica *replica = &op->partition->replica;
+    if (op->partition->state != STELE_PARTITION_OPEN)
+        return stele_partition__state_error(op->partition);
+    if (op->leader_epoch > replica->leader_epoch)
+        return STELE_UNKNOWN_LEADER_EPOCH;
+    bool is_fenced = op->leader_epoch >= 0 && op->leader_epoch < replica->leader_epoch;
+    /* Who leads by the metadata, and does not since it was started anew, follows nobody: it may have lost what readers
+     * hold, and they would take its word for the leader's. */
+    bool follows = replica->role == STELE_REPLICA_FOLLOWER && replica->leader_id != STELE_NO_NODE;
+    if (!is_fenced && (replica->role == STELE_REPLICA_LEADER || (follows && op->may_follow)))
+        return STELE_OK;
+    op->current_leader_id = replica->leader_id;
+    op->current_leader_epoch = replica->leader_epoch;
+    return is_fenced ? STELE_FENCED_LEADER_EPOCH : STELE_NOT_LEADER_OR_FOLLOWER;
+}
+
+static void op_arrived(struct stele_task *task)
+{
+    struct stele_op *op = STELE_CONTAINER_OF(task, struct stele_op, task);
+    struct stele_partition_key key = {.topic_id = op->topic_id, .number = op->number};
+    struct stele_partition *partition = stele_partition_find(op->shard, &key);
+    if (partition == NULL) {
+        stele_op__finish(op, STELE_UNKNOWN_TOPIC_ID);
+        return;
+    }
+    op->partition = partition;
+    enum stele_err err = op->is_for_any_state ? STELE_OK : stele_op__check(op);
+    if (err != STELE_OK)
+        stele_op__finish(op, err);
+    else
+        op->run(op);
+}
+
+void stele_op_submit(struct stele_op *op)
+{
+    op->shard = stele_shard_of(op->home->node, &op->topic_id, op->number);
+    op->partition = NULL;
+    op->current_leader_id = -1;
+    op->current_leader_epoch = -1;
+    op->sent_us = stele_env_mono_us(op->home->env);
+    op->stages = (struct stele_stages){.queue_us = 0};
+    stele_list_init(&op->link);
+    op->task.run = op_arrived;
+    stele_shard_send(op->home, op->shard, &op->task);
+}
+
+/* The queue. */
+
+bool stele_partition__wait_turn(struct stele_op *op, void (*now)(struct stele_op *op))
+{
+    struct stele_partition *partition = op->partition;
+    op->now = now;
+    for (struct stele_list *at = partition->waiters.queue.next; at != &partition->waiters.queue; at = at->next) {
+        if (stele_op__at(at)->origin == op->origin) {
+            stele_list_push(&partition->waiters.queue, &op->link);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool stele_partition__wait_release(struct stele_op *op, void (*now)(struct stele_op *op))
+{
+    if (!stele_partition__is_held(op->partition))
+        return stele_partition__wait_turn(op, now);
+    op->now = now;
+    stele_list_push(&op->partition->waiters.queue, &op->link);
+    return true;
+}
+
+void stele_partition__drain(struct stele_partition *partition)
+{
+    while (!stele_list_is_empty(&partition->waiters.queue) && !stele_partition__is_held(partition)) {
+        struct stele_op *op = stele_op__at(partition->waiters.queue.next);
+        if (op->now == NULL)
+            return;
+        stele_list_remove(&op->link);
+        op->now(op);
+    }
+}
+
+/* Produces and deletions. */
+
+void stele_op__leave_acks(struct stele_produce_op *produce)
+{
+    stele_timer_cancel(produce->op.shard->wheel, &produce->timer);
+    stele_list_remove(&produce->op.link);
+}
+
+static void refuse_beyond(struct stele_list *acks, int64_t offset, enum stele_err err)
+{
+    for (struct stele_list *at = acks->next; at != acks;) {
+        struct stele_produce_op *produce = STELE_CONTAINER_OF(at, struct stele_produce_op, op.link);
+        at = at->next;
+        if (produce->appended.last_offset < offset)
+            continue;
+        stele_op__leave_acks(produce);
+        stele_op__finish(&produce->op, err);
+    }
+}
+
+void stele_partition__refuse_beyond(struct stele_partition *partition, int64_t offset)
+{
+    refuse_beyond(&partition->waiters.acks, offset, STELE_NOT_LEADER_OR_FOLLOWER);
+    refuse_beyond(&partition->waiters.written_acks, offset, STELE_NOT_LEADER_OR_FOLLOWER);
+}
+
+void stele_partition__refuse_acks(struct stele_partition *partition, enum stele_err err)
+{
+    refuse_beyond(&partition->waiters.acks, INT64_MIN, err);
+    refuse_beyond(&partition->waiters.written_acks, INT64_MIN, err);
+    while (!stele_list_is_empty(&partition->waiters.trims)) {
+        struct stele_op *op = stele_op__at(partition->waiters.trims.next);
+        stele_timer_cancel(op->shard->wheel, &STELE_CONTAINER_OF(op, struct stele_trim_op, op)->timer);
+        stele_list_remove(&op->link);
+        stele_op__finish(op, err);
+    }
+}
+
+void stele_partition__look_at_trims(struct stele_partition *partition)
+{
+    struct stele_list *at = partition->waiters.trims.next;
+    int64_t low_watermark = stele_leader_low_watermark(&partition->replica.leader);
+    while (at != &partition->waiters.trims) {
+        struct stele_op *op = STELE_CONTAINER_OF(at, struct stele_op, link);
+        struct stele_trim_op *waiting = STELE_CONTAINER_OF(op, struct stele_trim_op, op);
+        at = at->next;
+        enum stele_err err = stele_op__check(op);
+        if (err == STELE_OK && low_watermark < waiting->start_offset)
+            continue;
+        stele_timer_cancel(partition->shard->wheel, &waiting->timer);
+        stele_list_remove(&op->link);
+        waiting->low_watermark = low_watermark;
+        stele_op__finish(op, err);
+    }
+}
+
+/* Parked reads. */
+
+static void wake_read(struct stele_read_op *read)
+{
+    stele_list_remove(&read->op.link);
+    read->is_parked = false;
+    stele_op__post(&read->op);
+}
+
+/* A follower does not count what becomes visible: whoever waits looks again whenever there is something. */
+static bool is_to_wake(const struct stele_partition *partition, const struct stele_read_op *read)
+{
+    enum stele_replica_role role =
+        read->was_following && read->op.may_follow ? STELE_REPLICA_FOLLOWER : STELE_REPLICA_LEADER;
+    if (partition->state != STELE_PARTITION_OPEN || partition->replica.role != role)
+        return true;
+    if (role == STELE_REPLICA_LEADER)
+        return partition->waiters.visible_bytes >= read->wake_at_bytes;
+    bool is_fenced = read->op.leader_epoch >= 0 && read->op.leader_epoch != partition->replica.leader_epoch;
+    int64_t cut = stele_partition__cut_offset(partition);
+    return is_fenced || stele_min_i64(stele_log_high_watermark(partition->log), cut) > read->high_watermark;
+}
+
+void stele_partition__wake_reads(struct stele_partition *partition)
+{
+    struct stele_list *at = partition->waiters.reads.next;
+    while (at != &partition->waiters.reads) {
+        struct stele_read_op *read = STELE_CONTAINER_OF(at, struct stele_read_op, op.link);
+        at = at->next;
+        if (is_to_wake(partition, read))
+            wake_read(read);
+    }
+}
+
+void stele_partition__wake_all_reads(struct stele_partition *partition)
+{
+    while (!stele_list_is_empty(&partition->waiters.reads))
+        wake_read(STELE_CONTAINER_OF(partition->waiters.reads.next, struct stele_read_op, op.link));
+}
+
+static void park_arrived(struct stele_task *task)
+{
+    struct stele_read_op *read = STELE_CONTAINER_OF(task, struct stele_read_op, op.task);
+    struct stele_partition_key key = {.topic_id = read->op.topic_id, .number = read->op.number};
+    struct stele_partition *partition = stele_partition_find(read->op.shard, &key);
+    stele_slice_release(&read->slice);
+    if (partition == NULL) { /* removed since it was read */
+        stele_op__post(&read->op);
+        return;
+    }
+    stele_list_push(&partition->waiters.reads, &read->op.link);
+    read->is_parked = true;
+    if (is_to_wake(partition, read))
+        wake_read(read);
+}
+
+void stele_partition_park(struct stele_read_op *read)
+{
+    read->op.task.run = park_arrived;
+    stele_shard_send(read->op.home, read->op.shard, &read->op.task);
+}
+
+static void unpark_home(struct stele_task *task)
+{
+    struct stele_read_op *read = STELE_CONTAINER_OF(task, struct stele_read_op, cancel_task);
+    read->cancelled(read);
+}
+
+static void unpark_arrived(struct stele_task *task)
+{
+    struct stele_read_op *read = STELE_CONTAINER_OF(task, struct stele_read_op, cancel_task);
+    if (read->is_parked) {
+        stele_list_remove(&read->op.link);
+        read->is_parked = false;
+    }
+    task->run = unpark_home;
+    read->op.home->env->ops->post(read->op.home->env, task);
+}
+
+void stele_partition_unpark(struct stele_read_op *read)
+{
+    read->cancel_task.run = unpark_arrived;
+    stele_shard_send(read->op.home, read->op.shard, &read->cancel_task);
+}

@@ -1,0 +1,144 @@
+#include "storage/files/log_state.h"
+
+#include "base/crc32c.h"
+#include "base/cursor.h"
+#include "storage/files/resync.h"
+
+#include <string.h>
+
+enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 10 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
+
+_Static_assert(sizeof(struct stele_log_state) == FIELD_COUNT * sizeof(int64_t), "a slot stores every field");
+
+bool stele_log_state_parse(const uint8_t slot[STELE_LOG_STATE_SLOT_BYTES], struct stele_log_state *out_state)
+{
+    struct stele_log_state state;
+    int64_t fields[FIELD_COUNT];
+    for (size_t i = 0; i < FIELD_COUNT; i++)
+        fields[i] = stele_get_i64(slot + FIELDS_POS + i * 8);
+    memcpy(&state, fields, sizeof(state));
+    bool is_valid = stele_get_u32(slot) == stele_crc32c(0, slot + 4, SLOT_BYTES - 4) && stele_get_i32(slot + 4) == 0 &&
+                    state.generation > 0 && state.generation < INT64_MAX && state.first_base >= -1 &&
+                    state.aside_copy >= 0 && state.damage_count >= 0 &&
+                    state.damage_count <= STELE_LOG_STATE_DAMAGE_MAX;
+    for (int i = 0; is_valid && i < state.damage_count; i++)
+        is_valid = state.damage[i].first >= 0 && state.damage[i].first < state.damage[i].end;
+    if (is_valid)
+        *out_state = state;
+    return is_valid;
+}
+
+void stele_log_state_encode(const struct stele_log_state *state, uint8_t out_slot[STELE_LOG_STATE_SLOT_BYTES])
+{
+    int64_t fields[FIELD_COUNT];
+    memcpy(fields, state, sizeof(fields));
+    memset(out_slot, 0, SLOT_BYTES);
+    for (size_t i = 0; i < FIELD_COUNT; i++)
+        stele_put_i64(out_slot + FIELDS_POS + i * 8, fields[i]);
+    stele_put_u32(out_slot, stele_crc32c(0, out_slot + 4, SLOT_BYTES - 4));
+}
+
+static enum stele_err open_file(struct stele_vfs *vfs, const char *dir, unsigned flags, struct stele_file **out_file)
+{
+    char path[STELE_PATH_BYTES];
+    const enum stele_err err = stele_path_join(path, dir, STELE_LOG_STATE_FILE);
+    return err == STELE_OK ? vfs->ops->open(vfs, path, flags, out_file) : err;
+}
+
+enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, struct stele_log_state *out_state)
+{
+    struct stele_log_state slots[2] = {STELE_LOG_STATE_NONE, STELE_LOG_STATE_NONE};
+    struct stele_file *file = NULL;
+    uint8_t bytes[2 * SLOT_BYTES];
+    enum stele_err err = open_file(vfs, dir, STELE_OPEN_READ, &file);
+    if (err == STELE_OK) {
+        err = stele_stored_read(file, bytes, sizeof(bytes), 0);
+        vfs->ops->close(file);
+    }
+    const int valid_count = err != STELE_OK ? 0
+                                            : stele_log_state_parse(bytes, &slots[0]) +
+                                                  stele_log_state_parse(bytes + SLOT_BYTES, &slots[1]);
+    *out_state = slots[slots[1].generation > slots[0].generation];
+    if (valid_count < 2) {
+        out_state->may_be_old = valid_count;
+        out_state->aside_copy = 0;
+    }
+    return err == STELE_NOT_FOUND || err == STELE_CORRUPT ? STELE_OK : err;
+}
+
+/* A new empty file, because a truncation could not be synced now. Returns NO_SPACE unless that fails too. */
+static enum stele_err discard(struct stele_vfs *vfs, const char *dir, struct stele_log_state *state)
+{
+    struct stele_file *file = NULL;
+    char path[STELE_PATH_BYTES];
+    if (stele_path_join(path, dir, STELE_LOG_STATE_FILE) != STELE_OK || vfs->ops->unlink(vfs, path) != STELE_OK)
+        return STELE_IO;
+    state->generation = 0;
+    if (vfs->ops->open(vfs, path, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file) == STELE_OK)
+        vfs->ops->close(file);
+    const enum stele_err err = vfs->ops->sync_dir(vfs, dir);
+    return err == STELE_OK ? STELE_NO_SPACE : err;
+}
+
+enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir, struct stele_log_state *state, bool syncs)
+{
+    struct stele_file *file = NULL;
+    uint8_t bytes[2 * SLOT_BYTES];
+    int64_t size = 0;
+    const unsigned truncates = state->generation == 0 ? STELE_OPEN_TRUNCATE : 0; /* it may be unreadable */
+    enum stele_err err = open_file(vfs, dir, STELE_OPEN_WRITE | STELE_OPEN_CREATE | truncates, &file);
+    if (err != STELE_OK)
+        return err;
+    const bool is_new = vfs->ops->size(file, &size) == STELE_OK ? size < (int64_t)sizeof(bytes) : truncates != 0;
+    state->generation++;
+    stele_log_state_encode(state, bytes);
+    memcpy(bytes + SLOT_BYTES, bytes, SLOT_BYTES);
+    err = is_new ? stele_file_write(file, bytes, sizeof(bytes), 0)
+                 : stele_file_write(file, bytes, SLOT_BYTES, state->generation % 2 * SLOT_BYTES);
+    if (err == STELE_OK && syncs)
+        err = vfs->ops->sync(file);
+    state->generation -= err != STELE_OK; /* the other slot is the valid one */
+    vfs->ops->close(file);
+    if (err == STELE_NO_SPACE)
+        return discard(vfs, dir, state);
+    return err == STELE_OK && syncs ? vfs->ops->sync_dir(vfs, dir) : err;
+}
+
+bool stele_log_state_is_damaged(const struct stele_log_state *state, int64_t first, int64_t end)
+{
+    for (int i = 0; i < state->damage_count; i++) {
+        if (state->damage[i].first < end && state->damage[i].end > first)
+            return true;
+    }
+    return false;
+}
+
+bool stele_log_state_add_damage(struct stele_log_state *state, int64_t first, int64_t end)
+{
+    int at = 0;
+    if (first < 0 || first >= end)
+        return false;
+    while (at < state->damage_count && at < STELE_LOG_STATE_DAMAGE_MAX - 1 &&
+           (state->damage[at].first >= end || state->damage[at].end <= first))
+        at++;
+    struct stele_offset_span *span = &state->damage[at];
+    if (at == state->damage_count) {
+        state->damage_count++;
+        *span = (struct stele_offset_span){first, end};
+        return true;
+    }
+    const bool grows = first < span->first || end > span->end;
+    *span = (struct stele_offset_span){stele_min_i64(first, span->first), stele_max_i64(end, span->end)};
+    return grows;
+}
+
+bool stele_log_state_keep_damage(struct stele_log_state *state, int64_t first, int64_t end)
+{
+    const struct stele_log_state before = *state;
+    state->damage_count = 0;
+    memset(state->damage, 0, sizeof(state->damage));
+    for (int i = 0; i < before.damage_count; i++)
+        (void)stele_log_state_add_damage(state, stele_max_i64(before.damage[i].first, first),
+                                         stele_min_i64(before.damage[i].end, end));
+    return memcmp(state, &before, sizeof(before)) != 0;
+}

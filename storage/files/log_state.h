@@ -1,0 +1,63 @@
+/* What recovery must know of a log and cannot see in its segments: the file "stele-log-state" in the partition's
+ * directory. Kafka and older releases ignore the name. A log gets the file at its first roll at the latest. It is then
+ * overwritten in place, so a full disk does not refuse it. Writes alternate between two slots, and the newer one
+ * counts.
+ *
+ * Format of a slot of 512 bytes, big-endian:
+ *   u32  CRC-32C of all that follows
+ *   i32  version, 0
+ *   i64  the ten fields of struct stele_log_state before `damage`, in their order
+ *   i64  first offset and end offset of each of the 16 entries of `damage`
+ *   zeros */
+#ifndef STELE_STORAGE_LOG_STATE_H
+#define STELE_STORAGE_LOG_STATE_H
+
+#include "base/env.h"
+
+#define STELE_LOG_STATE_FILE "stele-log-state"
+
+enum { STELE_LOG_STATE_SLOT_BYTES = 512, STELE_LOG_STATE_DAMAGE_MAX = 16 };
+
+struct stele_log_state {
+    int64_t generation;      /* counts the writes; 0: there is no valid file */
+    int64_t first_base;      /* of the first segment: those below it are deleted; -1: not known */
+    int64_t may_be_old;      /* 1: the other slot was not valid, and may have had another first_base */
+    int64_t first_roll;      /* the lowest base that Stele created by a roll; INT64_MAX: none */
+    int64_t cleaned_to;      /* a swap has reached this offset, so there must be a compaction state; 0: none */
+    int64_t epochs_checksum; /* of leader-epoch-checkpoint, which has none of its own; 0: not known */
+
+    /* A set-aside that is under way (storage/recovery/set_aside.h). */
+    int64_t aside_copy; /* 0: none */
+    int64_t aside_from; /* base of the first segment that goes; -1: all go, and the new log begins at first_base */
+    int64_t aside_end;
+
+    /* Recovery scans these offsets, and never takes an invalid batch among them for a torn tail. */
+    int64_t damage_count;
+    struct stele_offset_span {
+        int64_t first, end;
+    } damage[STELE_LOG_STATE_DAMAGE_MAX];
+};
+
+#define STELE_LOG_STATE_NONE ((struct stele_log_state){.first_base = -1, .first_roll = INT64_MAX})
+
+/** False if the slot is not valid; `*out_state` is then unchanged. */
+bool stele_log_state_parse(const uint8_t slot[STELE_LOG_STATE_SLOT_BYTES], struct stele_log_state *out_state);
+void stele_log_state_encode(const struct stele_log_state *state, uint8_t out_slot[STELE_LOG_STATE_SLOT_BYTES]);
+/** A missing, corrupt or unreadable file gives STELE_LOG_STATE_NONE. If only one slot is valid it may be the older one,
+ * so `may_be_old` is set and no set-aside is under way. Errors: IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir,
+                                                     struct stele_log_state *out_state);
+/** Writes the next generation, and with `syncs` makes it and its name durable. If a write finds no space, the file is
+ * emptied and `generation` is 0, so that the caller may go on without leaving an outdated state. Errors: IO, NO_SPACE,
+ * NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir,
+                                                      struct stele_log_state *state, bool syncs);
+
+/** Whether an entry of `damage` has one of the offsets [first, end). */
+bool stele_log_state_is_damaged(const struct stele_log_state *state, int64_t first, int64_t end);
+/** Adds [first, end) to an entry that it overlaps, or as a new one, or to the last. False if nothing changed. */
+bool stele_log_state_add_damage(struct stele_log_state *state, int64_t first, int64_t end);
+/** Forgets the damage outside [first, end). False if nothing changed. */
+bool stele_log_state_keep_damage(struct stele_log_state *state, int64_t first, int64_t end);
+
+#endif

@@ -1,0 +1,193 @@
+/* Recovery of a compacted log: which gaps are legal, and whether the segments are those that the state file lists. */
+#include "storage/recovery/recover.h"
+
+#include <string.h>
+
+/* Where gaps are legal in a log without a state file. Two or more segments before the first
+ * roll here come from Kafka, which may have compacted them. Only a single replica is taken so: one of
+ * several can be refilled. */
+static int64_t imported_below(const struct stele_recovery *rec)
+{
+    const struct stele_log_open *open = rec->open;
+    if (open->imported_gaps_below > 0 || !open->config.cleanup_compact || open->is_replicated)
+        return open->imported_gaps_below;
+    if (rec->files.count < 2 || rec->files.segments[1].base_offset >= rec->known.first_roll)
+        return 0;
+    /* A loss of power can take the record of that roll together with the ends of segments, but not the history file:
+     * see roll_to. */
+    const bool is_foreign = !rec->files.has_history && !open->expected.is_known;
+    return is_foreign ? INT64_MAX : stele_min_i64(rec->known.first_roll, rec->point);
+}
+
+/* The offset below which the state file cannot be trusted; 0 if it can. */
+static int64_t lost_below(const struct stele_recovery *rec)
+{
+    const struct stele_found_files *files = &rec->files;
+    const struct stele_compaction_file *file = &files->compaction;
+    const int64_t known = rec->open->expected.gaps_below;
+    if (file->generation > 0)
+        return known > file->state.gaps_below ? known : 0;
+    if (known == 0 && rec->known.cleaned_to == 0 && files->has_compaction && files->count > 0)
+        return files->segments[files->count - 1].base_offset;
+    return stele_max_i64(known, rec->known.cleaned_to);
+}
+
+void stele_recovery_take_compaction(struct stele_recovery *rec)
+{
+    struct stele_compaction_file *file = &rec->log->compaction;
+    const int64_t start = stele_max_i64(rec->start, rec->files.count > 0 ? rec->files.segments[0].base_offset : 0);
+    const int64_t lost = lost_below(rec);
+    if (rec->files.compaction.generation > 0) {
+        stele_log__compaction_adopt(rec->log, &rec->files.compaction);
+        rec->files.compaction.count = 0;
+    }
+    if (lost > start) {
+        stele_trace(rec->env, STELE_TRACE_CHECKPOINT_BAD, rec->open->name,
+                    "the file " STELE_COMPACTION_FILE " is missing, corrupt or older than the log", 0, 0, 0);
+        rec->has_lost_state = true;
+        file->count = 0;
+        file->lost_below = stele_max_i64(file->lost_below, lost);
+        file->state.gaps_below = stele_max_i64(file->state.gaps_below, lost);
+        file->state.cleaned_offset = 0;
+        file->state.tombstones_due_ms = 0;
+    } else if (file->generation == 0) {
+        rec->imported_below = file->state.gaps_below = imported_below(rec);
+    }
+    /* A swap replaces only what is synced, whatever the checkpoints have recorded of that. */
+    for (int i = 0; i < file->count; i++) {
+        if (file->segments[i].bytes >= 0)
+            rec->point = stele_max_i64(rec->point, file->segments[i].next_offset);
+    }
+}
+
+bool stele_recovery_is_gap(const struct stele_recovery *rec, int at, int64_t end_offset)
+{
+    const struct stele_log *log = rec->log;
+    const int64_t next_base = log->segments[at + 1]->base_offset;
+    if (next_base <= rec->imported_below)
+        return !stele_log_state_is_damaged(&rec->known, end_offset, end_offset + 1);
+    return next_base <= log->compaction.lost_below || /* one range will cover all of it */
+           stele_compaction_file_gap(&log->compaction, log->segments[at]->base_offset, end_offset, next_base) != NULL;
+}
+
+int64_t stele_recovery_next_base(const struct stele_recovery *rec)
+{
+    const struct stele_compaction_file *file = &rec->log->compaction;
+    const int64_t base_offset = stele_log__active(rec->log)->base_offset;
+    const struct stele_compacted_segment *entry = stele_compaction_file_find(file, base_offset);
+    if (entry == NULL && rec->end < rec->point)
+        entry = stele_compaction_file_gap(file, base_offset, rec->end, -1);
+    return entry == NULL ? -1 : stele_max_i64(entry->next_offset, rec->end);
+}
+
+enum stele_err stele_recovery_cover(struct stele_recovery *rec, int at, const struct stele_damaged_range *range)
+{
+    struct stele_log *log = rec->log;
+    const int count = log->damaged_count;
+    const enum stele_err err = stele_recovery_damage(rec, at, range);
+    if (err != STELE_OK || log->damaged_count == count)
+        return err;
+    const struct stele_damaged_range added = log->damaged[count];
+    int kept = 0;
+    for (int i = 0; i < count; i++) {
+        if (log->damaged[i].first_offset < added.first_offset || log->damaged[i].last_offset > added.last_offset)
+            log->damaged[kept++] = log->damaged[i];
+    }
+    log->damaged_count = kept + 1;
+    for (; kept > 0 && log->damaged[kept - 1].first_offset > added.first_offset; kept--)
+        log->damaged[kept] = log->damaged[kept - 1];
+    log->damaged[kept] = added;
+    return STELE_OK;
+}
+
+static enum stele_err check_listed(struct stele_recovery *rec, const struct stele_compacted_segment *entry)
+{
+    const struct stele_log *log = rec->log;
+    const int at = stele_log__floor(log, entry->base_offset);
+    const struct stele_segment *seg = log->segments[at];
+    const bool exists = seg->base_offset == entry->base_offset;
+    if (entry->bytes < 0 || entry->next_offset <= stele_max_i64(rec->start, log->compaction.lost_below))
+        return STELE_OK;
+    const enum stele_err err =
+        exists ? stele_compacted_segment_check(rec->env->vfs, stele_cached_file_path(seg->file), entry) : STELE_CORRUPT;
+    if (err != STELE_CORRUPT)
+        return err == STELE_OK ? err : stele_recovery_fail(rec, err, seg, "it cannot be read");
+    const struct stele_damaged_range range = {.first_offset = entry->base_offset,
+                                              .last_offset = entry->next_offset - 1,
+                                              .pos = exists ? 0 : seg->bytes,
+                                              .end_pos = INT64_MAX};
+    return stele_recovery_cover(rec, at, &range);
+}
+
+/* Lists the gaps between the imported segments, for the day that the log gets a state file. */
+static enum stele_err list_imported_gaps(struct stele_recovery *rec)
+{
+    struct stele_log *log = rec->log;
+    struct stele_compaction_file *file = &log->compaction;
+    file->state.gaps_below = stele_min_i64(rec->imported_below, rec->end);
+    file->segments = stele_mem_array(rec->env->mem, STELE_MEM_LOG, (size_t)log->segment_count, sizeof(*file->segments));
+    if (file->segments == NULL)
+        return STELE_NO_MEMORY;
+    for (int at = 0; at + 1 < log->segment_count; at++) {
+        struct stele_segment *seg = log->segments[at];
+        const int64_t next_base = log->segments[at + 1]->base_offset;
+        int64_t end_offset = next_base;
+        if (next_base > rec->imported_below || stele_log__is_damaged(log, next_base - 1))
+            continue;
+        const enum stele_err err = stele_segment_end_before(seg, next_base, &end_offset);
+        stele_segment_attach(seg, NULL); /* unmaps the index */
+        if (err != STELE_OK && err != STELE_CORRUPT)
+            return stele_recovery_fail(rec, err, seg, "it cannot be read");
+        if (end_offset < next_base)
+            file->segments[file->count++] = (struct stele_compacted_segment){
+                .base_offset = seg->base_offset, .end_offset = end_offset, .next_offset = next_base, .bytes = -1};
+    }
+    return STELE_OK;
+}
+
+/* The cleaner may have read records that a crash has taken since. The offset must not come back when the log regrows.
+ */
+static enum stele_err lower_cleaned_offset(struct stele_recovery *rec)
+{
+    struct stele_compaction_file *file = &rec->log->compaction;
+    bool is_replaced = false;
+    if (file->state.cleaned_offset <= rec->end)
+        return STELE_OK;
+    file->generation++;
+    file->state.cleaned_offset = rec->end;
+    file->state.tombstones_due_ms = 0;
+    const enum stele_err err = stele_compaction_file_write(rec->env, rec->open->dir, file, &is_replaced);
+    return err == STELE_OK
+               ? err
+               : stele_recovery_fail(rec, err, NULL, "the file " STELE_COMPACTION_FILE " cannot be written");
+}
+
+/* The evidence may be only in the memory of a running node. Without it, the next start would take the first gap for a
+ * torn tail. A log on a full disk still opens. */
+static void record_lost_state(struct stele_recovery *rec)
+{
+    struct stele_compaction_file *file = &rec->log->compaction;
+    bool is_replaced = false;
+    file->generation++;
+    if (stele_compaction_file_write(rec->env, rec->open->dir, file, &is_replaced) != STELE_OK && !is_replaced)
+        file->generation--;
+}
+
+enum stele_err stele_recovery_check_compaction(struct stele_recovery *rec)
+{
+    struct stele_compaction_file *file = &rec->log->compaction;
+    enum stele_err err = STELE_OK;
+    if (rec->imported_below > 0)
+        return list_imported_gaps(rec);
+    file->lost_below = stele_min_i64(file->lost_below, rec->end);
+    /* No read can run into a prefix, so the range takes no bytes of a segment. */
+    if (file->lost_below > rec->start)
+        err = stele_recovery_cover(
+            rec, stele_log__floor(rec->log, rec->start),
+            &(struct stele_damaged_range){.first_offset = rec->start, .last_offset = file->lost_below - 1});
+    for (int i = 0; i < file->count && err == STELE_OK; i++)
+        err = check_listed(rec, &file->segments[i]);
+    if (err == STELE_OK && rec->has_lost_state && file->lost_below > rec->start)
+        record_lost_state(rec);
+    return err == STELE_OK ? lower_cleaned_offset(rec) : err;
+}

@@ -1,0 +1,436 @@
+/* Setting segments aside, and the state file that recovery goes by. The log has offsets 0 to 23 in four segments. */
+#include "storage/recovery/set_aside.h"
+#include "storage/test/compacted_world.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#ifdef STELE_MUTATIONS
+int stele_mutation;
+#endif
+
+enum { END = 24 };
+
+static void fill(struct log_world *w)
+{
+    w->open.is_replicated = true;
+    world_fill(w, END);
+    world_checkpoint(w);
+    world_sync(w);
+}
+
+/* Reopens the log with one corrupt batch. */
+static void corrupt(struct log_world *w, int64_t offset)
+{
+    const int64_t base = offset / 7 * 7;
+    world_flip(w, world_file(base, ".log"), world_pos(w, offset, base) + 70);
+    w->open.is_suspect = true;
+    world_restart(w, false);
+    w->open.is_suspect = false;
+}
+
+static void set_aside(struct log_world *w, bool wants_all)
+{
+    const struct stele_set_aside plan = stele_set_aside_plan(w->log, wants_all);
+    world_drop(w);
+    assert_ok(stele_set_aside_run(&w->test.env, WORLD_DIR, &plan));
+    world_open(w);
+}
+
+static int release(struct log_world *w, int64_t offset)
+{
+    struct stele_log_aside left;
+    assert_ok(stele_set_aside_release(&w->test.env, WORLD_DIR, offset, &left));
+    stele_set_aside_released(w->log, &left);
+    return stele_log_aside(w->log)->count;
+}
+
+static void refetch(struct log_world *w, int64_t end)
+{
+    while (stele_log_end_offset(w->log) < end)
+        assert_ok(world_replicate(w, stele_log_end_offset(w->log), 0));
+}
+
+static void check_short(struct log_world *w, int64_t start, int64_t end)
+{
+    assert_int_equal(stele_log_start_offset(w->log), start);
+    assert_int_equal(stele_log_end_offset(w->log), end);
+    assert_int_equal(stele_log_damage_offset(w->log), -1);
+    world_check_readable(w, start, end);
+}
+
+static void test_refetch_from_the_first_damage(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    corrupt(w, 9);
+    const int64_t bytes = stele_log_bytes(w->log);
+    sim_disk_break(w->disk, "*07.log*", SIM_DISK_BIT(SIM_DISK_READ), STELE_IO, 0);
+    w->open.was_clean = w->open.must_exist = true;
+    set_aside(w, false);
+    sim_disk_heal(w->disk);
+    check_short(w, 0, 7);
+    assert_int_equal(stele_log_aside(w->log)->bytes + stele_log_bytes(w->log), bytes);
+    assert_int_equal(stele_log_aside(w->log)->end_offset, END);
+    assert_int_equal(stele_log_aside(w->log)->release_offset, 14);
+    assert_true(world_has(w, world_file(7, ".log.aside-1-14")));
+    assert_int_equal(release(w, 13), 3);
+    refetch(w, 16);
+    assert_ok(stele_log_flush(w->log));
+    assert_int_equal(release(w, 16), 2);
+
+    /* The old checkpoints vouch for offset 17, which is torn. */
+    refetch(w, 18);
+    world_resize(w, world_file(14, ".log"), world_size(w, world_file(14, ".log")) - 5);
+    world_restart(w, false);
+    check_short(w, 0, 17);
+    assert_int_equal(stele_log_aside(w->log)->count, 2);
+    refetch(w, END);
+    assert_int_equal(release(w, END), 0);
+    assert_int_equal(world_history(w, STELE_HISTORY_CUT, STELE_REASON_SET_ASIDE), 1);
+    assert_int_equal(world_history(w, STELE_HISTORY_REPAIR, STELE_REASON_REPAIRED), 1);
+    assert_true(world_has_only_known_names(w));
+}
+
+static void test_second_set_aside_keeps_the_first_copy(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    corrupt(w, 9);
+    set_aside(w, false);
+    refetch(w, 12);
+    set_aside(w, true);
+    check_short(w, 0, 0);
+    assert_true(world_has(w, world_file(7, ".log.aside-1-14")));
+    assert_true(world_has(w, world_file(7, ".log.aside-2-12")));
+    assert_int_equal(release(w, 12), 3);
+}
+
+static void test_retired_segments_stay_and_checkpoints_count_again(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_aside left;
+    fill(w);
+    corrupt(w, 9);
+    set_aside(w, false);
+    refetch(w, 12);
+    world_checkpoint(w);
+    assert_ok(stele_set_aside_retire(&w->test.env, WORLD_DIR, &left));
+    assert_true(left.count == 0 && left.bytes > 0);
+    corrupt(w, 11);
+    world_check_damaged(w, 11, 11);
+    set_aside(w, false);
+    assert_int_equal(release(w, INT64_MAX), 0);
+    assert_true(world_has(w, world_file(7, ".log.aside-1-14.kept")));
+}
+
+static void test_cleaned_log_goes_whole(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_clean(w, 0, 7, BIT(6));
+    world_clean(w, 7, 14, SPAN(7, 14));
+    world_checkpoint(w);
+    world_flip(w, world_file(7, ".log"), 70);
+    w->open.is_suspect = true;
+    world_restart(w, false);
+    set_aside(w, false);
+    check_short(w, 0, 0);
+    assert_int_equal(stele_log_compaction(w->log)->gaps_below, 0);
+    assert_int_equal(stele_log_epochs(w->log)->count, 0);
+    assert_true(world_has(w, world_path("stele-compaction.aside-1")));
+    assert_int_equal(release(w, INT64_MAX), 0);
+    assert_true(world_has_only_known_names(w));
+}
+
+static void test_lost_files_take_the_whole_log(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_delete(w, world_file(14, ".log"));
+    world_restart(w, false);
+    assert_true(stele_set_aside_plan(w->log, false).is_all);
+
+    world_drop(w);
+    for (int i = 0; i < 4; i++) {
+        if (i != 2)
+            world_delete(w, world_file(7 * i, ".log"));
+    }
+    assert_ok(stele_set_aside_run(&w->test.env, WORLD_DIR, &(struct stele_set_aside){true, 3, END}));
+    w->open.must_exist = true;
+    world_open(w);
+    check_short(w, 3, 3);
+    assert_int_equal(stele_log_aside(w->log)->end_offset, END);
+}
+
+/* Runs `work` on copies of `w` with a crash at each call in turn, and `check` on what the next open finds. */
+static void crash_everywhere(struct log_world *w, void (*work)(struct log_world *w), void (*check)(struct log_world *w))
+{
+    bool has_struck = true;
+    for (int64_t at = 1; has_struck; at++) {
+        for (int round = 0; round < 6; round++) {
+            struct log_world copy;
+            world_init(&copy, sim_disk_copy(w->disk));
+            copy.open = w->open;
+            copy.open.env = &copy.test.env;
+            world_open(&copy);
+            sim_disk_seed(copy.disk, (uint64_t)(at * 6 + round));
+            sim_disk_arm(copy.disk, at, &(struct sim_disk_fault){.is_crash = true});
+            work(&copy);
+            has_struck = sim_disk_has_struck(copy.disk);
+            world_drop(&copy);
+            sim_disk_crash(copy.disk, (enum sim_disk_crash_mode)stele_min_i64(round, SIM_DISK_ADVERSARIAL));
+            world_open(&copy);
+            check(&copy);
+            world_deinit(&copy);
+        }
+    }
+}
+
+static void try_set_aside(struct log_world *w)
+{
+    const struct stele_set_aside plan = stele_set_aside_plan(w->log, false);
+    world_drop(w);
+    if (stele_set_aside_run(&w->test.env, WORLD_DIR, &plan) == STELE_OK)
+        assert_true(stele_log_open(&w->open, &w->log, &w->report, &w->error) == STELE_OK ||
+                    sim_disk_has_struck(w->disk));
+}
+
+static void check_before_or_after(struct log_world *w)
+{
+    const struct stele_log_aside *aside = stele_log_aside(w->log);
+    if (aside->count == 0) {
+        assert_int_equal(stele_log_end_offset(w->log), END);
+        assert_int_equal(world_refused(w), BIT(9));
+        return;
+    }
+    check_short(w, 0, aside->first_offset);
+    assert_int_equal(aside->count, 4 - aside->first_offset / 7);
+    assert_int_equal(aside->end_offset, END);
+}
+
+static void test_crash_in_a_set_aside(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    corrupt(w, 9);
+    world_sync(w);
+    crash_everywhere(w, try_set_aside, check_before_or_after);
+    world_allow_gaps(w, 10);
+    assert_true(stele_set_aside_plan(w->log, false).is_all);
+    crash_everywhere(w, try_set_aside, check_before_or_after);
+}
+
+static void try_release(struct log_world *w)
+{
+    struct stele_log_aside left;
+    assert_true(stele_set_aside_release(&w->test.env, WORLD_DIR, 22, &left) == STELE_OK ||
+                sim_disk_has_struck(w->disk));
+}
+
+static void check_refetching(struct log_world *w)
+{
+    check_short(w, 0, 22);
+    assert_true(world_has(w, world_file(21, ".log.aside-1-24")));
+}
+
+static void test_crash_in_a_release(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    set_aside(w, true);
+    refetch(w, 22);
+    world_sync(w);
+    crash_everywhere(w, try_release, check_refetching);
+}
+
+/* The state file. */
+
+static void retain(struct log_world *w, int64_t bytes)
+{
+    struct stele_log_config config = w->open.config;
+    int deleted = 0;
+    config.retention_bytes = bytes;
+    stele_log_set_config(w->log, &config);
+    assert_true(stele_log_retain(w->log, &deleted) == STELE_OK || sim_disk_has_struck(w->disk));
+}
+
+static void try_retention(struct log_world *w)
+{
+    retain(w, 100);
+}
+
+static void check_no_hole(struct log_world *w)
+{
+    check_short(w, stele_log_start_offset(w->log), END);
+}
+
+static void test_crash_in_a_deletion(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    crash_everywhere(w, try_retention, check_no_hole);
+}
+
+static void append_history(struct log_world *w, const char *lines)
+{
+    const struct path path = world_path(STELE_HISTORY_FILE);
+    world_write(w, path, lines, strlen(lines), world_size(w, path));
+}
+
+static void test_history_deletes_nothing(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    append_history(w, "1 delete 0 588 RETENTION_TIME 7\n1 delete 7 588 RETENTION_TIME 14\n");
+    for (int i = 0; i < 2; i++) {
+        world_restart(w, false);
+        check_short(w, 0, END);
+    }
+}
+
+static void test_single_replica_tells_a_loss_from_retention(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    w->open.is_replicated = false;
+    sim_disk_set_quota(w->disk, 0);
+    retain(w, 1300);
+    sim_disk_heal(w->disk);
+    assert_int_equal(stele_log_start_offset(w->log), 7);
+    world_drop(w);
+    world_delete(w, world_file(7, ".log"));
+    world_open(w);
+    world_check_damaged(w, 7, 13);
+}
+
+static void test_state_that_is_removed_under_an_open_log_returns(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    retain(w, 1300);
+    world_drop(w);
+    world_delete(w, world_file(7, ".log"));
+    w->open.is_replicated = false;
+    world_open(w);
+    world_check_damaged(w, 7, 13);
+}
+
+static void test_corrupt_state_loses_nothing(void **state)
+{
+    struct log_world *w = *state;
+    const struct path path = world_path(STELE_LOG_STATE_FILE);
+    fill(w);
+    retain(w, 1300);
+    corrupt(w, 16);
+    w->open.recovery_point = w->open.high_watermark = 0;
+    w->open.expected.is_known = false;
+    for (int i = 0; i < 5; i++) {
+        if (i == 0 || i == 2)
+            world_flip(w, path, 20);
+        if (i == 1 || i == 2)
+            world_flip(w, path, STELE_LOG_STATE_SLOT_BYTES + 20);
+        if (i == 3)
+            assert_ok(sim_disk_spoil(w->disk, path.text, 0, 1));
+        if (i == 4)
+            world_delete(w, path);
+        world_restart(w, false);
+        assert_int_equal(stele_log_end_offset(w->log), END);
+        world_check_damaged(w, 16, 16);
+    }
+    world_delete(w, world_path(STELE_HISTORY_FILE));
+    world_restart(w, false);
+    world_check_damaged(w, 16, 16);
+}
+
+/* Release 0.4 does not update the state file. Here it restarts the log at a lower offset. */
+static void test_state_is_stale_after_a_rollback(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_copy(w, world_file(0, ".log"), world_path("backup"), 0);
+    retain(w, 1300);
+    world_drop(w);
+    world_copy(w, world_path("backup"), world_file(0, ".log"), 0);
+    append_history(w, "1 cut 0 1428 TRUNCATED\n");
+    for (int i = 0; i < 2; i++) {
+        world_restart(w, false);
+        check_short(w, 0, END);
+    }
+}
+
+/* Release 0.4 was stopped while it wrote another replica's batches over a corrupt range above its checkpoints. */
+static void test_an_old_splice_is_damage(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_flip(w, world_file(7, ".log"), world_pos(w, 10, 7) + 70);
+    append_history(w, "1 damage 9 168 DAMAGE\n1 repair 9 11 DAMAGE\n");
+    world_reopen(w, 0, 0);
+    assert_int_equal(stele_log_end_offset(w->log), END);
+    world_check_damaged(w, 10, 10);
+}
+
+/* Otherwise a first segment that is lost after a power loss would pass for deleted. */
+static void test_state_is_durable_after_the_first_roll(void **state)
+{
+    struct log_world *w = *state;
+    assert_ok(world_vfs(w)->ops->sync_dir(world_vfs(w), "/"));
+    world_open(w);
+    world_append(w, 8, 0);
+    assert_true(sim_disk_is_durable(w->disk, world_path(STELE_LOG_STATE_FILE).text, 0, 1024));
+}
+
+static void try_restart(struct log_world *w)
+{
+    assert_true(stele_log_restart_at(w->log, 30) == STELE_OK || sim_disk_has_struck(w->disk));
+}
+
+static void check_no_damage(struct log_world *w)
+{
+    /* The old segments go without a sync between them, so they may have holes. The new one must not. */
+    assert_false(world_has(w, world_file(30, ".log")) && stele_log_segment_count(w->log) == 2 &&
+                 world_size(w, world_file(0, ".log")) == 0);
+}
+
+static void test_crash_in_a_restart(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    w->open.recovery_point = w->open.high_watermark = 0;
+    w->open.expected = (struct stele_log_extent){.is_known = false};
+    crash_everywhere(w, try_restart, check_no_damage);
+}
+
+#define TEST(test) cmocka_unit_test_setup_teardown(test, world_set_up, world_tear_down)
+
+/* An argument switches that guard off (base/guard.h). */
+int main(int argc, char **argv)
+{
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
+    const struct CMUnitTest tests[] = {
+        TEST(test_refetch_from_the_first_damage),
+        TEST(test_second_set_aside_keeps_the_first_copy),
+        TEST(test_retired_segments_stay_and_checkpoints_count_again),
+        TEST(test_cleaned_log_goes_whole),
+        TEST(test_lost_files_take_the_whole_log),
+        TEST(test_crash_in_a_set_aside),
+        TEST(test_crash_in_a_release),
+        TEST(test_crash_in_a_deletion),
+        TEST(test_history_deletes_nothing),
+        TEST(test_single_replica_tells_a_loss_from_retention),
+        TEST(test_state_that_is_removed_under_an_open_log_returns),
+        TEST(test_corrupt_state_loses_nothing),
+        TEST(test_state_is_stale_after_a_rollback),
+        TEST(test_crash_in_a_restart),
+        TEST(test_an_old_splice_is_damage),
+        TEST(test_state_is_durable_after_the_first_roll),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
