@@ -43,6 +43,10 @@ expect() {
     case ${line%%  #*} in
         "make build") [ -x build/bin/steled ] || die "builds no steled" ;;
         "export PATH="*) [ "$(command -v stele)" = "$PWD/build/bin/stele" ] || die "finds another stele" ;;
+        "steled 2>steled.log &"*)
+            eventually is_ready 1
+            [ -d stele-data ] && [ -s steled.log ] || die "creates no ./stele-data and ./steled.log"
+            [ "$(wc -l <"$work/node1")" = 1 ] || die "prints more than that it is ready" ;;
         "steled &"*) eventually is_ready 1; [ -d stele-data ] || die "creates no ./stele-data" ;;
         "kill %"[0-9]) wait "${nodes[${line:6:1} - 1]}" || die "gives exit code $?" ;;
         "PEERS="* | "printf "* | "stele topic create "*) silent ;;
@@ -62,7 +66,7 @@ expect() {
         "stele node slowlog "*) prints '^TIME ' 'hot|cold' ;;
         "stele topic trim "*) prints '^ +0 +1$' ;;
         "stele topic delete "*) ! stele topic describe scratch &>/dev/null || die "leaves the topic" ;;
-        "stele dump --verify "*) prints '0 damages' ;;
+        "stele dump --verify "*) prints '0 errors' ;;
         "stele dump "*) prints '^Log starting offset: 0$' '^baseOffset: 0 lastOffset: 1 count: 2 ' ;;
 
         "stele consume events --last "*) prints '^ada logout source=web$' ;;
@@ -91,7 +95,7 @@ expect() {
         "stele cluster status"*) prints '^ +1 +online ' '^ +2 +online ' '^ +3 +online ' ;;
         "stele quorum status"*) prints '^leader +[123]$' '127.0.0.1:7851' '127.0.0.1:7852' '127.0.0.1:7853' ;;
         "stele topic describe orders"*) prints '^ +2 +[123] .* [123],[123],[123] ' ' PARTITION EPOCH .* ISR .* HIGH WATERMARK ' ;;
-        "stele topic describe --ailing"*) silent ;;
+        "stele topic describe --unhealthy"*) silent ;;
         *) die "has no expectation in docs/tour.sh" ;;
     esac
 }
