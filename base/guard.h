@@ -1,4 +1,4 @@
-/* Safety guards that tests can switch off one at a time, to prove that the simulators notice (docs/simulator.md).
+/* Safety guards that tests can switch off one at a time, to prove that the simulators notice (docs/dev/simulator.md).
  *
  * A guard is written as `if (STELE_GUARD(18) ? offset > start : offset >= start)`, with the mutation's number. In the
  * product it is the constant true. A test compiles the sources itself with STELE_MUTATIONS defined, and sets

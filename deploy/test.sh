@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The cluster of compose.yaml as its users meet it: it is built, comes up healthy without a file of a node's own, is reached from this machine by port
 # and from other containers by name, stops cleanly on SIGTERM, takes a load with acks=all while each container is killed in turn, and gives all of it
-# back, also from new containers. Then the fault-injection suite kills, pauses and disconnects the containers (docs/chaos.md). Needs root, and installs
+# back, also from new containers. Then the fault-injection suite kills, pauses and disconnects the containers (docs/dev/chaos.md). Needs root, and installs
 # Docker and Compose if they are missing. Unless DOCKER_HOST names a daemon, it starts one in a network namespace of its own (private-docker.sh).
 #   [STELE_IMAGE=NAME] deploy/test.sh [COMPOSE...]     that image instead of one that is built; by default `docker compose`, or else `docker-compose`
 #   STELE_PROGRAMS=DIR: use that stele and its libstele as the suite's clients, instead of building them

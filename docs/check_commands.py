@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Verifies that a check runs every command in README.md and docs/*.md. Needs no build.
+"""Verifies that a check runs every command in README.md and the pages in docs/. Needs no build.
 
 A command is:
 - every line of a fenced block marked sh, bash or shell; a trailing backslash continues the line;
@@ -72,7 +72,7 @@ def main() -> int:
     rows = [line.split(" | ", 2) for line in table if line and not line.startswith("#")]
     found = [
         (f"{page.name}:{number}", text, is_toured)
-        for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))]
+        for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))]
         for number, text, is_toured in commands(page)
     ]
     toured = {text for _, text, is_toured in found if is_toured}

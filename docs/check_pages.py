@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares README.md and docs/*.md with each other and with the source. Needs no build."""
+"""Compares README.md and the pages in docs/ with each other and with the source. Needs no build."""
 
 import re
 import subprocess
@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))]
+PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))]
 SOURCE_PATH = r"(?:base|bench|cli|client|cluster-tests|console|coordinator|deploy|docs|doctor|host|json|node|proto|replication|storage|tools)/[\w./-]*"
 LABEL = r"\b(?:(?:KL|[BDKLMRS])[0-9]{1,2}|T[0-9]{2})\b"
 
@@ -37,8 +37,8 @@ def broken_references() -> Iterator[str]:
             if not (ROOT / path).exists():
                 yield f"{page.name}: {path} does not exist"
     for page in PAGES[1:]:
-        if f"(docs/{page.name})" not in read("README.md"):
-            yield f"README.md: no link to docs/{page.name}"
+        if f"({page.relative_to(ROOT)})" not in read("README.md"):
+            yield f"README.md: no link to {page.relative_to(ROOT)}"
 
 
 def undefined_labels() -> Iterator[str]:
@@ -53,7 +53,7 @@ def undefined_labels() -> Iterator[str]:
             place, cited = line.rsplit(":", 1)
             label = re.sub(r"STELE_GUARD\((\d+)\)", r"M\1", cited)
             if label not in defined:
-                yield f"{place}: no page defines {label}; see docs/invariants.md"
+                yield f"{place}: no page defines {label}; see docs/dev/invariants.md"
 
 
 def proto_fields(text: str) -> dict[tuple[str, str], tuple[str, ...]]:

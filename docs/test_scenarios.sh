@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# The table of scenarios (docs/scenarios.md) has a row for each number, and every check that it names is there and runs.
+# The table of scenarios (docs/dev/scenarios.md) has a row for each number, and every check that it names is there and runs.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 python3 - <<'PYTHON'
 import glob, os, re, subprocess, sys
 
-table = open("docs/scenarios.md").read()
+table = open("docs/dev/scenarios.md").read()
 cmake = "".join(open(name).read() for name in glob.glob("*/CMakeLists.txt"))
 checks = open("tools/test.sh").read() + open("tools/test-long.sh").read() + cmake
 sources = {}

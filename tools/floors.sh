@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the layers (docs/architecture.md):  floors.sh BUILD_DIR
+# Checks the layers (docs/dev/architecture.md):  floors.sh BUILD_DIR
 #  1. A folder includes only its own floor and those below.
 #  2. The core's archives use no socket, thread, clock, random, file or libevent symbol, and no allocator but ours.
 #  3. They hold no writable globals.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs checks (docs/tests.md).
+# Runs checks (docs/dev/tests.md).
 #   test.sh              the checks of `make test`
 #   test.sh --changed    the checks of `make check`
 #   test.sh --full       the checks of `make test-full`

@@ -1,4 +1,4 @@
-"""Finds the anomalies in a history. It is a pure function of the events; docs/chaos.md lists the kinds.
+"""Finds the anomalies in a history. It is a pure function of the events; docs/dev/chaos.md lists the kinds.
 
 Each client's events must be in the order in which it wrote them. The order among clients does not matter.
 """

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Proves the checker on real nodes: with a guard switched off (docs/simulator.md), a run must find that guard's anomaly,
+# Proves the checker on real nodes: with a guard switched off (docs/dev/simulator.md), a run must find that guard's anomaly,
 # and the same run must pass with all guards on. Builds what it needs with the dev preset.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."

@@ -1,7 +1,7 @@
 /* The inside of a partition, for the files of this folder only. Others use partition.h and operation.h.
  *
  * Each part owns one struct. Others may read it, and change it only through the part's header. Calls go downwards in
- * the order of docs/architecture.md; what a part has to tell those above it is an event (partition_owner.h). */
+ * the order of docs/dev/architecture.md; what a part has to tell those above it is an event (partition_owner.h). */
 #ifndef STELE_NODE_PARTITION_PARTITION_STRUCT_H
 #define STELE_NODE_PARTITION_PARTITION_STRUCT_H
 

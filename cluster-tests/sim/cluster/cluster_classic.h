@@ -1,6 +1,6 @@
 /* A group of Kafka's classic protocol, beside the group of cluster_groups.h. Its members speak Kafka's wire protocol
  * (cluster_classic.c). They commit offsets but read no records. cluster_groups_check.c follows their commits, and
- * cluster_classic_check.c has the rules of this protocol: G7 to G10 of docs/invariants.md. */
+ * cluster_classic_check.c has the rules of this protocol: G7 to G10 of docs/dev/invariants.md. */
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_CLASSIC_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_CLASSIC_H
 

@@ -1,4 +1,4 @@
-/* Checks of compacted topics (C1 to C6 of docs/invariants.md). cluster_replicas.c compares whole batches from a
+/* Checks of compacted topics (C1 to C6 of docs/dev/invariants.md). cluster_replicas.c compares whole batches from a
  * replica's gaps_below on; below it, this file compares records. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"

@@ -1,6 +1,6 @@
 /* What the checks accept although it breaks an invariant, because faults beyond the budget caused it, and the faults
  * that the generator leaves out because the checks would fail. Each is limited to a partition, offsets and a time
- * (docs/simulator.md), and the summary counts them. The checker of strict runs has none. */
+ * (docs/dev/simulator.md), and the summary counts them. The checker of strict runs has none. */
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_EXCUSES_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_EXCUSES_H
 

@@ -1,6 +1,6 @@
 /* A consumer group in the cluster simulation. Its members use libstele (cluster_groups.c). The checker compares what
  * they were told with the state of the coordinators after each event (cluster_groups_check.c): rules G1 to G6 of
- * docs/invariants.md. */
+ * docs/dev/invariants.md. */
 #ifndef STELE_CLUSTER_TESTS_SIM_CLUSTER_GROUPS_H
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_GROUPS_H
 

@@ -34,7 +34,7 @@
  *     +0.5 when A sends ALTER_PARTITION controller later 0.1 kill B for 3
  *
  * A line of "expect" must see its condition hold within the time, and the next line goes on then; one of "never" must
- * not, for as long. What lines wait for in vain fails the run, as do the checks of any run (docs/simulator.md).
+ * not, for as long. What lines wait for in vain fails the run, as do the checks of any run (docs/dev/simulator.md).
  *
  *     +0 expect B in-sync for 10
  *     +0 never B leads for 20
