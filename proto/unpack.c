@@ -13,6 +13,7 @@
 
 enum {
     FIRST_BYTES_MIN = 1024,
+    BLOCK_HEADER_BYTES = 3,        /* in a zstd frame */
     FIRST_EXPANSION = 2,           /* records pack to half and less */
     SNAPPY_EXPANSION_MAX = 64 / 2, /* a copy of 3 bytes stands for 64 at most */
 };
@@ -130,7 +131,6 @@ static enum stele_err unpack_snappy(struct stele_unpacker *unpacker, struct stel
 static enum stele_err unpack_zstd_frame(struct stele_unpacked *out, ZSTD_DCtx *context, const uint8_t *bytes,
                                         size_t count)
 {
-    enum { BLOCK_HEADER_BYTES = 3 };
     unsigned long long bound = ZSTD_decompressBound(bytes, count);
     if (bound == ZSTD_CONTENTSIZE_ERROR)
         return STELE_CORRUPT;
@@ -180,7 +180,29 @@ static enum stele_err stream_zstd_frame(struct stele_unpacker *unpacker, struct 
     unpacker->input.at += from.pos;
     unpacker->is_in_frame = status != 0;
     out->count += to.pos;
+    /* The library does not compare the size if the last block is empty. */
+    if (unpacker->zstd_bytes_left != ZSTD_CONTENTSIZE_UNKNOWN) {
+        if (to.pos > unpacker->zstd_bytes_left || (status == 0 && to.pos != unpacker->zstd_bytes_left))
+            return STELE_CORRUPT;
+        unpacker->zstd_bytes_left -= to.pos;
+    }
     return from.pos == 0 && to.pos == 0 && status != 0 ? STELE_CORRUPT : STELE_OK;
+}
+
+/* The library skips a compressed block of no bytes in a stream, but refuses it in one call. The frame is whole. */
+static bool has_empty_compressed_block(const uint8_t *bytes, size_t count)
+{
+    enum { RLE = 1, COMPRESSED = 2 };
+    bool is_last = false;
+    for (size_t at = ZSTD_frameHeaderSize(bytes, count); !is_last && at <= count - BLOCK_HEADER_BYTES;) {
+        const uint32_t header = bytes[at] | (uint32_t)bytes[at + 1] << 8 | (uint32_t)bytes[at + 2] << 16;
+        const uint32_t type = header >> 1 & 3, size = header >> 3;
+        if (type == COMPRESSED && size == 0)
+            return true;
+        is_last = (header & 1) != 0;
+        at += BLOCK_HEADER_BYTES + (type == RLE ? 1 : size);
+    }
+    return false;
 }
 
 /* Whether streaming the frame takes less memory than its content. */
@@ -209,8 +231,10 @@ static enum stele_err unpack_zstd(struct stele_unpacker *unpacker, struct stele_
     const size_t frame_bytes = is_zstd_frame(bytes, left) ? ZSTD_findFrameCompressedSize(bytes, left) : 0;
     if (frame_bytes == 0 || ZSTD_isError(frame_bytes))
         return STELE_CORRUPT;
-    if (unpacker->is_streaming && is_worth_streaming(bytes, frame_bytes))
-        return stream_zstd_frame(unpacker, out);
+    if (unpacker->is_streaming && is_worth_streaming(bytes, frame_bytes)) {
+        unpacker->zstd_bytes_left = ZSTD_getFrameContentSize(bytes, frame_bytes);
+        return has_empty_compressed_block(bytes, frame_bytes) ? STELE_CORRUPT : stream_zstd_frame(unpacker, out);
+    }
     unpacker->input.at += frame_bytes;
     return unpack_zstd_frame(out, unpacker->state, bytes, frame_bytes);
 }

@@ -36,7 +36,8 @@ struct stele_unpacker {
     struct stele_reader input;
     bool is_streaming; /* the caller drops the output as it goes */
     bool has_begun;
-    bool is_in_frame; /* a gzip member, a snappy stream or a zstd frame has begun and not ended */
+    bool is_in_frame;         /* a gzip member, a snappy stream or a zstd frame has begun and not ended */
+    uint64_t zstd_bytes_left; /* of the size that a streamed frame states; UINT64_MAX: it states none */
     uint8_t lz4_flags;
     size_t lz4_block_bytes_max;
     void *state; /* the library's; NULL: none */

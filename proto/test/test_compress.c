@@ -1,5 +1,6 @@
 #include "base/test/support.h"
 #include "proto/compress.h"
+#include "proto/unpacked.h"
 
 #include <lz4frame.h>
 #include <string.h>
@@ -364,6 +365,38 @@ static void test_claims(void **state)
     memory.mem.limit_bytes = 0;
 }
 
+/* Validation streams large frames. What it accepts, a reader that decompresses in one call must accept too. */
+static void test_zstd_streams_as_it_unpacks(void **state)
+{
+    (void)state;
+    enum { EMPTY_BLOCKS = 100 }; /* they make the frame's bound large */
+    static const struct {
+        const char *head, *tail;
+        enum stele_err want;
+    } cases[] = {
+        {"28b52ffd0058", "180000616263010000", STELE_OK},
+        {"28b52ffd0058", "040000190000616263", STELE_CORRUPT}, /* a compressed block of no bytes */
+        {"28b52ffd0058", "180000616263050000", STELE_CORRUPT},
+        {"28b52ffd805800008000", "180000616263010000", STELE_CORRUPT}, /* states 8 MiB */
+    };
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        uint8_t bytes[512] = {0}, *whole = NULL;
+        size_t whole_count = 0, count = stele_test_hex(cases[i].head, bytes, sizeof(bytes)) + 3 * (size_t)EMPTY_BLOCKS;
+        count += stele_test_hex(cases[i].tail, bytes + count, sizeof(bytes) - count);
+        assert_int_equal(unpack(STELE_CODEC_ZSTD, bytes, count, 64 * MIB, &whole, &whole_count), cases[i].want);
+        stele_mem_free(&memory.mem, whole);
+        struct stele_unpacked out = {.mem = &memory.mem, .first_bytes = KIB, .bytes_max = 64 * (size_t)MIB};
+        struct stele_unpacker unpacker;
+        enum stele_err err = STELE_OK;
+        stele_unpacker_init(&unpacker, STELE_CODEC_ZSTD, bytes, count, true);
+        while (err == STELE_OK)
+            err = stele_unpacker_next(&unpacker, &out);
+        stele_unpacker_deinit(&unpacker, &memory.mem);
+        stele_mem_free(&memory.mem, out.bytes);
+        assert_int_equal(err == STELE_END ? STELE_OK : err, cases[i].want);
+    }
+}
+
 /* Every allocation of every codec may fail, also the library's own; nothing leaks and nothing is taken for damage. */
 static void test_without_memory(void **state)
 {
@@ -419,6 +452,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_truncation, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bombs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_claims, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_zstd_streams_as_it_unpacks, setup, teardown),
         cmocka_unit_test_setup_teardown(test_without_memory, setup, teardown),
         cmocka_unit_test_setup_teardown(test_names, setup, teardown),
     };
