@@ -117,7 +117,8 @@ function(stele_test source)
     set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${arg_TIMEOUT})
 endfunction()
 
-# stele_fuzz(fuzz_x.c DEPS ... CORPUS dir): a harness; the short run in ctest replays its corpus and then searches a little.
+# stele_fuzz(fuzz_x.c DEPS ... CORPUS dir): a harness; the short run in ctest replays its corpus and then searches a little,
+# from a fixed seed. tools/test-long.sh searches from random ones.
 function(stele_fuzz source)
     if(NOT STELE_FUZZ)
         return()
@@ -132,7 +133,7 @@ function(stele_fuzz source)
     add_dependencies(fuzzers ${name})
     set(corpus ${PROJECT_BINARY_DIR}/corpus/${name})
     file(MAKE_DIRECTORY ${corpus})
-    add_test(NAME ${name} COMMAND ${name} -max_total_time=5 -timeout=10 -rss_limit_mb=2048 ${corpus}
+    add_test(NAME ${name} COMMAND ${name} -seed=1 -max_total_time=3 -timeout=10 -rss_limit_mb=2048 ${corpus}
         ${CMAKE_CURRENT_SOURCE_DIR}/${arg_CORPUS})
     set_tests_properties(${name} PROPERTIES LABELS fuzz TIMEOUT 120)
 endfunction()
