@@ -4,6 +4,8 @@
 #include "base/cursor.h"
 #include "storage/files/resync.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 10 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
@@ -45,6 +47,31 @@ static enum stele_err open_file(struct stele_vfs *vfs, const char *dir, unsigned
     return err == STELE_OK ? vfs->ops->open(vfs, path, flags, out_file) : err;
 }
 
+#define MARK_PREFIX STELE_LOG_STATE_FILE ".first="
+
+struct mark {
+    bool exists;
+    int64_t first_base;
+};
+
+static enum stele_err mark_path(const char *dir, int64_t first_base, char out_path[STELE_PATH_BYTES])
+{
+    char name[sizeof(MARK_PREFIX) + 20];
+    (void)snprintf(name, sizeof(name), MARK_PREFIX "%lld", (long long)first_base);
+    return stele_path_join(out_path, dir, name);
+}
+
+static enum stele_err see_mark(void *arg, const char *name)
+{
+    char *end = NULL;
+    if (strncmp(name, MARK_PREFIX, strlen(MARK_PREFIX)) != 0)
+        return STELE_OK;
+    const long long first_base = strtoll(name + strlen(MARK_PREFIX), &end, 10);
+    if (*end == 0 && end > name + strlen(MARK_PREFIX) && first_base >= -1 && first_base < INT64_MAX)
+        *(struct mark *)arg = (struct mark){.exists = true, .first_base = first_base};
+    return STELE_OK;
+}
+
 enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, struct stele_log_state *out_state)
 {
     struct stele_log_state slots[2] = {STELE_LOG_STATE_NONE, STELE_LOG_STATE_NONE};
@@ -63,20 +90,47 @@ enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir, stru
         out_state->may_be_old = valid_count;
         out_state->aside_copy = 0;
     }
-    return err == STELE_NOT_FOUND || err == STELE_CORRUPT ? STELE_OK : err;
+    struct mark mark = {.exists = false};
+    err = err == STELE_NOT_FOUND || err == STELE_CORRUPT ? STELE_OK : err;
+    if (err == STELE_OK && valid_count == 0)
+        err = vfs->ops->list(vfs, dir, see_mark, &mark);
+    if (mark.exists) {
+        out_state->first_base = mark.first_base;
+        out_state->may_be_old = 1;
+    }
+    return err;
 }
 
-/* A new empty file, because a truncation could not be synced now. Returns NO_SPACE unless that fails too. */
-static enum stele_err discard(struct stele_vfs *vfs, const char *dir, struct stele_log_state *state)
+static enum stele_err create_empty(struct stele_vfs *vfs, const char *path)
 {
     struct stele_file *file = NULL;
-    char path[STELE_PATH_BYTES];
-    if (stele_path_join(path, dir, STELE_LOG_STATE_FILE) != STELE_OK || vfs->ops->unlink(vfs, path) != STELE_OK)
+    const enum stele_err err = vfs->ops->open(vfs, path, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file);
+    if (err == STELE_OK)
+        vfs->ops->close(file);
+    return err;
+}
+
+/* Replaces the file by the mark, which takes no block. Returns NO_SPACE unless that fails too. */
+static enum stele_err leave_mark(struct stele_vfs *vfs, const char *dir, struct stele_log_state *state)
+{
+    struct mark old = {.exists = false};
+    char path[STELE_PATH_BYTES], old_path[STELE_PATH_BYTES], new_path[STELE_PATH_BYTES];
+    enum stele_err err = vfs->ops->list(vfs, dir, see_mark, &old);
+    if (err != STELE_OK)
+        return err;
+    if (stele_path_join(path, dir, STELE_LOG_STATE_FILE) != STELE_OK ||
+        mark_path(dir, old.first_base, old_path) != STELE_OK || mark_path(dir, state->first_base, new_path) != STELE_OK)
+        return STELE_IO;
+    if (!old.exists || old.first_base != state->first_base)
+        err = old.exists ? vfs->ops->rename(vfs, old_path, new_path) : create_empty(vfs, new_path);
+    const enum stele_err unlinked = vfs->ops->unlink(vfs, path);
+    if (unlinked != STELE_OK && unlinked != STELE_NOT_FOUND)
         return STELE_IO;
     state->generation = 0;
-    if (vfs->ops->open(vfs, path, STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file) == STELE_OK)
-        vfs->ops->close(file);
-    const enum stele_err err = vfs->ops->sync_dir(vfs, dir);
+    if (err == STELE_NO_SPACE && !old.exists) /* an inode is free now */
+        err = create_empty(vfs, new_path);
+    if (err == STELE_OK || err == STELE_NO_SPACE)
+        err = vfs->ops->sync_dir(vfs, dir);
     return err == STELE_OK ? STELE_NO_SPACE : err;
 }
 
@@ -84,12 +138,17 @@ enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir, str
 {
     struct stele_file *file = NULL;
     uint8_t bytes[2 * SLOT_BYTES];
+    char path[STELE_PATH_BYTES];
+    struct mark mark = {.exists = false};
     int64_t size = 0;
     const unsigned truncates = state->generation == 0 ? STELE_OPEN_TRUNCATE : 0; /* it may be unreadable */
-    enum stele_err err = open_file(vfs, dir, STELE_OPEN_WRITE | STELE_OPEN_CREATE | truncates, &file);
+    enum stele_err err = state->generation == 0 ? vfs->ops->list(vfs, dir, see_mark, &mark) : STELE_OK;
+    if (err == STELE_OK)
+        err = open_file(vfs, dir, STELE_OPEN_WRITE | STELE_OPEN_CREATE | truncates, &file);
     if (err != STELE_OK)
-        return err;
+        return err == STELE_NO_SPACE ? leave_mark(vfs, dir, state) : err;
     const bool is_new = vfs->ops->size(file, &size) == STELE_OK ? size < (int64_t)sizeof(bytes) : truncates != 0;
+    syncs = syncs || mark.exists;
     state->generation++;
     stele_log_state_encode(state, bytes);
     memcpy(bytes + SLOT_BYTES, bytes, SLOT_BYTES);
@@ -100,8 +159,14 @@ enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir, str
     state->generation -= err != STELE_OK; /* the other slot is the valid one */
     vfs->ops->close(file);
     if (err == STELE_NO_SPACE)
-        return discard(vfs, dir, state);
-    return err == STELE_OK && syncs ? vfs->ops->sync_dir(vfs, dir) : err;
+        return leave_mark(vfs, dir, state);
+    if (err == STELE_OK && syncs)
+        err = vfs->ops->sync_dir(vfs, dir);
+    if (err == STELE_OK && mark.exists && mark_path(dir, mark.first_base, path) == STELE_OK) {
+        const enum stele_err ignored = vfs->ops->unlink(vfs, path);
+        (void)ignored; /* a valid file counts before the mark */
+    }
+    return err;
 }
 
 bool stele_log_state_is_damaged(const struct stele_log_state *state, int64_t first, int64_t end)

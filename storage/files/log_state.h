@@ -1,7 +1,7 @@
 /* What recovery must know of a log and cannot see in its segments: the file "stele-log-state" in the partition's
  * directory. Kafka and older releases ignore the name. A log gets the file at its first roll at the latest. It is then
- * overwritten in place, so a full disk does not refuse it. Writes alternate between two slots, and the newer one
- * counts.
+ * overwritten in place. Writes alternate between two slots, and the newer one counts. If a full disk refuses even that,
+ * the file is replaced by the mark, an empty file "stele-log-state.first=FIRST_BASE".
  *
  * Format of a slot of 512 bytes, big-endian:
  *   u32  CRC-32C of all that follows
@@ -21,7 +21,7 @@ enum { STELE_LOG_STATE_SLOT_BYTES = 512, STELE_LOG_STATE_DAMAGE_MAX = 16 };
 struct stele_log_state {
     int64_t generation;      /* counts the writes; 0: there is no valid file */
     int64_t first_base;      /* of the first segment: those below it are deleted; -1: not known */
-    int64_t may_be_old;      /* 1: the other slot was not valid, and may have had another first_base */
+    int64_t may_be_old;      /* 1: only one slot was valid, or this is from the mark */
     int64_t first_roll;      /* the lowest base that Stele created by a roll; INT64_MAX: none */
     int64_t cleaned_to;      /* a swap has reached this offset, so there must be a compaction state; 0: none */
     int64_t epochs_checksum; /* of leader-epoch-checkpoint, which has none of its own; 0: not known */
@@ -43,13 +43,14 @@ struct stele_log_state {
 /** False if the slot is not valid; `*out_state` is then unchanged. */
 bool stele_log_state_parse(const uint8_t slot[STELE_LOG_STATE_SLOT_BYTES], struct stele_log_state *out_state);
 void stele_log_state_encode(const struct stele_log_state *state, uint8_t out_slot[STELE_LOG_STATE_SLOT_BYTES]);
-/** A missing, corrupt or unreadable file gives STELE_LOG_STATE_NONE. If only one slot is valid it may be the older one,
- * so `may_be_old` is set and no set-aside is under way. Errors: IO, NO_MEMORY. */
+/** A missing, corrupt or unreadable file gives STELE_LOG_STATE_NONE, with the mark's `first_base` if there is one. If
+ * only one slot is valid it may be the older one, so `may_be_old` is set and no set-aside is under way. Errors: IO,
+ * NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_state_read(struct stele_vfs *vfs, const char *dir,
                                                      struct stele_log_state *out_state);
-/** Writes the next generation, and with `syncs` makes it and its name durable. If a write finds no space, the file is
- * emptied and `generation` is 0, so that the caller may go on without leaving an outdated state. Errors: IO, NO_SPACE,
- * NO_MEMORY. */
+/** Writes the next generation, and with `syncs` makes it and its name durable. If a write finds no space, the file
+ * becomes the mark and `generation` is 0, so that the caller may go on without leaving an outdated state. Errors: IO,
+ * NO_SPACE, NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_state_write(struct stele_vfs *vfs, const char *dir,
                                                       struct stele_log_state *state, bool syncs);
 

@@ -149,7 +149,7 @@ static void lower_to(struct stele_log *log, int64_t offset)
     stele_epoch_cache_truncate_from_end(&log->epochs, offset);
 }
 
-/* A file that found no space has been emptied, and says nothing wrong. */
+/* If the file finds no space, its mark is enough. */
 static enum stele_err sync_state(struct stele_log *log)
 {
     const enum stele_err err = stele_log__write_state(log, true);

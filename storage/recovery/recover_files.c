@@ -150,7 +150,7 @@ static enum stele_err note_name(void *arg, const char *text)
     struct file_name name;
     if (strcmp(text, STELE_HISTORY_FILE) == 0)
         files->has_history = true;
-    if (strcmp(text, STELE_LOG_STATE_FILE) == 0)
+    if (strncmp(text, STELE_LOG_STATE_FILE, strlen(STELE_LOG_STATE_FILE)) == 0) /* or its mark */
         files->has_state = true;
     if (strstr(text, ".aside-") != NULL)
         files->has_aside = true;

@@ -55,10 +55,11 @@ static enum stele_err migrate(struct stele_recovery *rec)
                                          stele_max_i64(state->first_base, stored.first_base));
     if (!rec->is_foreign && state->first_base >= 0)
         state->first_base = stele_max_i64(state->first_base, stored.first_base);
-    /* A state file is emptied when the disk is too full for it, and then for the history too. */
-    if (!rec->open->is_replicated || (rec->files.has_state && stored.generation == 0 && !rec->is_foreign) ||
-        err != STELE_OK)
+    if (!rec->open->is_replicated || err != STELE_OK)
         state->first_base = -1;
+    /* The disk was too full for the file, and then for the history too. */
+    if (stored.may_be_old && stored.generation == 0 && !rec->is_foreign)
+        state->first_base = stored.first_base < 0 ? -1 : stele_max_i64(state->first_base, stored.first_base);
     return err == STELE_TOO_LARGE || err == STELE_CORRUPT ? STELE_OK : err;
 }
 

@@ -317,6 +317,36 @@ static void test_state_that_is_removed_under_an_open_log_returns(void **state)
     world_check_damaged(w, 7, 13);
 }
 
+/* The disk refuses even a write in place. Retention still frees it, and is still told from a lost first segment. */
+static void test_first_offset_is_recorded_on_a_full_disk(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    sim_disk_break(w->disk, "*", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+    retain(w, 1300);
+    world_restart(w, false);
+    check_short(w, 7, END);
+    world_drop(w);
+    sim_disk_heal(w->disk);
+    assert_true(world_has(w, world_path(STELE_LOG_STATE_FILE ".first=7")));
+    world_delete(w, world_file(7, ".log"));
+    world_open(w);
+    world_check_damaged(w, 7, 13);
+    assert_false(world_has(w, world_path(STELE_LOG_STATE_FILE ".first=7")));
+}
+
+static void test_corrupt_state_does_not_hide_a_lost_first_segment(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_drop(w);
+    world_flip(w, world_path(STELE_LOG_STATE_FILE), 20);
+    world_flip(w, world_path(STELE_LOG_STATE_FILE), STELE_LOG_STATE_SLOT_BYTES + 20);
+    world_delete(w, world_file(0, ".log"));
+    world_open(w);
+    world_check_damaged(w, 0, 6);
+}
+
 static void test_corrupt_state_loses_nothing(void **state)
 {
     struct log_world *w = *state;
@@ -428,6 +458,8 @@ int main(int argc, char **argv)
         TEST(test_state_that_is_removed_under_an_open_log_returns),
         TEST(test_corrupt_state_loses_nothing),
         TEST(test_state_is_stale_after_a_rollback),
+        TEST(test_first_offset_is_recorded_on_a_full_disk),
+        TEST(test_corrupt_state_does_not_hide_a_lost_first_segment),
         TEST(test_crash_in_a_restart),
         TEST(test_an_old_splice_is_damage),
         TEST(test_state_is_durable_after_the_first_roll),
