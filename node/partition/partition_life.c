@@ -37,6 +37,8 @@ static void withdraw(struct stele_partition *partition)
 
 static void take_events(struct stele_partition *partition, unsigned events)
 {
+    if ((events & STELE_EVENT_FAILED) != 0 && partition->log != NULL)
+        stele_partition__check_log(partition);
     if ((events & (STELE_EVENT_STATE | STELE_EVENT_RELEASED)) != 0)
         stele_quarantine_look(partition);
     if ((events & STELE_EVENT_STATE) != 0 && partition->state != STELE_PARTITION_OPEN)

@@ -662,8 +662,7 @@ static void adopt(struct stele_mover *mover)
         return;
     }
     stele_log_set_config(mover->copy, stele_log_config(before));
-    stele_log_attach(mover->copy, shard_of(mover)->cache);
-    partition->log = mover->copy;
+    stele_partition__take_log(partition, mover->copy);
     mover->copy = NULL;
     stele_log_free(before);
     stele_points_told(partition, &mover->points);

@@ -188,14 +188,12 @@ void stele_partition__resume(struct stele_partition *partition)
 static void take_opened(struct stele_partition *partition)
 {
     struct stele_shard *shard = partition->shard;
-    partition->log = partition->opening.log;
+    stele_partition__take_log(partition, partition->opening.log);
     partition->opening.log = NULL;
     partition->open.must_exist = false;
     partition->owner.has_hole = stele_partition__has_hole(partition);
-    if (partition->log != NULL) {
-        stele_log_attach(partition->log, shard->cache);
+    if (partition->log != NULL)
         stele_log_join_pool(partition->log, &shard->producers.pool);
-    }
     stele_integrity_check_opened(partition);
     if (!partition->quarantine.is_incomplete && !partition->owner.has_hole) {
         serve(partition);

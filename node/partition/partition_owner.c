@@ -155,6 +155,22 @@ void stele_partition__check_log(struct stele_partition *partition)
     }
 }
 
+static void log_failed(void *arg)
+{
+    struct stele_partition *partition = arg;
+    if (partition->state == STELE_PARTITION_OPEN || partition->state == STELE_PARTITION_QUARANTINED)
+        stele_partition__raise(partition, STELE_EVENT_FAILED);
+}
+
+void stele_partition__take_log(struct stele_partition *partition, struct stele_log *log)
+{
+    partition->log = log;
+    if (log == NULL)
+        return;
+    stele_log_attach(log, partition->shard->cache);
+    stele_log_on_failure(log, log_failed, partition);
+}
+
 void stele_partition__unreadable(struct stele_partition *partition, const struct stele_slice *slice)
 {
     if (partition->state != STELE_PARTITION_OPEN || stele_partition__is_held(partition))

@@ -18,7 +18,8 @@ enum stele_partition_event {
     STELE_EVENT_STATE = 1 << 1,    /* its state changed, a hole came or went, or a mover must look again */
     STELE_EVENT_SYNCED = 1 << 2,   /* records or names are on disk */
     STELE_EVENT_RELEASED = 1 << 3, /* exclusive use has ended, or a refetch */
-    STELE_EVENT_TRIMMED = 1 << 4   /* retention has raised the log start offset */
+    STELE_EVENT_TRIMMED = 1 << 4,  /* retention has raised the log start offset */
+    STELE_EVENT_FAILED = 1 << 5    /* the log has failed */
 };
 
 enum stele_log_holder {
@@ -43,7 +44,9 @@ void stele_partition__set_state(struct stele_partition *partition, enum stele_pa
 enum stele_err stele_partition__state_error(const struct stele_partition *partition);
 void stele_partition__raise(struct stele_partition *partition, enum stele_partition_event event);
 
-/** Call it after any call to the log that can fail or meet damage. */
+/** Makes `log`, which may be NULL, the partition's. If it fails, STELE_EVENT_FAILED is raised. */
+void stele_partition__take_log(struct stele_partition *partition, struct stele_log *log);
+/** Call it after a call to the log that can meet damage, or to act on a failure at once. */
 void stele_partition__check_log(struct stele_partition *partition);
 /** A pinned slice of its log could not be read: records the damage. Whoever reads the range again meets that. */
 void stele_partition__unreadable(struct stele_partition *partition, const struct stele_slice *slice);

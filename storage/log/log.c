@@ -134,7 +134,15 @@ enum stele_err stele_log__fail(struct stele_log *log, enum stele_err err, const 
         err = STELE_OFFLINE; /* clients retry this one */
     }
     stele_trace(log->env, STELE_TRACE_LOG_FAILED, log->dir, what, log->log_end_offset, 0, 0);
+    if (log->failed != NULL)
+        log->failed(log->failed_arg);
     return err;
+}
+
+void stele_log_on_failure(struct stele_log *log, void (*failed)(void *arg), void *arg)
+{
+    log->failed = failed;
+    log->failed_arg = arg;
 }
 
 enum stele_err stele_log__usable(const struct stele_log *log)

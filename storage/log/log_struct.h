@@ -32,6 +32,8 @@ struct stele_log {
     int64_t opened_point;     /* what the checkpoint said when the log was opened */
     int64_t last_snapshot;    /* offset of the newest producer snapshot; -1 none */
     bool is_failed, is_closed;
+    void (*failed)(void *arg); /* may be NULL */
+    void *failed_arg;
     bool has_lost_file; /* it failed because a file was missing or too short */
     bool is_as_closed;  /* opened as a clean close left it, and no file of it was touched since */
 
