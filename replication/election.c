@@ -420,6 +420,10 @@ enum stele_err stele_partition_create(const struct stele_node_set *replicas, con
         return STELE_INVALID_REPLICA_ASSIGNMENT;
     }
     state.leader_id = state.isr.ids[0];
+    if (state.isr.count <
+        stele_partition_min_isr(view->min_isr, &state)) { /* nothing commits, so none lacks a record */
+        set_take(&state.elr, replicas, replicas, &state.isr);
+    }
     *out_state = state;
     return STELE_OK;
 }

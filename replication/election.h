@@ -120,7 +120,8 @@ STELE_MUST_CHECK enum stele_err stele_partition_elect(const struct stele_partiti
                                                       struct stele_partition_outcome *out_outcome);
 
 /** The first state of a partition (4.10.2, 4.10.3): its ISR are the replicas that are active, without
- * those on a node with a full disk unless there are no others; the first of them leads.
+ * those on a node with a full disk unless there are no others; the first of them leads. If they are
+ * fewer than min.insync.replicas, the others form the ELR.
  * Errors: INVALID_REPLICA_ASSIGNMENT (none is, or there are no replicas). */
 STELE_MUST_CHECK enum stele_err stele_partition_create(const struct stele_node_set *replicas,
                                                        const struct stele_partition_view *view,

@@ -411,15 +411,20 @@ enum stele_err stele_active_add_node(struct stele_active_turn *turn, const struc
 
 /* Partitions. */
 
+int32_t stele_active_min_isr_of(const struct stele_active *active, const char *setting)
+{
+    int64_t value = 0;
+    if (setting == NULL)
+        return stele_node_min_isr(active->node->settings, active->mlog->image.level);
+    for (const char *at = setting; *at >= '0' && *at <= '9' && value < STELE_REPLICAS_MAX; at++) /* it was checked */
+        value = value * 10 + (*at - '0');
+    return (int32_t)stele_max_i64(1, value);
+}
+
 int32_t stele_active_min_isr(const struct stele_active *active, const struct stele_image_topic *topic)
 {
     const struct stele_image_change *set = stele_image_setting(&topic->settings, "min.insync.replicas");
-    int64_t value = 0;
-    if (set == NULL || set->value == NULL)
-        return stele_node_min_isr(active->node->settings, active->mlog->image.level);
-    for (const char *at = set->value; *at >= '0' && *at <= '9' && value < STELE_REPLICAS_MAX; at++) /* it was checked */
-        value = value * 10 + (*at - '0');
-    return (int32_t)stele_max_i64(1, value);
+    return stele_active_min_isr_of(active, set == NULL ? NULL : set->value);
 }
 
 bool stele_active_flushes(const struct stele_active *active, const struct stele_image_topic *topic)

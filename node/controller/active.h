@@ -95,6 +95,8 @@ STELE_MUST_CHECK enum stele_err stele_active_add_node(struct stele_active_turn *
 
 /** min.insync.replicas of a topic, as it was set, or STELE_MIN_ISR_DEFAULT. */
 int32_t stele_active_min_isr(const struct stele_active *active, const struct stele_image_topic *topic);
+/** The same for a topic whose min.insync.replicas is `setting`; NULL: it has none. */
+int32_t stele_active_min_isr_of(const struct stele_active *active, const char *setting);
 /** flush.before.ack of a topic: records count only when they are synced. */
 bool stele_active_flushes(const struct stele_active *active, const struct stele_image_topic *topic);
 /** What the controller knows of the nodes of a partition's state, and of those of `more` (NULL: none). `assumption` may

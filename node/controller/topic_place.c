@@ -78,10 +78,22 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool is_ass
     return STELE_OK;
 }
 
+static int32_t min_isr_of(const struct stele_topic_make *make)
+{
+    const char *setting = NULL;
+    if (make->is_growth)
+        return stele_active_min_isr(make->active, stele_image_topic_of(&make->active->mlog->image, &make->topic_id));
+    for (size_t i = 0; i < make->setting_count; i++) {
+        if (strcmp(make->settings[i].name, "min.insync.replicas") == 0)
+            setting = make->settings[i].value;
+    }
+    return stele_active_min_isr_of(make->active, setting);
+}
+
 static enum stele_err add_partition(struct stele_topic_make *make, int32_t number,
                                     const struct stele_node_set *replicas)
 {
-    struct stele_partition_view view = {.min_isr = 1};
+    struct stele_partition_view view = {.min_isr = min_isr_of(make)};
     struct stele_partition_state state = {.leader_id = replicas->ids[0], .replicas = *replicas, .isr = *replicas};
     enum stele_err err = STELE_OK;
     if (!is_alone(make)) {

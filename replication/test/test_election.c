@@ -263,6 +263,12 @@ static void test_create(void **state)
     assert_string_equal(text, "r312 i12 L1");
     assert_int_equal(created.leader_epoch, 0);
     assert_int_equal(created.partition_epoch, 0);
+    view = view_of_text("1", 2);
+    assert_ok(stele_partition_create(&replicas, &view, &created));
+    assert_true(stele_node_set_has(&created.elr, 2) && stele_node_set_has(&created.elr, 3) && created.elr.count == 2);
+    view = view_of_text("1", 1);
+    assert_ok(stele_partition_create(&replicas, &view, &created));
+    assert_int_equal(created.elr.count, 0);
     view = view_of_text("4", 2);
     assert_int_equal(stele_partition_create(&replicas, &view, &created), STELE_INVALID_REPLICA_ASSIGNMENT);
 }
