@@ -24,13 +24,17 @@ stele_module(cli
         cluster/cmd_rebalance.c
         cluster/cmd_recover.c
         cluster/cordon.c
+        cluster/dir_moves.c
         cluster/move_throttle.c
         cluster/move_watch.c
+        cluster/plan_file.c
+        cluster/plan_source.c
         cluster/replica_moves.c
         cluster/replica_plan.c
         commands.c
         common/connection.c
         common/document.c
+        common/foreign_properties.c
         common/format.c
         common/jaas.c
         common/option_hints.c
@@ -80,11 +84,14 @@ stele_test(test/test_input.c DEPS stele::cli)
 stele_test(test/test_line.c DEPS stele::cli)
 stele_test(test/test_outcomes.c DEPS stele::cli)
 stele_test(test/test_output.c DEPS stele::cli)
+stele_test(test/test_plan_file.c DEPS stele::cli)
 stele_test(test/test_rates.c DEPS stele::cli)
 stele_test(test/test_record_parser.c DEPS stele::cli)
 stele_test(test/test_replica_plan.c DEPS stele::cli)
 stele_test(test/test_time_mistakes.c DEPS stele::cli)
 stele_test(test/test_profile.c DEPS stele::cli)
+stele_fuzz(test/fuzz_foreign_properties.c DEPS stele::cli CORPUS test/corpus/foreign_properties)
+stele_fuzz(test/fuzz_plan_file.c DEPS stele::cli CORPUS test/corpus/plan_file)
 stele_fuzz(test/fuzz_input.c DEPS stele::cli CORPUS test/corpus/input)
 stele_fuzz(test/fuzz_jaas.c DEPS stele::cli CORPUS test/corpus/jaas)
 stele_fuzz(test/fuzz_record_parser.c DEPS stele::cli CORPUS test/corpus/record_parser)

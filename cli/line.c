@@ -289,6 +289,10 @@ bool stele_cli_parse(struct stele_cli *cli, int argc, char **argv, int64_t now_m
     words->count = 0;
     for (; reader.at < argc; reader.at++) {
         char *word = argv[reader.at];
+        const size_t bytes = strlen(word);
+        /* A shell leaves the CR of each line in $(cat LIST), and no partition or directory ends with one. */
+        if (bytes > 0 && word[bytes - 1] == '\r' && stele_cli_is_of(cli->command, "partition", strlen("partition")))
+            word[bytes - 1] = 0;
         if (!is_only_words && strcmp(word, "--") == 0)
             is_only_words = true;
         else if (is_only_words || !stele_cli_is_option(word))

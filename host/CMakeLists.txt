@@ -27,6 +27,7 @@ add_library(stele_host_client OBJECT
     tls/tls.c
     tls/tls_client.c
     tls/tls_failure.c
+    tls/tls_jks.c
     tls/tls_load.c
     tls/tls_name.c
     tls/tls_pkcs12.c
@@ -99,8 +100,10 @@ stele_test(test/test_tcp_slots.c DEPS stele::host)
 stele_test(test/test_tcp_tls.c DEPS stele::host)
 target_link_options(host_tcp_tls PRIVATE -Wl,--wrap=send,--wrap=pread)
 stele_test(test/test_thread.c DEPS stele::host)
+stele_test(test/test_tls_jks.c DEPS stele::host)
 stele_test(test/test_tls_name.c DEPS stele::host)
 stele_test(test/test_vfs_posix.c DEPS stele::host)
 target_link_options(host_vfs_posix PRIVATE -Wl,--wrap=preadv2)
 stele_fuzz(test/fuzz_config_voters.c DEPS stele::host CORPUS test/corpus/config_voters)
+stele_fuzz(test/fuzz_tls_jks.c DEPS stele::host CORPUS test/corpus/tls_jks)
 stele_fuzz(test/fuzz_http_head.c DEPS stele::host CORPUS test/corpus/http_head)

@@ -1,12 +1,10 @@
 /* partition move, node replicas: in which log directory of a node its replicas lie. */
+#include "cli/cluster/dir_moves.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
-#include "cli/common/progress.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-enum { LOOK_MS = 500 };
 
 struct move {
     struct stele_cli_words words;
@@ -55,76 +53,6 @@ static int add_outcomes(const struct stele_cli *cli, struct stele_document *docu
             status = stele_cli_fail(cli, stele_cli_exit_of(outcome->code), "%s/%d: %s", outcome->topic,
                                     outcome->partition, outcome->text);
     }
-    return status;
-}
-
-/* Waiting. */
-
-static bool is_same_path(const char *a, const char *b)
-{
-    size_t bytes = strlen(a), other = strlen(b);
-    while (bytes > 1 && a[bytes - 1] == '/')
-        bytes--;
-    while (other > 1 && b[other - 1] == '/')
-        other--;
-    return bytes == other && memcmp(a, b, bytes) == 0;
-}
-
-enum where { IS_THERE, IS_MOVING, IS_ELSEWHERE };
-
-static enum where look_for(const struct stele_placed_replicas *placed, const struct stele_replica_move *wish)
-{
-    enum where where = IS_ELSEWHERE;
-    for (size_t i = 0; i < placed->replica_count; i++) {
-        const struct stele_placed_replica *replica = placed->replicas[i];
-        if (strcmp(replica->topic, wish->topic) != 0 || replica->partition != wish->partition)
-            continue;
-        if (replica->is_future)
-            return IS_MOVING;
-        where = is_same_path(replica->directory, wish->directory) ? IS_THERE : where;
-    }
-    return where;
-}
-
-static int count_moving(const struct stele_cli *cli, const struct stele_placed_replicas *placed,
-                        const struct wishes *wishes, int *out_moving)
-{
-    int status = STELE_CLI_DONE;
-    *out_moving = 0;
-    for (size_t i = 0; i < wishes->count; i++) {
-        enum where where = look_for(placed, &wishes->items[i]);
-        *out_moving += where == IS_MOVING;
-        if (where == IS_ELSEWHERE)
-            status = stele_cli_fail(cli, STELE_CLI_FAILED, "%s/%d: the move has stopped; see the node's log",
-                                    wishes->items[i].topic, wishes->items[i].partition);
-    }
-    return status;
-}
-
-static int wait_for(const struct stele_cli *cli, struct stele_client *client, int32_t node_id,
-                    const struct wishes *wishes)
-{
-    const char *names[STELE_CLI_LIST_MAX + 1] = {NULL};
-    struct stele_progress progress;
-    int status = STELE_CLI_DONE, left = 1;
-    for (size_t i = 0; i < wishes->count; i++)
-        names[i] = wishes->items[i].topic;
-    stele_progress_init(&progress);
-    while (status == STELE_CLI_DONE && left > 0) {
-        struct stele_placed_replicas *placed = NULL;
-        struct stele_result result = stele_replicas_describe(client, node_id, names, &placed);
-        stele_progress_wipe(&progress);
-        status = stele_cli_report(cli, &result);
-        left = 0;
-        if (status == STELE_CLI_DONE)
-            status = count_moving(cli, placed, wishes, &left);
-        stele_placed_replicas_free(placed);
-        if (left > 0 && stele_progress_is_due(&progress))
-            stele_progress_show(&progress, "moving %d of %zu replicas", left, wishes->count);
-        if (left > 0)
-            (void)stele_client_poll(client, LOOK_MS);
-    }
-    stele_progress_end(&progress);
     return status;
 }
 
@@ -225,7 +153,7 @@ static int move(const struct stele_cli *cli, struct stele_client *client, const 
     status = add_outcomes(cli, &document, outcomes);
     stele_partition_results_free(outcomes);
     if (options->is_wait && status == STELE_CLI_DONE)
-        status = wait_for(cli, client, (int32_t)options->node_id, wishes);
+        status = stele_dir_moves_wait(cli, client, (int32_t)options->node_id, wishes->items, wishes->count);
     (void)stele_document_print(&document, cli, &status);
     stele_document_deinit(&document);
     return status;

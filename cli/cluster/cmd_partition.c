@@ -1,7 +1,9 @@
 /* partition: where the replicas of partitions lie, and who leads. */
 #include "base/err.h"
+#include "cli/cluster/dir_moves.h"
 #include "cli/cluster/move_throttle.h"
 #include "cli/cluster/move_watch.h"
+#include "cli/cluster/plan_source.h"
 #include "cli/common/document.h"
 #include "cli/common/options.h"
 #include "cli/common/progress.h"
@@ -9,9 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { REPLICAS_MAX = 32, LOOK_MS = 500 };
+enum { LOOK_MS = 500 };
 
-/* What the outcomes say, and what of them goes to stderr. `fine` is no failure; 0: there are no leaders to tell. */
+/* What the outcomes say, and what of them goes to stderr. The code `fine` is no failure. */
 static int add_outcomes(const struct stele_cli *cli, struct stele_document *document,
                         const struct stele_partition_results *outcomes, int fine, const char *done)
 {
@@ -24,7 +26,7 @@ static int add_outcomes(const struct stele_cli *cli, struct stele_document *docu
         stele_document_text(document, row, "topic", outcome->topic);
         stele_document_number(document, row, "partition", outcome->partition);
         stele_document_flag(document, row, done, outcome->code == 0);
-        if (fine != 0) {
+        if (fine == STELE_ELECTION_NOT_NEEDED) {
             int64_t lost = outcome->lost_end_offset - outcome->lost_first_offset;
             stele_document_known(document, row, "leader", outcome->leader_id);
             stele_document_known(document, row, "leader_epoch", outcome->leader_epoch);
@@ -46,52 +48,86 @@ static int add_outcomes(const struct stele_cli *cli, struct stele_document *docu
 struct reassign {
     struct stele_cli_words words;
     bool is_cancel, is_wait;
+    const char *file; /* NULL: none */
     const char *rate; /* of --throttle; NULL: none */
     int64_t bytes_per_second;
 };
 
-/* A line's wishes. */
+/* A plan as the library takes it. All of it borrows from the plan. */
 struct wishes {
-    struct stele_partition_wish items[STELE_CLI_LIST_MAX];
-    struct stele_cli_partition names[STELE_CLI_LIST_MAX];
-    int32_t replicas[STELE_CLI_LIST_MAX][REPLICAS_MAX];
+    const struct stele_plan_file *plan;
+    struct stele_partition_wish *items;
     size_t count;
+    const char **topics; /* each once; a NULL ends them */
+    size_t topic_count;
 };
 
-/* "1,2,3" */
-static bool take_nodes(const char *text, int32_t *to, size_t *out_count)
+/* False: out of memory. The caller frees `items` and `topics`. */
+static bool make_wishes(const struct stele_plan_file *plan, bool is_cancel, struct wishes *out_wishes)
 {
-    for (size_t count = 0; count < REPLICAS_MAX;) {
-        char word[16];
-        int64_t node_id = 0;
-        size_t bytes = strcspn(text, ",");
-        (void)snprintf(word, sizeof(word), "%.*s", bytes < sizeof(word) ? (int)bytes : 0, text);
-        if (!stele_cli_number(word, 0, INT32_MAX, &node_id))
-            return false;
-        to[count++] = (int32_t)node_id;
-        *out_count = count;
-        if (text[bytes] == 0)
-            return true;
-        text += bytes + 1;
+    *out_wishes = (struct wishes){.plan = plan,
+                                  .items = calloc(plan->count + 1, sizeof(*out_wishes->items)),
+                                  .topics = calloc(plan->count + 1, sizeof(*out_wishes->topics))};
+    if (out_wishes->items == NULL || out_wishes->topics == NULL)
+        return false;
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct stele_plan_entry *entry = &plan->entries[i];
+        size_t at = out_wishes->topic_count;
+        out_wishes->items[out_wishes->count++] =
+            (struct stele_partition_wish){.topic = entry->name.topic,
+                                          .partition = entry->name.partition,
+                                          .replicas = is_cancel ? NULL : entry->replicas,
+                                          .replica_count = is_cancel ? 0 : entry->replica_count};
+        while (at > 0 && strcmp(out_wishes->topics[at - 1], entry->name.topic) != 0)
+            at--;
+        if (at == 0)
+            out_wishes->topics[out_wishes->topic_count++] = entry->name.topic;
     }
-    return false;
+    return true;
 }
 
-/* "TOPIC/PARTITION=NODE,NODE...", or without nodes when what is under way shall end. */
-static bool take_wish(struct wishes *wishes, const char *word, bool is_cancel)
+static int compare_topic(const void *name, const void *topic)
 {
-    char name[300];
-    size_t at = wishes->count++, bytes = strcspn(word, "=");
-    struct stele_partition_wish *wish = &wishes->items[at];
-    (void)snprintf(name, sizeof(name), "%.*s", bytes < sizeof(name) ? (int)bytes : 0, word);
-    if (!stele_cli_partition(name, &wishes->names[at]) || wishes->names[at].partition < 0)
-        return false;
-    wish->topic = wishes->names[at].topic;
-    wish->partition = wishes->names[at].partition;
-    if (is_cancel)
-        return word[bytes] == 0;
-    wish->replicas = wishes->replicas[at];
-    return word[bytes] != 0 && take_nodes(word + bytes + 1, wishes->replicas[at], &wish->replica_count);
+    return strcmp(name, (*(const struct stele_topic_description *const *)topic)->name);
+}
+
+/* NULL: there is no such partition, or the user may not describe it. */
+static const struct stele_partition_description *find_partition(const struct stele_topic_descriptions *topics,
+                                                                const struct stele_partition_wish *wish)
+{
+    const struct stele_topic_description *const *topic =
+        topics->topic_count == 0
+            ? NULL
+            : bsearch(wish->topic, topics->topics, topics->topic_count, sizeof(void *), compare_topic);
+    return topic != NULL && (size_t)wish->partition < (*topic)->partition_count ? (*topic)->partitions[wish->partition]
+                                                                                : NULL;
+}
+
+/* A list that is too short is an easy slip, and costs copies of the data. `topics` is the state before the request. */
+static void warn_of_fewer_replicas(const struct stele_cli *cli, const struct stele_topic_descriptions *topics,
+                                   const struct wishes *wishes, const struct stele_partition_results *outcomes)
+{
+    enum { NAMED_MAX = 10 };
+    size_t count = 0;
+    for (size_t i = 0; topics != NULL && i < wishes->count; i++) {
+        const struct stele_partition_wish *wish = &wishes->items[i];
+        const struct stele_partition_description *partition = find_partition(topics, wish);
+        const size_t before = partition != NULL ? partition->replica_count - partition->adding_count : 0;
+        bool is_reduced = wish->replicas != NULL && wish->replica_count < before;
+        for (size_t k = 0; is_reduced && k < outcomes->outcome_count; k++) {
+            const struct stele_partition_result *outcome = outcomes->outcomes[k];
+            is_reduced =
+                outcome->code == 0 || outcome->partition != wish->partition || strcmp(outcome->topic, wish->topic) != 0;
+        }
+        if (is_reduced && count++ < NAMED_MAX)
+            (void)stele_cli_fail(cli, STELE_CLI_FAILED,
+                                 "warning: %s/%d goes from %zu replicas to %zu; to keep its replication factor, "
+                                 "reassign it to %zu nodes",
+                                 wish->topic, wish->partition, before, wish->replica_count, before);
+    }
+    if (count > NAMED_MAX)
+        (void)stele_cli_fail(cli, STELE_CLI_FAILED, "warning: %zu more partitions get fewer replicas",
+                             count - NAMED_MAX);
 }
 
 /* A partition with its replicas that come and go, and how many records those lack that come. */
@@ -170,15 +206,8 @@ static int count_moving(const struct stele_topic_descriptions *topics, const str
 {
     int count = 0;
     for (size_t i = 0; i < wishes->count; i++) {
-        for (size_t at = 0; at < topics->topic_count; at++) {
-            const struct stele_topic_description *topic = topics->topics[at];
-            int32_t partition = wishes->items[i].partition;
-            if (strcmp(topic->name, wishes->items[i].topic) != 0)
-                continue;
-            count += (size_t)partition < topic->partition_count &&
-                     !is_there(topic->partitions[partition], &wishes->items[i]);
-            break;
-        }
+        const struct stele_partition_description *partition = find_partition(topics, &wishes->items[i]);
+        count += partition != NULL && !is_there(partition, &wishes->items[i]);
     }
     return count;
 }
@@ -198,16 +227,13 @@ static int check_visible(const struct stele_cli *cli, const struct stele_topic_d
 /* Until none of them is under way, however long that takes. */
 static int wait_for(const struct stele_cli *cli, struct stele_client *client, const struct wishes *wishes)
 {
-    const char *names[STELE_CLI_LIST_MAX + 1] = {NULL};
     struct stele_progress progress;
     struct stele_move_watch watch = {.next_us = 0};
     int status = STELE_CLI_DONE, left = 1;
-    for (size_t i = 0; i < wishes->count; i++)
-        names[i] = wishes->items[i].topic;
     stele_progress_init(&progress);
     while (status == STELE_CLI_DONE && left > 0) {
         struct stele_topic_descriptions *topics = NULL;
-        struct stele_result result = stele_topic_describe(client, names, &topics);
+        struct stele_result result = stele_topic_describe(client, wishes->topics, &topics);
         stele_progress_wipe(&progress);
         status = stele_cli_report(cli, &result);
         if (status == STELE_CLI_DONE)
@@ -229,16 +255,32 @@ static int reassign_now(const struct stele_cli *cli, struct stele_client *client
                         const struct wishes *wishes)
 {
     struct stele_partition_results *outcomes = NULL;
+    struct stele_topic_descriptions *before = NULL;
     struct stele_document document;
-    struct stele_result result = stele_partitions_reassign(client, wishes->items, wishes->count, &outcomes);
+    /* Part of a plan may be complete when it is cancelled. */
+    const int fine = options->is_cancel && options->file != NULL ? STELE_NO_REASSIGNMENT_IN_PROGRESS : 0;
+    struct stele_result result = stele_topic_describe(client, wishes->topics, &before);
+    if (result.code == 0)
+        result = stele_partitions_reassign(client, wishes->items, wishes->count, &outcomes);
     int status = stele_cli_report_controlled(cli, &result);
+    if (status == STELE_CLI_DONE)
+        warn_of_fewer_replicas(cli, before, wishes, outcomes);
+    stele_topic_descriptions_free(before);
     if (status != STELE_CLI_DONE)
         return status;
     stele_document_init(&document);
-    status = add_outcomes(cli, &document, outcomes, 0, options->is_cancel ? "cancelled" : "begun");
+    status = add_outcomes(cli, &document, outcomes, fine, options->is_cancel ? "cancelled" : "begun");
     stele_partition_results_free(outcomes);
+    if (status != STELE_CLI_DONE && options->file != NULL && !options->is_cancel)
+        (void)stele_cli_fail(cli, status,
+                             "any other partitions are being reassigned, but no log_dirs were applied; "
+                             "correct the plan and run it again");
+    if (!options->is_cancel && status == STELE_CLI_DONE)
+        status = stele_dir_moves_start_plan(cli, client, wishes->plan);
     if (options->is_wait && status == STELE_CLI_DONE)
         status = wait_for(cli, client, wishes);
+    if (options->is_wait && !options->is_cancel && status == STELE_CLI_DONE)
+        status = stele_dir_moves_wait_for_plan(cli, client, wishes->plan);
     (void)stele_document_print(&document, cli, &status);
     stele_document_deinit(&document);
     return status;
@@ -250,6 +292,9 @@ static int reassign(const struct stele_cli *cli, struct stele_client *client, co
     struct stele_move_throttle throttle;
     if (options->rate == NULL)
         return reassign_now(cli, client, options, wishes);
+    if (wishes->topic_count > STELE_THROTTLE_TOPICS_MAX)
+        return stele_cli_fail(cli, STELE_CLI_FAILED, "--throttle takes at most %d topics; split the plan",
+                              STELE_THROTTLE_TOPICS_MAX);
     int status = stele_move_throttle_check(cli, client, wishes->items, wishes->count);
     if (status == STELE_CLI_DONE)
         status =
@@ -270,28 +315,38 @@ static int run_reassign(const struct stele_cli *cli, void *line)
                               options->rate);
     if (options->rate != NULL && (options->is_cancel || !options->is_wait))
         return stele_cli_fail(cli, STELE_CLI_USAGE, "--throttle needs --wait, which removes the throttle at the end");
-    if (options->words.count == 0 && (options->is_cancel || options->is_wait))
-        return stele_cli_fail(cli, STELE_CLI_USAGE, "%s needs TOPIC/PARTITION",
-                              options->is_cancel ? "--cancel" : "--wait");
-    struct wishes *wishes = calloc(1, sizeof(*wishes));
-    if (wishes == NULL)
-        return stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
-    for (int i = 0; i < options->words.count && status == STELE_CLI_DONE; i++) {
-        if (!take_wish(wishes, options->words.items[i], options->is_cancel))
-            status =
-                stele_cli_fail(cli, STELE_CLI_USAGE, "%s: want %s", options->words.items[i],
-                               options->is_cancel ? "TOPIC/PARTITION"
-                                                  : "TOPIC/PARTITION=NODE,NODE... with the preferred leader first");
-    }
+    if (options->file != NULL && options->words.count > 0)
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "give either --file or partitions");
+    struct stele_plan_file plan = {.count = 0};
+    struct wishes wishes = {.count = 0};
+    if (options->file != NULL)
+        status = stele_plan_from_file(cli, options->file, !options->is_cancel, &plan);
+    else if (options->words.count > 0)
+        status = stele_plan_from_words(cli, &options->words, !options->is_cancel, &plan);
+    else if (options->is_cancel || options->is_wait)
+        status = stele_cli_fail(cli, STELE_CLI_USAGE, "%s needs TOPIC/PARTITION or --file",
+                                options->is_cancel ? "--cancel" : "--wait");
+    else
+        status = stele_plan_check_unread_input(cli);
+    if (status == STELE_CLI_DONE && !make_wishes(&plan, options->is_cancel, &wishes))
+        status = stele_cli_fail(cli, STELE_CLI_FAILED, "out of memory");
     struct stele_client *client = status == STELE_CLI_DONE ? stele_cli_client(cli, &status) : NULL;
     if (client != NULL)
-        status = wishes->count == 0 ? run_moves(cli, client) : reassign(cli, client, options, wishes);
+        status = wishes.count == 0 ? run_moves(cli, client) : reassign(cli, client, options, &wishes);
     stele_client_free(client);
-    free(wishes);
+    free(wishes.items);
+    free(wishes.topics);
+    stele_plan_file_deinit(&plan);
     return status;
 }
 
 static const struct stele_cli_option reassign_options[] = {
+    {.name = "--file",
+     .synonym = "--reassignment-json-file",
+     .value = "PLAN",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct reassign, file),
+     .help = "read Kafka's reassignment JSON, or a list of arguments, from this file; - is standard input"},
     {.name = "--cancel",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct reassign, is_cancel),
@@ -312,10 +367,12 @@ static const struct stele_cli_option reassign_options[] = {
 const struct stele_cli_command stele_cmd_partition_reassign = {
     .name = "partition reassign",
     .arguments = "[TOPIC/PARTITION=NODE,NODE...]...",
-    .words_max = STELE_CLI_LIST_MAX,
+    .words_max = STELE_PLAN_PARTITIONS_MAX,
     .summary = "reassign replicas to other nodes, or list the reassignments in progress",
     .details = "List the target replicas, the preferred leader first. New replicas copy from the leader, and the old "
-               "ones are removed once the new ones are in the ISR. Without an argument, lists the reassignments in "
+               "ones are removed once the new ones are in the ISR. A shorter list lowers the partition's replication "
+               "factor. A plan's log_dirs move replicas between a node's directories. Without a plan, lists the "
+               "reassignments in "
                "progress; LAG is the number of records that each new replica has yet to copy.",
     .options = reassign_options,
     .line_bytes = sizeof(struct reassign),

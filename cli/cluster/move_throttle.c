@@ -161,7 +161,7 @@ int stele_move_throttle_begin(const struct stele_cli *cli, struct stele_client *
 {
     struct stele_move_throttle *throttle = out_throttle;
     struct stele_topic_descriptions *topics = NULL;
-    const char *names[STELE_CLI_LIST_MAX + 1];
+    const char *names[STELE_THROTTLE_TOPICS_MAX + 1];
     *throttle = (struct stele_move_throttle){.topic_count = 0};
     (void)name_topics(wishes, count, names);
     struct stele_result result = stele_topic_describe(client, names, &topics);
@@ -189,7 +189,7 @@ int stele_move_throttle_end(const struct stele_cli *cli, struct stele_client *cl
 {
     static const struct stele_setting lists[] = {{LEADER_LIST, NULL}, {FOLLOWER_LIST, NULL}, {NULL, NULL}};
     static const struct stele_setting rates[] = {{LEADER_RATE, NULL}, {FOLLOWER_RATE, NULL}, {NULL, NULL}};
-    const char *left[STELE_CLI_LIST_MAX + 1]; /* as print_removal takes them */
+    const char *left[STELE_THROTTLE_TOPICS_MAX + 1]; /* as print_removal takes them */
     size_t left_count = 0;
     int status = STELE_CLI_DONE;
     bool has_controller = true; /* without one, every further request would wait for its timeout too */

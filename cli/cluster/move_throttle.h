@@ -4,8 +4,10 @@
 
 #include "cli/common/options.h"
 
+enum { STELE_THROTTLE_TOPICS_MAX = 1000 };
+
 struct stele_move_throttle {
-    const char *topics[STELE_CLI_LIST_MAX]; /* whose lists were set; the wishes' own */
+    const char *topics[STELE_THROTTLE_TOPICS_MAX]; /* whose lists were set; the wishes' own */
     size_t topic_count;
     bool has_rates;
 };

@@ -1,5 +1,6 @@
 #include "cli/common/connection.h"
 
+#include "cli/common/foreign_properties.h"
 #include "cli/common/options.h"
 #include "cli/common/profile.h"
 #include "cli/common/quorum_warning.h"
@@ -44,6 +45,9 @@ int stele_cli_take_properties(struct stele_cli *cli)
             return stele_cli_fail(cli, STELE_CLI_USAGE, "-X %.*s: want PROPERTY=VALUE, or -X list",
                                   (int)strcspn(text, ": "), text);
         (void)snprintf(name, sizeof(name), "%.*s", (int)(equals - text), text);
+        const struct stele_foreign_property *foreign = stele_foreign_property_find(name, equals + 1);
+        if (foreign != NULL && foreign->use == STELE_FOREIGN_RENAMED)
+            (void)snprintf(name, sizeof(name), "%s", foreign->text);
         if (strcmp(name, "bootstrap.servers") == 0) {
             cli->bootstrap = equals + 1;
             continue;

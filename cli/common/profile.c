@@ -1,6 +1,7 @@
 #include "cli/common/profile.h"
 
 #include "base/properties.h"
+#include "cli/common/foreign_properties.h"
 #include "cli/common/jaas.h"
 #include "cli/common/options.h"
 #include "client/client_internal.h"
@@ -10,7 +11,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define JAAS "sasl.jaas.config"
 
@@ -27,6 +30,17 @@ static bool ends_with(const char *text, const char *end)
     return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
 }
 
+static bool handles_records(const struct stele_cli *cli)
+{
+    return strcmp(cli->command->name, "produce") == 0 || strcmp(cli->command->name, "consume") == 0;
+}
+
+static bool is_secret(const char *name)
+{
+    return ends_with(name, "password") || strcmp(name, JAAS) == 0 || strcmp(name, "ssl.keystore.key") == 0 ||
+           strcmp(name, "ssl.key.pem") == 0;
+}
+
 static void find_file(const char *name, char out_path[PATH_MAX])
 {
     const char *base = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
@@ -39,7 +53,7 @@ static void find_file(const char *name, char out_path[PATH_MAX])
 }
 
 /* A relative file name is taken from the profile's directory. NULL: no room. */
-static const char *keep_value(const char *path, const char *name, const char *value)
+static char *keep_value(const char *path, const char *name, const char *value)
 {
     const char *slash = strrchr(path, '/');
     const bool is_file = ends_with(name, ".location") || ends_with(name, ".file");
@@ -57,13 +71,15 @@ static const char *keep_value(const char *path, const char *name, const char *va
     return kept;
 }
 
-/* These three return why the property is not taken, or NULL. */
+/* These return why the property is not taken, or NULL. */
 
 static const char *add_property(struct stele_cli *cli, const char *path, const char *name, const char *value)
 {
-    const char *kept = keep_value(path, name, value);
+    char *kept = keep_value(path, name, value);
     if (kept == NULL || cli->property_count == STELE_CLI_LIST_MAX)
         return too_many;
+    if (strcmp(name, "ssl.enabled.protocols") == 0)
+        stele_foreign_tls_versions(kept);
     cli->properties[cli->property_count++] = (struct stele_cli_property){.name = name, .value = kept};
     return NULL;
 }
@@ -77,24 +93,55 @@ static const char *take_jaas(struct stele_cli *cli, const char *path, const char
     return problem != NULL ? problem : add_property(cli, path, STELE_PASSWORD_SETTING, credentials.password);
 }
 
-static const char *take_property(struct stele_cli *cli, const char *path, const struct stele_property *property,
-                                 const char **out_bootstrap)
+/* The library reads files, so the text goes into one that exists only in this process's memory, until its end. */
+static const char *take_pem(struct stele_cli *cli, const char *path, const char *name, const char *text)
+{
+    char pem[2 * STELE_PROPERTY_VALUE_BYTES], location[32];
+    if (!stele_foreign_pem(text, pem, sizeof(pem)))
+        return "the value must be PEM text from -----BEGIN to -----END; end each line but the last with a backslash";
+    const int fd = memfd_create(name, MFD_CLOEXEC);
+    if (fd < 0 || write(fd, pem, strlen(pem)) != (ssize_t)strlen(pem))
+        return "cannot keep the text in memory; put it into a file, and name that in ssl.*.location";
+    (void)snprintf(location, sizeof(location), "/proc/self/fd/%d", fd);
+    return add_property(cli, path, name, location);
+}
+
+static const char *take_named(struct stele_cli *cli, const char *path, const char *name, const char *value,
+                              const char **out_bootstrap)
 {
     int count = 0;
     const struct stele_setting_row *rows = stele_client__setting_rows(&count);
+    if (strcmp(name, JAAS) == 0)
+        return take_jaas(cli, path, value);
+    if (strcmp(name, "bootstrap.servers") == 0) {
+        char *list = keep_value(path, name, value);
+        if (list == NULL)
+            return too_many;
+        stele_foreign_addresses(list);
+        *out_bootstrap = list;
+        return NULL;
+    }
+    const struct stele_setting_row *row = stele_settings_find(rows, count, name, false, NULL);
+    return row != NULL ? add_property(cli, path, row->name, value) : "not a client property; stele -X list shows them";
+}
+
+static const char *take_property(struct stele_cli *cli, const char *path, const struct stele_property *property,
+                                 const char **out_bootstrap)
+{
     if (property->fault != NULL)
         return property->fault;
+    const struct stele_foreign_property *foreign = stele_foreign_property_find(property->name, property->value);
+    if (foreign != NULL && foreign->use == STELE_FOREIGN_IGNORED) {
+        if (foreign->text != NULL && handles_records(cli))
+            (void)stele_cli_fail(cli, STELE_CLI_FAILED, "warning: %s:%d: %s is ignored: %s", path, property->line,
+                                 property->name, foreign->text);
+        return NULL;
+    }
     if (property->drops_a_backslash)
         return "a backslash before a letter or digit would be dropped: double it to keep it";
-    if (strcmp(property->name, JAAS) == 0)
-        return take_jaas(cli, path, property->value);
-    if (strcmp(property->name, "bootstrap.servers") == 0) {
-        *out_bootstrap = keep_value(path, property->name, property->value);
-        return *out_bootstrap != NULL ? NULL : too_many;
-    }
-    const struct stele_setting_row *row = stele_settings_find(rows, count, property->name, false, NULL);
-    return row != NULL ? add_property(cli, path, row->name, property->value)
-                       : "not a client property; stele -X list shows them";
+    if (foreign == NULL || foreign->use == STELE_FOREIGN_RENAMED)
+        return take_named(cli, path, foreign != NULL ? foreign->text : property->name, property->value, out_bootstrap);
+    return foreign->use == STELE_FOREIGN_PEM ? take_pem(cli, path, foreign->text, property->value) : foreign->text;
 }
 
 static int take_properties(struct stele_cli *cli, const char *path, const char *text, size_t bytes, bool is_private)
@@ -111,7 +158,7 @@ static int take_properties(struct stele_cli *cli, const char *path, const char *
         if (problem != NULL)
             status = stele_cli_fail(cli, STELE_CLI_FAILED, "%s:%d: %s%s%s", path, property.line,
                                     shows_name ? property.name : "", shows_name ? ": " : "", problem);
-        else if (!is_private && (ends_with(property.name, "password") || strcmp(property.name, JAAS) == 0))
+        else if (!is_private && is_secret(property.name))
             (void)stele_cli_fail(cli, STELE_CLI_FAILED,
                                  "warning: other users can read the password in %s; run: chmod 600 %s", path, path);
     }

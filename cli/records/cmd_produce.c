@@ -339,7 +339,7 @@ static const struct stele_cli_option options[] = {
      .value = "text|json",
      .kind = STELE_CLI_CHOICE,
      .at = offsetof(struct produce, format),
-     .help = "json reads the output of 'stele consume -o json' (text)"},
+     .help = "json reads the output of 'stele consume -o json' or 'kcat -J' (text)"},
     {.name = "--repartition",
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct produce, repartitions),
@@ -375,7 +375,7 @@ const struct stele_cli_command stele_cmd_produce = {
         "\\0 \\\\ and \\xHH.\n\n"
         "As in kcat, each FILE argument is sent whole, as one record; - is standard input.\n\n"
         "With --input json each line is an object with a value and, optionally, a key, headers, a timestamp and a "
-        "partition. -p and --timestamp override the input.\n\n"
+        "partition. A value that is a JSON object is sent as it is written. -p and --timestamp override the input.\n\n"
         "At the first record that fails, and at SIGINT or SIGTERM, it stops and reports which lines were stored.",
     .options = options,
     .line_bytes = sizeof(struct produce),

@@ -3,19 +3,23 @@
 #include "base/utf8.h"
 #include "cli/records/input.h"
 
+#include <cjson/cJSON.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum member { KEY, VALUE, INDEX, TOPIC, PARTITION, OFFSET, TIMESTAMP, HEADERS, MEMBER_COUNT };
+enum member { KEY, VALUE, INDEX, TOPIC, PARTITION, OFFSET, TIMESTAMP, HEADERS, TSTYPE, BROKER, MEMBER_COUNT };
 
-static const char *const member_names[MEMBER_COUNT] = {"key",       "value",  "index",     "topic",
-                                                       "partition", "offset", "timestamp", "headers"};
+static const char *const member_names[MEMBER_COUNT] = {"key",    "value",     "index",   "topic",  "partition",
+                                                       "offset", "timestamp", "headers", "tstype", "broker"};
+static const char *const kcat_names[MEMBER_COUNT] = {[VALUE] = "payload", [TIMESTAMP] = "ts"};
 
 struct cursor {
     struct stele_record_parser *parser;
     char *line, *at, *end;
+    bool is_kcat;     /* kcat -J writes binary data into strings as it is; its own members come first */
+    bool has_no_time; /* kcat's tstype is "unknown" */
 };
 
 struct bytes {
@@ -124,7 +128,7 @@ static bool take_string(struct cursor *cursor, struct bytes *out)
             return fail(cursor, "a control character in a string must be escaped");
         size_t bytes =
             byte < 0x80 ? 1 : stele_utf8_next((uint8_t *)cursor->at, (size_t)(cursor->end - cursor->at), &is_valid);
-        if (!is_valid)
+        if (!is_valid && !cursor->is_kcat)
             return fail(cursor, "the string is not UTF-8; convert the file, or put such bytes in key_base64 or "
                                 "value_base64");
         for (; bytes > 0; bytes--)
@@ -169,15 +173,40 @@ static bool decode_base64(struct bytes *inout)
 
 /* Members */
 
+static bool is_text(struct bytes bytes, const char *text)
+{
+    return text != NULL && bytes.at != NULL && strlen(text) == bytes.count && memcmp(text, bytes.at, bytes.count) == 0;
+}
+
+/* An object, a list, a number, true or false, as it is written. cJSON only finds its end. */
+static bool take_json_text(struct cursor *cursor, const char *name, struct bytes *out)
+{
+    /* The record's closing brace must follow. That also keeps cJSON, which may look one byte ahead, inside the line. */
+    const char *end = NULL;
+    cJSON *item = cursor->end - cursor->at < 2
+                      ? NULL
+                      : cJSON_ParseWithLengthOpts(cursor->at, (size_t)(cursor->end - cursor->at - 1), &end, false);
+    const bool is_valid = item != NULL && !cJSON_IsString(item) && !cJSON_IsNull(item);
+    cJSON_Delete(item);
+    if (!is_valid)
+        return fail(cursor, "\"%s\" is not valid JSON that ends on this line; jq -c prints each record on one line",
+                    name);
+    *out = (struct bytes){cursor->at, (size_t)(end - cursor->at)};
+    cursor->at += out->count;
+    return true;
+}
+
 static bool take_bytes(struct cursor *cursor, enum member member, bool is_base64, struct bytes *out)
 {
     const char *name = member_names[member];
     if (take(cursor, "null"))
         return true;
+    if (cursor->at == cursor->end)
+        return fail_syntax(cursor, "");
     if (!take(cursor, "\""))
-        return cursor->at == cursor->end
-                   ? fail_syntax(cursor, "")
-                   : fail(cursor, "\"%s\" must be a string or null; jq's tojson turns other JSON into a string", name);
+        return member <= VALUE && !is_base64
+                   ? take_json_text(cursor, name, out)
+                   : fail(cursor, "\"%s%s\" must be a string or null", name, is_base64 ? "_base64" : "");
     if (!take_string(cursor, out))
         return false;
     if (!is_base64 || decode_base64(out))
@@ -226,10 +255,9 @@ static bool take_name(struct cursor *cursor, bool is_header, struct object *obje
     if (!take_string(cursor, &name))
         return false;
     *out_is_base64 = name.count > 7 && memcmp(name.at + name.count - 7, "_base64", 7) == 0;
-    size_t bytes = name.count - (*out_is_base64 ? 7 : 0);
+    const struct bytes stem = {name.at, name.count - (*out_is_base64 ? 7 : 0)};
     unsigned member = 0;
-    while (member < MEMBER_COUNT &&
-           (strlen(member_names[member]) != bytes || memcmp(member_names[member], name.at, bytes) != 0))
+    while (member < MEMBER_COUNT && !is_text(stem, member_names[member]) && !is_text(name, kcat_names[member]))
         member++;
     bool is_known = member <= VALUE || (member < MEMBER_COUNT && !*out_is_base64 && is_header == (member == INDEX));
     if (is_known && (object->seen & 1U << member) == 0) {
@@ -240,6 +268,9 @@ static bool take_name(struct cursor *cursor, bool is_header, struct object *obje
     cursor->at = name.at - 1;
     if (is_known)
         return fail(cursor, "\"%s\" is given twice", member_names[member]);
+    if (is_text(name, "key_schema_id") || is_text(name, "value_schema_id") || is_text(name, "key_error") ||
+        is_text(name, "payload_error"))
+        return fail(cursor, "kcat has decoded this record, so its bytes are lost; run kcat -J without -s");
     return fail(cursor, "unknown member \"%.*s\"; %s", (int)stele_min_size(name.count, 40), name.at,
                 is_header ? "a header has key and value"
                           : "a record has key, value, headers, timestamp and partition; to send each line as it is, "
@@ -248,46 +279,75 @@ static bool take_name(struct cursor *cursor, bool is_header, struct object *obje
 
 static bool take_object(struct cursor *cursor, bool is_header, struct object *out_object);
 
+static const char header_shapes[] =
+    "\"headers\" must be a list of objects with a key, which is not null, and a value; a "
+    "list of names and values in turn; or an object";
+
+static bool add_header(struct cursor *cursor, const struct object *object)
+{
+    const struct stele_header_in header = {.key = object->key.at,
+                                           .value = object->value.at,
+                                           .key_bytes = (int32_t)object->key.count,
+                                           .value_bytes = (int32_t)object->value.count};
+    if (object->key.at == NULL)
+        return fail(cursor, header_shapes);
+    return stele_record_parser_add_header(cursor->parser, &header) || fail(cursor, "out of memory");
+}
+
+/* "NAME", the separator, and a value. After a colon, a list holds the values of a repeated header. */
+static bool take_header_pair(struct cursor *cursor, const char *separator)
+{
+    struct object object = {0};
+    if (!take(cursor, "\""))
+        return cursor->at == cursor->end ? fail_syntax(cursor, "") : fail(cursor, header_shapes);
+    if (!take_string(cursor, &object.key))
+        return false;
+    if (!take(cursor, separator))
+        return cursor->at == cursor->end ? fail_syntax(cursor, "") : fail(cursor, header_shapes);
+    const bool is_list = separator[0] == ':' && take(cursor, "[");
+    do {
+        object.value = (struct bytes){NULL, 0};
+        if (!take_bytes(cursor, VALUE, false, &object.value) || !add_header(cursor, &object))
+            return false;
+    } while (is_list && take(cursor, ","));
+    return !is_list || take(cursor, "]") || fail_syntax(cursor, "a comma or ]");
+}
+
 static bool take_headers(struct cursor *cursor)
 {
-    static const char shape[] = "\"headers\" must be a list of objects with a key, which is not null, and a value";
     if (take(cursor, "null"))
         return true;
-    if (!take(cursor, "["))
-        return fail(cursor, shape);
-    if (take(cursor, "]"))
+    const bool is_map = take(cursor, "{");
+    const char *closing = is_map ? "}" : "]";
+    if (!is_map && !take(cursor, "["))
+        return fail(cursor, header_shapes);
+    if (take(cursor, closing))
         return true;
     do {
         struct object object = {0};
-        if (!take(cursor, "{"))
-            return cursor->at == cursor->end ? fail_syntax(cursor, "") : fail(cursor, shape);
-        if (!take_object(cursor, true, &object))
+        if (!is_map && take(cursor, "{") ? !take_object(cursor, true, &object) || !add_header(cursor, &object)
+                                         : !take_header_pair(cursor, is_map ? ":" : ","))
             return false;
-        if (object.key.at == NULL)
-            return fail(cursor, shape);
-        const struct stele_header_in header = {.key = object.key.at,
-                                               .value = object.value.at,
-                                               .key_bytes = (int32_t)object.key.count,
-                                               .value_bytes = (int32_t)object.value.count};
-        if (!stele_record_parser_add_header(cursor->parser, &header))
-            return fail(cursor, "out of memory");
     } while (take(cursor, ","));
-    return take(cursor, "]") || fail_syntax(cursor, "a comma or ]");
+    return take(cursor, closing) || fail_syntax(cursor, is_map ? "a comma or }" : "a comma or ]");
 }
 
 static bool take_member(struct cursor *cursor, enum member member, bool is_base64, struct object *object)
 {
     struct stele_record_parser *parser = cursor->parser;
-    struct bytes ignored;
+    struct bytes text = {NULL, 0};
     int64_t number = -1;
     bool is_there = false;
+    cursor->is_kcat = cursor->is_kcat || member == TSTYPE || member == BROKER;
     if (member == HEADERS)
         return take_headers(cursor);
-    if (member == KEY || member == VALUE || member == TOPIC)
-        return take_bytes(cursor, member, is_base64,
-                          member == KEY     ? &object->key
-                          : member == VALUE ? &object->value
-                                            : &ignored);
+    if (member == KEY || member == VALUE)
+        return take_bytes(cursor, member, is_base64, member == KEY ? &object->key : &object->value);
+    if (member == TOPIC || member == TSTYPE) {
+        const bool is_taken = take_bytes(cursor, member, false, &text);
+        cursor->has_no_time = cursor->has_no_time || (member == TSTYPE && is_text(text, "unknown"));
+        return is_taken;
+    }
     if (member == TIMESTAMP)
         return take_integer(cursor, member, &parser->has_timestamp, &parser->record.timestamp);
     if (!take_integer(cursor, member, &is_there, &number))
@@ -330,6 +390,7 @@ bool stele_record_parser_read(struct stele_record_parser *parser, char *line, si
     skip_space(&cursor);
     if (cursor.at != cursor.end)
         return fail(&cursor, "text follows the object; want one JSON object per line");
+    parser->has_timestamp = parser->has_timestamp && !cursor.has_no_time;
     parser->record.key = object.key.at;
     parser->record.key_bytes = (int32_t)object.key.count;
     parser->record.value = object.value.at;

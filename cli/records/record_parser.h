@@ -1,4 +1,4 @@
-/* Reads one line of `stele consume -o json` (json/record.h) back into a record.
+/* Reads one line of `stele consume -o json` (json/record.h) or of `kcat -J` back into a record.
  *
  * cJSON cannot do this exactly: its strings end at a NUL byte, and its numbers are doubles. */
 #ifndef STELE_CLI_RECORD_PARSER_H
@@ -21,7 +21,8 @@ void stele_record_parser_deinit(struct stele_record_parser *parser);
 /** Whether the line has only JSON white space. */
 bool stele_record_parser_is_blank(const char *line, size_t bytes);
 /** Decodes the line in place; `bytes` is at most INT32_MAX. Only "value" is required; "topic", "offset" and a header's
- * "index" are ignored. Unknown and repeated members are errors. False: see `error`. */
+ * "index" are ignored. A key or value that is JSON but no string or null is taken as it is written. Unknown and
+ * repeated members are errors. False: see `error`. */
 bool stele_record_parser_read(struct stele_record_parser *parser, char *line, size_t bytes);
 /** Appends a header to the record; its bytes are borrowed. False: out of memory. */
 bool stele_record_parser_add_header(struct stele_record_parser *parser, const struct stele_header_in *header);

@@ -104,9 +104,44 @@ static void test_a_java_client_properties_file(void **state)
     assert_non_null(strstr(errors, "other users can read the password"));
 }
 
+static void test_properties_of_other_clients(void **state)
+{
+    static const char text[] = "metadata.broker.list=SASL_SSL://a:1 , [::1]:2\n"
+                               "client.dns.lookup=use_all_dns_ips\n"
+                               "key.serializer=org.apache.kafka.common.serialization.StringSerializer\n"
+                               "value.serializer=io.confluent.kafka.serializers.KafkaAvroSerializer\n"
+                               "schema.registry.url=https://registry.example\n"
+                               "compression.codec=lz4\n"
+                               "ssl.enabled.protocols=TLSv1.2,TLSv1.1,TLSv1\n"
+                               "ssl.truststore.certificates=-----BEGIN CERTIFICATE----- \\\n QUJD \\\n REVG\\\n"
+                               "  -----END CERTIFICATE-----\n";
+    char pem[128] = "";
+    (void)state;
+    write_profile(text, 0600);
+    assert_int_equal(take(), STELE_CLI_DONE);
+    assert_string_equal(errors, "");
+    assert_string_equal(cli.bootstrap, "a:1,[::1]:2");
+    assert_string_equal(stele_cli_property(&cli, "compression.type"), "lz4");
+    assert_string_equal(stele_cli_property(&cli, "ssl.enabled.protocols"), "TLSv1.2");
+    FILE *file = fopen(stele_cli_property(&cli, "ssl.ca.location"), "re");
+    assert_non_null(file);
+    assert_true(fread(pem, 1, sizeof(pem) - 1, file) > 0);
+    assert_int_equal(fclose(file), 0);
+    assert_string_equal(pem, "-----BEGIN CERTIFICATE-----\nQUJDREVG\n-----END CERTIFICATE-----\n");
+
+    write_profile(text, 0600);
+    cli.command = &stele_cmd_produce;
+    assert_int_equal(take(), STELE_CLI_DONE);
+    assert_non_null(strstr(errors, ":4: value.serializer is ignored"));
+    assert_null(strstr(errors, "key.serializer"));
+}
+
 static void test_unusable_credentials_are_refused(void **state)
 {
     static const char *const rows[][2] = {
+        {"config.providers=file\nsasl.password=${file:hunter2}", "does not replace"},
+        {"ssl.keystore.key=hunter2", "must be PEM text"},
+        {"enable.ssl.certificate.verification=false", "always verifies"},
         {"sasl.password=hunter2\\cd", "sasl.password: a backslash"},
         {JAAS "username=a password=hunter2", "write it as"},
         {JAAS "username=a password=\"hunter2;", "write it as"},
@@ -129,6 +164,7 @@ int main(void)
         cmocka_unit_test(test_the_command_line_wins_over_the_profile),
         cmocka_unit_test(test_errors_name_every_line_and_no_value),
         cmocka_unit_test(test_a_java_client_properties_file),
+        cmocka_unit_test(test_properties_of_other_clients),
         cmocka_unit_test(test_unusable_credentials_are_refused),
     };
     return cmocka_run_group_tests(tests, begin, end);

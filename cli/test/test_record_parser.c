@@ -45,6 +45,44 @@ static void test_fields(void **state)
     assert_true(!parser.has_timestamp && parser.partition == -1);
 }
 
+static void test_kcat_envelope(void **state)
+{
+    static const char *const lines[] = {
+        "{\"topic\":\"t\",\"partition\":2,\"offset\":7,\"tstype\":\"create\",\"ts\":1798290000000,\"broker\":1,"
+        "\"headers\":[\"h\",\"1\",\"h\",null],\"key\":null,\"payload\":\"\\u0000\xff\xc3\"}",
+        "{\"partition\":2,\"ts\":1798290000000,\"broker\":-1,\"headers\":{\"h\":[\"1\",null]},\"payload\":"
+        "\"\\u0000\xff\xc3\"}",
+        "{\"partition\":2,\"ts\":1798290000000,\"broker\":1,\"headers\":{\"h\":1,\"h\":null},\"payload\":"
+        "\"\\u0000\xff\xc3\"}"};
+    static const char timeless[] = "{\"tstype\":\"unknown\",\"ts\":0,\"payload\":null}";
+    (void)state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(lines); i++) {
+        assert_true(parse(lines[i], strlen(lines[i])));
+        assert_true(parser.has_timestamp && parser.record.timestamp == 1798290000000 && parser.partition == 2);
+        expect_bytes(parser.record.value, parser.record.value_bytes, "\0\xff\xc3", 3);
+        assert_int_equal(parser.record.header_count, 2);
+        expect_bytes(parser.record.headers[0].value, parser.record.headers[0].value_bytes, "1", 1);
+        expect_bytes(parser.record.headers[1].key, parser.record.headers[1].key_bytes, "h", 1);
+        assert_true(parser.record.headers[1].value == NULL && parser.record.key == NULL);
+        for (size_t bytes = 0; bytes < strlen(lines[i]); bytes++)
+            assert_false(parse(lines[i], bytes));
+    }
+    assert_true(parse(timeless, strlen(timeless)));
+    assert_false(parser.has_timestamp);
+}
+
+static void test_json_is_stored_as_it_is_written(void **state)
+{
+#define NESTED "{\"id\":9007199254740993, \"s\":\"}\\\"\\u0000\",\"a\":[1.50,{}]}"
+    static const char line[] = "{\"key\": 42,\"value\":" NESTED "}";
+    (void)state;
+    assert_true(parse(line, strlen(line)));
+    expect_bytes(parser.record.key, parser.record.key_bytes, "42", 2);
+    expect_bytes(parser.record.value, parser.record.value_bytes, NESTED, (int32_t)strlen(NESTED));
+    for (size_t bytes = 0; bytes < strlen(line); bytes++)
+        assert_false(parse(line, bytes));
+}
+
 static void test_truncated_lines_are_refused(void **state)
 {
     (void)state;
@@ -64,7 +102,12 @@ static void test_refusals(void **state)
         {"{\"value\":\"v\",\"value_bytes\":9}", "unknown member"},
         {"{\"value\":\"v\",\"topic_base64\":\"\"}", "unknown member"},
         {"{\"value\":\"v\",\"value_base64\":\"\"}", "\"value\" is given twice"},
-        {"{\"value\":{}}", "must be a string or null"},
+        {"{\"value_base64\":{}}", "must be a string or null"},
+        {"{\"value\":{\"a\":}}", "not valid JSON"},
+        {"{\"value\":{\"a\":1,", "not valid JSON"},
+        {"{\"value\":\"a\",\"payload\":\"b\"}", "given twice"},
+        {"{\"payload\":{},\"value_schema_id\":1}", "without -s"},
+        {"{\"schema\":null,\"payload\":\"b\"}", "unknown member"},
         {"{\"value\":\"v\",}", "a name in double quotes"},
         {"{\"value\":\"v\"}{", "text follows"},
         {"{\"value\":\"\t\"}", "must be escaped"},
@@ -81,7 +124,7 @@ static void test_refusals(void **state)
         {"{\"value\":null,\"timestamp\":1.7e12}", "whole 64-bit number"},
         {"{\"value\":null,\"timestamp\":\"2024\"}", "milliseconds since 1970"},
         {"{\"value\":null,\"partition\":4294967296}", "from 0 to"},
-        {"{\"value\":null,\"headers\":{\"a\":\"b\"}}", "list of objects"},
+        {"{\"value\":null,\"headers\":[\"a\"]}", "names and values in turn"},
         {"{\"value\":null,\"headers\":[{\"key\":null,\"value\":\"\"}]}", "not null"},
         {"{\"value\":null,\"headers\":[{\"headers\":[]}]}", "a header has key and value"},
     };
@@ -94,7 +137,8 @@ static void test_refusals(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_fields),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_fields), cmocka_unit_test(test_kcat_envelope),
+                                       cmocka_unit_test(test_json_is_stored_as_it_is_written),
                                        cmocka_unit_test(test_truncated_lines_are_refused),
                                        cmocka_unit_test(test_refusals)};
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

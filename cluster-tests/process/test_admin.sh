@@ -69,6 +69,19 @@ gives 3 "there is no topic" "$stele" partition elect missing
 json_is 'd["partitions"][0]["begun"] and d["partitions"][0]["error"] is None' "$stele" partition reassign --wait "m/0=$third,$first"
 holds "$well and $at['replicas'] == [$third, $first] and $at['high_watermark'] == 1000" "$stele" topic describe m
 json_is 'd == {"partitions": []}' "$stele" partition reassign
+# Kafka's plan, as a file; in any other place it is refused. A list with CRLF is read as arguments too.
+printf '{"version":1,"partitions":[{"topic":"m","partition":0,"replicas":[%s,%s],"log_dirs":["any","%s"]}]}' "$third" "$second" "$work/data$second" >"$work/plan"
+gives 2 "use --file $work/plan" "$stele" partition reassign "$work/plan"
+gives 2 "add --file -" "$stele" partition reassign <"$work/plan"
+gives 2 "add --file -" "$stele" partition reassign <<<"m/0=1,2"
+[ "$({ "$stele" partition reassign >/dev/null && cat; } <<<"a loop's next line")" = "a loop's next line" ] || die "the listing took its input"
+json_is 'd["partitions"][0]["begun"]' "$stele" partition reassign --wait --file "$work/plan"
+holds "$well and $at['replicas'] == [$third, $second]" "$stele" topic describe m
+gives 0 "" "$stele" partition reassign --cancel --file - <"$work/plan"
+sed -i "s|/data$second|/none|" "$work/plan"
+gives 1 "not moved to its log directory on node $second" "$stele" partition reassign --file "$work/plan"
+gives 0 "warning: m/0 goes from 2 replicas to 1" "$stele" partition reassign --wait "m/0=$third"$'\r' $'\r'
+gives 0 "" "$stele" partition reassign --wait "m/0=$third,$first"
 # Moved under a throttle, which is gone when it is done; one that somebody else set is not overruled.
 gives 2 "needs --wait" "$stele" partition reassign --throttle 1000000 "m/1=1,2"
 gives 2 "not a number of bytes" "$stele" partition reassign --wait --throttle fast "m/1=1,2"

@@ -4,11 +4,13 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum format { PEM, PKCS12_STORE, JKS, DER };
+enum format { PEM, PKCS12_STORE, JKS, JCEKS, DER };
+enum { JKS_BYTES_MAX = 16 << 20 };
 
 const char *stele_tls_last_reason(void)
 {
@@ -22,8 +24,10 @@ static enum format format_of(FILE *file)
     uint8_t head[9] = {0};
     if (pread(fileno(file), head, sizeof(head), 0) <= 0)
         return PEM;
-    if (memcmp(head, "\xfe\xed\xfe\xed", 4) == 0 || memcmp(head, "\xce\xce\xce\xce", 4) == 0)
+    if (memcmp(head, "\xfe\xed\xfe\xed", 4) == 0)
         return JKS;
+    if (memcmp(head, "\xce\xce\xce\xce", 4) == 0)
+        return JCEKS;
     if (head[0] != 0x30)
         return PEM;
     if (memmem(head + 2, sizeof(head) - 2, "\x02\x01\x03", 3) != NULL)
@@ -35,7 +39,7 @@ static enum stele_err check_format(const struct stele_tls_source *source, enum f
 {
     const bool is_trust = source->content == STELE_TLS_TRUSTED;
     const char *path = source->file->path, *stem = is_trust ? "truststore" : "store";
-    if (format == JKS)
+    if (format == JCEKS || (format == JKS && !is_trust))
         return stele_error_set(error, STELE_INVALID_CONFIG,
                                "%s is a JKS store. Use the PKCS12 store or the PEM file that you get when you convert "
                                "it: keytool -importkeystore -srckeystore %.200s -destkeystore %s.p12 -deststoretype "
@@ -111,13 +115,30 @@ static enum stele_err read_pem(const struct stele_tls_source *source, BIO *file,
 
 /* Any format. */
 
-static enum stele_err check_content(const struct stele_tls_source *source, const struct stele_tls_store *store,
-                                    struct stele_error *error)
+static enum stele_err read_jks(const struct stele_tls_source *source, FILE *file, struct stele_tls_store *store,
+                               struct stele_error *error)
+{
+    struct stat status;
+    if (fstat(fileno(file), &status) != 0 || status.st_size > JKS_BYTES_MAX)
+        return stele_error_set(error, STELE_INVALID_CONFIG, "%s: the JKS store %.300s is larger than 16 MiB",
+                               source->setting, source->file->path);
+    uint8_t *bytes = malloc((size_t)status.st_size + 1);
+    if (bytes == NULL)
+        return stele_error_set(error, STELE_NO_MEMORY, "out of memory");
+    const enum stele_err err =
+        stele_tls__read_jks(source, bytes, fread(bytes, 1, (size_t)status.st_size, file), store, error);
+    free(bytes);
+    return err;
+}
+
+static enum stele_err check_content(const struct stele_tls_source *source, enum format format,
+                                    const struct stele_tls_store *store, struct stele_error *error)
 {
     const bool may_append = source->content == STELE_TLS_CHAIN_AND_KEY && !store->is_pkcs12;
     if (source->content != STELE_TLS_KEY && sk_X509_num(store->certificates) == 0)
         return stele_error_set(error, STELE_INVALID_CONFIG, "%s: %.300s contains no certificate%s", source->setting,
-                               source->file->path, store->is_pkcs12 ? "" : " (no line BEGIN CERTIFICATE)");
+                               source->file->path,
+                               store->is_pkcs12 || format == JKS ? "" : " (no line BEGIN CERTIFICATE)");
     if (stele_tls_wants_key(source) && store->key == NULL)
         return stele_error_set(error, STELE_INVALID_CONFIG, "%s: %.300s contains no private key%s", source->setting,
                                source->file->path, may_append ? ": append the key to it, or set ssl.key.location" : "");
@@ -136,12 +157,14 @@ static enum stele_err read_open(const struct stele_tls_source *source, FILE *fil
     store->is_pkcs12 = format == PKCS12_STORE;
     if (input == NULL || store->certificates == NULL)
         err = stele_error_set(error, STELE_NO_MEMORY, "out of memory");
+    else if (format == JKS)
+        err = read_jks(source, file, store, error);
     else if (store->is_pkcs12)
         err = stele_tls__read_pkcs12(source, input, store, error);
     else
         err = read_pem(source, input, store, error);
     BIO_free(input);
-    return err == STELE_OK ? check_content(source, store, error) : err;
+    return err == STELE_OK ? check_content(source, format, store, error) : err;
 }
 
 enum stele_err stele_tls_store_read(const struct stele_tls_source *source, struct stele_tls_store *out_store,

@@ -1,4 +1,4 @@
-/* Reads the certificates and the key of one file: tls_store.c (the format, and PEM) and tls_pkcs12.c. */
+/* Reads the certificates and the key of one file: tls_store.c (the format, and PEM), tls_pkcs12.c and tls_jks.c. */
 #ifndef STELE_HOST_TLS_STORE_H
 #define STELE_HOST_TLS_STORE_H
 
@@ -35,6 +35,11 @@ void stele_tls_store_deinit(struct stele_tls_store *store);
 /** For tls_store.c: adds what the store has of the content, which may be nothing. */
 STELE_MUST_CHECK enum stele_err stele_tls__read_pkcs12(const struct stele_tls_source *source, BIO *file,
                                                        struct stele_tls_store *store, struct stele_error *error);
+
+/** For tls_store.c: adds the trusted certificates of a whole JKS file. */
+STELE_MUST_CHECK enum stele_err stele_tls__read_jks(const struct stele_tls_source *source, const uint8_t *bytes,
+                                                    size_t count, struct stele_tls_store *store,
+                                                    struct stele_error *error);
 
 static inline bool stele_tls_wants_key(const struct stele_tls_source *source)
 {
