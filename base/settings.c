@@ -404,15 +404,15 @@ static enum stele_err check_value(const struct stele_setting_row *row, const cha
                                wanted_text(row, factor));
     if (row->type == STELE_SETTING_INT && (number < row->min || number > row->max))
         return stele_error_set(error, STELE_INVALID_CONFIG,
-                               "%s=%.100s: the value must lie between %lld and %lld%s (given in %s)", name, given,
+                               "%s=%.100s: the value must be between %lld and %lld%s (given in %s)", name, given,
                                (long long)(row->min < 0 ? row->min : row->min / factor), (long long)(row->max / factor),
                                factor == 1 ? unit_text(row->unit) : "", name);
     if (row->type == STELE_SETTING_ENUM && !is_choice(row->choices, text, strlen(text)))
         return stele_error_set(error, STELE_INVALID_CONFIG, "%s=%.100s: the value must be one of %s", name, text,
                                row->choices);
     if (row->type == STELE_SETTING_LIST && !is_list_of_choices(row->choices, text))
-        return stele_error_set(error, STELE_INVALID_CONFIG, "%s=%.100s: the value must be a list of words of %s", name,
-                               text, row->choices);
+        return stele_error_set(error, STELE_INVALID_CONFIG, "%s=%.100s: the value must be a comma-separated list of %s",
+                               name, text, row->choices);
     return STELE_OK;
 }
 

@@ -354,13 +354,71 @@ static void consider(struct nearest *nearest, const char *name, const char *comp
     nearest->distance = distance;
 }
 
+/* The family's command for a verb that other tools use. It is looked up before any similar spelling, so that a guess
+ * that reads, such as "config get", never leads to a command that changes something. NULL: there is none. */
+static const char *command_by_meaning(const char *family, size_t family_bytes, const char *verb)
+{
+    static const struct {
+        const char *guesses, *verbs[5]; /* the first verb that the family has */
+    } meanings[] = {
+        {"ls|list|all", {"list", "status", "describe", "explain"}},
+        {"get|show|info|status|state|health|describe|view|cat|print|read|inspect|check|lag|offsets|members",
+         {"describe", "status", "list", "explain"}},
+        {"rm|del|drop|remove|delete", {"delete", "remove", "unset"}},
+        {"new|make|add|create", {"create", "add", "set"}},
+        {"alter|update|edit", {"alter", "set", "set-password"}},
+        {"reset|seek", {"reset-offsets"}},
+    };
+    for (size_t i = 0; i < STELE_ARRAY_LEN(meanings); i++) {
+        for (const char *const *own = meanings[i].verbs; is_choice(meanings[i].guesses, verb) && *own != NULL; own++) {
+            for (const struct stele_cli_command *const *at = stele_cli_commands; *at != NULL; at++) {
+                if (stele_cli_is_of(*at, family, family_bytes) && strcmp((*at)->name + family_bytes + 1, *own) == 0)
+                    return (*at)->name;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* The family and the verb are compared each on its own: a long family must not make every verb look near. */
+static const char *nearest_in_family(const char *family, const char *verb)
+{
+    struct nearest families = {.wanted = family, .name = ""}, verbs = {.wanted = verb, .name = ""};
+    for (const struct stele_cli_command *const *at = stele_cli_commands; *at != NULL; at++) {
+        char first[NAME_BYTES_MAX];
+        (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn((*at)->name, " "), (*at)->name);
+        if (strchr((*at)->name, ' ') != NULL)
+            consider(&families, (*at)->name, first);
+    }
+    const size_t bytes = strcspn(families.name, " ");
+    for (const struct stele_cli_command *const *at = stele_cli_commands; bytes > 0 && *at != NULL; at++) {
+        if (stele_cli_is_of(*at, families.name, bytes))
+            consider(&verbs, (*at)->name, (*at)->name + bytes + 1);
+    }
+    if (bytes == 0 || (verbs.name[0] != 0 && verbs.distance == 0))
+        return verbs.name;
+    const char *meant = command_by_meaning(families.name, bytes, verb);
+    for (const struct stele_cli_command *const *at = stele_cli_commands; meant == NULL && *at != NULL; at++) {
+        if (stele_cli_is_of(*at, families.name, bytes) && strlen(verb) > 2 &&
+            strncmp((*at)->name + bytes + 1, verb, strlen(verb)) == 0)
+            meant = (*at)->name;
+    }
+    return meant != NULL ? meant : verbs.name;
+}
+
 const char *stele_cli_nearest_command(const char *name)
 {
     struct nearest nearest = {.wanted = name, .name = ""};
+    const char *space = strchr(name, ' ');
+    if (space != NULL) {
+        char family[NAME_BYTES_MAX];
+        (void)snprintf(family, sizeof(family), "%.*s", (int)(space - name), name);
+        return nearest_in_family(family, space + 1);
+    }
     for (const struct stele_cli_command *const *at = stele_cli_commands; *at != NULL; at++) {
         const char *blank = strchr((*at)->name, ' ');
         consider(&nearest, (*at)->name, (*at)->name);
-        if (blank != NULL && strchr(name, ' ') == NULL) /* "create" alone */
+        if (blank != NULL) /* "create" alone */
             consider(&nearest, (*at)->name, blank + 1);
     }
     return nearest.name;

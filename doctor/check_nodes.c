@@ -77,7 +77,12 @@ static void report_starting(struct stele_survey *survey, const struct stele_doct
     struct stele_finding *finding = stele_rule_finding(survey, STELE_CHECK_NODES, "starting", STELE_SEVERITY_WARNING,
                                                        node->id, "Node %d does not serve clients yet", (int)node->id);
     if (node->quorum == NULL) {
-        stele_rule_cause(survey, finding, "It has not joined a cluster. The first start needs every node of --peers.");
+        const char *message = node->hello->message;
+        if (message != NULL && message[0] != 0)
+            stele_rule_cause(survey, finding, "It has not joined a cluster, and reports: %s.", message);
+        else
+            stele_rule_cause(survey, finding,
+                             "It has not joined a cluster. The first start needs every node of --peers.");
         stele_rule_fix(survey, finding, STELE_FIX_ON_NODE, "Start each other node with the same list.",
                        "steled --node ID --peers SAME_LIST USUAL_OPTIONS");
         return;

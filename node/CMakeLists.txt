@@ -67,6 +67,7 @@ stele_module(node
         controller/cordon.c
         controller/log_inquiry.c
         controller/node_watch.c
+        controller/replica_list.c
         controller/topic_make.c
         controller/topic_place.c
         controller/topic_remove.c

@@ -70,22 +70,25 @@ bool stele_node_is_serving(const struct stele_node *node, char out_why[STELE_ERR
         why = "a disk operation has not returned within log.dir.io.timeout.ms";
         break;
     case STELE_PHASE_NEW:
-        why = "it has not begun to start";
+        why = "the node has not started yet";
         break;
     case STELE_PHASE_STARTING:
         if (control->broker.reconcile.opening_count > 0) {
-            (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES, "it starts: %d partitions are still being opened",
+            (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES,
+                           "the node is starting: %d partitions are still being opened",
                            control->broker.reconcile.opening_count);
             return false;
         }
-        why = "it starts: the metadata log is read";
+        if (stele_quorum_awaited_text(&node->context.quorum_loss, out_why))
+            return false;
+        why = "the node is starting: it is loading the metadata log or registering with the controller";
         break;
     case STELE_PHASE_FAILED:
-        why = "it could not start: its log says why";
+        why = "the node could not start; see its log";
         break;
     case STELE_PHASE_STOPPING:
     case STELE_PHASE_STOPPED:
-        why = "it stops";
+        why = "the node is shutting down";
         break;
     }
     (void)snprintf(out_why, STELE_ERROR_TEXT_BYTES, "%s", why);

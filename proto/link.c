@@ -428,6 +428,12 @@ static void on_received(void *arg, size_t count)
     }
     if (link->head_bytes < sizeof(link->head))
         return;
+    if (!link->is_ready && memcmp(link->head, "HTTP/", strlen("HTTP/")) == 0) {
+        drop_link_with(link, STELE_INVALID_REQUEST,
+                       "this is an HTTP port, such as a node's http.listener; use the port of its listeners, by "
+                       "default 7835");
+        return;
+    }
     enum stele_err err =
         stele_frame_header_read(link->head, link->is_ready ? FRAME_BYTES_MAX : SET_UP_FRAME_BYTES_MAX, &header);
     if (err == STELE_OK) {

@@ -151,7 +151,7 @@ static bool take_root(struct stele_plan_file *plan, const cJSON *root)
     const cJSON *list = cJSON_GetObjectItemCaseSensitive(root, "partitions");
     int32_t number = 1;
     if (version != NULL && (!take_id(version, &number) || number != 1))
-        return fail(plan, "\"version\" must be 1");
+        return fail(plan, "\"version\" must be 1, without quotes");
     if (list == NULL && cJSON_HasObjectItem(root, "topics"))
         return fail(plan, "this is a list of topics to move, not a plan; stele cluster rebalance plans the moves");
     if (!cJSON_IsArray(list))
@@ -220,6 +220,7 @@ static const char *decode(const char *bytes, size_t count, FILE *out)
 {
     struct stele_input input = {.mode = STELE_INPUT_LINES};
     enum stele_input_step step = STELE_INPUT_MORE;
+    const bool is_wide = count > 0 && (uint8_t)bytes[0] >= 0xfe;
     while (step != STELE_INPUT_END && input.error == NULL) {
         char *line = NULL;
         size_t size = 0;
@@ -232,13 +233,17 @@ static const char *decode(const char *bytes, size_t count, FILE *out)
         if (room != NULL) {
             size = stele_min_size(size, count);
             memcpy(room, bytes, size);
+            for (size_t i = 0; i < size && !is_wide; i++) { /* a CR alone ends a line too */
+                if (bytes[i] == '\r' && (i + 1 == count || bytes[i + 1] != '\n'))
+                    room[i] = '\n';
+            }
             stele_input_filled(&input, size);
             bytes += size;
             count -= size;
         }
     }
     stele_input_deinit(&input);
-    return input.error != NULL ? "the text is not valid UTF-16, or memory ran out" : NULL;
+    return input.error != NULL ? "cannot decode the text; save it as UTF-8" : NULL;
 }
 
 static bool read_text(struct stele_plan_file *plan, char *text, bool needs_replicas)
@@ -248,7 +253,8 @@ static bool read_text(struct stele_plan_file *plan, char *text, bool needs_repli
         strstr(text, "Proposed partition reassignment") != NULL)
         return fail(plan, "this is the whole output of kafka-reassign-partitions; keep only the JSON of the current "
                           "or of the proposed assignment");
-    if (!(first == '{' || first == '[' ? read_json(plan, text) : read_list(plan, text, needs_replicas)))
+    const bool is_json = first == '{' || first == '[' || strstr(text, "\"partitions\"") != NULL;
+    if (!(is_json ? read_json(plan, text) : read_list(plan, text, needs_replicas)))
         return false;
     return plan->count > 0 ? check_repeats(plan) : fail(plan, "the plan names no partition");
 }

@@ -6,14 +6,19 @@
 #include "cli/common/quorum_warning.h"
 #include "client/admin_internal.h"
 #include "host/net/tcp.h"
+#include "host/system/clock.h"
 
 #include <stdio.h>
 #include <string.h>
+
+/* A node that a script has just started needs this long at most to listen. */
+enum { QUIET_US = 700000 };
 
 /* A process runs one command. */
 static struct {
     const struct stele_cli *cli;
     size_t failures_left; /* until the warning; 0 after it, or once a node has responded */
+    int64_t quiet_until_us;
     char node_address[STELE_ADDRESS_BYTES];
 } state;
 
@@ -107,17 +112,27 @@ static void on_link_change(struct stele_link *link, enum stele_err err)
 {
     if (err == STELE_OK)
         state.failures_left = 0;
-    if (err != STELE_UNREACHABLE || state.failures_left == 0 || --state.failures_left > 0)
+    const bool is_wrong_port = err == STELE_INVALID_REQUEST;
+    if ((err != STELE_UNREACHABLE && !is_wrong_port) || state.failures_left == 0)
         return;
-    (void)stele_cli_fail(state.cli, STELE_CLI_UNREACHABLE, "cannot connect to %s: %s; retrying for %g s",
-                         state.cli->bootstrap, stele_tcp_last_failure(link->group->net),
-                         (double)link->group->request_timeout_ms / 1000);
+    state.failures_left -= state.failures_left > 1;
+    if (!is_wrong_port && (state.failures_left > 1 || stele_clock_mono_us() < state.quiet_until_us))
+        return;
+    const double seconds = (double)link->group->request_timeout_ms / 1000;
+    state.failures_left = 0;
+    if (is_wrong_port)
+        (void)stele_cli_fail(state.cli, STELE_CLI_UNREACHABLE, "cannot use %s; retrying for %g s", link->group->trouble,
+                             seconds);
+    else
+        (void)stele_cli_fail(state.cli, STELE_CLI_UNREACHABLE, "cannot connect to %s: %s; retrying for %g s",
+                             state.cli->bootstrap, stele_tcp_last_failure(link->group->net), seconds);
 }
 
 static void watch_bootstrap(const struct stele_cli *cli, struct stele_client *client)
 {
     state.cli = cli;
-    state.failures_left = 1;
+    state.quiet_until_us = stele_clock_mono_us() + QUIET_US;
+    state.failures_left = 2; /* one more than there are addresses */
     for (const char *at = cli->bootstrap; *at != 0; at++)
         state.failures_left += *at == ',';
     client->any.links[STELE_FOR_CONTROL].changed = on_link_change;

@@ -441,7 +441,7 @@ static void show_progress(void *arg, const char *path, const struct stele_verify
     if (!stele_progress_is_due(&dump->progress))
         return;
     stele_format_size(so_far->bytes, size);
-    stele_progress_show(&dump->progress, "%lld files, %s, %lld records, %lld damages; in %s", (long long)so_far->files,
+    stele_progress_show(&dump->progress, "%lld files, %s, %lld records, %lld errors; in %s", (long long)so_far->files,
                         size, (long long)so_far->records, (long long)so_far->damages, path);
 }
 
@@ -465,7 +465,7 @@ static void verify_path(struct dump *dump, const char *path)
     }
     stele_format_line(
         stdout,
-        "%s: %lld files, %lld bytes, %lld batches, %lld records, %lld index entries; %lld damages, %lld leftovers",
+        "%s: %lld files, %lld bytes, %lld batches, %lld records, %lld index entries; %lld errors, %lld leftover files",
         path, (long long)report.files, (long long)report.bytes, (long long)report.batches, (long long)report.records,
         (long long)report.index_entries, (long long)report.damages, (long long)report.crash_leftovers);
 }

@@ -96,7 +96,10 @@ static void put_totals(FILE *out, const struct stele_report *report)
     else
         fprintf(out, "%lld critical, %lld warning%s", (long long)counts[STELE_SEVERITY_CRITICAL],
                 (long long)counts[STELE_SEVERITY_WARNING], plural(counts[STELE_SEVERITY_WARNING]));
-    if (report->nodes > 0)
+    if (report->nodes > 0 && report->cluster_id == NULL)
+        fprintf(out, ": checked %lld node%s of a cluster that has not formed yet", (long long)report->nodes_responding,
+                plural(report->nodes_responding));
+    else if (report->nodes > 0)
         fprintf(out, ": checked %lld of %lld node%s, %lld partition%s and %lld group%s",
                 (long long)report->nodes_responding, (long long)report->nodes, plural(report->nodes),
                 (long long)report->partitions, plural(report->partitions), (long long)report->groups,

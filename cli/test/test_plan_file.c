@@ -51,6 +51,8 @@ static void test_refusals(void **state)
         {"a/0=1, 2", "a/0=1,: want"},
         {"a/0=1 b/0=1 a/0=2", "a/0 is named twice"},
         {"{\n\"partitions\":[,]}", "line 2: invalid JSON"},
+        {"// note\n" PLAN(""), "line 1: invalid JSON"},
+        {"# note\ra/0=1\ra/0=1\r", "named twice"},
         {PLAN("") PLAN(""), "a plan is one object"},
         {"[{" A0 "}]", "an object with a list"},
         {"{\"version\":2,\"partitions\":[]}", "must be 1"},

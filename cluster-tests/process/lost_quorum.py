@@ -1,6 +1,7 @@
 """Every place that reports a lost quorum."""
 
 import socket
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import wire
@@ -85,5 +86,35 @@ def a_waiting_node_answers_a_fetch_of_the_metadata_log(cluster: Cluster) -> None
     node.stop()
 
 
+def a_first_start_names_the_missing_peer(cluster: Cluster) -> None:
+    waiting = "this node is waiting for node 3, because"
+    for node in (cluster[1], cluster[2]):
+        node.start(wait=False)
+    for node in (cluster[1], cluster[2]):
+        wait_for(f"/readyz of {node}", lambda node=node: waiting in node.get("/readyz")[1])
+    report = " ".join(cluster.stele("doctor", via=f"{cluster[1].address},{cluster[2].address}", check=False).stdout.split())
+    assert waiting in report and "2 nodes of a cluster that has not formed" in report, report
+    assert "cluster not formed yet: node 1 waits" in cluster[1].log_text()
+
+    wrong_port = cluster.command("topic", "list", "-X", "request.timeout.ms=3600000", via=cluster[1].http_address)
+    command = cluster.spawn(wrong_port, stderr=subprocess.PIPE, text=True)
+    assert "this is an HTTP port" in command.stderr.readline()
+    command.kill()
+
+    cluster[3].start()
+    new = cluster.add_node()
+    new.start()
+    assert "run stele quorum add" in new.log_text()
+
+    # A readmission that comes too early waits for the node.
+    voter = next(node for node in cluster.others(cluster.controller()) if node is not new)
+    voter.kill()
+    voter.wipe()
+    early = cluster.spawn(cluster.command("quorum", "readmit", voter.id, "-X", "request.timeout.ms=60000"))
+    voter.start()
+    assert early.wait(90) == 0
+
+
 run_test(dead_and_frozen_voters, restart_without_a_quorum)
 run_test(a_waiting_node_answers_a_fetch_of_the_metadata_log, start=False)
+run_test(a_first_start_names_the_missing_peer, start=False)

@@ -100,7 +100,7 @@ def restart_add_and_remove(cluster: Cluster) -> None:
     with procedure(cluster, "Restarting a node") as steps:
         steps.stop(cluster[3])
         steps.start(cluster[3])
-        steps.until_silent("stele topic describe --ailing")
+        steps.until_silent("stele topic describe --unhealthy")
     with procedure(cluster, "Moving a node to another address") as steps:
         steps.stop(cluster[3])
         cluster.move(cluster[3])

@@ -62,9 +62,10 @@ was_read() { "$stele" -b "127.0.0.1:${ports[$(($1 - 1))]}" node status --metrics
 before=$(was_read "$second") led=$(was_read "$first") # who reads in the follower's rack reads from the follower
 [ "$("$stele" consume m -p 0 --rack "r$second" --to end | wc -l)" = 1000 ] || die "not all was read from the follower"
 [ "$(was_read "$second")" -gt "$before" ] && [ "$(was_read "$first")" = "$led" ] || die "node $first was read from, not node $second"
-gives 1 "registered" "$stele" partition reassign "m/0=9"
+gives 1 "node 9 is not registered" "$stele" partition reassign "m/0=1,9"
+gives 1 "node 1 is listed twice" "$stele" partition reassign "m/0=1,1,2"
 gives 3 "m/9: there is no such partition" "$stele" partition reassign "m/9=1"
-gives 3 "not being exchanged" "$stele" partition reassign --cancel m/0
+gives 3 "no reassignment is in progress" "$stele" partition reassign --cancel m/0
 gives 3 "there is no topic" "$stele" partition elect missing
 json_is 'd["partitions"][0]["begun"] and d["partitions"][0]["error"] is None' "$stele" partition reassign --wait "m/0=$third,$first"
 holds "$well and $at['replicas'] == [$third, $first] and $at['high_watermark'] == 1000" "$stele" topic describe m
@@ -109,7 +110,7 @@ holds "$at['isr'] == [$third]" "$stele" topic describe m
 seq 10 | "$stele" produce m -p 0 || die "produce to one replica"
 end "$third" KILL # the last that has everything
 begin "$first"; ready "$first"
-holds "$at['leader'] is None and $at['error']" "$stele" topic describe --ailing m
+holds "$at['leader'] is None and $at['error']" "$stele" topic describe --unhealthy m
 gives 1 "m/0: " "$stele" partition elect m/0
 json_is "d['partitions'][0]['leader'] == $first and d['partitions'][0]['elected'] and '$third' in d['partitions'][0]['note']" "$stele" partition elect --unclean m/0
 holds "$at['leader'] == $first and $at['high_watermark'] == 1000" "$stele" topic describe m
@@ -141,10 +142,13 @@ gives 3 "is not a voter" "$stele" quorum remove "$other"
 gives 0 "" "$stele" quorum add "$other"
 holds "$(roles voter)" "$stele" quorum status
 gives 4 "already a voter" "$stele" quorum add "$other"
+gives 4 "already a voter" "$stele" quorum readmit "$other"
 end "$other" KILL
 rm -rf "$work/data$other"
 begin "$other"; ready "$other"
 holds '[m["role"] for m in d["members"] if m["node"] == '"$other"'] == ["voter", "observer"]' "$stele" quorum status # the old disk and the new one
+gives 1 "run stele quorum readmit" "$stele" quorum add "$other"
+grep -q "run stele quorum readmit" "$work/log$other" || die "the log does not name the command"
 deadline=$((SECONDS + 60)) # it has to have caught up first
 until "$stele" quorum readmit "$other" -o json >"$work/json" 2>"$work/errors"; do [ $SECONDS -lt $deadline ] || { cat "$work/errors"; die "no readmission"; }; done
 [ "$(of 'd["readmitted"]')" = True ] || die "quorum readmit"

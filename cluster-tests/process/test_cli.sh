@@ -215,7 +215,7 @@ gives 2 "name the partitions, or give --all" "$stele" partition elect --unclean 
 gives 2 "want TOPIC or TOPIC/PARTITION" "$stele" partition elect orders/x
 gives 2 "want TOPIC/PARTITION=DIRECTORY" "$stele" partition move orders/0=
 gives 2 "--wait needs TOPIC/PARTITION=DIRECTORY" "$stele" partition move --wait
-gives 1 "none of log.dirs" "$stele" partition move orders/0=/nowhere
+gives 1 "not in this node's log.dirs" "$stele" partition move orders/0=/nowhere
 json 'd["partitions"][0]["begun"]' "$stele" partition move "orders/0=$work/data"
 json 'd["moves"] == []' "$stele" partition move
 json 'len(d["replicas"]) == 4 and all(r["state"] == "online" and r["directory"].endswith("/data") for r in d["replicas"])' "$stele" node replicas orders
@@ -223,15 +223,20 @@ gives 2 "is not a valid NODE" "$stele" node unregister x
 gives 2 "is not a node id" "$stele" quorum add -1
 gives 1 "is not a directory id" "$stele" quorum add 1 --directory-id nonsense
 gives 2 "want a number from" "$stele" topic create x -p +3
-gives 5 "is steled running" "$stele" -b 127.0.0.1:1 topic list -X request.timeout.ms=300
+# A port that is bound but does not listen refuses connections, until this script ends and closes the input.
+coproc holder { python3 -c 'import socket, sys; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1], flush=True); sys.stdin.read()'; }
+read -r closed_port <&"${holder[0]}"
+closed=127.0.0.1:$closed_port
+gives 5 "is steled running" "$stele" -b "$closed" topic list -X request.timeout.ms=300
+! grep -q "cannot connect" "$work/errors" || die "warns before a node that was just started can listen"
 # A refused connection is reported long before the timeout, unless another bootstrap node responds.
 mkfifo "$work/refused"
-"$stele" -b 127.0.0.1:1 topic list -Xrequest.timeout.ms=3600000 2>"$work/refused" & waiting=$!
+"$stele" -b "$closed" topic list -Xrequest.timeout.ms=3600000 2>"$work/refused" & waiting=$!
 read -r -t 120 first <"$work/refused" || true
 kill "$waiting"
-[[ $first = *"cannot connect to 127.0.0.1:1: Connection refused; retrying"* ]] || die "a refused connection: $first"
-gives 0 "" "$stele" --bootstrap-server "127.0.0.1:1,$address" topic list
-gives 0 "" "$stele" -b 127.0.0.1:1 topic list -X "bootstrap.servers=$address"
+[[ $first = *"cannot connect to $closed: Connection refused; retrying"* ]] || die "a refused connection: $first"
+gives 0 "" "$stele" --bootstrap-server "$closed,$address" topic list
+gives 0 "" "$stele" -b "$closed" topic list -X "bootstrap.servers=$address"
 gives 2 "is not a client property" "$stele" topic list -X linger=1
 gives 2 "linger.ms" "$stele" topic list -X linger.ms=soon
 "$stele" produce -X list | grep >/dev/null '^linger.ms ' || die "-X list"

@@ -38,7 +38,7 @@ other() { local now; now=$(where "$1"); [ "$now" = "$work/a$1" ] && echo "$work/
 # What is wrong is said.
 gives 2 "want TOPIC/PARTITION=DIRECTORY" "$stele" partition move t=/x
 gives 2 "--wait needs TOPIC/PARTITION=DIRECTORY" "$stele" partition move --wait
-gives 1 "none of log.dirs" "$stele" partition move -n 1 t/0=/nowhere
+gives 1 "not in this node's log.dirs" "$stele" partition move -n 1 t/0=/nowhere
 gives 3 "" "$stele" partition move -n 1 "u/0=$work/a1"
 gives 3 "there is no node 9" "$stele" partition move -n 9 "t/0=$work/a1"
 

@@ -76,7 +76,7 @@ def gone(got):
 # A long verification: the directory as often as it takes.
 for times in (20, 80, 320, 1280):
     code, got, out = run(["dump", "--verify"] + [work + "/data-ä"] * times)
-    assert code == 0 and out.count(b" 0 damages") == times, (code, out[-300:])
+    assert code == 0 and out.count(b" 0 errors") == times, (code, out[-300:])
     if lines(got):
         break
 shown = lines(got)

@@ -13,6 +13,7 @@ from pathlib import Path
 import confluent_kafka as kafka
 
 from harness import Cluster, run_test, wait_for
+from harness.common import require_programs
 
 FAILED, USAGE, MISSING = 1, 2, 3
 PIPES = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
@@ -43,6 +44,7 @@ def member(name, data):
 
 
 def json_round_trip(cluster):
+    require_programs("kcat")
     dice = random.Random(1)
     texts = [b"", b"\0", b"a\0b", b"\xff\0", b'\r\n"\\', "\ufeffä\x9b\x7f\u2028😀".encode(), b"\xed\xa0\x80", b"null"]
     times = [-1, 0, -(2**62) - 1, 2**63 - 1, 2**53 + 1, 1700000000123]
@@ -65,12 +67,21 @@ def json_round_trip(cluster):
     for partition in range(3):
         assert read(cluster, f"copy/{partition}", "-o", "json") == b"".join(lines[partition::3])
 
+    for topic in ("by-kcat", "from-kcat"):
+        cluster.create_topic(topic)
+    kcat = ["kcat", "-q", "-b", cluster.bootstrap, "-t", "by-kcat"]
+    subprocess.run([*kcat, "-P", "-K:", "-Ha=1", "-Ha", "-Z"], input=b'k:"\xff\x01\xc3\n\xc3\xa4:\n', check=True, timeout=120)
+    envelopes = subprocess.run([*kcat, "-C", "-e", "-J"], capture_output=True, check=True, timeout=120).stdout
+    run(cluster, "produce", "from-kcat", "--input=json", stdin=envelopes)
+    copied = [record | {"topic": "by-kcat"} for record in records(cluster, "from-kcat")]
+    assert len(copied) == 2 and copied == records(cluster, "by-kcat"), envelopes
+
     cluster.create_topic("narrow")
     dump = b'{"value":"a","partition":0,"timestamp":5}\r\n\r\n{"value":"b","partition":2}\n'
     said = run(cluster, "produce", "narrow", "--input=json", stdin=dump, code=MISSING).stderr
     assert b"line 3: topic 'narrow' has partitions 0 to 0, not 2; --repartition" in said
     run(cluster, "produce", "narrow", "--input=json", "--repartition", "--timestamp", 9, "-Hh=v", stdin=dump)
-    said = run(cluster, "produce", "narrow", "--input=json", stdin=b'{"value":"c"}\n{"value":1}\n', code=FAILED).stderr
+    said = run(cluster, "produce", "narrow", "--input=json", stdin=b'{"value":"c"}\n{"value":x}\n', code=FAILED).stderr
     assert b"line 2: column 10" in said and b": stored: line 1\n" in said
     assert read(cluster, "narrow", "-f", "%s %h;") == b"a ;a h=v;b h=v;c ;"
     assert [record["timestamp"] for record in records(cluster, "narrow")[:3]] == [5, 9, 9]

@@ -245,6 +245,8 @@ static void conn_received(void *arg, size_t count)
     conn->got += count;
     if (stele_frame_is_tls((const uint8_t *)conn->bytes, conn->got))
         answer_text(conn, 400, "this port does not use TLS: use http://, or set http.ssl.enable=true");
+    else if (conn->got > 0 && conn->bytes[0] == 0) /* the length of a frame, of Kafka's protocol or the native one */
+        answer_text(conn, 400, "this is the HTTP port (http.listener); clients connect to one of listeners");
     else if (stele_http_head_read(conn->bytes, conn->got, &head))
         dispatch(conn, &head);
     else if (conn->got == sizeof(conn->bytes))

@@ -165,13 +165,13 @@ static const char *why(enum stele_err err)
     case STELE_INVALID_REQUEST:
         return "the partition is named twice";
     case STELE_ELECTION_NOT_NEEDED:
-        return "it has the leader that it should have";
+        return "no election is needed";
     case STELE_PREFERRED_LEADER_NOT_AVAILABLE:
-        return "its first replica is not in sync, or not there";
+        return "the preferred leader is offline or not in the ISR";
     case STELE_ELIGIBLE_LEADERS_NOT_AVAILABLE:
-        return "no replica that is there has said what it holds";
+        return "no online replica has reported its log";
     case STELE_REQUEST_TIMED_OUT:
-        return "a replica that is there has not said what it holds: try again";
+        return "an online replica has not reported its log yet; try again";
     default:
         return stele_err_text(err);
     }

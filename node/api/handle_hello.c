@@ -31,6 +31,15 @@ static const char *quorum_warning(struct stele_server_call *call)
                : NULL;
 }
 
+static const char *starting_text(struct stele_server_call *call, const char *otherwise)
+{
+    char text[STELE_ERROR_TEXT_BYTES];
+    const char *kept = stele_quorum_awaited_text(&call->shard->node->quorum_loss, text)
+                           ? stele_arena_string(&call->arena, text, strlen(text))
+                           : NULL;
+    return kept != NULL ? kept : otherwise;
+}
+
 void stele_handle_hello(struct stele_server_call *call)
 {
     static const struct stele_api_range all[] = {
@@ -73,8 +82,11 @@ void stele_handle_hello(struct stele_server_call *call)
         call->close_why = "the metadata log's disk hangs";
     } else if (!node->is_ready && request->role != STELE_ROLE_ADMIN) {
         response->err = STELE_BROKER_NOT_AVAILABLE;
-        response->message = "this node is waiting for the rest of its cluster; use another node, or retry later";
+        response->message =
+            starting_text(call, "this node is waiting for the rest of its cluster; use another node, or retry later");
         call->close_why = "clients are not served yet";
+    } else if (!node->is_ready) {
+        response->message = starting_text(call, ""); /* for the doctor */
     }
     stele_server_call_done(call);
 }

@@ -82,7 +82,7 @@ static void ask(struct alter *all, size_t at)
     stele_list_init(&wish->ask.link);
     if (wish->ask.dir < 0) {
         result->err = STELE_LOG_DIR_NOT_FOUND;
-        result->message = "it is none of log.dirs of this node";
+        result->message = "the directory is not in this node's log.dirs";
     } else if (topic == NULL || in->partition < 0 || in->partition >= topic->partition_count) {
         result->err = STELE_UNKNOWN_TOPIC_OR_PARTITION;
     } else {
@@ -129,7 +129,7 @@ void stele_handle_alter_log_dirs(struct stele_server_call *call)
     if (is_other_node(call, request->node_id)) {
         for (size_t i = 0; i < count; i++)
             results[i] = (struct stele_alter_log_dirs_result){.err = STELE_REPLICA_NOT_AVAILABLE,
-                                                              .message = "this is another node",
+                                                              .message = "the request is for another node",
                                                               .topic = request->replicas[i].topic,
                                                               .partition = request->replicas[i].partition};
         altered_home(&all->task);
@@ -267,7 +267,7 @@ void stele_handle_describe_log_dirs(struct stele_server_call *call)
     }
     if (is_other_node(call, call->request.body.describe_log_dirs.node_id)) {
         call->response.body.describe_log_dirs = (struct stele_describe_log_dirs_response){
-            .err = STELE_REPLICA_NOT_AVAILABLE, .message = "this is another node", .node_id = node->node_id};
+            .err = STELE_REPLICA_NOT_AVAILABLE, .message = "the request is for another node", .node_id = node->node_id};
         stele_server_call_done(call);
         return;
     }

@@ -5,7 +5,7 @@
 #include "node/controller/active_partitions.h"
 #include "node/controller/admission.h"
 #include "node/controller/cordon.h"
-#include "replication/placement.h"
+#include "node/controller/replica_list.h"
 
 #include <string.h>
 
@@ -46,12 +46,14 @@ static const char *why(enum stele_err err, const struct stele_reassigned_partiti
     case STELE_INVALID_REQUEST:
         return "the partition is named twice";
     case STELE_NO_REASSIGNMENT_IN_PROGRESS:
-        return "its replicas are not being exchanged";
+        return "no reassignment is in progress";
     case STELE_INVALID_REPLICA_ASSIGNMENT:
-        return asked->is_cancelled ? "it would leave the partition without enough replicas that have everything: let "
-                                     "it finish, or name other replicas"
-                                   : "replicas are nodes that are registered, none twice, and enough of those that "
-                                     "have everything must stay until the new ones have it too";
+        return asked->is_cancelled
+                   ? "cancelling would leave the committed records on too few in-sync replicas; let the "
+                     "reassignment finish, or name other replicas"
+                   : "too few in-sync replicas would keep the committed records, or the old and new replicas are more "
+                     "than "
+                     "16 together; keep more of the ISR in the list, or let a reassignment in progress finish";
     default:
         return stele_err_text(err);
     }
@@ -83,11 +85,9 @@ static enum stele_err change_one(struct reassign *reassign, const struct stele_r
         return STELE_INVALID_REQUEST;
     if (!asked->is_cancelled && changes_nothing(&partition->state, asked))
         return STELE_OK;
-    if (!asked->is_cancelled && asked->replica_count > STELE_REPLICAS_MAX)
-        return STELE_INVALID_REPLICA_ASSIGNMENT;
     if (!asked->is_cancelled)
-        err = stele_placement_check(reassign->nodes, reassign->node_count, asked->replicas,
-                                    (int32_t)asked->replica_count, &change.target);
+        err = stele_replica_list_check(reassign->nodes, reassign->node_count, asked->replicas, asked->replica_count,
+                                       &change.target, error);
     if (err == STELE_OK)
         err = stele_cordon_check_replicas(turn->active, &change.target, &partition->state.replicas, error);
     if (err == STELE_OK)

@@ -13,7 +13,8 @@ struct stele_voters_call {
     struct stele_services *services;
     struct stele_quorum_input input;
     struct stele_timer timer; /* the next try */
-    int64_t deadline_ms;
+    int64_t arrival_ms, deadline_ms;
+    bool awaits_disk; /* a readmission has seen neither the voter's disk nor another one fetch */
 };
 
 static void home(struct stele_task *task)
@@ -79,9 +80,10 @@ static const char *text_of(enum stele_err err, bool is_written)
                           : "the request was rejected: the node has not registered or has not caught up with the "
                             "metadata log, too few voters are reachable, or another voter change is in progress";
     case STELE_DUPLICATE_VOTER:
-        return "the node is already a voter, with its current directory id";
+        return "the node is already a voter; if its disk was replaced, wait until it prints ready, then run stele "
+               "quorum readmit";
     case STELE_VOTER_NOT_FOUND:
-        return "the node is not a voter, or not with that directory id";
+        return "the node is not a voter, or not with that directory id; stele quorum add makes it one";
     case STELE_INVALID_REQUEST:
         return "cannot remove the last voter, readmit the leader, or have more than 16 voters";
     case STELE_NOT_CONTROLLER:
@@ -94,7 +96,10 @@ static void end(struct stele_voters_call *voters, enum stele_err err, bool is_wr
 {
     if (err == STELE_NOT_LEADER_OR_FOLLOWER)
         err = STELE_NOT_CONTROLLER;
-    answer(voters, err, text_of(err, is_written));
+    answer(voters, err,
+           err == STELE_REQUEST_TIMED_OUT && voters->awaits_disk
+               ? "the node does not fetch the metadata log: start it, wait until it prints ready, then try again"
+               : text_of(err, is_written));
 }
 
 static void try_later(struct stele_voters_call *voters)
@@ -128,6 +133,14 @@ static void fed(struct stele_quorum_input *input, const struct stele_quorum_answ
         end(voters, update->change_err, false);
 }
 
+/* Whether the voter with this disk has shown that it runs since the request arrived. */
+static bool has_fetched(const struct stele_voters_call *voters, int32_t at)
+{
+    const struct stele_quorum *quorum = &voters->services->mlog->quorum;
+    return stele_quorum_voters(quorum)->keys[at].node_id == quorum->self.node_id ||
+           quorum->voters[at].contact_ms > voters->arrival_ms;
+}
+
 static void feed(struct stele_voters_call *voters)
 {
     struct stele_services *services = voters->services;
@@ -144,6 +157,19 @@ static void feed(struct stele_voters_call *voters)
         return;
     }
     enum stele_quorum_change_kind kind = kind_of(voters->call->request.body.alter_voters.change);
+    const struct stele_voters *all = stele_quorum_voters(&services->mlog->quorum);
+    const int32_t at = stele_voters_find_node(all, key.node_id);
+    const bool is_voters_disk = at >= 0 && stele_replica_key_equal(&all->keys[at], &key);
+    if (kind == STELE_QUORUM_ADD_VOTER && at >= 0 && !is_voters_disk) {
+        answer(voters, STELE_INVALID_REQUEST,
+               "the node is listed as a voter with its previous disk, so it cannot vote; run stele quorum readmit");
+        return;
+    }
+    voters->awaits_disk = kind == STELE_QUORUM_READMIT_VOTER && is_voters_disk && !has_fetched(voters, at);
+    if (voters->awaits_disk) {
+        try_later(voters);
+        return;
+    }
     char address[STELE_ADDRESS_BYTES];
     if (kind == STELE_QUORUM_ADD_VOTER && !stele_formation_peer_address(services->formation, key.node_id, address)) {
         try_later(voters); /* it fetches before it registers, and the voters record must hold its address */
@@ -163,8 +189,8 @@ static void arrived(struct stele_task *task)
 {
     struct stele_voters_call *voters = STELE_CONTAINER_OF(task, struct stele_voters_call, task);
     int64_t wait_ms = voters->call->request.body.alter_voters.timeout_ms;
-    voters->deadline_ms = stele_env_mono_ms(voters->services->shard->env) +
-                          (wait_ms > 0 ? stele_min_i64(wait_ms, TIME_OUT_MS_MAX) : TIME_OUT_MS);
+    voters->arrival_ms = stele_env_mono_ms(voters->services->shard->env);
+    voters->deadline_ms = voters->arrival_ms + (wait_ms > 0 ? stele_min_i64(wait_ms, TIME_OUT_MS_MAX) : TIME_OUT_MS);
     feed(voters);
 }
 

@@ -72,10 +72,10 @@ static void answer(struct stele_move_ask *ask, enum stele_err err, const char *m
 static const char *text_of(enum stele_err err)
 {
     if (err == STELE_INVALID_TOPIC_EXCEPTION)
-        return "the topic's name is too long for the directory of a copy (255 bytes)";
+        return "the topic's name is too long for the directory of a future replica (255 bytes)";
     if (err == STELE_KAFKA_STORAGE_ERROR)
         return "the log directory, or the replica, is offline or being repaired; the node's log says why";
-    return err == STELE_BROKER_NOT_AVAILABLE ? "the node stops" : "";
+    return err == STELE_BROKER_NOT_AVAILABLE ? "the node is shutting down" : "";
 }
 
 static void answer_all(struct stele_move *move, enum stele_err err)
@@ -337,7 +337,7 @@ static void made(struct stele_job *done)
     else if (err == STELE_OK && move->mover.is_cancelled)
         err = STELE_REPLICA_NOT_AVAILABLE;
     if (move->err != STELE_OK)
-        stele_broker_look_for_failed(broker, move->err, "the directory of a copy could not be made");
+        stele_broker_look_for_failed(broker, move->err, "the directory of the future replica could not be created");
     if (err == STELE_OK) {
         begin_moving(move);
         return;
@@ -402,7 +402,7 @@ void stele_moves_ask(struct stele_broker *broker, struct stele_move_ask *ask)
     }
     if (local == NULL || local->state != STELE_LOCAL_OPEN ||
         stele_reconcile__wants(&broker->reconcile, &ask->key) == NULL) {
-        answer(ask, STELE_REPLICA_NOT_AVAILABLE, "this node has no replica of it, or not yet");
+        answer(ask, STELE_REPLICA_NOT_AVAILABLE, "this node has no replica of the partition, or has not opened it yet");
         return;
     }
     struct stele_move *move = local->move;

@@ -215,7 +215,7 @@ static void place_done(struct stele_job *job)
     reconcile->has_job = false;
     if (stele_log_dirs_is_offline(broker->node->log_dirs,
                                   0)) /* with the line of who was made while another one was offline */
-        stele_broker_look_for_failed(broker, STELE_IO, "the place of a partition could not be written");
+        stele_broker_look_for_failed(broker, STELE_IO, "a partition's log directory could not be recorded");
     stele_reconcile__open(reconcile);
     stele_node_check_stopped(broker->node);
 }

@@ -501,7 +501,7 @@ void stele_active_nodes_ask(struct stele_active_nodes *nodes, struct stele_node_
     ask->node_epoch = -1;
     if (!nodes->active->node->is_clustered) { /* a node that is alone has no others */
         ask->err = STELE_NOT_CONTROLLER;
-        ask->message = "this node is alone: it was started without --peers";
+        ask->message = "this is a single node: it was started without --peers";
         ask->done(ask);
         return;
     }

@@ -97,9 +97,9 @@ static const char *describe_loss(struct stele_arena *arena, const struct stele_l
             text, sizeof(text), "records from offset %lld up to %lld are lost; those below %lld were committed",
             (long long)lost->from_offset, (long long)lost->to_offset - 1, (long long)lost->committed_to_offset);
     for (int32_t i = 0; i < lost->not_asked.count && at < (int)sizeof(text); i++)
-        at +=
-            snprintf(text + at, sizeof(text) - (size_t)at, "%s%d",
-                     i == 0 ? "; of nodes that did not answer nothing is known: " : ", ", (int)lost->not_asked.ids[i]);
+        at += snprintf(text + at, sizeof(text) - (size_t)at, "%s%d",
+                       i == 0 ? "; more may be lost on the nodes that did not respond: " : ", ",
+                       (int)lost->not_asked.ids[i]);
     const char *kept = stele_arena_string(arena, text, strlen(text));
     return kept != NULL ? kept : "";
 }

@@ -1,6 +1,7 @@
 /* Which nodes get the partitions of a topic: as the request says, or striped over those that are registered. On a node
  * that is alone: itself. */
 #include "node/controller/cordon.h"
+#include "node/controller/replica_list.h"
 #include "node/controller/topic_ops.h"
 #include "node/core/context.h"
 #include "proto/api.h"
@@ -113,13 +114,11 @@ static enum stele_err take_assignment(struct stele_topic_make *make, const struc
                                       const struct stele_assigned_partition *assigned)
 {
     struct stele_node_set replicas;
-    int32_t count = (int32_t)stele_min_i64((int64_t)assigned->replica_count, INT32_MAX);
-    enum stele_err err =
-        stele_placement_check(candidates->nodes, candidates->count, assigned->replicas, count, &replicas);
+    struct stele_error fault;
+    enum stele_err err = stele_replica_list_check(candidates->nodes, candidates->count, assigned->replicas,
+                                                  assigned->replica_count, &replicas, &fault);
     if (err != STELE_OK)
-        return stele_error_set(&make->error, err,
-                               "partition %d: the replicas must be 1 to %d different registered nodes",
-                               (int)assigned->partition, STELE_REPLICAS_MAX);
+        return stele_error_set(&make->error, err, "partition %d: %.200s", (int)assigned->partition, fault.text);
     err = stele_cordon_check_replicas(make->active, &replicas, &(struct stele_node_set){.count = 0}, &make->error);
     if (err != STELE_OK)
         return err;

@@ -32,3 +32,17 @@ bool stele_quorum_loss_text(const struct stele_quorum_loss *loss, int32_t node_i
                        missing > 1 ? "them" : "it");
     return true;
 }
+
+bool stele_quorum_awaited_text(const struct stele_quorum_loss *loss, char out_text[STELE_ERROR_TEXT_BYTES])
+{
+    char ids[STELE_VOTERS_MAX * 13 + 1] = "";
+    const int32_t count = loss->awaited_count;
+    size_t at = 0;
+    for (int32_t i = 0; i < count; i++)
+        at += (size_t)snprintf(ids + at, sizeof(ids) - at, "%s%d", i > 0 ? ", " : "", (int)loss->awaited[i]);
+    if (count > 0)
+        (void)snprintf(out_text, STELE_ERROR_TEXT_BYTES,
+                       "this node is waiting for %s %.200s, because the first start needs every node of --peers",
+                       count > 1 ? "nodes" : "node", ids);
+    return count > 0;
+}

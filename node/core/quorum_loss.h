@@ -17,11 +17,15 @@ struct stele_quorum_loss {
     _Atomic int64_t duration_ms; /* without contact with a leader; 0: no loss is reported */
     _Atomic int32_t voter_count, missing_count;
     _Atomic int32_t missing[STELE_VOTERS_MAX]; /* the ids of the voters that do not respond */
+    /* Until the cluster has formed: the ids of the peers that this node has not reached. */
+    _Atomic int32_t awaited_count, awaited[STELE_VOTERS_MAX];
 };
 
 bool stele_quorum_loss_is_reported(const struct stele_quorum_loss *loss);
 /** Writes the sentence for the log, /readyz and clients. False: no loss is reported, and `out_text` is unchanged. */
 bool stele_quorum_loss_text(const struct stele_quorum_loss *loss, int32_t node_id,
                             char out_text[STELE_ERROR_TEXT_BYTES]);
+/** Writes which peers a first start waits for. False: there are none, and `out_text` is unchanged. */
+bool stele_quorum_awaited_text(const struct stele_quorum_loss *loss, char out_text[STELE_ERROR_TEXT_BYTES]);
 
 #endif

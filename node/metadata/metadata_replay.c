@@ -65,7 +65,7 @@ enum stele_err stele_metadata_replay_batch(struct stele_metadata_replay *replay,
         return err == STELE_NO_MEMORY
                    ? err
                    : stele_metadata_replay_fail(replay, STELE_CORRUPT,
-                                                "a damaged batch: restore the directory from a copy");
+                                                "a corrupt batch: restore the directory from a copy");
     bool is_control = (header.attributes & STELE_BATCH_CONTROL) != 0;
     for (int32_t at = 0; (err = stele_record_next(&walker, &record)) == STELE_OK; at++) {
         replay->offset = record.offset;
@@ -82,7 +82,7 @@ enum stele_err stele_metadata_replay_batch(struct stele_metadata_replay *replay,
     }
     stele_record_walker_deinit(&walker);
     if (err == STELE_INVALID_RECORD)
-        return stele_metadata_replay_fail(replay, STELE_CORRUPT, "a damaged batch: restore the directory from a copy");
+        return stele_metadata_replay_fail(replay, STELE_CORRUPT, "a corrupt batch: restore the directory from a copy");
     if (err != STELE_END)
         return err;
     replay->offset = stele_batch_last_offset(&header) + 1;

@@ -398,7 +398,7 @@ enum stele_err stele_metadata_snapshot_read(struct stele_env *env, const char *p
     stele_metadata_replay_init(&replay, env, image, path, error);
     err = stele_metadata_replay_bytes(&replay, bytes, count, &used);
     if (err == STELE_OK && (used < count || !replay.is_whole))
-        err = stele_metadata_replay_fail(&replay, STELE_CORRUPT, "the snapshot is not whole");
+        err = stele_metadata_replay_fail(&replay, STELE_CORRUPT, "the snapshot is incomplete");
     stele_metadata_replay_deinit(&replay);
     stele_mem_free(env->mem, bytes);
     return err;

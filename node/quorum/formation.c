@@ -110,19 +110,20 @@ static void write_work(struct stele_job *job)
 static const char *stage_text(const struct stele_formation *formation)
 {
     static const char *const texts[] = {[STELE_FORM_EMPTY] = "waits for its peers",
-                                        [STELE_FORM_FORMING] = "has reached all peers and begins to form it",
+                                        [STELE_FORM_FORMING] = "has reached all peers and is forming the cluster",
                                         [STELE_FORM_FORMED] = "is a founding voter"};
     if (formation->file.stage != STELE_FORM_FORMED || formation->file.voters.count > 0)
         return texts[formation->file.stage];
-    return formation->mlog->image.cluster_id != NULL
-               ? "was a single node and is now its only voter: other nodes can join it"
-               : "joins with a new disk, as an observer: it votes once it is readmitted";
+    if (formation->mlog->image.cluster_id != NULL)
+        return "was a single node and is now its only voter: other nodes can join it";
+    return is_listed(formation) ? "joins with a new disk, as an observer; to restore its vote, run stele quorum readmit"
+                                : "joins as an observer; to make it a voter, run stele quorum add";
 }
 
 static void write_done(struct stele_job *job)
 {
     struct stele_formation *formation = STELE_CONTAINER_OF(job, struct stele_formation, job);
-    char id[STELE_UUID_TEXT_BYTES] = "-";
+    char id[STELE_UUID_TEXT_BYTES] = "not formed yet";
     formation->is_writing = false;
     if (formation->job_err != STELE_OK) {
         formation->failed(formation, formation->job_err);
@@ -425,14 +426,32 @@ static void ask(struct stele_formation *formation, struct stele_formation_heard 
     heard->is_asking = stele_peers_call(peer, &heard->call, &request) == STELE_OK;
 }
 
+static bool is_awaited(const struct stele_formation *formation, int index)
+{
+    const int32_t node_id = id_at(formation, index);
+    return (node_id != formation->file.node_id || may_name_another_node(formation)) &&
+           !formation->heard[index].is_heard && stele_peers_find(formation->peers, node_id) != NULL;
+}
+
+/* For /readyz and Hello. */
+static void publish_awaited(const struct stele_formation *formation)
+{
+    struct stele_quorum_loss *loss = &formation->shard->node->quorum_loss;
+    int32_t count = 0;
+    for (int i = 0; i < formation->file.peers.count; i++) {
+        if (is_awaited(formation, i))
+            loss->awaited[count++] = id_at(formation, i);
+    }
+    loss->awaited_count = count;
+}
+
 /* Whom it waits for, and why: without them it waits for ever. */
 static void tell_silent(struct stele_formation *formation)
 {
     for (int i = 0; i < formation->file.peers.count; i++) {
         const struct stele_formation_heard *heard = &formation->heard[i];
         const struct stele_peer *peer = stele_peers_find(formation->peers, id_at(formation, i));
-        if ((id_at(formation, i) == formation->file.node_id && !may_name_another_node(formation)) || heard->is_heard ||
-            peer == NULL)
+        if (!is_awaited(formation, i))
             continue;
         const char *text = heard->is_self
                                ? "this node listens there: in a new cluster, --node is its position in --peers"
@@ -449,6 +468,7 @@ static void round_fired(struct stele_timer *timer)
     struct stele_formation *formation = STELE_CONTAINER_OF(timer, struct stele_formation, timer);
     int64_t now_ms = stele_env_mono_ms(formation->shard->env);
     stele_shard_arm(formation->shard, timer, now_ms + ROUND_MS);
+    publish_awaited(formation);
     if (now_ms >= formation->tell_ms) {
         formation->tell_ms = now_ms + SILENT_AGAIN_MS;
         tell_silent(formation);
@@ -500,6 +520,7 @@ void stele_formation_end(struct stele_formation *formation)
     formation->is_ended = true;
     if (!formation->is_begun)
         return;
+    formation->shard->node->quorum_loss.awaited_count = 0;
     stele_timer_cancel(formation->shard->wheel, &formation->timer);
     cancel_requests(formation);
 }

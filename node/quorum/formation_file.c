@@ -120,7 +120,7 @@ enum stele_err stele_formation_file_read(struct stele_vfs *vfs, struct stele_mem
     stele_mem_free(mem, bytes);
     if (err == STELE_CORRUPT || err == STELE_TOO_LARGE)
         return stele_error_set(error, STELE_CORRUPT,
-                               "%.200s is damaged, so this node does not know which cluster it is of: remove this log "
+                               "%.200s is corrupt, so this node's cluster is unknown: remove this log "
                                "directory and readmit the node",
                                path);
     return err == STELE_OK || err == STELE_NOT_FOUND

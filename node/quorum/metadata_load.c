@@ -35,7 +35,7 @@ static enum stele_err load_batches(struct load *load, struct stele_buf *buf, siz
             break;
         enum stele_err err = stele_metadata_tail_put(&load->begin->tail, buf, buf->bytes + at, (size_t)size);
         if (err == STELE_CORRUPT)
-            return load_failed(load, err, "a damaged batch: restore the directory from a copy");
+            return load_failed(load, err, "a corrupt batch: restore the directory from a copy");
         if (err == STELE_UNSUPPORTED_VERSION)
             return load_failed(load, err, "a record of a newer version of steled: start that version");
         if (err != STELE_OK)
@@ -68,7 +68,7 @@ static enum stele_err load_slice(struct load *load, const struct stele_slice *sl
     if (err == STELE_OK)
         err = load_batches(load, buf, &used);
     if (err == STELE_OK && used == 0)
-        err = load_failed(load, STELE_CORRUPT, "a damaged batch: restore the directory from a copy");
+        err = load_failed(load, STELE_CORRUPT, "a corrupt batch: restore the directory from a copy");
     stele_buf_unref(buf);
     return err;
 }
@@ -88,7 +88,7 @@ static enum stele_err load_log(struct load *load)
         if (err != STELE_OK)
             break;
         if (slice.bytes == 0)
-            err = load_failed(load, STELE_CORRUPT, "a damaged log: restore the directory from a copy");
+            err = load_failed(load, STELE_CORRUPT, "a corrupt log: restore the directory from a copy");
         else
             err = load_slice(load, &slice);
         stele_slice_release(&slice);

@@ -448,7 +448,7 @@ static void test_text(void **state)
     free(parsed);
     stele_node_stop(world->node);
     assert_false(stele_node_is_serving(world->node, why));
-    assert_string_equal(why, "it stops");
+    assert_string_equal(why, "the node is shutting down");
     free(read_text(world));
     node_world_drop(world);
     node_world_free(world);
