@@ -45,6 +45,11 @@ int stele_plan_from_words(const struct stele_cli *cli, const struct stele_cli_wo
         end = stpcpy(stpcpy(end, words->items[i]), "\n");
     const bool is_read = stele_plan_file_read(plan, text, count, needs_replicas);
     free(text);
+    for (size_t i = 0; is_read && !needs_replicas && i < plan->count; i++) {
+        if (plan->entries[i].replica_count > 0)
+            return stele_cli_fail(cli, STELE_CLI_USAGE, "%s/%d: want TOPIC/PARTITION; --cancel takes no nodes",
+                                  plan->entries[i].name.topic, (int)plan->entries[i].name.partition);
+    }
     if (is_read)
         return STELE_CLI_DONE;
     if (strcmp(first, "-") == 0 || access(first, F_OK) == 0)
