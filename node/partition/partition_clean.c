@@ -56,7 +56,7 @@ struct stele_clean_obstacle stele_partition__clean_obstacle(const struct stele_p
     if (partition->mover != NULL)
         return obstacle("moving", "the replica is being moved to another log directory");
     if (partition->owner.holder == STELE_HOLDER_CUT || partition->replica.cut != STELE_CUT_NONE)
-        return obstacle("truncating", "the replica is adjusting its log to the leader's");
+        return obstacle("truncating", "the replica is truncating its log to match the leader's");
     if (!partition->names.are_synced)
         return obstacle_of(STELE_CLEAN_UNFLUSHED);
     /* On a full disk, only cleaning lets the copy go on. Such a pass does not raise the cleaned offset: the log lacks

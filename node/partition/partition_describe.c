@@ -136,16 +136,15 @@ static void describe_step(struct stele_partition *partition, struct stele_descri
 static void describe_closed(struct stele_partition *partition, struct stele_describe_op *describe)
 {
     char text[STELE_ERROR_TEXT_BYTES + 64];
-    const char *why = "the node stops", *error = partition->opening.error.text;
+    const char *why = "the node is shutting down", *error = partition->opening.error.text;
     if (partition->state == STELE_PARTITION_OFFLINE) {
-        (void)snprintf(
-            text, sizeof(text), "it is offline: %s",
-            partition->log == NULL && error[0] != 0 ? error : "a call to its disk failed; the node's log says which");
+        (void)snprintf(text, sizeof(text), "the replica is offline: %s",
+                       partition->log == NULL && error[0] != 0 ? error : "a disk operation failed; see the node's log");
         why = text;
     } else if (partition->state == STELE_PARTITION_QUARANTINED) {
-        why = "it has lost records, and waits for the controller to remove it from the ISR";
+        why = "the replica has lost records, and waits for the controller to remove it from the ISR";
     } else if (partition->state < STELE_PARTITION_OFFLINE) {
-        why = "it is being opened, or waits for room or memory";
+        why = "the replica is being opened, or waits for disk space or memory";
     }
     describe->out->message = stele_arena_string(describe->arena, why, strlen(why));
     if (describe->out->message == NULL)

@@ -351,7 +351,7 @@ static void report_refill(struct stele_partition *partition, enum stele_refill_r
     stele_trace(env, STELE_TRACE_REPLICA_REFILLS, partition->name,
                 reason == STELE_REFILL_TOMBSTONES
                     ? "the leader has removed tombstones that this replica never received"
-                    : "an unclean election may have lost records in favour of which older ones were removed",
+                    : "an unclean election may have lost records whose older versions compaction has removed",
                 stele_log_end_offset(partition->log), partition->replica.leader_id, 0);
 }
 

@@ -58,7 +58,7 @@ static bool falls_short(const struct stele_partition *partition, char cause[CAUS
         (void)snprintf(cause, CAUSE_BYTES, "it ends at offset %lld, and ended at %lld when the node stopped",
                        (long long)end_offset, (long long)expected->end_offset);
     else if (partition->open.is_replicated && was_cut_at_a_hole(partition))
-        (void)snprintf(cause, CAUSE_BYTES, "it was cut at offset %lld, where records were missing or corrupt",
+        (void)snprintf(cause, CAUSE_BYTES, "it was truncated at offset %lld, where records were missing or corrupt",
                        (long long)partition->opening.report.cut_offset);
     else
         return false;
@@ -108,7 +108,7 @@ void stele_integrity_check_opened(struct stele_partition *partition)
 /* It leaves the ISR even if only an index is gone: a leader cannot resume its epoch after its log was closed. */
 void stele_integrity_note_lost_files(struct stele_partition *partition)
 {
-    log_loss(partition, "a file of it was removed, shortened or replaced", "it is opened again");
+    log_loss(partition, "one of its files was removed, shortened or replaced", "it is opened again");
     partition->quarantine.is_incomplete = true;
 }
 

@@ -314,7 +314,7 @@ static void begin_anew(struct stele_mover *mover);
 static void emptied(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
-    if (!is_settled(mover, "its copy could not be emptied"))
+    if (!is_settled(mover, "the future replica could not be emptied"))
         return;
     mover->is_begun = true;
     mover->cut_offset = INT64_MAX;
@@ -336,7 +336,7 @@ static void resumed(struct stele_job *job)
         begin_anew(mover);
         return;
     }
-    if (!is_settled(mover, "its copy could not be opened"))
+    if (!is_settled(mover, "the future replica could not be opened"))
         return;
     if (why_over(mover) != STELE_OK) {
         step(mover);
@@ -363,7 +363,7 @@ static void resumed(struct stele_job *job)
 static void cut(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
-    if (!is_settled(mover, "its copy could not be truncated"))
+    if (!is_settled(mover, "the future replica could not be truncated"))
         return;
     if (mover->cut_offset >= mover->from) /* otherwise there was another one */
         mover->cut_offset = INT64_MAX;
@@ -375,7 +375,7 @@ static void cut(struct stele_job *job)
 static void synced(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
-    if (!is_settled(mover, "its copy could not be synced"))
+    if (!is_settled(mover, "the future replica could not be synced"))
         return;
     mover->synced_end = mover->copy_end;
     mover->unsynced_bytes = 0;
@@ -415,7 +415,7 @@ static void copied(struct stele_job *job)
         mover->job_err = STELE_OK; /* it was cut while it was read */
     if (!mover->is_of_copy && mover->job_err == STELE_CORRUPT_MESSAGE)
         stele_partition_doubt(partition, mover->bad_offset);
-    if (!is_settled(mover, mover->is_of_copy ? "its copy could not be written" : "the log could not be read"))
+    if (!is_settled(mover, mover->is_of_copy ? "the future replica could not be written" : "the log could not be read"))
         return;
     int64_t wait_ms = is_held(mover) ? 0 : delay_ms(mover);
     mover->due_ms = stele_env_mono_ms(partition->shard->env) + wait_ms;
@@ -436,7 +436,7 @@ static bool copy_more(struct stele_mover *mover)
     stele_partition__check_log(partition);
     if (mover->job_err != STELE_OK) {
         stele_slice_release(&mover->slice);
-        (void)is_settled(mover, "a damaged range, or the log could not be read");
+        (void)is_settled(mover, "the log has a corrupt range, or could not be read");
         return true;
     }
     if (mover->slice.bytes == 0)
@@ -456,7 +456,7 @@ static void open_empty_work(struct stele_job *job)
 static void opened_empty(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
-    if (!is_settled(mover, "its copy could not be created"))
+    if (!is_settled(mover, "the future replica could not be created"))
         return;
     mover->copy_end = mover->synced_end = stele_log_end_offset(mover->copy);
     step(mover);
@@ -474,7 +474,7 @@ static void closed(struct stele_job *job)
     struct stele_shard *shard = shard_of(mover);
     if (mover->job_err == STELE_NO_MEMORY)
         mover->job_err = STELE_KAFKA_STORAGE_ERROR; /* half a close is not to be tried again */
-    if (!is_settled(mover, "its copy could not be closed"))
+    if (!is_settled(mover, "the future replica could not be closed"))
         return;
     if (why_over(mover) != STELE_OK) {
         step(mover);
@@ -554,7 +554,7 @@ static void step(struct stele_mover *mover)
     enum stele_err err = why_over(mover);
     if (partition->state == STELE_PARTITION_QUARANTINED)
         stele_trace(partition->shard->env, STELE_TRACE_MOVE_FAILED, partition->name,
-                    "its log is being repaired; request the move again afterwards", err, mover->copy_end, 0);
+                    "the replica is being repaired; request the move again afterwards", err, mover->copy_end, 0);
     if (err != STELE_OK) {
         end(mover, err);
         return;
@@ -685,7 +685,8 @@ static void opened(struct stele_job *job)
         return;
     }
     if (partition->state == STELE_PARTITION_OPEN) {
-        stele_trace(shard->env, STELE_TRACE_LOG_FAILED, partition->name, "a copy that could not be opened", 0, 0, 0);
+        stele_trace(shard->env, STELE_TRACE_LOG_FAILED, partition->name, "a future replica that could not be opened", 0,
+                    0, 0);
         stele_partition_fail(partition);
     }
     end(mover, STELE_OK);

@@ -12,7 +12,7 @@ static enum stele_err trim(struct stele_partition *partition, struct stele_trim_
     struct stele_log *log = partition->log;
     const struct stele_log_config *config = stele_log_config(log);
     if (config->cleanup_compact && !config->cleanup_delete) {
-        trim->message = "cleanup.policy of the topic is compact: only delete lets records be deleted";
+        trim->message = "records cannot be deleted, because the topic's cleanup.policy does not include delete";
         return STELE_POLICY_VIOLATION;
     }
     enum stele_err err = stele_leader_delete_to(&partition->replica.leader, trim->offset, &trim->start_offset);
@@ -30,7 +30,7 @@ static enum stele_err trim(struct stele_partition *partition, struct stele_trim_
 static void trim_fired(struct stele_timer *timer)
 {
     struct stele_trim_op *trim = STELE_CONTAINER_OF(timer, struct stele_trim_op, timer);
-    trim->message = "not every replica has deleted the records yet: they will";
+    trim->message = "not every replica has deleted the records yet; the deletion continues";
     stele_list_remove(&trim->op.link);
     stele_op__finish(&trim->op, STELE_REQUEST_TIMED_OUT);
 }

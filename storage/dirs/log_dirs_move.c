@@ -99,13 +99,13 @@ enum stele_err stele_log_dirs_begin_move(struct stele_log_dirs *dirs, struct ste
     if (err == STELE_OK)
         err = vfs_of(dirs)->ops->mkdir(vfs_of(dirs), path);
     if (err != STELE_OK)
-        return settle(dirs, move->to, err, "the directory of a copy could not be made");
+        return settle(dirs, move->to, err, "cannot create the future replica's directory");
     err = stele_partition_metadata_write(vfs_of(dirs), path, &move->topic_id, true);
     if (err == STELE_OK)
         err = stele_log_dirs_sync(dirs, move->to);
     if (err != STELE_OK) {
         undo_begin(dirs, path);
-        return settle(dirs, move->to, err, "the directory of a copy could not be made");
+        return settle(dirs, move->to, err, "cannot create the future replica's directory");
     }
     dirs->dirs[move->to].partitions++;
     memcpy(out_path, path, sizeof(path));
@@ -195,7 +195,7 @@ enum stele_err stele_log_dirs_swap(struct stele_log_dirs *dirs, const struct ste
         return err;
     err = name_copy(dirs, move);
     if (err != STELE_OK) {
-        (void)settle(dirs, move->to, err, "a copy could not be given the name of its partition");
+        (void)settle(dirs, move->to, err, "cannot rename the future replica's directory");
         *out_is_moved = say(dirs, &move->topic_id, move->partition, &from_id) != STELE_OK;
         return err;
     }
@@ -209,7 +209,7 @@ enum stele_err stele_log_dirs_leave(struct stele_log_dirs *dirs, const struct st
         return STELE_OFFLINE;
     enum stele_err err = leave(dirs, move);
     if (err != STELE_OK)
-        return settle(dirs, move->from, err, "a directory that was left could not be renamed");
+        return settle(dirs, move->from, err, "cannot rename the moved replica's old directory");
     if (is_any_offline(dirs)) /* one of an earlier stay may be there: the next start sees, and takes the line away */
         return STELE_OK;
     err = say(dirs, &move->topic_id, move->partition, NULL);
@@ -233,7 +233,7 @@ enum stele_err stele_log_dirs__read_moved(struct stele_log_dirs *dirs, struct st
     if (err == STELE_CORRUPT)
         return stele_error_set(error, err,
                                "%.300s/" STELE_MOVED_FILE
-                               " is damaged, so a moved partition's directory is unknown: if a partition is in two "
+                               " is corrupt, so a moved partition's directory is unknown: if a partition is in two "
                                "directories, move the older one away; then remove the file",
                                dirs->dirs[0].path);
     return err == STELE_OK ? err
@@ -311,7 +311,7 @@ enum stele_err stele_log_dirs__end_moves_to(struct stele_log_dirs *dirs, int dir
             err = name_copy(dirs, &move);
             if (err == STELE_OK)
                 continue;
-            (void)stele_error_set(error, err, "%.300s: a copy could not be given the name of its partition: %s",
+            (void)stele_error_set(error, err, "%.300s: cannot rename the future replica's directory: %s",
                                   dirs->dirs[dir].path, stele_err_text(err));
         }
         dirs->futures[kept++] = dirs->futures[i];
@@ -345,7 +345,7 @@ enum stele_err stele_log_dirs__leave_behind(struct stele_log_dirs *dirs, int dir
             err = leave(dirs, &move);
             if (err == STELE_OK)
                 continue;
-            (void)stele_error_set(error, err, "%.300s: a directory that was left could not be renamed: %s",
+            (void)stele_error_set(error, err, "%.300s: cannot rename the moved replica's old directory: %s",
                                   dirs->dirs[dir].path, stele_err_text(err));
         }
         dirs->left[kept++] = dirs->left[i];

@@ -84,7 +84,7 @@ static int limits_text(const struct stele_log_explain *explain, int at, const st
                         bytes[0] != 0 ? bytes : "retention.ms and retention.bytes, which have no limit");
     stele_explain__time_text(verdict->due_ms, until);
     return snprintf(out_text, SENTENCE_BYTES, "retention.ms until %s%s%s%s",
-                    verdict->due_ms == INT64_MAX ? "the end of time" : until,
+                    verdict->due_ms == INT64_MAX ? "further notice" : until,
                     is_future ? " (its largest timestamp lies in the future)" : "", bytes[0] != 0 ? ", " : "", bytes);
 }
 
@@ -93,7 +93,7 @@ static int kept_text(const struct stele_log_explain *explain, int at, const stru
 {
     switch (verdict->keeper) {
     case STELE_KEPT_BY_NOTHING:
-        return snprintf(out_text, SENTENCE_BYTES, "nothing: it goes at the next look (%s)",
+        return snprintf(out_text, SENTENCE_BYTES, "nothing: the next retention check deletes it (%s)",
                         stele_reason_text(verdict->reason));
     case STELE_KEPT_BY_WATERMARK:
         return snprintf(out_text, SENTENCE_BYTES, "the high watermark %lld, which has not passed its end",
@@ -101,7 +101,7 @@ static int kept_text(const struct stele_log_explain *explain, int at, const stru
     case STELE_KEPT_BY_EMPTINESS:
         return snprintf(out_text, SENTENCE_BYTES, "it is empty");
     case STELE_KEPT_BY_POLICY:
-        return snprintf(out_text, SENTENCE_BYTES, "cleanup.policy, which does not say delete");
+        return snprintf(out_text, SENTENCE_BYTES, "cleanup.policy, which does not include delete");
     case STELE_KEPT_BY_LIMITS:
         return limits_text(explain, at, verdict, out_text);
     case STELE_KEPT_BY_LEADER:
@@ -112,8 +112,8 @@ static int kept_text(const struct stele_log_explain *explain, int at, const stru
             out_text, SENTENCE_BYTES,
             "the clock check: retention.ms is suspended until this node's clock is confirmed (see its log)");
     case STELE_KEPT_BY_OLDER:
-        return snprintf(out_text, SENTENCE_BYTES, "the older segment %lld, which stays (here: %s)", (long long)stayer,
-                        stele_reason_text(verdict->reason));
+        return snprintf(out_text, SENTENCE_BYTES, "the older segment %lld, which is retained (this one: %s)",
+                        (long long)stayer, stele_reason_text(verdict->reason));
     }
     return 0;
 }
@@ -163,7 +163,7 @@ static enum stele_err tell_kept(struct stele_log_explain *explain)
 static void tell_rolled(struct stele_log_explain *explain)
 {
     for (int i = 0; i < explain->in.count - 1; i++)
-        explain->segments[explain->deleted_count + i].rolled_because = "not told by the history";
+        explain->segments[explain->deleted_count + i].rolled_because = "not recorded in the history";
     for (int k = 0; k < explain->history_count; k++) {
         const struct stele_history_event *event = &explain->history[k];
         if (event->kind != STELE_HISTORY_ROLL)

@@ -168,7 +168,7 @@ static enum stele_err see_file(struct stele_verifying *v, const char *name, cons
     v->has_swap_file = v->has_swap_file || ends_with(name, ".swap");
     if (ends_with(name, ".deleted") || ends_with(name, ".cleaned") || ends_with(name, ".swap") ||
         ends_with(name, ".tmp") || ends_with(name, ".part")) {
-        stele_verify__found(v, STELE_FINDING_CRASH, path, -1, "a leftover of a deletion, a clean or a crash");
+        stele_verify__found(v, STELE_FINDING_CRASH, path, -1, "left over from a deletion, a compaction or a crash");
         return STELE_OK;
     }
     if (stele_aside_name_parse(name, &aside)) {
@@ -199,7 +199,7 @@ static enum stele_err load_epochs(struct stele_verifying *v)
         return err;
     v->is_epoch_file_bad = true;
     v->file_epochs.count = 0;
-    stele_verify__found(v, STELE_FINDING_DAMAGE, path, 0, "the file does not parse");
+    stele_verify__found(v, STELE_FINDING_DAMAGE, path, 0, "the file cannot be parsed");
     return STELE_OK;
 }
 
@@ -217,9 +217,9 @@ static enum stele_err check_metadata(struct stele_verifying *v, const char *topi
     err = stele_partition_metadata_read(v->env->vfs, v->env->mem, v->dir, &topic_id);
     if (err == STELE_NOT_FOUND) /* the beginning of one: it was never synced */
         stele_verify__found(v, v->is_clean ? STELE_FINDING_DAMAGE : STELE_FINDING_CRASH, path, -1,
-                            "the file is not finished");
+                            "the file is incomplete");
     else if (err == STELE_CORRUPT)
-        stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "the file does not parse");
+        stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "the file cannot be parsed");
     else if (err != STELE_OK)
         return err;
     else if (topic[0] != 0 && strcmp(topic, v->topic_before) == 0 &&
@@ -312,7 +312,7 @@ static enum stele_err check_properties(struct stele_verifying *v, const char *pa
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, 0, "%.200s", error.text);
     else if (err == STELE_OK && properties.directory_id[0] != 0 &&
              stele_uuid_parse(properties.directory_id, strlen(properties.directory_id), &id) != STELE_OK)
-        stele_verify__found(v, STELE_FINDING_DAMAGE, path, 0, "directory.id is no id");
+        stele_verify__found(v, STELE_FINDING_DAMAGE, path, 0, "directory.id is not a valid id");
     return err == STELE_CORRUPT ? STELE_OK : err;
 }
 

@@ -20,7 +20,7 @@ enum stele_err stele_verify__compaction_load(struct stele_verifying *v)
     const bool is_lost = err == STELE_CORRUPT || (err == STELE_NOT_FOUND && state.cleaned_to > 0);
     if (is_lost)
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "the file is %s, so gaps cannot be told from lost data",
-                            err == STELE_CORRUPT ? "corrupt" : "missing although the log was cleaned");
+                            err == STELE_CORRUPT ? "corrupt" : "missing although the log was compacted");
     else if (v->compaction.lost_below > stele_max_i64(v->point[STELE_POINT_START], v->base_count > 0 ? v->bases[0] : 0))
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "the state of the offsets below %lld was lost",
                             (long long)v->compaction.lost_below);
@@ -63,7 +63,7 @@ static enum stele_err drop_covered(struct stele_verifying *v)
             v->bases[kept++] = v->bases[i];
         else if ((err = stele_verify__path(v, v->bases[i], ".log", path)) == STELE_OK)
             stele_verify__found(v, v->is_clean ? STELE_FINDING_DAMAGE : STELE_FINDING_CRASH, path, -1,
-                                "a leftover of a clean");
+                                "left over from a compaction");
     }
     v->base_count = kept;
     return err;

@@ -84,8 +84,8 @@ static enum stele_err settle_bad(struct stele_verifying *v, struct reading *read
     bool is_crash = is_last && (is_empty || is_torn || is_fragment);
     stele_verify__found(v, is_crash ? STELE_FINDING_CRASH : STELE_FINDING_DAMAGE, reading->path, (int64_t)reading->at,
                         is_empty   ? "zeros at the end"
-                        : size > 0 ? "the batch fails its checksum"
-                                   : "the batch is cut or its length is wrong");
+                        : size > 0 ? "the batch has a CRC mismatch"
+                                   : "the batch is truncated or its length is wrong");
     if (!is_crash) {
         v->state = STELE_STATE_LOST;
         v->was_lost = true;
@@ -109,7 +109,7 @@ static void walk_control(struct stele_verifying *v, const char *path, int64_t po
 {
     out->has_control = stele_control_read(record, &out->control) == STELE_OK;
     if (!out->has_control)
-        stele_verify__found(v, STELE_FINDING_DAMAGE, path, pos, "the control record makes no sense");
+        stele_verify__found(v, STELE_FINDING_DAMAGE, path, pos, "the control record is invalid");
 }
 
 /* The records of a sound batch: structure, offsets, largest timestamp, control type. */
@@ -126,7 +126,7 @@ static enum stele_err walk_records(struct stele_verifying *v, const char *path, 
     if (err == STELE_NO_MEMORY)
         return err;
     if (err != STELE_OK) {
-        stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned->pos, "the batch does not unpack");
+        stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned->pos, "the batch cannot be decompressed");
         return STELE_OK;
     }
     while ((err = stele_record_next(&walker, &record)) == STELE_OK) {
@@ -142,7 +142,7 @@ static enum stele_err walk_records(struct stele_verifying *v, const char *path, 
     }
     stele_record_walker_deinit(&walker);
     if (err != STELE_END)
-        stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned->pos, "a record is not well formed");
+        stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned->pos, "a record is malformed");
     else if (header->record_count > 0 && largest != header->max_timestamp)
         stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned->pos,
                             "the largest record timestamp is %lld, the header says %lld", (long long)largest,
@@ -341,7 +341,7 @@ static void check_offset_entries(struct stele_verifying *v, const char *path, co
                                 (long long)offset, (long long)pos);
         if (offset <= last)
             stele_verify__found(v, STELE_FINDING_DAMAGE, path, (int64_t)i * STELE_OFFSET_ENTRY_BYTES,
-                                "entries do not rise");
+                                "entries are out of order");
         last = offset;
     }
 }
@@ -366,7 +366,7 @@ static void check_time_entries(struct stele_verifying *v, const char *path, cons
                                 (long long)timestamp, (long long)offset);
         if (timestamp <= last || offset <= last_offset)
             stele_verify__found(v, STELE_FINDING_DAMAGE, path, (int64_t)i * STELE_TIME_ENTRY_BYTES,
-                                "entries do not rise");
+                                "entries are out of order");
         last = timestamp;
         last_offset = offset;
     }
@@ -448,7 +448,7 @@ enum stele_err stele_verify__batches(struct stele_verifying *v, const char *path
         struct stele_scanned scanned = {.pos = (int64_t)reading.at, .batch = bytes + reading.at};
         struct walked walked = {.has_control = false};
         if (!is_sound(&reading, reading.at, &scanned.header)) {
-            stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned.pos, "the batch fails its checksum");
+            stele_verify__found(v, STELE_FINDING_DAMAGE, path, scanned.pos, "the batch has a CRC mismatch");
             break;
         }
         scanned.bytes = (int64_t)whole_size(&reading, reading.at);

@@ -82,7 +82,7 @@ void stele_verify__points_compare(struct stele_verifying *v)
     if (v->point[STELE_POINT_START] > v->end)
         tell(v, STELE_POINT_START, "beyond the log's end", v->end);
     else if (v->is_clean && v->point[STELE_POINT_START] >= 0 && v->point[STELE_POINT_START] <= v->bases[0])
-        tell(v, STELE_POINT_START, "not above the first segment's", v->bases[0]);
+        tell(v, STELE_POINT_START, "not above the first segment's base offset", v->bases[0]);
     if (recovery > v->end)
         tell(v, STELE_POINT_RECOVERY, "beyond the log's end", v->end);
     else if (v->is_clean && recovery >= 0 && !is_clean_point(v, recovery))
@@ -92,7 +92,7 @@ void stele_verify__points_compare(struct stele_verifying *v)
     else if (v->is_clean && mark >= 0 && mark < start)
         tell(v, STELE_POINT_HIGH_WATERMARK, "below the log's start", start);
     if (cleaned > v->bases[v->base_count - 1])
-        tell(v, STELE_POINT_CLEANER, "beyond the last segment's", v->bases[v->base_count - 1]);
+        tell(v, STELE_POINT_CLEANER, "beyond the last segment's base offset", v->bases[v->base_count - 1]);
 }
 
 /* After a clean stop every partition of the directory is in the file of recovery points; Kafka keeps the point of the

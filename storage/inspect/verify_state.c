@@ -71,7 +71,7 @@ static void compare_entries(struct stele_verifying *v, const char *path, const u
         if (at < log_count && ours.producer_id == theirs.producer_id)
             what = difference(v, &theirs, &ours);
         else if (v->state == STELE_STATE_KNOWN && !v->is_compacted)
-            what = "the log knows no such producer";
+            what = "the log has no such producer";
         if (what != NULL)
             stele_verify__found(v, STELE_FINDING_DAMAGE, path, -1, "producer %lld: %s", (long long)theirs.producer_id,
                                 what);
@@ -106,7 +106,7 @@ static void check_entries(struct stele_verifying *v, const char *path, int64_t o
             entry.txn_first_offset >= offset)
             stele_verify__found(v, STELE_FINDING_DAMAGE, path,
                                 STELE_SNAPSHOT_HEADER_BYTES + (int64_t)i * STELE_SNAPSHOT_ENTRY_BYTES,
-                                "entry %d makes no sense", i);
+                                "entry %d is invalid", i);
     }
 }
 
@@ -239,15 +239,15 @@ static const char *check_txn(struct stele_verifying *v, const struct stele_abort
     if (seen != NULL)
         seen->is_indexed = true;
     if (marker == NULL)
-        return v->state == STELE_STATE_LOST ? NULL : "no marker is there";
+        return v->state == STELE_STATE_LOST ? NULL : "there is no marker at that offset";
     if (!marker->is_abort || marker->producer_id != txn->producer_id)
         return "no transaction of this producer was aborted there";
     if (seen == NULL && is_exact)
         return "the producer had no open transaction";
     if (seen != NULL && is_exact && txn->first_offset != seen->txn.first_offset)
-        return "the transaction began elsewhere";
+        return "the transaction began at another offset";
     if (seen != NULL && is_exact && txn->last_stable_offset != seen->txn.last_stable_offset)
-        return "the last stable offset was another one";
+        return "the last stable offset differs";
     return is_exact || is_possible(v, txn, marker) ? NULL : "the transaction cannot have begun there";
 }
 
@@ -267,13 +267,14 @@ static void check_txn_entries(struct stele_verifying *v, const char *path, const
                                 "entry of producer %lld, offsets %lld to %lld: %s", (long long)txn.producer_id,
                                 (long long)txn.first_offset, (long long)txn.last_offset, what);
         if (txn.last_offset <= last || txn.last_stable_offset < stable)
-            stele_verify__found(v, STELE_FINDING_DAMAGE, path, (int64_t)at, "entries do not rise");
+            stele_verify__found(v, STELE_FINDING_DAMAGE, path, (int64_t)at, "entries are out of order");
         last = txn.last_offset;
         stable = txn.last_stable_offset;
     }
     if (count % STELE_TXN_ENTRY_BYTES != 0)
         stele_verify__found(v, v->is_clean ? STELE_FINDING_DAMAGE : STELE_FINDING_CRASH, path,
-                            (int64_t)(count / STELE_TXN_ENTRY_BYTES * STELE_TXN_ENTRY_BYTES), "a cut entry at the end");
+                            (int64_t)(count / STELE_TXN_ENTRY_BYTES * STELE_TXN_ENTRY_BYTES),
+                            "the last entry is truncated");
 }
 
 enum stele_err stele_verify__txn_index(struct stele_verifying *v, int64_t base)

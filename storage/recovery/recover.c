@@ -91,7 +91,7 @@ static enum stele_err open_segments(struct stele_recovery *rec)
         if (err != STELE_OK)
             return stele_recovery_fail(
                 rec, err == STELE_TOO_LARGE ? STELE_CORRUPT : err, &(struct stele_segment){.base_offset = base_offset},
-                err == STELE_TOO_LARGE ? "it is larger than a segment can be" : "it cannot be opened");
+                err == STELE_TOO_LARGE ? "the file is larger than a segment can be" : "cannot open the segment");
     }
     return STELE_OK;
 }
@@ -130,7 +130,7 @@ static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, 
             epochs->entries[0].start_offset = stele_min_i64(epochs->entries[0].start_offset, rec->start);
         *out_are_wrong = epoch >= 0 && epoch != stele_epoch_cache_epoch_at(epochs, offset);
     }
-    return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "its batches cannot be read");
+    return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "cannot read the segment's batches");
 }
 
 /* Rebuilds the epochs from the first `count` segments, which end at `end`, if they are not what the batches say. */
@@ -178,7 +178,7 @@ static enum stele_err needs_rebuild(struct stele_recovery *rec, int at, bool *ou
     if (!is_missing && found->has_txn_index)
         err = stele_txn_index_load(&rec->log->segments[at]->txns);
     if (err != STELE_OK && err != STELE_CORRUPT)
-        return stele_recovery_fail(rec, err, rec->log->segments[at], "its transaction index cannot be read");
+        return stele_recovery_fail(rec, err, rec->log->segments[at], "cannot read the segment's transaction index");
     *out_needs = is_missing || err == STELE_CORRUPT;
     *out_reason = is_missing ? STELE_REASON_INDEX_MISSING : STELE_REASON_INDEX_WRONG;
     return STELE_OK;
@@ -208,7 +208,7 @@ static enum stele_err sync_segment(struct stele_recovery *rec, struct stele_segm
         err = stele_segment_sync_run(&sync);
         stele_segment_sync_release(&sync);
     }
-    return err == STELE_OK ? err : stele_recovery_fail(rec, err, seg, "its rebuilt indexes cannot be synced");
+    return err == STELE_OK ? err : stele_recovery_fail(rec, err, seg, "cannot sync the segment's rebuilt indexes");
 }
 
 /* Segments that the scan of the tail does not reach. No later flush will sync what is rebuilt here, so it is at once.
@@ -258,7 +258,7 @@ static enum stele_err load_clean(struct stele_recovery *rec, bool *out_is_clean)
         err = stele_segment_activate(log->segments[last]);
         err = err == STELE_OK
                   ? stele_recovery_read_tail(rec, last, &is_sound)
-                  : stele_recovery_fail(rec, err, log->segments[last], "it or an index of it cannot be read");
+                  : stele_recovery_fail(rec, err, log->segments[last], "cannot read the segment or its indexes");
     }
     if (err != STELE_OK)
         return err;
@@ -294,7 +294,7 @@ static enum stele_err roll_at(struct stele_recovery *rec, int64_t base_offset, e
     struct stele_segment *last = stele_log__active(log);
     enum stele_err err = stele_segment_seal(last);
     if (err != STELE_OK)
-        return stele_recovery_fail(rec, err, last, "it cannot be sealed");
+        return stele_recovery_fail(rec, err, last, "cannot close the segment");
     err = new_segment(rec, base_offset);
     if (err != STELE_OK)
         return err;
@@ -327,7 +327,7 @@ static enum stele_err go_on_after_damage(struct stele_recovery *rec)
     STELE_ASSERT(next > rec->end);
     enum stele_err err = stele_recovery_damage(rec, last, &range);
     if (err != STELE_OK)
-        return stele_recovery_fail(rec, err, log->segments[last], "it cannot be closed behind its damage");
+        return stele_recovery_fail(rec, err, log->segments[last], "cannot close the segment after its corrupt range");
     return roll_at(rec, range.last_offset + 1, STELE_REASON_DAMAGE);
 }
 

@@ -110,7 +110,7 @@ static void test_segments(void **state)
         const struct stele_described_segment *seg = segment(&told, i);
         assert_int_equal(seg->first_timestamp, WORLD_TIME + seg->base_offset);
         assert_int_equal(seg->largest_timestamp, WORLD_TIME + seg->next_offset - 1);
-        assert_string_equal(seg->rolled_because, i == 3 ? "" : "not told by the history");
+        assert_string_equal(seg->rolled_because, i == 3 ? "" : "not recorded in the history");
     }
     tell_end(&told);
 }
@@ -135,7 +135,7 @@ static void test_sentences(void **state)
     tell_end(&told);
     configure(w, 0, 0, false);
     tell(w, &told);
-    expect(&told, 0, "cleanup.policy, which does not say delete", -1);
+    expect(&told, 0, "cleanup.policy, which does not include delete", -1);
     tell_end(&told);
     configure(w, -1, 3600000, true);
     tell(w, &told);
@@ -144,7 +144,7 @@ static void test_sentences(void **state)
     tell_end(&told);
     configure(w, 2 * sealed + active, -1, true);
     tell(w, &told);
-    expect(&told, 0, "nothing: it goes at the next look (retention.bytes breached)", WORLD_TIME + 100);
+    expect(&told, 0, "nothing: the next retention check deletes it (retention.bytes breached)", WORLD_TIME + 100);
     assert_non_null(strstr(segment(&told, 1)->kept_because, "retention.bytes with "));
     tell_end(&told);
     w->test.wall_ms = WORLD_TIME + 3;
@@ -157,7 +157,7 @@ static void test_sentences(void **state)
     assert_ok(stele_log_set_start_offset(w->log, 7));
     configure(w, -1, -1, true);
     tell(w, &told);
-    expect(&told, 0, "nothing: it goes at the next look (below the log start offset)", WORLD_TIME + 100);
+    expect(&told, 0, "nothing: the next retention check deletes it (below the log start offset)", WORLD_TIME + 100);
     tell_end(&told);
     struct stele_log_config config = *stele_log_config(w->log);
     config.file_delete_delay_ms = 1000;
@@ -193,7 +193,7 @@ static void test_older_stays(void **state)
     configure(w, -1, 500, true);
     tell(w, &told);
     assert_non_null(strstr(segment(&told, 0)->kept_because, "lies in the future"));
-    expect(&told, 1, "the older segment 0, which stays (here: retention.ms breached)", WORLD_TIME + 5000500);
+    expect(&told, 1, "the older segment 0, which is retained (this one: retention.ms breached)", WORLD_TIME + 5000500);
     tell_end(&told);
 }
 

@@ -480,7 +480,7 @@ static void test_damaged_lines(void **state)
     struct stele_log_dirs *dirs = NULL;
     disk_put_text(f->disk, "/m/" STELE_MOVED_FILE, "0\n12345678\n");
     assert_int_equal(open_on(f, f->disk, &dirs), STELE_CORRUPT);
-    assert_non_null(strstr(f->error.text, STELE_MOVED_FILE " is damaged"));
+    assert_non_null(strstr(f->error.text, STELE_MOVED_FILE " is corrupt"));
 }
 
 static void begin_and_fail(void *arg, struct sim_disk *disk)
