@@ -372,8 +372,7 @@ const struct stele_cli_command stele_cmd_partition_reassign = {
     .details = "List the target replicas, the preferred leader first. New replicas copy from the leader, and the old "
                "ones are removed once the new ones are in the ISR. A shorter list lowers the partition's replication "
                "factor. A plan's log_dirs move replicas between a node's directories. Without a plan, lists the "
-               "reassignments in "
-               "progress; LAG is the number of records that each new replica has yet to copy.",
+               "reassignments in progress; LAG is the number of records that each new replica has yet to copy.",
     .options = reassign_options,
     .line_bytes = sizeof(struct reassign),
     .run = run_reassign,

@@ -154,7 +154,7 @@ static bool take_root(struct stele_plan_file *plan, const cJSON *root)
         return fail(plan, "\"version\" must be 1, without quotes");
     if (list == NULL && cJSON_HasObjectItem(root, "topics"))
         return fail(plan, "this is a list of topics to move, not a plan; stele cluster rebalance plans the moves");
-    if (!cJSON_IsArray(list))
+    if (list == NULL || !cJSON_IsArray(list))
         return fail(plan, "a plan in JSON is an object with a list \"partitions\"");
     for (const cJSON *other = list->next; other != NULL; other = other->next) {
         if (strcmp(other->string, list->string) == 0)

@@ -147,7 +147,7 @@ end "$other" KILL
 rm -rf "$work/data$other"
 begin "$other"; ready "$other"
 holds '[m["role"] for m in d["members"] if m["node"] == '"$other"'] == ["voter", "observer"]' "$stele" quorum status # the old disk and the new one
-gives 1 "run stele quorum readmit" "$stele" quorum add "$other"
+gives 4 "run stele quorum readmit" "$stele" quorum add "$other"
 grep -q "run stele quorum readmit" "$work/log$other" || die "the log does not name the command"
 deadline=$((SECONDS + 60)) # it has to have caught up first
 until "$stele" quorum readmit "$other" -o json >"$work/json" 2>"$work/errors"; do [ $SECONDS -lt $deadline ] || { cat "$work/errors"; die "no readmission"; }; done

@@ -52,8 +52,7 @@ static const char *why(enum stele_err err, const struct stele_reassigned_partiti
                    ? "cancelling would leave the committed records on too few in-sync replicas; let the "
                      "reassignment finish, or name other replicas"
                    : "too few in-sync replicas would keep the committed records, or the old and new replicas are more "
-                     "than "
-                     "16 together; keep more of the ISR in the list, or let a reassignment in progress finish";
+                     "than 16 together; keep more of the ISR in the list, or let a reassignment in progress finish";
     default:
         return stele_err_text(err);
     }

@@ -161,7 +161,7 @@ static void feed(struct stele_voters_call *voters)
     const int32_t at = stele_voters_find_node(all, key.node_id);
     const bool is_voters_disk = at >= 0 && stele_replica_key_equal(&all->keys[at], &key);
     if (kind == STELE_QUORUM_ADD_VOTER && at >= 0 && !is_voters_disk) {
-        answer(voters, STELE_INVALID_REQUEST,
+        answer(voters, STELE_DUPLICATE_VOTER,
                "the node is listed as a voter with its previous disk, so it cannot vote; run stele quorum readmit");
         return;
     }
