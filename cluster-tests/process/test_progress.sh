@@ -80,7 +80,7 @@ for times in (20, 80, 320, 1280):
     if lines(got):
         break
 shown = lines(got)
-assert shown and all(re.match(r"\d+ files, [0-9.]+ \S+, \d+ records, 0 d", line) for line in shown), shown
+assert shown and all(re.match(r"\d+ files, [0-9.]+ \S+, \d+ records, 0 e", line) for line in shown), shown
 assert gone(got) == b"", got
 for more in (times, 4 * times, 16 * times, 64 * times):
     code, got, out = run(["dump", "--verify", "-o", "json"] + [work + "/damaged"] * more, stdout="terminal")
