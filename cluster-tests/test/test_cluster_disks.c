@@ -283,6 +283,21 @@ static void test_one_of_two_directories(void **state)
     end();
 }
 
+/* The write finds no space, and what it has written cannot be cut off. */
+static void test_append_that_cannot_be_undone(void **state)
+{
+    (void)state;
+    begin(1, led_by_other, 3, "2");
+    assert_ok(put(-1, 1));
+    sim_disk_break(disk_of(others[0]), "*t-0/*.log", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+    sim_disk_break(disk_of(others[0]), "*t-0/*0.log", SIM_DISK_BIT(SIM_DISK_TRUNCATE), STELE_IO, 0);
+    const struct stele_partition *failed = replica(others[0]);
+    assert_int_not_equal(put(-1, 1), STELE_OK);
+    assert_int_equal(failed->state, STELE_PARTITION_OFFLINE);
+    sim_disk_heal(disk_of(others[0]));
+    end();
+}
+
 /* Freeing space. */
 
 static void lower_retention_ms(void)
@@ -476,6 +491,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_needed_replica_stays_but_does_not_lead),
         cmocka_unit_test(test_new_topics_avoid_a_full_node),
         cmocka_unit_test(test_one_of_two_directories),
+        cmocka_unit_test(test_append_that_cannot_be_undone),
         cmocka_unit_test(test_deletions_free_the_space),
         cmocka_unit_test(test_reassignment_frees_the_space),
         cmocka_unit_test(test_retention_passes_an_uncommitted_tail),
