@@ -212,17 +212,22 @@ add_library(stele_node_world STATIC
     test/topic_life.c)
 target_link_libraries(stele_node_world PRIVATE stele_flags PUBLIC stele_test_support stele::node stele::sim)
 
-# All of replication and node with guards that can be switched off (replication/guard.h), for cluster-tests/sim. Who links it
-# takes nothing from the libraries of the two. Builds for users and with sanitizers do without.
+# The sources of replication, coordinator and node that have guards (base/guard.h), built so that tests can switch them
+# off. The linker takes these objects in place of those in the libraries. Builds for users and with sanitizers do without.
 if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     add_library(stele_guarded OBJECT test/guarded.c)
     foreach(module replication coordinator node)
         get_target_property(sources stele_${module} SOURCES)
         list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/${module}/)
-        target_sources(stele_guarded PRIVATE ${sources})
+        foreach(source ${sources})
+            file(STRINGS ${source} guards REGEX "STELE_GUARD" LIMIT_COUNT 1)
+            if(guards)
+                target_sources(stele_guarded PRIVATE ${source})
+            endif()
+        endforeach()
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(stele_guarded PRIVATE stele_flags stele::storage stele::replication stele::coordinator)
+    target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
     add_executable(node_node_guarded test/test_node.c)
     target_compile_definitions(node_node_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(node_node_guarded PRIVATE stele_flags stele_guarded stele_node_world)

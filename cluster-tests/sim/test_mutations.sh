@@ -200,11 +200,13 @@ while [ $# -gt 0 ]; do
     shift
 done
 work=$(mktemp -d)
+ulimit -c 0
 trap 'rm -rf "$work"' EXIT
 
 # off PROGRAM GUARD SEEDS: runs seeds with the guard off until one fails; prints that seed, nothing when none does.
 off() {
-    local program=$1 guard=$2 seeds=$3
+    local program=$1 guard=$2 seeds=$3 status=0
+    local -x CMOCKA_TEST_ABORT=1 # the first failure is enough
     case $program in
     stele-sim)
         "$bin/stele-sim-mutations" --mutation "$guard" --seed 1 --seeds "$seeds" --jobs 1 --failures 1
@@ -237,14 +239,12 @@ off() {
     compacted_repair) "$bin/compacted_repair_guarded" "$guard" ;;
     quarantine) "$bin/quarantine_guarded" "$guard" ;;
     membership) "$bin/membership_guarded" "$guard" ;;
-    esac >"$work/off" 2>&1 || true
+    esac >"$work/off" 2>&1 || status=$?
     case $program in
     quorum_world) sed -n "s/^M$guard: seed \([0-9]*\),.*/\1/p" "$work/off" ;;
-    membership_model) grep -q FAILED "$work/off" && sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
-    set_aside | rot | membership | disks | group_offsets | group_classic) ! grep -q FAILED "$work/off" || echo 1 ;;
-    group_membership | group_migration | log_choice | salvage) ! grep -q FAILED "$work/off" || echo 1 ;;
-    node_node | file_loss | compaction_rules | compaction | compacted_repair | quarantine) ! grep -q FAILED "$work/off" || echo 1 ;;
-    *) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | sed -n 1p ;;
+    membership_model) [ $status -eq 0 ] || sed -n 's/^seed \([0-9]*\)$/\1/p' "$work/off" | tail -n 1 ;;
+    *-sim | *_sim | group_model) sed -n 's/^seed \([0-9]*\)\(:\| failed\).*/\1/p' "$work/off" | sed -n 1p ;;
+    *) [ $status -ne 134 ] || echo 1 ;; # a unit test has aborted
     esac
 }
 
