@@ -7,7 +7,9 @@ A command is:
 
 Blocks with any other mark (text, python, ...) hold no commands. docs/tour.sh runs the blocks that follow a
 "<!-- tour -->" comment, and cluster-tests/process/operations.py those that follow "<!-- procedure -->". Every other
-command needs a row in docs/commands.txt.
+command needs a row in docs/commands.txt, except in the tables of docs/kafka-commands.md, which only name equivalents.
+
+On every page, the subcommand and the options of a `stele` command must be in its manual page: the text of --help.
 """
 
 import fnmatch
@@ -67,18 +69,41 @@ def commands(page: Path) -> Iterator[tuple[int, str, bool]]:
                     yield number, span, False
 
 
+def stele_options() -> dict[str, set[str]]:
+    """Maps each subcommand, such as "topic create", to its options."""
+    manual = (ROOT / "docs/man/stele.1").read_text(encoding="utf-8").replace("\\-", "-")
+    own, common = manual.split(".SH OPTIONS OF EVERY COMMAND")
+    options = {}
+    for section in own.split(".SS stele ")[1:]:
+        lines = re.findall(r"^\.B -.*|also spelled .*", section + common, re.M)
+        options[section.split("\n")[0]] = set(re.findall(r"(?<= )--?[A-Za-z][\w-]*", " ".join(lines)))
+    return options
+
+
+def unknown_words(text: str, options: dict[str, set[str]]) -> Iterator[str]:
+    for call in re.findall(r"(?:^|\| |-- )stele ([a-z][^|]*)", text):
+        words = call.split()
+        name = " ".join(words[:2]) if " ".join(words[:2]) in options else words[0]
+        if name in options:
+            yield from (word for word in words if re.fullmatch(r"--?[A-Za-z][\w-]*", word) and word not in options[name])
+        elif len(words) > 1 or not any(known.startswith(name + " ") for known in options):
+            yield " ".join(words[:2])
+
+
 def main() -> int:
     table = (ROOT / "docs/commands.txt").read_text(encoding="utf-8").splitlines()
     rows = [line.split(" | ", 2) for line in table if line and not line.startswith("#")]
     found = [
-        (f"{page.name}:{number}", text, is_toured)
+        (f"{page.relative_to(ROOT)}:{number}", text, is_toured)
         for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))]
         for number, text, is_toured in commands(page)
     ]
     toured = {text for _, text, is_toured in found if is_toured}
     errors, used = [], set()
+    options = stele_options()
     for place, text, _ in found:
-        if text in toured:
+        errors += [f"{place}: stele has no '{word}'" for word in unknown_words(text, options)]
+        if text in toured or place.startswith("docs/kafka-commands.md:"):
             continue
         matches = [row[0] for row in rows if fnmatch.fnmatchcase(text, row[0].replace("[", "[[]"))]
         if not matches:

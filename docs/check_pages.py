@@ -9,6 +9,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/**/*.md"))]
+MANUAL = sorted(ROOT.glob("docs/*.md"))
+CONTRIBUTING = ROOT / "docs/dev/README.md"
 SOURCE_PATH = r"(?:base|bench|cli|client|cluster-tests|console|coordinator|deploy|docs|doctor|host|json|node|proto|replication|storage|tools)/[\w./-]*"
 LABEL = r"\b(?:(?:KL|[BDKLMRS])[0-9]{1,2}|T[0-9]{2})\b"
 
@@ -37,8 +39,14 @@ def broken_references() -> Iterator[str]:
             if not (ROOT / path).exists():
                 yield f"{page.name}: {path} does not exist"
     for page in PAGES[1:]:
-        if f"({page.relative_to(ROOT)})" not in read("README.md"):
-            yield f"README.md: no link to {page.relative_to(ROOT)}"
+        index = ROOT / "README.md" if page in MANUAL or page == CONTRIBUTING else CONTRIBUTING
+        if f"({page.relative_to(index.parent)})" not in read(index):
+            yield f"{index.relative_to(ROOT)}: no link to {page.relative_to(ROOT)}"
+    cited = subprocess.check_output(["git", "grep", "-InoP", r"\bdocs/[\w/-]+\.md"], cwd=ROOT, text=True)
+    for line in cited.splitlines():
+        place, path = line.rsplit(":", 1)
+        if not (ROOT / path).exists():
+            yield f"{place}: {path} does not exist"
 
 
 def undefined_labels() -> Iterator[str]:

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs a page as its reader would: every line of the code blocks that follow "<!-- tour -->", in one shell and in the
-# current directory. Each line must succeed and have an expectation below.
+# current directory. Each line must succeed and have an expectation below. A trailing backslash continues a line, and so
+# does a here-document up to END.
 #
 # Usage: tour.sh PAGE [LINE TO SKIP...]
 set -eo pipefail
@@ -45,9 +46,8 @@ expect() {
         "export PATH="*) [ "$(command -v stele)" = "$PWD/build/bin/stele" ] || die "finds another stele" ;;
         "steled 2>steled.log &"*)
             eventually is_ready 1
-            [ -d stele-data ] && [ -s steled.log ] || die "creates no ./stele-data and ./steled.log"
+            [[ -d stele-data && -s steled.log ]] || die "creates no ./stele-data and ./steled.log"
             [ "$(wc -l <"$work/node1")" = 1 ] || die "prints more than that it is ready" ;;
-        "steled &"*) eventually is_ready 1; [ -d stele-data ] || die "creates no ./stele-data" ;;
         "kill %"[0-9]) wait "${nodes[${line:6:1} - 1]}" || die "gives exit code $?" ;;
         "PEERS="* | "printf "* | "stele topic create "*) silent ;;
 
@@ -60,6 +60,8 @@ expect() {
         "stele topic offsets "*) prints '^ +total +3$' ;;
         "stele config set "*) silent ;;
         "stele config describe "*) prints '^retention.ms +3600000 +topic ' ;;
+        "stele config history "*) prints ' retention.ms .* 3600000' ;;
+        "stele topic alter "*) stele topic list | grep -E '^events +4 ' >/dev/null || die "adds no partitions" ;;
         "stele log explain "*) prints '^Segments$' '^BASE OFFSET ' 'active' ;;
         "stele log stats "*) prints '^partitions +3$' '^record bytes +3 ' ;;
         "stele bench end-to-end "*) prints '^records +(1[0-9]{3}|2000)$' '^failed +0$' ' P50 .* P99 ' ;;
@@ -88,9 +90,13 @@ expect() {
         "stele group delete "*) silent ;;
         "stele topic list --internal") prints '^__consumer_offsets +50 ' ;;
 
-        # cluster.md
+        # security.md
+        "umask "* | "openssl rand "* | "cat >"*) silent ;;
+        "openssl req "*) ;;
+
+        # operations.md
         "steled --node "[123]" "*) ;;
-        "export STELE_BOOTSTRAP="*) for k in 1 2 3; do eventually is_ready "$k"; done ;;
+        "export STELE_BOOTSTRAP="* | "export STELE_PROFILE="*) for k in 1 2 3; do eventually is_ready "$k"; done ;;
         "seq 1000 | stele produce orders") silent ;;
         "stele cluster status"*) prints '^ +1 +online ' '^ +2 +online ' '^ +3 +online ' ;;
         "stele quorum status"*) prints '^leader +[123]$' '127.0.0.1:7851' '127.0.0.1:7852' '127.0.0.1:7853' ;;
@@ -107,8 +113,17 @@ for port in 7835 7851 7852 7853; do
         exit 1
     fi
 done
-unset STELE_BOOTSTRAP
-mapfile -t lines < <(sed -n '/^<!-- tour -->$/,/^```$/p' "$page" | grep -vE '^(<!--|```|$)')
+unset STELE_BOOTSTRAP STELE_PROFILE
+lines=() line=
+while IFS= read -r text; do
+    line+=$text
+    if [[ $text == *\\ || ($line == *'<<END'* && $text != END) ]]; then
+        line+=$'\n'
+    else
+        lines+=("$line")
+        line=
+    fi
+done < <(sed -n '/^<!-- tour -->$/,/^```$/p' "$page" | grep -vE '^(<!--|```|$)')
 [ ${#lines[@]} -gt 0 ] || { echo "tour: $page has no tour"; exit 1; }
 for line in "${lines[@]}"; do
     for skip; do [ "$line" != "$skip" ] || continue 2; done

@@ -1,4 +1,4 @@
-/* The fault replace-voters: an operator moves the cluster to the spare nodes as docs/cluster.md describes, and then all
+/* The fault replace-voters: an operator moves the cluster to the spare nodes (docs/operations.md), and then all
  * nodes restart. Each step is chosen from the controller's committed metadata, so a step that another fault interrupts
  * is repeated. */
 #include "base/check.h"
