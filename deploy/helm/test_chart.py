@@ -350,10 +350,10 @@ def test_secure():
     login = {"security.protocol": "SASL_SSL", "ssl.ca.location": "ca.crt", "sasl.mechanism": "SCRAM-SHA-512"}
     login |= {"sasl.username": "app", "sasl.password": "app-password", "ssl.endpoint.identification.algorithm": "https"}
 
-    def start_load(topic, bootstrap, **properties):
+    def start_load(topic, bootstrap):
         release.stele("topic", "create", topic, "-p", PARTITIONS)
         release.stele("acl", "add", "--allow", "app", "--producer", "--consumer", "--topic", topic, "--group", "test")
-        return Load(topic, {**login, "bootstrap.servers": bootstrap, **properties})
+        return Load(topic, {**login, "bootstrap.servers": bootstrap})
 
     inside = f"{release.domain}:9092"
     loads = [start_load("inside", inside), start_load("outside", f"{MACHINE}:30901,{MACHINE}:30902")]
@@ -373,8 +373,7 @@ def test_secure():
         load.stop()
 
     step("delete all pods at once")
-    # A producer snapshot holds one batch, so a restarted leader recognizes a retry of only the last one.
-    last = start_load("restart", inside, **{"max.in.flight": 1})
+    last = start_load("restart", inside)
     last.wait_progress()
     release.delete_pods(1, 2, 3)
     last.stop()

@@ -22,9 +22,7 @@ bool stele_log__advance(void *arg, const struct stele_batch_header *header)
     return true;
 }
 
-/* The last place before position `pos` whose offset is certain: a batch that agrees with its index entry, the first
- * batch behind damage, or the start of the segment. */
-static enum stele_err seek_before(struct stele_log *log, int at, int64_t pos, struct stele_log_cursor *cursor)
+enum stele_err stele_log__seek_before(struct stele_log *log, int at, int64_t pos, struct stele_log_cursor *cursor)
 {
     struct stele_segment *seg = log->segments[at];
     struct stele_offset_entry entry = {.offset = INT64_MAX};
@@ -137,7 +135,7 @@ enum stele_err stele_log__examine(struct stele_log *log, int at, int64_t from, i
     struct stele_log_cursor cursor;
     struct stele_file *file = NULL;
     struct stele_scan scan;
-    enum stele_err err = seek_before(log, at, from, &cursor);
+    enum stele_err err = stele_log__seek_before(log, at, from, &cursor);
     if (err == STELE_OK)
         err = stele_cached_file_pin(seg->file, &file);
     if (err != STELE_OK)
@@ -177,7 +175,7 @@ enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct ste
     for (int i = 0; i < seg->joint_count && err == STELE_OK; i++)
         range.pos = seg->joints[i].offset <= doubt->offset ? stele_max_i64(range.pos, seg->joints[i].pos) : range.pos;
     if (err == STELE_OK)
-        err = seek_before(log, at, is_marked ? 0 : range.pos + 1, &doubt->cursor);
+        err = stele_log__seek_before(log, at, is_marked ? 0 : range.pos + 1, &doubt->cursor);
     if (is_marked) {
         doubt->cursor.pos = mark->pos;
         doubt->cursor.next_offset = mark->offset;

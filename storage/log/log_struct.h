@@ -110,6 +110,15 @@ int64_t stele_log__bound(const struct stele_log *log, int at);
 int stele_log__first_to_read(const struct stele_log *log, int64_t offset);
 /** Moves a struct stele_log_cursor over the batch if its offsets and its epoch are right there. */
 bool stele_log__advance(void *cursor, const struct stele_batch_header *header);
+/** The last place at or before position `pos` of segment `at` whose offset is certain: a batch that agrees with its
+ * index entry, the first batch behind damage, or the start of the segment. Errors: IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log__seek_before(struct stele_log *log, int at, int64_t pos,
+                                                       struct stele_log_cursor *cursor);
+/** Looks in the segments for the stored batch of which `header` is a retry, if the producer state may have forgotten
+ * it. Blocks for a bounded number of batch headers. Errors: OUT_OF_ORDER_SEQUENCE_NUMBER (it was not found), IO (the
+ * log is now FAILED), NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_log__find_retried(struct stele_log *log, const struct stele_batch_header *header,
+                                                        struct stele_duplicate *out_duplicate);
 /** Verifies the batches of segment `at` from before position `from` to position `to`, and records those that are
  * corrupt or unreadable. Blocks. Errors: DAMAGED_RANGE (some were not known), IO (the log is now FAILED), NO_MEMORY. */
 enum stele_err stele_log__examine(struct stele_log *log, int at, int64_t from, int64_t to);

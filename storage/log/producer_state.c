@@ -181,6 +181,20 @@ static const struct stele_producer_batch *find_duplicate(const struct stele_know
     return NULL;
 }
 
+int stele_producers_forgotten(const struct stele_producers *producers, const struct stele_batch_header *header,
+                              int64_t *out_below)
+{
+    const struct stele_known_producer *producer = find(producers, header->producer_id);
+    if (producer == NULL || !producer->lacks_batches || producer->epoch != header->producer_epoch ||
+        header->base_sequence < 0 || producer->batches[0].last_sequence < 0)
+        return 0;
+    const struct stele_producer_batch *oldest = &producer->batches[0];
+    if (stele_sequence_sub(oldest->last_sequence, header->base_sequence) > INT32_MAX / 2)
+        return 0; /* it is ahead */
+    *out_below = oldest->last_offset - oldest->offset_delta;
+    return STELE_PRODUCER_BATCHES_MAX - producer->batch_count;
+}
+
 static bool is_next_sequence(const struct stele_known_producer *producer, const struct stele_batch_header *header)
 {
     int32_t first = header->base_sequence;
@@ -254,6 +268,7 @@ static void set_epoch(struct stele_known_producer *producer, int16_t epoch)
     if (producer->epoch != epoch) {
         producer->epoch = epoch;
         producer->batch_count = 0;
+        producer->lacks_batches = false;
     }
 }
 
@@ -334,6 +349,29 @@ bool stele_producers_apply(struct stele_producers *producers, const struct stele
     }
     producers->map_end = stele_batch_last_offset(header) + 1;
     return ended;
+}
+
+enum stele_err stele_producers_apply_late(struct stele_producers *producers, const struct stele_batch_header *header)
+{
+    STELE_ASSERT((header->attributes & (STELE_BATCH_CONTROL | STELE_BATCH_TRANSACTIONAL)) == 0);
+    if (header->producer_id == STELE_NO_PRODUCER_ID)
+        return STELE_OK;
+    const enum stele_err err = stele_producers_reserve(producers, header->producer_id, 1);
+    if (err != STELE_OK)
+        return err;
+    struct stele_known_producer *producer = find(producers, header->producer_id);
+    const int count = producer->batch_count;
+    if (producer->is_new || producer->epoch < header->producer_epoch ||
+        (producer->epoch == header->producer_epoch && count > 0 &&
+         producer->batches[count - 1].last_offset < header->base_offset)) {
+        apply_data(producers, producer, header);
+        producer->is_new = false;
+        producer->offset = producers->map_end - 1; /* keeps the uncommitted list in order */
+        if (producer->txn_first_offset < 0)
+            stele_producers__touch(producer);
+    }
+    producer->lacks_batches = producer->batch_count > 0;
+    return STELE_OK;
 }
 
 /* First offset of the open transactions, or INT64_MAX. */
@@ -584,6 +622,7 @@ static enum stele_err load_entry(struct stele_producers *producers, const struct
     producer->epoch = entry->producer_epoch;
     producer->coordinator_epoch = entry->coordinator_epoch;
     producer->last_timestamp = entry->timestamp;
+    producer->lacks_batches = entry->last_offset >= 0;
     if (entry->last_offset >= 0)
         producer->batches[producer->batch_count++] =
             (struct stele_producer_batch){.last_sequence = entry->last_sequence,

@@ -44,6 +44,10 @@ STELE_MUST_CHECK enum stele_err stele_producers_check(const struct stele_produce
                                                       const struct stele_batch_header *header,
                                                       const struct stele_control *control, enum stele_origin origin,
                                                       bool *out_is_duplicate, struct stele_duplicate *out_duplicate);
+/** A snapshot holds only a producer's last batch, but a client may retry any of its last 5. Returns how many of those
+ * are not known here and could be the batch of `header`. Unless that is 0, they lie below offset `*out_below`. */
+int stele_producers_forgotten(const struct stele_producers *producers, const struct stele_batch_header *header,
+                              int64_t *out_below);
 /** Makes room so that the apply of a batch of this producer, as the last of `batches` batches whose producers are all
  * reserved, cannot fail. The high watermark must not move in between. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_producers_reserve(struct stele_producers *producers, int64_t producer_id,
@@ -52,6 +56,10 @@ STELE_MUST_CHECK enum stele_err stele_producers_reserve(struct stele_producers *
  * transaction. */
 bool stele_producers_apply(struct stele_producers *producers, const struct stele_batch_header *header,
                            const struct stele_control *control, struct stele_completed_txn *out_txn);
+/** Applies a batch below map_end that a replay skipped, unless its producer has written since. The batch must be
+ * outside any transaction. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_producers_apply_late(struct stele_producers *producers,
+                                                           const struct stele_batch_header *header);
 /** The last stable offset as of a transaction just ended by apply: first offset of the next OTHER open one, else its
  * marker offset + 1 (facts 5.1, T71). */
 int64_t stele_producers_lso_after(const struct stele_producers *producers, const struct stele_completed_txn *txn);

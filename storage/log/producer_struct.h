@@ -37,10 +37,11 @@ struct stele_known_producer {
     int64_t offset;           /* of its last batch or marker */
     int64_t rank_ms;          /* in an idle list: monotonic time at which it entered, plus the credit of its class */
     struct stele_producer_batch batches[STELE_PRODUCER_BATCHES_MAX];
-    int batch_count;
     int32_t coordinator_epoch;
     enum stele_producer_class class;
     int16_t epoch;
+    uint8_t batch_count;
+    bool lacks_batches;  /* of its epoch, before the first of `batches`: a snapshot holds only one */
     bool is_new;         /* reserved, not yet applied */
     bool is_uncommitted; /* it is in that list */
     struct stele_list link;

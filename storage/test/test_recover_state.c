@@ -235,6 +235,74 @@ static void test_duplicate_after_a_start(void **state)
     }
 }
 
+static enum stele_err put_sequence(struct log_world *w, int32_t sequence, struct stele_appended *out)
+{
+    const struct stele_batch_options options = world_options(5, sequence, 0);
+    struct stele_buf *buf = world_build(w, &options, stele_log_end_offset(w->log));
+    const struct stele_append append = {.bytes = buf->bytes, .count = buf->count, .origin = STELE_ORIGIN_CLIENT};
+    const enum stele_err err = stele_log_append(w->log, &append, out);
+    stele_buf_unref(buf);
+    return err;
+}
+
+/* A snapshot has only the last batch. The four before it lie in several segments, among the batches of others. */
+static void test_retries_of_five_batches_after_a_start(void **state)
+{
+    enum { BATCHES = 5, STRIDE = 4 };
+    struct log_world *w = *state;
+    struct stele_appended appended;
+    w->open.config.index_interval_bytes = 100;
+    world_open(w);
+    for (int round = 0; round < 3; round++) {
+        const int64_t first_offset = stele_log_end_offset(w->log);
+        const int32_t first = (int32_t)((INT32_MAX - 2LL + round * BATCHES) % (INT32_MAX + 1LL)); /* it wraps */
+        for (int i = 0; i < BATCHES; i++) {
+            assert_ok(put_sequence(w, stele_sequence_add(first, i), &appended));
+            assert_false(appended.is_duplicate);
+            world_append(w, STRIDE - 1, 0);
+        }
+        const int64_t end = stele_log_end_offset(w->log);
+        if (round == 0) {
+            world_stop(w);
+            world_open(w);
+        } else if (round == 1) {
+            world_reopen(w, world_last_base(w), -1);
+        } else {
+            world_append(w, 1, 0);
+            assert_ok(stele_log_truncate(w->log, end));
+        }
+        for (int i = 0; i < BATCHES; i++) {
+            assert_ok(put_sequence(w, stele_sequence_add(first, i), &appended));
+            assert_true(appended.is_duplicate);
+            assert_int_equal(appended.first_offset, first_offset + (int64_t)i * STRIDE);
+            assert_int_equal(appended.last_offset, appended.first_offset);
+        }
+        /* These were never stored. */
+        assert_int_equal(put_sequence(w, INT32_MAX - 3, &appended), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+        assert_int_equal(put_sequence(w, stele_sequence_add(first, BATCHES + 1), &appended),
+                         STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+        assert_int_equal(stele_log_end_offset(w->log), end);
+    }
+}
+
+static void test_the_search_for_a_retry_is_bounded(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_appended appended;
+    w->open.config.segment_bytes = 1 << 18;
+    w->open.config.index_interval_bytes = 4096;
+    world_open(w);
+    for (int32_t sequence = 0; sequence < 3; sequence++) {
+        assert_ok(put_sequence(w, sequence, &appended));
+        world_append(w, sequence == 0 ? 300 : sequence == 1 ? 9800 : 0, 0);
+    }
+    world_stop(w);
+    world_open(w);
+    assert_int_equal(put_sequence(w, 0, &appended), STELE_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_ok(put_sequence(w, 1, &appended));
+    assert_int_equal(appended.first_offset, 301);
+}
+
 /* A longer file of the same name, which an earlier life left, does not show behind a new snapshot. */
 static void test_longer_leftover_snapshot_is_overwritten(void **state)
 {
@@ -316,6 +384,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_epochs_are_mended, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_transaction_over_segments, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_duplicate_after_a_start, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_retries_of_five_batches_after_a_start, world_set_up, world_tear_down),
+        cmocka_unit_test_setup_teardown(test_the_search_for_a_retry_is_bounded, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_longer_leftover_snapshot_is_overwritten, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_state_is_durable, world_set_up, world_tear_down),
         cmocka_unit_test_setup_teardown(test_log_start_inside_a_segment, world_set_up, world_tear_down),
