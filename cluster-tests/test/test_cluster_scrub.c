@@ -14,16 +14,21 @@ struct place {
 static int32_t victim;
 
 /* others[0] leads. */
-static void fill(uint64_t seed)
+static void fill_replicas(uint64_t seed, size_t count)
 {
     const int replicas[] = {1, 2, 0};
     begin_nodes(seed, "log.segment.bytes", "3000");
     cluster_nodes_set(&cluster, "log.scrub.initial.delay.ms", "0");
     cluster_nodes_set(&cluster, "log.scrub.interval.ms", "1000");
-    begin_topic(replicas, 3, "2");
+    begin_topic(replicas, count, count > 1 ? "2" : "1");
     for (int i = 0; i < BATCHES; i++)
         assert_ok(put_sized(-1, RECORDS, 50));
     cluster_nodes_run(&cluster, 2 * SECOND_US);
+}
+
+static void fill(uint64_t seed)
+{
+    fill_replicas(seed, 3);
 }
 
 static struct sim_disk *disk_of(int32_t node_id)
@@ -104,11 +109,48 @@ static void test_a_leader_with_an_unreadable_sector_is_repaired(void **state)
     end();
 }
 
+static bool has_hole(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return replica(victim) != NULL && stele_partition__has_hole(replica(victim));
+}
+
+static bool is_intact(struct cluster_nodes *nodes)
+{
+    return is_whole(nodes) && replica(victim) != NULL && !replica(victim)->quarantine.is_damaged;
+}
+
+/* On the only replica, and on all three. */
+static void test_a_read_error_passes_with_no_intact_replica(void **state)
+{
+    (void)state;
+    for (size_t count = 1; count <= 3; count += 2) {
+        struct place places[3];
+        fill_replicas(count, count);
+        victim = others[0];
+        const int32_t ids[] = {victim, others[1], controller};
+        for (size_t i = 0; i < count; i++) {
+            places[i] = place_of(ids[i], 1, 2);
+            assert_ok(sim_disk_spoil(disk_of(ids[i]), places[i].path, places[i].pos, places[i].pos + 1));
+        }
+        cluster_nodes_run(&cluster, 5 * SECOND_US);
+        victim = partition()->leader_id;
+        assert_true(has_hole(&cluster));
+        for (size_t i = 0; i < count; i++)
+            assert_ok(sim_disk_spoil(disk_of(ids[i]), places[i].path, 0, 0));
+        cluster_nodes_until(&cluster, is_intact, "the hole is gone");
+        assert_int_equal(stele_log_end_offset(replica(victim)->log), BATCHES * RECORDS);
+        assert_ok(put(-1, 1));
+        end();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_corrupt_follower_or_leader_is_repaired_without_a_reader),
         cmocka_unit_test(test_a_leader_with_an_unreadable_sector_is_repaired),
+        cmocka_unit_test(test_a_read_error_passes_with_no_intact_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -166,8 +166,7 @@ static bool needs_attention(const struct stele_partition *partition)
 {
     return !partition->shard->is_stopping &&
            (partition->state == STELE_PARTITION_QUARANTINED ||
-            (partition->state == STELE_PARTITION_OPEN && stele_partition__has_hole(partition) &&
-             partition->replica.state.replicas.count > 1));
+            (partition->state == STELE_PARTITION_OPEN && stele_partition__has_hole(partition)));
 }
 
 static void timer_fired(struct stele_timer *timer)
@@ -181,8 +180,10 @@ static void timer_fired(struct stele_timer *timer)
         stele_replica_report_send(partition, STELE_REPORT_INCOMPLETE);
     else if (may_set_aside(partition))
         ask_leader(partition);
-    else if (stele_partition__has_hole(partition) && stele_integrity_is_relied_on(partition))
+    else if (stele_partition__has_hole(partition) && stele_integrity_is_relied_on(partition) &&
+             (partition->state == STELE_PARTITION_QUARANTINED || partition->replica.state.replicas.count > 1))
         report_hole(partition);
+    stele_partition_recheck(partition);
 }
 
 /* A refetch that has ended still counts as damage until the replica is back in the ISR. */

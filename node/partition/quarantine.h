@@ -1,10 +1,11 @@
 /* The one rule for a damaged replica: a log with a hole never follows.
  *
  * A replica is quarantined if its log has a hole and the metadata does not name it as the leader, or if it is
- * incomplete: it may lack committed records at its end. It then takes no role, changes no file, keeps its checkpoints
+ * incomplete: it may lack committed records at its end. It then takes no role, changes no record, keeps its checkpoints
  * as they were, and has the controller remove it from the ISR and the ELR. It leaves the quarantine in one of three
  * ways:
- *  - It has no hole and is outside both. It refills as any follower that is behind.
+ *  - It has no hole, perhaps because a read error has passed, and is outside both. It refills as any follower that is
+ * behind.
  *  - The metadata names it as the leader. It serves around the hole, and goes on asking the controller to hand over.
  *  - It is outside both, and the leader is intact and has all that was committed here. It sets its segments aside
  *    (storage/recovery/set_aside.h) and refetches them (refetch.h). */

@@ -24,12 +24,15 @@ struct stele_doubt {
     struct stele_log_doubt batch;
     struct stele_job job;
     bool is_running;
-    int64_t next_ms; /* monotonic; no other begins before */
+    int64_t next_ms;                    /* monotonic; no other begins before */
+    int64_t recheck_ms, recheck_offset; /* when and where the unreadable ranges are read next */
 };
 
 /** Somebody says that what came from here at this offset did not check, and is believed in nothing: a job verifies the
  * batch, unless one has just run. */
 void stele_partition_doubt(struct stele_partition *partition, int64_t offset);
+/** Reads the next unreadable range again, if that is due. Call it regularly while the log has a hole. */
+void stele_partition_recheck(struct stele_partition *partition);
 
 /** Once a second: starts a pass that is due, and notices changed settings. Between passes it takes constant time. */
 void stele_scrubber_tick(struct stele_shard *shard);

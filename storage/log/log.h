@@ -344,6 +344,8 @@ int64_t stele_log_flush_due(const struct stele_log *log);
  * it went on, INT64_MAX when no sound batch of the segment lies behind. */
 struct stele_damaged_range {
     int64_t first_offset, last_offset, segment_base, pos, end_pos;
+    bool is_unreadable;  /* a read failed, so the bytes may be right (log_recheck.h) */
+    bool is_of_recovery; /* the indexes and the producer state may lack its batches */
 };
 int stele_log_damaged_count(const struct stele_log *log);
 const struct stele_damaged_range *stele_log_damaged(const struct stele_log *log, int index);

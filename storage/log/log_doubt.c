@@ -76,14 +76,15 @@ static enum stele_err skip_damage(struct stele_scan *scan, struct stele_log_curs
 
 /* Records the damage between two places, unless it is known or deleted. Errors: as stele_log__examine. */
 static enum stele_err record(struct stele_log *log, struct stele_segment *seg, const struct stele_log_cursor *from,
-                             const struct stele_log_cursor *to)
+                             const struct stele_log_cursor *to, bool is_unreadable)
 {
     const struct stele_damaged_range range = {
         .first_offset = stele_max_i64(stele_log__gap_start(log, from->next_offset), log->log_start_offset),
         .last_offset = to->next_offset - 1,
         .segment_base = seg->base_offset,
         .pos = from->pos,
-        .end_pos = to->pos};
+        .end_pos = to->pos,
+        .is_unreadable = is_unreadable};
     enum stele_err err = stele_segment_add_joint(seg, to->next_offset, to->pos);
     if (err != STELE_OK || range.last_offset < range.first_offset ||
         (stele_log__is_damaged(log, range.first_offset) && stele_log__is_damaged(log, range.last_offset)))
@@ -120,7 +121,7 @@ static enum stele_err examine(struct stele_log *log, struct stele_segment *seg, 
         if (err == STELE_OK || err == STELE_CORRUPT)
             err = skip_damage(scan, &cursor);
         if (err == STELE_OK)
-            err = record(log, seg, &from, &cursor);
+            err = record(log, seg, &from, &cursor, scan->has_met_unreadable);
         if (err != STELE_OK && err != STELE_DAMAGED_RANGE)
             return err;
         result = err == STELE_OK ? result : err;

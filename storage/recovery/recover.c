@@ -191,6 +191,23 @@ static bool has_hint_in(const struct stele_recovery *rec, int at)
     return stele_log_state_is_damaged(&rec->known, log->segments[at]->base_offset, next == INT64_MAX ? next : next + 1);
 }
 
+/* After the scan of sealed segment `at`: whether known damage in it has gone, as when a read error has passed. */
+static bool has_healed(const struct stele_recovery *rec, int at)
+{
+    const struct stele_log *log = rec->log;
+    const int64_t base_offset = log->segments[at]->base_offset;
+    const struct stele_compacted_segment *listed = stele_compaction_file_find(&log->compaction, base_offset);
+    if (rec->is_migrated || base_offset < log->compaction.lost_below || (listed != NULL && listed->bytes >= 0))
+        return false; /* the history only guesses, and stele_recovery_check_compaction has yet to find its ranges */
+    for (int i = 0; i < rec->known.damage_count; i++) {
+        const int64_t first = stele_max_i64(rec->known.damage[i].first, stele_max_i64(rec->start, base_offset));
+        const int64_t end = stele_min_i64(rec->known.damage[i].end, log->segments[at + 1]->base_offset);
+        if (first < end && !stele_log_state_is_damaged(&log->state, first, end))
+            return true;
+    }
+    return false;
+}
+
 static void note_rebuild(struct stele_recovery *rec, const struct stele_segment *seg, enum stele_reason reason)
 {
     rec->report.indexes_rebuilt++;
@@ -213,7 +230,8 @@ static enum stele_err sync_segment(struct stele_recovery *rec, struct stele_segm
 
 /* Segments that the scan of the tail does not reach. No later flush will sync what is rebuilt here, so it is at once.
  * The scan of the tail begins earlier, at `*inout_first`, if a segment overlaps the next one. Left in place, the
- * overlap would cost records at a later start, when the replica is relied on again. */
+ * overlap would cost records at a later start, when the replica is relied on again. It also does if damage has
+ * gone, because the indexes and the later producer snapshots may have been written without those batches. */
 static enum stele_err heal_sealed(struct stele_recovery *rec, int *inout_first, bool *inout_is_clean)
 {
     for (int at = 0; at < *inout_first; at++) {
@@ -233,7 +251,7 @@ static enum stele_err heal_sealed(struct stele_recovery *rec, int *inout_first, 
             err = stele_recovery_overlaps(rec, at, &overlaps);
         if (err != STELE_OK)
             return err;
-        if (overlaps) {
+        if (overlaps || has_healed(rec, at)) {
             *inout_first = at;
             *inout_is_clean = false;
             rec->log->damaged_count = damaged_count; /* the scan finds this segment's damage again */

@@ -87,7 +87,8 @@ enum stele_err stele_recovery_cover(struct stele_recovery *rec, int at, const st
     const enum stele_err err = stele_recovery_damage(rec, at, range);
     if (err != STELE_OK || log->damaged_count == count)
         return err;
-    const struct stele_damaged_range added = log->damaged[count];
+    struct stele_damaged_range added = log->damaged[count];
+    added.is_unreadable = false; /* valid batches would not disprove it */
     int kept = 0;
     for (int i = 0; i < count; i++) {
         if (log->damaged[i].first_offset < added.first_offset || log->damaged[i].last_offset > added.last_offset)

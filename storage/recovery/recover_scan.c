@@ -422,6 +422,8 @@ enum stele_err stele_recovery_damage(struct stele_recovery *rec, int at, const s
     int64_t bytes = stele_min_i64(range->end_pos, seg->bytes) - range->pos;
     damaged.first_offset = stele_max_i64(stele_log__gap_start(log, range->first_offset), rec->start);
     damaged.segment_base = seg->base_offset;
+    damaged.is_unreadable = rec->scan.has_met_unreadable && bytes > 0;
+    damaged.is_of_recovery = true;
     /* Below the start nobody can ask for it, but later starts must know where the segment goes on. */
     bool is_passed = range->last_offset < rec->start;
     if (is_passed && range->end_pos == INT64_MAX)

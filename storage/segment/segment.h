@@ -143,6 +143,9 @@ STELE_MUST_CHECK enum stele_err stele_segment_truncate(struct stele_segment *seg
 STELE_MUST_CHECK enum stele_err stele_segment_rebuild_indexes(struct stele_segment *seg,
                                                               const struct stele_log_config *config);
 
+/** The same for a segment of an open log, which stays active or sealed. Blocks. Errors: IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_segment_heal_indexes(struct stele_segment *seg);
+
 /** The two parts of a rebuild, for a caller that reads the log itself (recovery). restart: offset and time index become
  * empty and active, the largest timestamp unknown; a transaction index that does not parse is started anew, a sound
  * one stays. index_batch: the entries of facts 3.4 for a whole batch at file position `pos`, full or not, as append

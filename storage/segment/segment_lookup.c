@@ -222,6 +222,12 @@ static enum stele_err heal(struct header_scan *scan)
     return STELE_OK;
 }
 
+enum stele_err stele_segment_heal_indexes(struct stele_segment *seg)
+{
+    struct header_scan scan = {.seg = seg};
+    return heal(&scan);
+}
+
 enum verdict { SOUND, WRONG };
 
 /* Whether the batch at the entry's position is the one that it names. */

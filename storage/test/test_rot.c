@@ -1,6 +1,7 @@
 /* Bit rot at rest in one file of a log: damage is named as narrowly as can be, all other records stay, and what carries
  * no checksum is held against what does. */
 #include "storage/files/checkpoint.h"
+#include "storage/log/log_recheck.h"
 #include "storage/log/log_scrub.h"
 #include "storage/recovery/set_aside.h"
 #include "storage/test/log_world.h"
@@ -714,6 +715,115 @@ static void test_a_failed_disk_is_no_damage(void **state)
     assert_true(stele_log_is_failed(w->log));
 }
 
+/* The length of the tail is unknown then, so a log that went on behind a hole would assign offsets twice. */
+static void test_a_file_that_refuses_every_read_keeps_the_log_closed(void **state)
+{
+    struct log_world *w = *state;
+    fill_one_segment(w);
+    world_drop(w);
+    sim_disk_break(w->disk, "*.log", SIM_DISK_BIT(SIM_DISK_READ), STELE_IO, 0);
+    assert_int_equal(stele_log_open(&w->open, &w->log, &w->report, &w->error), STELE_IO);
+    sim_disk_mend(w->disk, "*.log");
+    world_reopen(w, 0, 0);
+    assert_int_equal(stele_log_segment_count(w->log), 1);
+    world_check_readable(w, 0, RECORDS);
+}
+
+static enum stele_err recheck(struct log_world *w)
+{
+    struct stele_log_doubt doubt;
+    const enum stele_err err = stele_log_recheck_begin(w->log, 0, &doubt);
+    if (err != STELE_OK)
+        return err;
+    stele_log_recheck_work(&doubt);
+    return stele_log_recheck_end(w->log, &doubt);
+}
+
+static void set_readable(struct log_world *w, int64_t base_offset, bool is_readable)
+{
+    assert_ok(sim_disk_spoil(w->disk, world_file(base_offset, ".log").text, 0, is_readable ? 0 : WORLD_SEGMENT_BYTES));
+}
+
+static enum stele_err put_sequence(struct log_world *w, int32_t sequence)
+{
+    const struct stele_batch_options options = world_options(5, sequence, 0);
+    return world_put(w, world_build(w, &options, stele_log_end_offset(w->log)), STELE_ORIGIN_CLIENT, 0);
+}
+
+/* The producer's last batch is in the segment that cannot be read for a while. */
+static void test_a_read_error_that_passes(void **state)
+{
+    enum { FOUND_BY_RECOVERY = 1, RESTARTS = 2, CRASHES_AFTERWARDS = 4, WAYS = 8 };
+    struct log_world *w = *state;
+    world_open(w);
+    for (int32_t sequence = 0; sequence < 10; sequence++)
+        assert_ok(put_sequence(w, sequence));
+    world_append(w, RECORDS - 10, 0);
+    world_stop(w);
+    for (int way = 0; way < WAYS; way++) {
+        struct log_world copy;
+        struct stele_log_state stored;
+        struct stele_time_offset found;
+        int64_t ignored = 0;
+        begin_open_copy(&copy, w);
+        set_readable(&copy, 7, false);
+        if (way & FOUND_BY_RECOVERY)
+            world_reopen(&copy, 0, RECORDS);
+        assert_int_equal(world_read(&copy, 8, &ignored), STELE_DAMAGED_RANGE);
+        assert_int_equal(recheck(&copy), STELE_DAMAGED_RANGE);
+        set_readable(&copy, 7, true);
+        if (way & RESTARTS) {
+            world_stop(&copy);
+            world_open(&copy);
+        } else {
+            assert_ok(recheck(&copy));
+        }
+        assert_int_equal(stele_log_damaged_count(copy.log), 0);
+        assert_ok(stele_log_state_read(world_vfs(&copy), WORLD_DIR, &stored));
+        assert_int_equal(stored.damage_count, 0);
+        if (way & CRASHES_AFTERWARDS)
+            world_reopen(&copy, RECORDS, RECORDS);
+        world_check_readable(&copy, 0, RECORDS);
+        assert_ok(stele_log_offset_at(copy.log, WORLD_TIME + 9, &found));
+        assert_int_equal(found.offset, 9);
+        assert_ok(put_sequence(&copy, 8));
+        assert_ok(put_sequence(&copy, 9));
+        assert_int_equal(stele_log_end_offset(copy.log), RECORDS);
+        assert_ok(put_sequence(&copy, 10));
+        assert_int_equal(stele_log_end_offset(copy.log), RECORDS + 1);
+        world_deinit(&copy);
+    }
+}
+
+static void test_a_read_error_that_hid_real_damage(void **state)
+{
+    enum { RECORD, BASE_OFFSET, EPOCH, NEXT_SEGMENT, NEXT_COMPACTED_SEGMENT, KINDS };
+    static const int64_t flips[] = {70, 7, STELE_BATCH_POS_EPOCH + 3};
+    struct log_world *w = *state;
+    world_fill(w, RECORDS);
+    const int64_t pos = world_pos(w, 9, 7);
+    world_stop(w);
+    for (int kind = 0; kind < KINDS; kind++) {
+        struct log_world copy;
+        begin_open_copy(&copy, w);
+        if (kind == NEXT_COMPACTED_SEGMENT)
+            world_allow_gaps(&copy, RECORDS);
+        world_drop(&copy);
+        if (kind < NEXT_SEGMENT)
+            world_flip(&copy, world_file(7, ".log"), pos + flips[kind]);
+        else
+            world_delete(&copy, world_file(14, ".log"));
+        set_readable(&copy, 7, false);
+        world_reopen(&copy, RECORDS, RECORDS);
+        set_readable(&copy, 7, true);
+        assert_int_equal(recheck(&copy), STELE_DAMAGED_RANGE);
+        world_check_damaged(&copy, 7, kind < NEXT_SEGMENT ? 13 : 20);
+        if (kind == RECORD) /* it is not read a third time */
+            assert_int_equal(recheck(&copy), STELE_END);
+        world_deinit(&copy);
+    }
+}
+
 /* A backup has put a segment with other boundaries over the log. */
 static void test_mixed_copies_damage_the_whole_log(void **state)
 {
@@ -761,6 +871,9 @@ int main(int argc, char **argv)
         CASE(test_unreadable_sectors),
         CASE(test_other_unreadable_files_are_rebuilt),
         CASE(test_a_failed_disk_is_no_damage),
+        CASE(test_a_file_that_refuses_every_read_keeps_the_log_closed),
+        CASE(test_a_read_error_that_passes),
+        CASE(test_a_read_error_that_hid_real_damage),
         CASE(test_mixed_copies_damage_the_whole_log),
         CASE(test_known_hole_at_the_end_keeps_its_size),
         CASE(test_doubt_of_what_no_checksum_covers),
