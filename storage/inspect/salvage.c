@@ -1,5 +1,7 @@
 /* Checks the directories, and appends the chosen batches to a new log. */
 #include "storage/files/checkpoint.h"
+#include "storage/files/log_state.h"
+#include "storage/files/resync.h"
 #include "storage/inspect/salvage_struct.h"
 #include "storage/log/log_compaction.h"
 
@@ -269,6 +271,8 @@ static enum stele_err write_output(struct stele_salvaging *s, const struct ident
     if (err != STELE_OK)
         return fail(s, err, "create", temporary);
     err = write_log(s, temporary);
+    if (err == STELE_OK) /* a close leaves it unsynced */
+        err = stele_resync_file(s->env, temporary, STELE_LOG_STATE_FILE);
     if (err == STELE_OK && identity->id_dir != NULL)
         err = stele_partition_metadata_write(vfs, temporary, &identity->topic_id, true);
     if (err == STELE_OK)

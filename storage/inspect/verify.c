@@ -1,5 +1,6 @@
 /* Walks what is to be verified: every file of a partition is held against its log, every checkpoint of a log directory
  * against the logs. The batches of a segment are read once into a table; the rest must agree with it. */
+#include "storage/files/log_state.h"
 #include "storage/inspect/verify_struct.h"
 #include "storage/recovery/set_aside.h"
 
@@ -203,6 +204,25 @@ static enum stele_err load_epochs(struct stele_verifying *v)
     return STELE_OK;
 }
 
+/* An empty file is what a full disk leaves. */
+static enum stele_err check_log_state(struct stele_verifying *v)
+{
+    char path[STELE_PATH_BYTES];
+    struct stele_log_state state;
+    struct stele_stat stat;
+    enum stele_err err = stele_path_join(path, v->dir, STELE_LOG_STATE_FILE);
+    if (err == STELE_OK)
+        err = v->env->vfs->ops->stat(v->env->vfs, path, &stat);
+    if (err != STELE_OK || stat.bytes == 0)
+        return err == STELE_NOT_FOUND ? STELE_OK : err;
+    err = stele_log_state_read(v->env->vfs, v->dir, &state);
+    if (err == STELE_OK && (state.generation == 0 || state.may_be_old))
+        stele_verify__found(v, v->is_clean ? STELE_FINDING_DAMAGE : STELE_FINDING_CRASH, path, -1,
+                            "%s corrupt; the next start rebuilds it",
+                            state.may_be_old ? "one of its two copies is" : "the file is");
+    return err;
+}
+
 /* The partitions of a topic have one id. */
 static enum stele_err check_metadata(struct stele_verifying *v, const char *topic)
 {
@@ -271,6 +291,8 @@ static enum stele_err verify_partition(struct stele_verifying *v, const char *di
         err = stele_verify__compaction_load(v);
     if (err == STELE_OK)
         err = stele_verify__compaction_list(v);
+    if (err == STELE_OK)
+        err = check_log_state(v);
     if (err == STELE_OK)
         err = load_epochs(v);
     if (err == STELE_OK)

@@ -2,6 +2,7 @@
 #include "base/cursor.h"
 #include "proto/record_batch.h"
 #include "storage/files/checkpoint.h"
+#include "storage/files/log_state.h"
 #include "storage/inspect/verify.h"
 #include "storage/test/disk_files.h"
 
@@ -294,6 +295,26 @@ static void test_epochs_of_an_emptied_log(void **state)
     assert_int_equal(verify(f, "/log").damages, 0);
 }
 
+static void test_log_state(void **state)
+{
+    struct fixture *f = *state;
+    struct stele_log_state stored = STELE_LOG_STATE_NONE;
+    disk_put(f->disk, LOG, f->bytes, f->ends[BATCHES - 1]);
+    disk_put_text(f->disk, EPOCHS, "0\n2\n0 0\n1 4\n");
+    disk_put_text(f->disk, "/log/" STELE_RECOVERY_POINT_FILE, AT(8));
+    assert_ok(stele_log_state_write(sim_disk_vfs(f->disk), DIR, &stored, true));
+    assert_int_equal(verify(f, "/log").crash_leftovers, 0);
+    assert_ok(sim_disk_flip(f->disk, DIR "/" STELE_LOG_STATE_FILE, 20, 1));
+    assert_int_equal(verify(f, "/log").crash_leftovers, 1);
+    assert_int_equal(verify(f, "/log").damages, 0);
+    disk_put_text(f->disk, "/log/" STELE_CLEAN_SHUTDOWN_FILE, "");
+    assert_int_equal(verify(f, "/log").damages, 1);
+    assert_ok(sim_disk_flip(f->disk, DIR "/" STELE_LOG_STATE_FILE, STELE_LOG_STATE_SLOT_BYTES + 20, 1));
+    assert_int_equal(verify(f, "/log").damages, 1);
+    disk_put_text(f->disk, DIR "/" STELE_LOG_STATE_FILE, "");
+    assert_int_equal(verify(f, "/log").damages, 0);
+}
+
 /* A log directory with a file of every kind that is read. */
 static void put_all(struct fixture *f)
 {
@@ -385,6 +406,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_superseded_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs_below_the_start, setup, teardown),
         cmocka_unit_test_setup_teardown(test_epochs_of_an_emptied_log, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_log_state, setup, teardown),
         cmocka_unit_test_setup_teardown(test_memory_fails, setup, teardown),
         cmocka_unit_test_setup_teardown(test_disk_fails, setup, teardown),
     };
