@@ -190,13 +190,6 @@ static void take_diverging(struct stele_follower *follower, const struct stele_f
     cut(follower, event, update);
 }
 
-/* No CRC covers a batch's epoch, and recovery cannot check that of the last one. No leader can validate an epoch above
- * its own, so the log is truncated to what is certain, once the partition does not rely on it. */
-static bool has_impossible_epoch(const struct stele_follower *follower, const struct stele_log_view *log)
-{
-    return log->last_epoch > follower->leader_epoch && log->high_watermark < log->end_offset && !follower->is_relied_on;
-}
-
 /* Rules 3.4. The leader's start and end are of the step that checked the leader epoch (KAFKA-2143), and the answer is
  * of this leader epoch: what they say holds. That the contents agree is for the next fetch to find (3.4.5). */
 static void take_out_of_range(struct stele_follower *follower, const struct stele_follower_event *event,
@@ -219,12 +212,9 @@ static void take_out_of_range(struct stele_follower *follower, const struct stel
         begin_generation(follower);
         update->has_restart = true;
         update->restart_offset = answer->log_start_offset;
-    } else if (has_impossible_epoch(follower, &event->log)) {
-        begin_generation(follower);
-        update->has_cut = true;
-        update->cut_offset = event->log.high_watermark;
     } else {
         STELE_REACHED(follower, STELE_FOLLOWER_REACHED_IN_RANGE);
+        update->has_corrupt_epoch = event->log.last_epoch > follower->leader_epoch;
         delay(follower, event->now_ms);
     }
 }

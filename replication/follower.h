@@ -152,10 +152,11 @@ struct stele_follower_update {
     bool wants_report;   /* what was synced would move the leader, and no fetch has told it: send one now, even behind a
                             parked one (which is then answered early) */
     bool lost_committed; /* the cut goes below the high watermark (after an unclean election only): to be told */
-    bool keeps_committed; /* invariant 7 refused a truncation to cut_offset; the log stays as it is */
-    bool reports_leader;  /* with it: the leader has committed nothing in their place, so ask for another election */
-    bool stops;           /* it does not fetch any more */
-    int64_t deadline_ms;  /* when a delayed fetch is due; INT64_MIN: at once; INT64_MAX: not before another event */
+    bool keeps_committed;   /* invariant 7 refused a truncation to cut_offset; the log stays as it is */
+    bool reports_leader;    /* with it: the leader has committed nothing in their place, so ask for another election */
+    bool has_corrupt_epoch; /* the log's last epoch is above the leader's: its batches are damaged; no CRC covers it */
+    bool stops;             /* it does not fetch any more */
+    int64_t deadline_ms;    /* when a delayed fetch is due; INT64_MIN: at once; INT64_MAX: not before another event */
 };
 
 /** Without a leader. */

@@ -28,7 +28,7 @@ check_dev-build() { build dev unit_programs sim_cluster sim_log_crash; } # docs/
 check_lint() { tools/lint.sh; }
 check_lint-changed() { tools/lint.sh --changed; }
 check_few-seeds() {
-    build/dev/bin/stele-sim --half-strict --config cluster-tests/sim/ci.conf --seeds 8 &&
+    build/dev/bin/stele-sim --half-strict --seeds 8 &&
         build/dev/bin/stele-sim --one-node --seeds 40
 }
 

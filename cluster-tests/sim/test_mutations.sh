@@ -183,6 +183,7 @@ table='
 131 rot               1    quick
 132 rot               1    quick
 133 rot               1    quick
+134 rot               1    quick
 180 salvage           1    quick
 181 salvage           1    quick
 182 salvage           1    quick
@@ -212,8 +213,7 @@ off() {
         "$bin/stele-sim-mutations" --mutation "$guard" --seed 1 --seeds "$seeds" --jobs 1 --failures 1
         ;;
     strict_sim)
-        "$bin/stele-sim-mutations" --mutation "$guard" --strict --config cluster-tests/sim/ci.conf --seed 1 \
-            --seeds "$seeds" --jobs 1 --failures 1
+        "$bin/stele-sim-mutations" --mutation "$guard" --strict --seed 1 --seeds "$seeds" --jobs 1 --failures 1
         ;;
     group_sim)
         "$bin/stele-sim-mutations" --mutation "$guard" --config cluster-tests/sim/groups.conf --seed 1 \
@@ -253,7 +253,7 @@ on() {
     local program=$1 seed=$2
     case $program in
     stele-sim) "$bin/stele-sim-mutations" --seed "$seed" ;;
-    strict_sim) "$bin/stele-sim-mutations" --strict --config cluster-tests/sim/ci.conf --seed "$seed" ;;
+    strict_sim) "$bin/stele-sim-mutations" --strict --seed "$seed" ;;
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
@@ -295,7 +295,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 133) $(seq 160 164); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 134) $(seq 160 164); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -196,6 +196,37 @@ static void trim(int64_t offset)
     assert_ok(cluster_nodes_ask(&cluster, leader, &request)->body.delete_records.results[0].err);
 }
 
+/* The last batch is committed and above the recovery point. Without the replica checkpoint, only the leader can tell
+ * that its epoch is corrupt. */
+static void test_corrupt_last_epoch(void **unused)
+{
+    (void)unused;
+    for (int is_recorded = 0; is_recorded <= 1; is_recorded++) {
+        struct cluster_log_place place = {.is_known = false};
+        struct stele_batch_header header;
+        char path[STELE_PATH_BYTES + 32];
+        set_up_unrecorded(3);
+        assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", "1"));
+        assert_ok(put(-1, 1));
+        assert_ok(put(-1, 1));
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        kill_node(victim, SIM_DEATH_KILL);
+        assert_true(cluster_log_find(server(victim)->disk, dir, &place, END + 1, &header));
+        (void)snprintf(path, sizeof(path), "%s/%020lld.log", dir, (long long)place.segment_base);
+        assert_ok(sim_disk_flip(server(victim)->disk, path, place.at + STELE_BATCH_POS_MAGIC - 1, 4));
+        if (!is_recorded)
+            unlink_file(victim, "a", STELE_REPLICA_CHECKPOINT_FILE);
+        cluster_nodes_start(&cluster);
+        assert_ok(put(-1, 1));
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        expect_healed(0);
+        assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(replica(victim)->log), END + 1),
+                         header.partition_leader_epoch);
+        assert_int_equal(traced[STELE_TRACE_REPLICA_REPAIRED], 1);
+        end();
+    }
+}
+
 static void test_nothing_moves_without_an_intact_replica(void **unused)
 {
     (void)unused;
@@ -448,6 +479,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_refetches_from_the_damage_on),
+        cmocka_unit_test(test_corrupt_last_epoch),
         cmocka_unit_test(test_nothing_moves_without_an_intact_replica),
         cmocka_unit_test(test_keeps_what_the_leader_cannot_replace),
         cmocka_unit_test(test_releases_only_what_is_synced),

@@ -368,6 +368,11 @@ static bool carry_out(struct stele_partition *partition, const struct stele_foll
         report_refill(partition, update->refill);
     if (update->stops)
         stele_replica_fetcher_leave(partition);
+    if (update->has_corrupt_epoch) {
+        stele_log_reject_last_epoch(log);
+        stele_partition__check_log(partition);
+        return partition->state == STELE_PARTITION_OPEN && !stele_partition__has_hole(partition);
+    }
     if (update->has_cut)
         begin_cut(partition, STELE_CUT_TRUNCATE, update->cut_offset);
     else if (update->has_restart)

@@ -280,18 +280,17 @@ static void test_out_of_range(void **state)
 static void test_corrupt_last_epoch(void **state)
 {
     (void)state;
-    for (int is_relied_on = 0; is_relied_on < 2; is_relied_on++) {
+    for (int is_above = 0; is_above < 2; is_above++) {
         struct fixture fixture;
         begin(&fixture, 10);
-        fixture.follower.is_relied_on = is_relied_on;
-        fixture.log.last_epoch = 1 << 16;
+        fixture.log.last_epoch = fixture.follower.leader_epoch + is_above;
         struct stele_follower_event event = answer_of(&fixture);
         event.answer.err = STELE_OFFSET_OUT_OF_RANGE;
         event.answer.log_start_offset = 0;
         event.answer.log_end_offset = 40;
         step(&fixture, event);
-        assert_int_equal(fixture.update.has_cut ? fixture.update.cut_offset : -1,
-                         is_relied_on ? -1 : fixture.log.high_watermark);
+        assert_true(does_nothing(&fixture.update));
+        assert_int_equal(fixture.update.has_corrupt_epoch, is_above);
     }
 }
 

@@ -46,12 +46,23 @@ static enum stele_err read_large(struct stele_clean_reader *reader, struct stele
     return err;
 }
 
+/* The next batch, if it is valid and follows the last one. */
+static enum stele_err next_in_order(struct stele_clean_reader *reader, struct stele_scanned *out)
+{
+    const enum stele_err err = stele_scan_next(&reader->scan, out);
+    if (err == STELE_OK && (stele_batch_place(&reader->order, &out->header) != STELE_BATCH_FOLLOWS ||
+                            stele_batch_last_offset(&out->header) >= reader->end_offset ||
+                            out->header.record_count > (int64_t)out->header.last_offset_delta + 1))
+        return STELE_CORRUPT;
+    return err;
+}
+
 /* After CORRUPT: goes on with the next valid batch, if all offsets before that one are deleted. */
 static enum stele_err pass_deleted(struct stele_clean_reader *reader, struct stele_scanned *out)
 {
     enum stele_err err = stele_scan_resync(&reader->scan, reader->order.next_offset);
     if (err == STELE_OK)
-        err = stele_scan_next(&reader->scan, out);
+        err = next_in_order(reader, out);
     if (err != STELE_OK && err != STELE_END)
         return err;
     if ((err == STELE_OK ? out->header.base_offset : reader->end_offset) <= reader->start_offset)
@@ -66,8 +77,8 @@ enum stele_err stele_clean_reader_next(struct stele_clean_reader *reader, struct
     drop_large(reader);
     reader->pos = reader->scan.pos;
     reader->offset = order->next_offset;
-    enum stele_err err = stele_scan_next(&reader->scan, out);
-    if (err == STELE_CORRUPT && order->next_offset < reader->start_offset)
+    enum stele_err err = next_in_order(reader, out);
+    if (err == STELE_CORRUPT && order->next_offset <= reader->start_offset)
         err = pass_deleted(reader, out);
     if (err == STELE_END && order->next_offset < reader->end_offset && reader->end_offset > order->gaps_below)
         return STELE_CORRUPT;
@@ -75,12 +86,8 @@ enum stele_err stele_clean_reader_next(struct stele_clean_reader *reader, struct
         err = read_large(reader, out);
     if (err != STELE_OK)
         return err;
-    if (stele_batch_place(order, &out->header) != STELE_BATCH_FOLLOWS ||
-        stele_batch_last_offset(&out->header) >= reader->end_offset ||
-        out->header.record_count > (int64_t)out->header.last_offset_delta + 1)
-        return STELE_CORRUPT;
     reader->offset = out->header.base_offset;
     order->next_offset = stele_batch_last_offset(&out->header) + 1;
-    order->epoch = out->header.partition_leader_epoch;
+    order->epoch = order->next_offset > reader->start_offset ? out->header.partition_leader_epoch : -1;
     return STELE_OK;
 }

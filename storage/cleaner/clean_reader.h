@@ -1,6 +1,6 @@
 /* Reads the batches of one source segment for the cleaner. It verifies each CRC and the order of offsets and leader
  * epochs, which no CRC covers, so that the cleaner never writes corrupt data under a fresh checksum. Corrupt or missing
- * batches below the log start offset are passed over: they are deleted, so no repair will replace them. */
+ * batches below the log start offset are passed over, and no epoch is checked there: no repair would replace them. */
 #ifndef STELE_STORAGE_CLEAN_READER_H
 #define STELE_STORAGE_CLEAN_READER_H
 

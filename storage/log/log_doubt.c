@@ -159,6 +159,26 @@ void stele_log_slice_unreadable(struct stele_log *log, const struct stele_slice 
     }
 }
 
+void stele_log_reject_last_epoch(struct stele_log *log)
+{
+    if (stele_log__usable(log) != STELE_OK || log->epochs.count == 0)
+        return;
+    struct stele_log_cursor from = {.next_offset = log->epochs.entries[log->epochs.count - 1].start_offset};
+    if (from.next_offset >= log->log_end_offset) {
+        stele_epoch_cache_truncate_from_end(&log->epochs, log->log_end_offset);
+        return;
+    }
+    const int at = stele_log__floor(log, from.next_offset);
+    struct stele_segment *seg = log->segments[at];
+    const struct stele_log_cursor to = {.pos = seg->bytes, .next_offset = stele_log__bound(log, at)};
+    struct stele_batch_header header;
+    enum stele_err err = stele_segment_find(seg, from.next_offset, &from.pos, &header);
+    from.pos = err == STELE_OK ? from.pos : 0;
+    if (err == STELE_OK || err == STELE_END || err == STELE_CORRUPT)
+        err = record(log, seg, &from, &to, false);
+    (void)stele_log__settle_read(log, err);
+}
+
 enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct stele_log_doubt *doubt)
 {
     const struct stele_scrub_mark *mark = &log->scrub_mark;

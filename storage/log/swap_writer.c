@@ -90,7 +90,6 @@ static enum stele_err start_if_first(struct stele_swap_writer *writer)
     if (writer->count > 0)
         return STELE_OK;
     struct stele_mem *mem = writer->env->mem;
-    writer->epoch = -1;
     writer->headers = stele_mem_raw(mem, STELE_MEM_LOG, HEADERS_MAX * sizeof(*writer->headers));
     if (writer->headers == NULL)
         return STELE_NO_MEMORY;
@@ -112,8 +111,7 @@ static enum stele_err read_header(struct stele_swap_writer *writer, const uint8_
     if (err != STELE_OK || out_header->last_offset_delta < 0)
         return STELE_CORRUPT_MESSAGE;
     const int64_t end_offset = writer->range.end_offset;
-    const struct stele_batch_order order = {
-        .next_offset = next_offset, .gaps_below = end_offset, .epoch = writer->epoch};
+    const struct stele_batch_order order = {.next_offset = next_offset, .gaps_below = end_offset, .epoch = -1};
     if (stele_batch_place(&order, out_header) != STELE_BATCH_FOLLOWS ||
         stele_batch_last_offset(out_header) >= end_offset)
         return STELE_OFFSET_OUT_OF_RANGE;
@@ -169,7 +167,6 @@ static enum stele_err append_some(struct stele_swap_writer *writer, const uint8_
         if (!fits(writer, writer->open->bytes + (int64_t)taken, header))
             break;
         next_offset = stele_batch_last_offset(header) + 1;
-        writer->epoch = header->partition_leader_epoch;
         taken += (size_t)size_of(header);
     }
     *out_taken = taken;

@@ -24,7 +24,6 @@ struct stele_swap_writer {
     struct stele_segment *open; /* the last output while it is written; its .log is pinned */
     struct stele_file *file;
     struct stele_batch_header *headers; /* scratch */
-    int32_t epoch;                      /* of the last batch */
 };
 
 /** As stele_swap_append and stele_swap_add_aborted. */

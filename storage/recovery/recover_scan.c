@@ -124,11 +124,23 @@ static bool is_below_point(const struct stele_recovery *rec, int64_t offset)
     return wanted < rec->point || (STELE_GUARD(122) && stele_log_state_is_damaged(&rec->known, wanted, wanted + 1));
 }
 
-/* The file of epochs is written before the recovery point passes an epoch. */
+/* No CRC covers a batch's epoch, so it is compared with what has one. The file of epochs is written before the recovery
+ * point passes an epoch. Above that point, the replica checkpoint has the epoch of the last committed record. If the
+ * file agrees with it, the file describes the same history up to there. */
 static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele_batch_header *header)
 {
-    return (rec->open->was_clean || header->base_offset < rec->open->recovery_point) &&
-           stele_epoch_cache_contradicts(&rec->epochs, header->base_offset, header->partition_leader_epoch);
+    const struct stele_log_extent *committed = &rec->open->expected;
+    const int64_t last = committed->high_watermark - 1;
+    const int32_t epoch = header->partition_leader_epoch;
+    const bool contradicts_file = stele_epoch_cache_contradicts(&rec->epochs, header->base_offset, epoch);
+    if (epoch < 0)
+        return epoch != -1;
+    if (rec->open->was_clean || header->base_offset < rec->open->recovery_point)
+        return contradicts_file;
+    if (!rec->open->is_replicated || committed->epoch < 0 || header->base_offset > last || !STELE_GUARD(134))
+        return false;
+    return epoch > committed->epoch || (epoch < committed->epoch && stele_batch_last_offset(header) >= last) ||
+           (contradicts_file && stele_epoch_cache_epoch_at(&rec->epochs, last) == committed->epoch);
 }
 
 /* The header after `batch` of segment `at`, also in the next segment. False if there is none. */

@@ -273,6 +273,20 @@ static void passes_over_corrupt_batches_below_the_log_start(void **state)
     assert_int_equal(stele_log_compaction(c->w.log)->cleaned_offset, 6);
 }
 
+/* No CRC covers a base offset or an epoch, and the batch after a corrupt one is as valid as before. */
+static void passes_over_corrupt_headers_below_the_log_start(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "a b | a b | c b a b | a b |");
+    assert_ok(sim_disk_flip(c->w.disk, world_file(0, ".log").text, 7, 0x40));
+    assert_ok(sim_disk_flip(c->w.disk, world_file(2, ".log").text, 7, 2));
+    assert_ok(sim_disk_flip(c->w.disk, world_file(4, ".log").text, STELE_BATCH_POS_MAGIC - 1, 0x40));
+    assert_ok(stele_log_set_start_offset(c->w.log, 5));
+    assert_ok(clean_run(c));
+    assert_int_equal(stele_log_compaction(c->w.log)->cleaned_offset, 10);
+    assert_int_equal(stele_log_damaged_count(c->w.log), 0);
+}
+
 static void fits_its_map_under_the_memory_limit(void **state)
 {
     struct clean_world *c = *state;
@@ -328,6 +342,7 @@ int main(void)
         TEST(waits_for_another_write_of_the_state),
         TEST(reports_a_corrupt_batch_and_changes_nothing),
         TEST(passes_over_corrupt_batches_below_the_log_start),
+        TEST(passes_over_corrupt_headers_below_the_log_start),
         TEST(fits_its_map_under_the_memory_limit),
         cmocka_unit_test(leaves_requests_their_budget),
     };

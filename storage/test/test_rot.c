@@ -653,6 +653,67 @@ static void test_raised_epoch_without_a_checksum(void **state)
     world_deinit(&copy);
 }
 
+/* Above the recovery point, every bit of the epoch of the batches that bound an epoch. */
+static void test_corrupt_epoch_after_a_crash(void **state)
+{
+    static const int64_t batches[] = {0, 9, 10, 19, 20, RECORDS - 1};
+    struct log_world *w = *state;
+    world_open(w);
+    for (int32_t epoch = 1; epoch < 4; epoch++)
+        world_append(w, 10, 2 * epoch + 1);
+    assert_ok(stele_log_flush(w->log));
+    stele_log_set_high_watermark(w->log, RECORDS);
+    const struct stele_log_extent committed = stele_log_extent(w->log, INT64_MAX);
+    const int64_t bytes = world_pos(w, 1, 0);
+    world_drop(w);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(batches) * 32; i++) {
+        const int64_t bad = batches[i / 32];
+        struct log_world copy;
+        begin_copy(&copy, w);
+        copy.open.is_replicated = true;
+        copy.open.expected = committed;
+        flip_bit(&copy, world_file(bad / 7 * 7, ".log"), (bad % 7 * bytes + STELE_BATCH_POS_EPOCH) * 8 + (int)i % 32);
+        world_reopen(&copy, 0, RECORDS);
+        check_all_but(&copy, bad, RECORDS);
+        world_deinit(&copy);
+    }
+}
+
+/* The file of epochs is from before a truncation, so it must not count against the batches that came after it. */
+static void test_outdated_epochs_are_no_damage(void **state)
+{
+    struct log_world *w = *state;
+    w->open.is_replicated = true;
+    world_open(w);
+    world_append(w, 10, 1);
+    world_append(w, 10, 3);
+    assert_ok(stele_log_flush(w->log));
+    assert_ok(stele_log_truncate(w->log, 10));
+    world_append(w, RECORDS - 10, 2);
+    stele_log_set_high_watermark(w->log, RECORDS);
+    w->open.expected = stele_log_extent(w->log, INT64_MAX);
+    world_reopen(w, 0, RECORDS);
+    world_check_readable(w, 0, RECORDS);
+}
+
+static void test_rejected_last_epoch(void **state)
+{
+    struct log_world *w = *state;
+    fill_one_segment(w);
+    world_append(w, 1, 64);
+    stele_log_reject_last_epoch(w->log);
+    w->report.found_damage = true;
+    check_all_but(w, RECORDS, RECORDS + 1);
+
+    /* A deleted batch is no damage. */
+    world_append(w, 1, 128);
+    stele_log_set_high_watermark(w->log, RECORDS + 2);
+    assert_ok(stele_log_set_start_offset(w->log, RECORDS + 2));
+    stele_log_reject_last_epoch(w->log);
+    assert_int_equal(stele_log_damaged_count(w->log), 0);
+    assert_int_equal(stele_epoch_cache_latest(stele_log_epochs(w->log)), -1);
+}
+
 static void test_unreadable_sectors(void **state)
 {
     struct log_world *w = *state;
@@ -868,6 +929,9 @@ int main(int argc, char **argv)
         CASE(test_doubt_of_every_bit),
         CASE(test_corrupt_base_offset_or_epoch),
         CASE(test_raised_epoch_without_a_checksum),
+        CASE(test_corrupt_epoch_after_a_crash),
+        CASE(test_outdated_epochs_are_no_damage),
+        CASE(test_rejected_last_epoch),
         CASE(test_unreadable_sectors),
         CASE(test_other_unreadable_files_are_rebuilt),
         CASE(test_a_failed_disk_is_no_damage),

@@ -12,6 +12,7 @@
 #include <string.h>
 
 enum { ROT_BYTES_MAX = 512, CHECKPOINT_BYTES = 16384, FRESH_MS = 1000, FRESH_BATCHES = 8 };
+enum { EPOCH_MAX = 255 }; /* no run has more elections of one partition */
 
 /* Another in sync has it as it is, on its disk. */
 static bool is_elsewhere(struct cluster *run, const struct cluster_node *node, const struct cluster_known *known,
@@ -242,6 +243,7 @@ void cluster_rot(struct cluster_node *node, const struct cluster_fault *fault)
 struct choice {
     struct stele_prng *prng;
     int64_t from, to, count, offset;
+    int32_t epoch_before, last_epoch; /* of the batch before the chosen one, and of the last one seen */
 };
 
 static void consider(void *arg, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
@@ -249,14 +251,17 @@ static void consider(void *arg, const struct stele_batch_header *header, const u
     struct choice *choice = arg;
     (void)bytes;
     (void)count;
-    if (header != NULL && header->base_offset >= choice->from && stele_batch_last_offset(header) < choice->to &&
-        stele_prng_below(choice->prng, (uint64_t)++choice->count) == 0)
+    if (header == NULL || header->base_offset < choice->from || stele_batch_last_offset(header) >= choice->to)
+        return;
+    if (stele_prng_below(choice->prng, (uint64_t)++choice->count) == 0) {
         choice->offset = header->base_offset;
+        choice->epoch_before = choice->last_epoch;
+    }
+    choice->last_epoch = header->partition_leader_epoch;
 }
 
-static void flip_bit(struct cluster_node *node, const char *path, int64_t at, int64_t pos, struct stele_prng *prng)
+static void flip_bit(struct cluster_node *node, const char *path, int64_t at, int64_t pos, uint8_t mask)
 {
-    const uint8_t mask = (uint8_t)(1U << stele_prng_below(prng, 8));
     enum stele_err err = sim_disk_flip(node->server.disk, path, at + pos, mask);
     STELE_ASSERT(err == STELE_OK);
     sim_world_log(&node->run->world, "%s: byte %d of a batch is flipped by %#x", node->server.process.name, (int)pos,
@@ -276,14 +281,16 @@ static bool is_fresh(const struct cluster_node *node, const char *dir, const cha
     return count < FRESH_BATCHES;
 }
 
-/* Another limit: there, a corrupt epoch is noticed only if no leader has had it. So its lowest byte is spared. */
-static bool ends_unsynced_epoch(const struct cluster_node *node, const char *dir, struct cluster_log_place place,
-                                const struct stele_batch_header *header)
+/* Another limit: above the recovery point, a corrupt epoch can go unnoticed if it lies between those of its neighbours.
+ */
+static bool may_pass(const struct cluster_node *node, const char *dir, struct cluster_log_place place,
+                     int32_t epoch_before, int32_t epoch)
 {
     struct stele_batch_header next;
-    return place.offset > checkpointed(node, dir) &&
-           (!cluster_log_find(node->server.disk, dir, &place, place.offset, &next) ||
-            next.partition_leader_epoch != header->partition_leader_epoch);
+    if (place.offset <= checkpointed(node, dir) || epoch < epoch_before)
+        return false;
+    const bool has_next = cluster_log_find(node->server.disk, dir, &place, place.offset, &next);
+    return epoch <= (has_next ? next.partition_leader_epoch : EPOCH_MAX);
 }
 
 void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *fault)
@@ -321,11 +328,12 @@ void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *faul
             return;
         /* In a cleaned range, a corrupt base offset can pass for a gap: a limit in docs/durability.md. */
         const bool is_of_epoch = stele_prng_chance(&prng, 1, 2) || files.is_compacted;
-        const int64_t last_byte = STELE_BATCH_POS_MAGIC - 1 - ends_unsynced_epoch(node, dir, place, &header);
-        flip_bit(node, path, place.at,
-                 is_of_epoch ? stele_prng_range(&prng, STELE_BATCH_POS_EPOCH, last_byte)
-                             : stele_prng_range(&prng, 0, STELE_BATCH_POS_LENGTH - 1),
-                 &prng);
+        const int bit = (int)stele_prng_below(&prng, is_of_epoch ? 32 : 64);
+        if (is_of_epoch && may_pass(node, dir, place, choice.epoch_before,
+                                    (int32_t)((uint32_t)header.partition_leader_epoch ^ 1U << bit)))
+            return;
+        flip_bit(node, path, place.at, (is_of_epoch ? STELE_BATCH_POS_MAGIC : STELE_BATCH_POS_LENGTH) - 1 - bit / 8,
+                 (uint8_t)(1U << bit % 8));
         rot.is_latent = true;
     } else {
         damage(node, path, place.at, (int64_t)header.length + STELE_BATCH_PREFIX_BYTES, &prng);
