@@ -115,14 +115,16 @@ static enum stele_err read_point(const struct stele_salvaging *s, const char *di
 
 static enum stele_err read_input(struct stele_salvaging *s, const char *dir)
 {
-    int64_t start = -1, high_watermark = -1, cleaned_offset = -1;
-    enum stele_err err = read_point(s, dir, STELE_LOG_START_FILE, &start);
+    struct stele_salvage_points points;
+    enum stele_err err = read_point(s, dir, STELE_LOG_START_FILE, &points.start);
     if (err == STELE_OK)
-        err = read_point(s, dir, STELE_HIGH_WATERMARK_FILE, &high_watermark);
+        err = read_point(s, dir, STELE_RECOVERY_POINT_FILE, &points.recovery_point);
     if (err == STELE_OK)
-        err = read_point(s, dir, STELE_CLEANER_OFFSET_FILE, &cleaned_offset);
+        err = read_point(s, dir, STELE_HIGH_WATERMARK_FILE, &points.high_watermark);
     if (err == STELE_OK)
-        err = stele_salvage__scan(s, dir, start, high_watermark, cleaned_offset);
+        err = read_point(s, dir, STELE_CLEANER_OFFSET_FILE, &points.cleaned_offset);
+    if (err == STELE_OK)
+        err = stele_salvage__scan(s, dir, &points);
     return fail(s, err, "read", dir);
 }
 

@@ -8,7 +8,7 @@
  *  2. All batches are of one history: that of the copy with the highest leader epoch, unless only another one has
  *     committed records beyond the point where they diverge. A copy is used only as far as it provably shares it.
  *  3. No CRC covers a base offset or a leader epoch, so a batch counts only if a neighbour or another file confirms
- * both.
+ *     both. The exception is a last batch of a new epoch above the recovery point, whose offsets no other copy has.
  *  4. No batch comes from a copy that may hold a value whose tombstone another source has removed.
  *  5. Records that a replica has deleted from the front stay deleted.
  *  6. Missing offsets become a gap, as compaction leaves it, and are never assigned again. */

@@ -3,6 +3,13 @@
 #include "base/guard.h"
 #include "storage/inspect/salvage_struct.h"
 
+static void tell(const struct stele_salvaging *s, enum stele_salvage_kind kind, const char *dir, int64_t first,
+                 int64_t end)
+{
+    const struct stele_salvage_range range = {.kind = kind, .first_offset = first, .last_offset = end - 1, .dir = dir};
+    s->options->found(s->options->arg, &range);
+}
+
 static bool has_epoch_at(const struct stele_salvage_copy *copy, const struct stele_salvage_run *run)
 {
     for (int i = 0; i < copy->run_count && copy->runs[i].first < run->end; i++) {
@@ -12,8 +19,19 @@ static bool has_epoch_at(const struct stele_salvage_copy *copy, const struct ste
     return stele_epoch_cache_epoch_at(&copy->epochs, run->end - 1) == run->epoch;
 }
 
+static bool has_rival(const struct stele_salvaging *s, const struct stele_salvage_copy *copy, int64_t offset)
+{
+    for (const struct stele_salvage_copy *other = s->copies; other < s->copies + s->copy_count; other++) {
+        if (other != copy && other->run_count > 0 && other->runs[other->run_count - 1].end > offset)
+            return true;
+    }
+    return false;
+}
+
 /* A single batch whose epoch is not in its copy's file is corrupt, unless it is in order and another input has it.
- * A set-aside has no such file, so there the batches before and after it suffice. */
+ * A set-aside has no such file, so there the batches before and after it suffice. They also do for a new
+ * epoch above the recovery point, which only the next flush writes. A last batch there counts unless it would displace
+ * records of another copy. */
 static void drop_corrupt_epochs(struct stele_salvaging *s, struct stele_salvage_copy *copy)
 {
     int kept = 0;
@@ -21,13 +39,17 @@ static void drop_corrupt_epochs(struct stele_salvaging *s, struct stele_salvage_
         struct stele_salvage_run run = copy->runs[i];
         const bool is_in_order = (kept == 0 || copy->runs[kept - 1].epoch <= run.epoch) &&
                                  (i + 1 == copy->run_count || run.epoch <= copy->runs[i + 1].epoch);
-        run.is_confirmed |= is_in_order && copy->epochs.count == 0 && i + 1 < copy->run_count;
+        const bool is_new = is_in_order && copy->recovery_point >= 0 && run.first >= copy->recovery_point &&
+                            run.epoch > stele_epoch_cache_latest(&copy->epochs);
+        run.is_confirmed |= i + 1 < copy->run_count ? is_new || (is_in_order && copy->epochs.count == 0)
+                                                    : is_new && !has_rival(s, copy, run.first);
         for (int k = 0; k < s->copy_count && is_in_order && !run.is_confirmed; k++)
             run.is_confirmed = s->copies[k].dir != copy->dir && has_epoch_at(&s->copies[k], &run);
-        if (run.is_confirmed || !STELE_GUARD(181)) {
+        if (run.is_confirmed || !STELE_GUARD(181))
             copy->runs[kept++] = run;
-            copy->end = stele_max_i64(copy->end, run.end);
-        }
+        else if (is_new)
+            tell(s, STELE_SALVAGE_DIVERGED, copy->dir, run.first, run.end);
+        copy->end = stele_max_i64(copy->end, run.end);
     }
     copy->run_count = kept;
 }
@@ -130,13 +152,6 @@ static void choose_history(struct stele_salvaging *s)
             return;
         }
     }
-}
-
-static void tell(const struct stele_salvaging *s, enum stele_salvage_kind kind, const char *dir, int64_t first,
-                 int64_t end)
-{
-    const struct stele_salvage_range range = {.kind = kind, .first_offset = first, .last_offset = end - 1, .dir = dir};
-    s->options->found(s->options->arg, &range);
 }
 
 /* Sets the bounds of the log, and leaves out what is of other histories. */

@@ -1,6 +1,7 @@
 /* Finds the runs of valid batches in the segments of an input. */
 #include "base/crc32c.h"
 #include "base/guard.h"
+#include "storage/files/history.h"
 #include "storage/files/log_state.h"
 #include "storage/inspect/salvage_struct.h"
 #include "storage/recovery/set_aside.h"
@@ -60,7 +61,8 @@ static enum stele_err add_run(struct stele_salvaging *s, const struct reading *r
     run.has_state = reading->gaps_below == copy->compaction.gaps_below;
     if (last != NULL && last->epoch == run.epoch && last->is_listed == run.is_listed) {
         last->is_confirmed = run.is_confirmed = true;
-        if (last->segment == run.segment && last->end_pos == run.pos && last->end == run.first) {
+        const bool passes_limit = last->end <= reading->limit && run.end > reading->limit;
+        if (last->segment == run.segment && last->end_pos == run.pos && last->end == run.first && !passes_limit) {
             last->end = run.end;
             last->end_pos = run.end_pos;
             return STELE_OK;
@@ -81,18 +83,19 @@ static bool is_in_place(const struct stele_salvaging *s, const struct reading *r
     const struct stele_batch_header *header = &batch->header;
     const int64_t base = header->base_offset, end = stele_batch_last_offset(header) + 1;
     uint8_t following[sizeof(int64_t)];
-    if (base < reading->next || end > reading->limit)
+    if (base < reading->next)
         return false;
     if (header->record_count != end - base && base >= reading->gaps_below)
         return false; /* it was compacted, and nothing tells which tombstones are gone */
     if ((base == reading->next && !reading->is_broken) || !STELE_GUARD(180))
         return true;
     const int64_t pos = batch->pos + batch->bytes;
+    const bool may_follow_gap = base <= reading->gaps_below && end <= reading->limit;
     if (pos == s->scan.end)
-        return end == reading->limit || end == reading->copy->end || base <= reading->gaps_below;
+        return end == reading->limit || (end == reading->copy->end && end < reading->limit) || may_follow_gap;
     if (stele_file_read(s->file, following, sizeof(following), pos) != STELE_OK)
         return false;
-    return stele_get_i64(following) == end || (stele_get_i64(following) > end && base <= reading->gaps_below);
+    return stele_get_i64(following) == end || (stele_get_i64(following) > end && may_follow_gap);
 }
 
 static enum stele_err take_batch(struct stele_salvaging *s, struct reading *reading, const struct stele_scanned *batch)
@@ -195,6 +198,57 @@ static enum stele_err load_state(struct stele_salvaging *s, struct stele_salvage
     return err == STELE_NO_MEMORY ? err : STELE_OK;
 }
 
+/* It moves s->copies. */
+static enum stele_err add_copy(struct stele_salvaging *s, const char *dir, int64_t aside)
+{
+    struct stele_salvage_copy *copies = stele_salvage__grow(s, s->copies, s->copy_count, sizeof(*copies));
+    if (copies == NULL)
+        return STELE_NO_MEMORY;
+    s->copies = copies;
+    copies[s->copy_count] = (struct stele_salvage_copy){
+        .dir = dir, .aside = aside, .first_base = INT64_MAX, .high_watermark = -1, .recovery_point = -1};
+    stele_epoch_cache_init(&copies[s->copy_count++].epochs, s->env->mem);
+    return STELE_OK;
+}
+
+/* Of the last batch below `end` in the runs [from, to); -1: none. */
+static int32_t epoch_below(const struct stele_salvage_run *runs, int from, int to, int64_t end)
+{
+    while (to > from && (runs[to - 1].first >= end || runs[to - 1].end_pos == 0))
+        to--;
+    return to > from ? runs[to - 1].epoch : -1;
+}
+
+/* The runs from `added` on are of one segment. If they overlap earlier ones, one side is of another time, as from a
+ * backup. The side with the lower epoch there, or else the shorter one, becomes a copy of its own. */
+static enum stele_err split_overlap(struct stele_salvaging *s, int at, int added)
+{
+    struct stele_salvage_run *runs = s->copies[at].runs;
+    const int count = s->copies[at].run_count;
+    int first = added;
+    while (first > 0 && added < count && runs[first - 1].end > runs[added].first)
+        first--;
+    if (first == added)
+        return STELE_OK;
+    const int64_t end = stele_min_i64(runs[added - 1].end, runs[count - 1].end);
+    const int32_t earlier = epoch_below(runs, first, added, end), later = epoch_below(runs, added, count, end);
+    const bool keeps_earlier = earlier > later || (earlier == later && runs[added - 1].end > end);
+    const int from = keeps_earlier ? added : first, to = keeps_earlier ? count : added;
+    const enum stele_err err = add_copy(s, s->copies[at].dir, -1);
+    if (err != STELE_OK)
+        return err;
+    struct stele_salvage_copy *overlap = &s->copies[s->copy_count - 1];
+    overlap->runs = stele_mem_raw(s->env->mem, STELE_MEM_TOOL, (size_t)(to - from) * sizeof(*runs));
+    if (overlap->runs == NULL)
+        return STELE_NO_MEMORY;
+    overlap->compaction = s->copies[at].compaction;
+    overlap->run_count = to - from;
+    s->copies[at].run_count -= to - from;
+    memcpy(overlap->runs, runs + from, (size_t)(to - from) * sizeof(*runs));
+    memmove(runs + from, runs + to, (size_t)(count - to) * sizeof(*runs));
+    return STELE_OK;
+}
+
 static enum stele_err scan_copy(struct stele_salvaging *s, int at, int first_segment, int64_t cleaned_offset)
 {
     struct stele_salvage_copy *copy = &s->copies[at];
@@ -211,8 +265,11 @@ static enum stele_err scan_copy(struct stele_salvaging *s, int at, int first_seg
     copy->compaction = state.state;
     copy->start = stele_max_i64(copy->start, state.first_base);
     for (int i = first_segment; i < s->segment_count && err == STELE_OK; i++) {
+        const int added = s->copies[at].run_count;
         if (s->segments[i].copy == at && s->segments[i].base >= floor)
             err = scan_segment(s, &state, i, &floor);
+        if (err == STELE_OK)
+            err = split_overlap(s, at, added);
     }
     stele_mem_free(s->env->mem, state.segments);
     return err;
@@ -231,13 +288,7 @@ static enum stele_err find_copy(const struct listing *listing, int64_t aside, in
         if (s->copies[*out_at].aside == aside)
             return STELE_OK;
     }
-    struct stele_salvage_copy *copies = stele_salvage__grow(s, s->copies, s->copy_count, sizeof(*copies));
-    if (copies == NULL)
-        return STELE_NO_MEMORY;
-    s->copies = copies;
-    copies[s->copy_count] = (struct stele_salvage_copy){.dir = listing->dir, .aside = aside, .high_watermark = -1};
-    stele_epoch_cache_init(&copies[s->copy_count++].epochs, s->env->mem);
-    return STELE_OK;
+    return add_copy(s, listing->dir, aside);
 }
 
 /* A producer snapshot is named after an offset that the log has reached. */
@@ -273,8 +324,8 @@ static enum stele_err see_file(void *arg, const char *name)
     return STELE_OK;
 }
 
-enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir, int64_t start, int64_t high_watermark,
-                                   int64_t cleaned_offset)
+enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir,
+                                   const struct stele_salvage_points *points)
 {
     struct listing listing = {.s = s, .dir = dir, .first_copy = s->copy_count};
     const int first_segment = s->segment_count;
@@ -288,15 +339,19 @@ enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir, i
     if (err != STELE_OK)
         return err;
     struct stele_salvage_copy *log = &s->copies[at];
-    log->start = stele_max_i64(stele_max_i64(start, state.first_base), 0);
-    log->high_watermark = at + 1 == s->copy_count ? high_watermark : -1; /* else it may be that of what is set aside */
+    log->start = stele_max_i64(stele_max_i64(points->start, state.first_base), 0);
+    log->recovery_point = points->recovery_point;
+    if (at + 1 == s->copy_count) /* else it may be that of what is set aside */
+        log->high_watermark = points->high_watermark;
     log->end = stele_max_i64(log->end, log->high_watermark);
     err = stele_epoch_cache_load(&log->epochs, s->env->vfs, dir);
     if (err == STELE_CORRUPT || err == STELE_IO) {
         stele_epoch_cache_clear(&log->epochs);
         err = STELE_OK;
     }
-    for (; at < s->copy_count && err == STELE_OK; at++)
-        err = scan_copy(s, at, first_segment, stele_max_i64(cleaned_offset, state.cleaned_to));
+    for (int i = at; i < s->copy_count && s->copies[i].aside >= 0 && err == STELE_OK; i++)
+        err = scan_copy(s, i, first_segment, stele_max_i64(points->cleaned_offset, state.cleaned_to));
+    if (points->start >= 0 || (state.first_base >= 0 && !state.may_be_old && !stele_history_is_foreign(s->env, dir)))
+        s->copies[at].first_base = stele_min_i64(s->copies[at].first_base, s->copies[at].start);
     return err;
 }

@@ -19,13 +19,14 @@ struct stele_salvage_run {
     bool has_state;    /* the segment is the one that the copy's compaction state describes */
 };
 
-/* One sequence of segments: the log of an input, or what that has set aside at one time. */
+/* One sequence of segments: the log of an input, what that has set aside at one time, or what overlaps either. */
 struct stele_salvage_copy {
     const char *dir;
-    int64_t aside;          /* the number of the set-aside; 0: the log itself */
-    int64_t first_base;     /* of its segments; INT64_MAX without any */
+    int64_t aside;          /* the number of the set-aside; 0: the log itself; -1: an overlap */
+    int64_t first_base;     /* of its segments, also of lost ones; INT64_MAX without any */
     int64_t start;          /* it has deleted the records below on purpose */
     int64_t high_watermark; /* -1: not known */
+    int64_t recovery_point; /* -1: not known */
     int64_t end;            /* it has held at least the offsets below */
     int64_t lost_below;     /* it was compacted below this offset, and has lost the state of that */
     struct stele_compaction compaction;
@@ -39,7 +40,7 @@ struct stele_salvage_copy {
 struct stele_salvage_segment {
     int copy; /* index in stele_salvaging.copies */
     int64_t base;
-    int64_t limit; /* it has no offset at or above it */
+    int64_t limit; /* where it should end; beyond it, no gap counts */
     char name[96];
 };
 
@@ -48,6 +49,11 @@ struct stele_salvage_piece {
     int64_t first, end;
     const struct stele_salvage_copy *copy; /* NULL: they are missing */
     const struct stele_salvage_run *run;
+};
+
+/* An input's entries in the checkpoints beside it; -1: none. */
+struct stele_salvage_points {
+    int64_t start, recovery_point, high_watermark, cleaned_offset;
 };
 
 struct stele_salvaging {
@@ -77,9 +83,9 @@ STELE_MUST_CHECK enum stele_err stele_salvage__open(struct stele_salvaging *s, i
 /** stele_scan_next, with progress. */
 STELE_MUST_CHECK enum stele_err stele_salvage__next(struct stele_salvaging *s, const char *dir,
                                                     struct stele_scanned *out);
-/** Adds the copies of an input, whose entries in the checkpoints are given; -1: none. Errors: as the vfs. */
-STELE_MUST_CHECK enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir, int64_t start,
-                                                    int64_t high_watermark, int64_t cleaned_offset);
+/** Adds the copies of an input. Errors: as the vfs. */
+STELE_MUST_CHECK enum stele_err stele_salvage__scan(struct stele_salvaging *s, const char *dir,
+                                                    const struct stele_salvage_points *points);
 /** Fills the pieces, the compaction state and the report, and calls options->found. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_salvage__plan(struct stele_salvaging *s);
 

@@ -1,6 +1,7 @@
 /* Salvage: copies of one log are taken at different times, damaged, and put together again. */
 #include "base/guard.h"
 #include "storage/files/checkpoint.h"
+#include "storage/files/log_state.h"
 #include "storage/inspect/salvage.h"
 #include "storage/inspect/verify.h"
 #include "storage/recovery/set_aside.h"
@@ -306,6 +307,89 @@ static void test_deleted_records_stay_deleted_but_a_lost_front_is_filled(void **
     assert_int_equal(stele_log_start_offset(c->w.log), 2); /* the batch that holds it */
 }
 
+static void test_a_front_that_no_input_has_is_missing(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "a b | c d");
+    take_copy(c, 0);
+    world_delete(&c->w, join(dirs[0], "00000000000000000000.log"));
+    assert_string_equal(salvage(c, 1, NULL).text, "?0-1 a2-3");
+    world_delete(&c->w, join(dirs[0], STELE_LOG_STATE_FILE));
+    assert_string_equal(salvage(c, 1, NULL).text, "a2-3"); /* as after retention */
+    set_point(c, 0, STELE_LOG_START_FILE, 1);
+    expect(c, 1, "?1-1 a2-3");
+    assert_int_equal(stele_log_start_offset(c->w.log), 1);
+}
+
+/* Moves a file of the second copy into the first. */
+static void restore(struct clean_world *c, const char *name)
+{
+    struct stele_vfs *vfs = world_vfs(&c->w);
+    assert_ok(vfs->ops->rename(vfs, join(dirs[1], name).text, join(dirs[0], name).text));
+}
+
+static void test_a_stale_segment_hides_nothing_of_the_one_before(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "a b | c");
+    take_copy(c, 1);
+    truncate_to(c, 1);
+    clean_write(c, "b c d e f g | ^ h i");
+    take_copy(c, 0);
+    restore(c, "00000000000000000002.log");
+    assert_string_equal(salvage(c, 1, NULL).text, "a0-8");
+    corrupt(c, 0, 4);
+    expect(c, 1, "a0-3 ?4-4 a5-8");
+}
+
+static void test_a_stale_segment_of_another_history_is_left_out(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "a x | y z");
+    take_copy(c, 1);
+    truncate_to(c, 1);
+    clean_write(c, "^ b c d e | f");
+    take_copy(c, 0);
+    restore(c, "00000000000000000002.log");
+    expect(c, 1, "!a2-3 a0-5");
+    clean_expect(c, "0a 1b 2c 3d 4e 5f");
+}
+
+static void test_a_stale_segment_does_not_replace_the_ones_after_it(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "a b x y z");
+    take_copy(c, 1);
+    truncate_to(c, 2);
+    clean_write(c, "| ^ c d | e f");
+    take_copy(c, 0);
+    restore(c, "00000000000000000000.log");
+    expect(c, 1, "!a2-4 a0-5");
+    clean_expect(c, "0a 1b 2c 3d 4e 5f");
+}
+
+/* The first copy is as a kill leaves it before a flush. The third is of the deposed leader. */
+static void test_a_last_batch_whose_epoch_is_not_yet_in_the_file(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "a b");
+    take_copy(c, 1);
+    clean_write(c, "x");
+    take_copy(c, 2);
+    truncate_to(c, 2);
+    clean_write(c, "^ c");
+    take_copy(c, 0);
+    restore(c, "leader-epoch-checkpoint");
+    world_delete(&c->w, join(dirs[0], "00000000000000000003.snapshot"));
+    assert_string_equal(salvage(c, 2, NULL).text, "a0-1 ?2-2");
+    set_point(c, 0, STELE_RECOVERY_POINT_FILE, 3); /* the file would have the epoch, so that is corrupt */
+    assert_string_equal(salvage(c, 2, NULL).text, "a0-1 ?2-2");
+    set_point(c, 0, STELE_RECOVERY_POINT_FILE, 2);
+    assert_string_equal(salvage(c, 3, NULL).text, "!a2-2 c0-2");
+    expect(c, 2, "a0-2");
+    clean_expect(c, "0a 1b 2c");
+}
+
 static void test_set_aside_segments_are_read(void **state)
 {
     struct clean_world *c = *state;
@@ -577,6 +661,11 @@ int main(int argc, char **argv)
         WORLD_TEST(test_committed_records_beat_a_higher_epoch),
         WORLD_TEST(test_the_end_of_an_epoch_in_a_hole_needs_a_committed_copy),
         WORLD_TEST(test_deleted_records_stay_deleted_but_a_lost_front_is_filled),
+        WORLD_TEST(test_a_front_that_no_input_has_is_missing),
+        WORLD_TEST(test_a_stale_segment_hides_nothing_of_the_one_before),
+        WORLD_TEST(test_a_stale_segment_of_another_history_is_left_out),
+        WORLD_TEST(test_a_stale_segment_does_not_replace_the_ones_after_it),
+        WORLD_TEST(test_a_last_batch_whose_epoch_is_not_yet_in_the_file),
         WORLD_TEST(test_set_aside_segments_are_read),
         WORLD_TEST(test_verify_names_set_aside_segments_and_unreadable_sectors),
         WORLD_TEST(test_an_old_copy_does_not_bring_a_deleted_key_back),
