@@ -17,6 +17,7 @@ struct stele_move {
     enum move_state state;
     char *topic;
     struct stele_log_dirs_move how;
+    bool has_kept; /* it was refused for the replica's kept segments */
     char *copy_name, *copy_path, *path;
     struct stele_mover mover;
     struct stele_list asks;  /* to be answered when it has begun */
@@ -83,7 +84,7 @@ static void answer_all(struct stele_move *move, enum stele_err err)
     while (!stele_list_is_empty(&move->asks)) {
         struct stele_move_ask *ask = STELE_CONTAINER_OF(move->asks.next, struct stele_move_ask, link);
         stele_list_remove(&ask->link);
-        answer(ask, err, text_of(err));
+        answer(ask, err, move->has_kept ? STELE_MOVER_KEPT_TEXT : text_of(err));
     }
 }
 
@@ -349,8 +350,14 @@ static void made(struct stele_job *done)
 static void make_work(struct stele_job *work)
 {
     struct stele_move *move = move_of_job(work);
-    char path[STELE_PATH_BYTES];
-    move->err = stele_log_dirs_begin_move(move->broker->node->log_dirs, &move->how, path);
+    struct stele_log_dirs *dirs = move->broker->node->log_dirs;
+    char path[STELE_PATH_BYTES], name[STELE_TOPIC_NAME_MAX + 16];
+    (void)snprintf(name, sizeof(name), "%s-%d", move->topic, (int)move->how.partition);
+    move->has_kept = stele_path_join(path, stele_log_dirs_path(dirs, move->how.from), name) == STELE_OK &&
+                     stele_mover_check_source(work->env->vfs, path) == STELE_EXISTS; /* the mover looks again */
+    if (move->has_kept)
+        stele_trace(work->env, STELE_TRACE_MOVE_FAILED, name, STELE_MOVER_KEPT_TEXT, STELE_EXISTS, -1, 0);
+    move->err = move->has_kept ? STELE_EXISTS : stele_log_dirs_begin_move(dirs, &move->how, path);
 }
 
 /* NULL without memory. */

@@ -6,6 +6,7 @@
 #include "node/partition/partition_clean.h"
 #include "node/partition/partition_struct.h"
 #include "replication/guard.h"
+#include "storage/recovery/set_aside.h"
 
 #include <string.h>
 
@@ -174,10 +175,24 @@ static enum stele_err copy_compaction(struct stele_mover *mover)
     return err;
 }
 
+static enum stele_err refuse_kept(void *arg, const char *name)
+{
+    struct stele_aside_name parts;
+    (void)arg;
+    return stele_aside_name_parse(name, &parts) && parts.is_kept ? STELE_EXISTS : STELE_OK;
+}
+
+enum stele_err stele_mover_check_source(struct stele_vfs *vfs, const char *path)
+{
+    return vfs->ops->list(vfs, path, refuse_kept, NULL);
+}
+
 static void close_work(struct stele_job *job)
 {
     struct stele_mover *mover = mover_of(job);
-    mover->job_err = copy_compaction(mover);
+    mover->job_err = stele_mover_check_source(job->env->vfs, mover->partition->path);
+    if (mover->job_err == STELE_OK)
+        mover->job_err = copy_compaction(mover);
     if (mover->job_err == STELE_OK)
         mover->job_err =
             stele_log_close_copy(mover->copy, mover->points.log_start_offset, mover->producers, mover->producers_bytes);
@@ -474,7 +489,8 @@ static void closed(struct stele_job *job)
     struct stele_shard *shard = shard_of(mover);
     if (mover->job_err == STELE_NO_MEMORY)
         mover->job_err = STELE_KAFKA_STORAGE_ERROR; /* half a close is not to be tried again */
-    if (!is_settled(mover, "the future replica could not be closed"))
+    if (!is_settled(mover,
+                    mover->job_err == STELE_EXISTS ? STELE_MOVER_KEPT_TEXT : "the future replica could not be closed"))
         return;
     if (why_over(mover) != STELE_OK) {
         step(mover);

@@ -19,7 +19,8 @@
  *  2. A mover counts as a job of its partition, from its arrival to its end.
  *  3. The log is not cleaned while it is copied: a mover waits for the end of the cleaner's pass and keeps further
  *     passes from starting. The copy gets the log's compaction state. A copy of a compacted log is not resumed after a
- *     restart. A replica that is quarantined, or has segments set aside, is not moved.
+ *     restart. A replica that is quarantined, or has segments set aside, is not moved. Nor is one with kept
+ *     segments, which would be deleted with its directory.
  * States: COPYING -> SWAPPING (closed; the control shard has it) -> OPENING -> ended, COPYING -> ended. */
 #ifndef STELE_NODE_PARTITION_MOVE_H
 #define STELE_NODE_PARTITION_MOVE_H
@@ -80,6 +81,12 @@ struct stele_mover {
     struct stele_log_points points; /* that the checkpoints get, when it is closed */
 };
 
+#define STELE_MOVER_KEPT_TEXT                                                                                          \
+    "the replica's directory has *.kept segments, which a move would delete: save them elsewhere or delete them, "     \
+    "then request the move again"
+
+/** Looks at the replica's directory (job). Errors: EXISTS (it has kept segments), IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_mover_check_source(struct stele_vfs *vfs, const char *path);
 /** From the control shard: begins. */
 void stele_mover_begin(struct stele_mover *mover);
 /** From the control shard, after `ready`: how the swap went. */

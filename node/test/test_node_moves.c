@@ -414,6 +414,37 @@ static void test_rotted(void **state)
     }
 }
 
+/* A kept segment refuses a move, or ends one that has begun. Once it is gone, no restart is needed. */
+static void test_kept_segments(void **state)
+{
+    static const char name[] = "00000000000000000000.log.aside-1-2.kept";
+    (void)state;
+    struct fixture f;
+    char dir[8], path[STELE_PATH_BYTES];
+    f.world = node_world_new(1, 2);
+    node_world_set(f.world, "replica.alter.log.dirs.io.max.bytes.per.second", "4000");
+    again(&f);
+    assert_ok(node_conn_create_topic(f.conn, "t", 2, &f.topic_id));
+    put(&f, RECORDS);
+    node_world_run(f.world);
+    node_world_drain(f.world);
+    struct stele_vfs *vfs = sim_disk_vfs(f.world->disk);
+    const char *from = place(f.conn, 0);
+    (void)snprintf(dir, sizeof(dir), "%.1s/t-0", from);
+    assert_ok(move(f.conn, "t", 0, other(from)));
+    assert_ok(stele_vfs_replace(vfs, dir, name, "x", 1));
+    settle(&f);
+    assert_string_equal(place(f.conn, 0), from);
+    assert_int_equal(move(f.conn, "t", 0, other(from)), STELE_KAFKA_STORAGE_ERROR);
+    assert_int_equal(f.world->traces[STELE_TRACE_MOVE_FAILED], 2);
+    assert_ok(stele_path_join(path, dir, name));
+    assert_ok(vfs->ops->unlink(vfs, path));
+    assert_ok(move(f.conn, "t", 0, other(from)));
+    settle(&f);
+    assert_string_equal(place(f.conn, 0), other(from));
+    node_world_free(f.world);
+}
+
 /* Directories that no record names are in the way in one place: the partitions are made in the other. */
 static void test_name_in_the_way(void **state)
 {
@@ -704,6 +735,7 @@ int main(void)
         cmocka_unit_test(test_directory_fails),
         cmocka_unit_test(test_line_fails),
         cmocka_unit_test(test_rotted),
+        cmocka_unit_test(test_kept_segments),
         cmocka_unit_test(test_name_in_the_way),
         cmocka_unit_test(test_left_of_a_removed_topic),
         cmocka_unit_test(test_cut),
