@@ -80,8 +80,9 @@ static enum stele_err append_line(struct stele_env *env, const char *dir, const 
 enum stele_err stele_history_append(struct stele_env *env, const char *dir, const struct stele_history_event *event)
 {
     char line[LINE_BYTES_MAX];
-    int bytes = snprintf(line, sizeof(line), "%lld %s %lld %lld %s", (long long)event->wall_ms, kinds[event->kind],
-                         (long long)event->offset, (long long)event->bytes, reason_names[event->reason]);
+    int bytes =
+        snprintf(line, sizeof(line), "%s%lld %s %lld %lld %s", event->wall_ms > 0 ? "0" : "", (long long)event->wall_ms,
+                 kinds[event->kind], (long long)event->offset, (long long)event->bytes, reason_names[event->reason]);
     if (event->kind == STELE_HISTORY_CLEAN)
         bytes += snprintf(line + bytes, sizeof(line) - (size_t)bytes, " %lld %lld", (long long)event->end_offset,
                           (long long)event->bytes_before);
@@ -166,7 +167,7 @@ bool stele_history_is_foreign(struct stele_env *env, const char *dir)
     struct stele_text_scan lines = {.at = tail, .end = tail + (err == STELE_OK ? bytes : 0)};
     bool is_foreign = false;
     for (const char *line; stele_text_line(&lines, &line, &bytes) && lines.at[-1] == '\n';)
-        is_foreign = bytes > 0 && line[bytes - 1] == '+'
+        is_foreign = bytes > 0 && (line[bytes - 1] == '+' || (bytes > 1 && line[0] == '0' && line[1] != ' '))
                          ? false
                          : is_foreign || (is_printable(line, bytes) && parse_line(line, bytes, &event));
     return is_foreign;

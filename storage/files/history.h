@@ -1,8 +1,8 @@
 /* Why segments came and went: one small append-only text file beside the segments, "stele-history", a line an event:
  * wall_ms SP kind SP offset SP bytes SP reason; a clean adds SP end_offset SP bytes_before, and a deletion may add SP
- * end_offset. Every release ignores further words. Releases that keep stele-log-state end each line with SP "+". Kafka
- * ignores the name (no dot). Kept short: above 1 MiB the older half is dropped. The file has no checksum and is not
- * synced, so it only explains. */
+ * end_offset. Every release ignores further words. Releases that keep stele-log-state begin each line with "0" and end
+ * it with SP "+", so that a torn one is known as theirs too. Kafka ignores the name (no dot). Kept short: above 1 MiB
+ * the older half is dropped. The file has no checksum and is not synced, so it only explains. */
 #ifndef STELE_STORAGE_HISTORY_H
 #define STELE_STORAGE_HISTORY_H
 

@@ -3,12 +3,12 @@
 #include "base/crc32c.h"
 #include "base/cursor.h"
 #include "storage/files/resync.h"
+#include "storage/files/text_scan.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 10 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
+enum { SLOT_BYTES = STELE_LOG_STATE_SLOT_BYTES, FIELDS_POS = 8, FIELD_COUNT = 11 + 2 * STELE_LOG_STATE_DAMAGE_MAX };
 
 _Static_assert(sizeof(struct stele_log_state) == FIELD_COUNT * sizeof(int64_t), "a slot stores every field");
 
@@ -63,11 +63,11 @@ static enum stele_err mark_path(const char *dir, int64_t first_base, char out_pa
 
 static enum stele_err see_mark(void *arg, const char *name)
 {
-    char *end = NULL;
-    if (strncmp(name, MARK_PREFIX, strlen(MARK_PREFIX)) != 0)
-        return STELE_OK;
-    const long long first_base = strtoll(name + strlen(MARK_PREFIX), &end, 10);
-    if (*end == 0 && end > name + strlen(MARK_PREFIX) && first_base >= -1 && first_base < INT64_MAX)
+    const size_t skipped = strlen(MARK_PREFIX);
+    int64_t first_base = 0;
+    if (strncmp(name, MARK_PREFIX, skipped) == 0 &&
+        stele_text_number(name + skipped, strlen(name) - skipped, &first_base) && first_base >= -1 &&
+        first_base < INT64_MAX)
         *(struct mark *)arg = (struct mark){.exists = true, .first_base = first_base};
     return STELE_OK;
 }
@@ -127,7 +127,9 @@ static enum stele_err leave_mark(struct stele_vfs *vfs, const char *dir, struct 
     if (unlinked != STELE_OK && unlinked != STELE_NOT_FOUND)
         return STELE_IO;
     state->generation = 0;
-    if (err == STELE_NO_SPACE && !old.exists) /* an inode is free now */
+    if (err == STELE_NO_SPACE && old.exists && vfs->ops->unlink(vfs, old_path) != STELE_OK)
+        return STELE_IO;
+    if (err == STELE_NO_SPACE) /* a name is free now */
         err = create_empty(vfs, new_path);
     if (err == STELE_OK || err == STELE_NO_SPACE)
         err = vfs->ops->sync_dir(vfs, dir);

@@ -8,6 +8,7 @@
  *   i32  version, 0
  *   i64  the ten fields of struct stele_log_state before `damage`, in their order
  *   i64  first offset and end offset of each of the 16 entries of `damage`
+ *   i64  aside_committed
  *   zeros */
 #ifndef STELE_STORAGE_LOG_STATE_H
 #define STELE_STORAGE_LOG_STATE_H
@@ -36,6 +37,8 @@ struct stele_log_state {
     struct stele_offset_span {
         int64_t first, end;
     } damage[STELE_LOG_STATE_DAMAGE_MAX];
+
+    int64_t aside_committed; /* while segments are set aside: `committed_offset` of the plan; 0: not known */
 };
 
 #define STELE_LOG_STATE_NONE ((struct stele_log_state){.first_base = -1, .first_roll = INT64_MAX})

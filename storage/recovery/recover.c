@@ -63,6 +63,8 @@ static enum stele_err resync(struct stele_recovery *rec)
     int first = files->count > 0 ? files->count - 1 : 0;
     if (!files->has_failed_sync)
         return STELE_OK;
+    for (int i = 0; i < rec->known.damage_count; i++) /* release 0.4 repaired in place */
+        point = stele_min_i64(point, rec->known.damage[i].first);
     while (first > 0 && files->segments[first].base_offset > point)
         first--;
     first -= first > 0;

@@ -18,6 +18,8 @@
 
 #include <string.h>
 
+#define HISTORY_GAP_FILE "stele-history-gap" /* of release 0.4 */
+
 enum file_kind { KIND_LOG, KIND_INDEX, KIND_TIME_INDEX, KIND_TXN_INDEX, KIND_SNAPSHOT, KIND_COUNT };
 enum file_state { STATE_LIVE, STATE_DELETED, STATE_CLEANED, STATE_SWAP, STATE_TEMPORARY, STATE_COUNT };
 
@@ -135,8 +137,7 @@ static enum stele_err note_segment(struct stele_found_files *files, const struct
 static bool is_temporary(const char *name)
 {
     static const char *const names[] = {"leader-epoch-checkpoint.tmp", "partition.metadata.tmp",
-                                        STELE_HISTORY_FILE ".tmp", STELE_COMPACTION_FILE ".tmp",
-                                        "stele-history-gap" /* of release 0.4 */};
+                                        STELE_HISTORY_FILE ".tmp", STELE_COMPACTION_FILE ".tmp", HISTORY_GAP_FILE};
     for (size_t i = 0; i < STELE_ARRAY_LEN(names); i++) {
         if (strcmp(name, names[i]) == 0)
             return true;
@@ -152,6 +153,8 @@ static enum stele_err note_name(void *arg, const char *text)
         files->has_history = true;
     if (strncmp(text, STELE_LOG_STATE_FILE, strlen(STELE_LOG_STATE_FILE)) == 0) /* or its mark */
         files->has_state = true;
+    if (strcmp(text, HISTORY_GAP_FILE) == 0)
+        files->had_history_gap = true;
     if (strstr(text, ".aside-") != NULL)
         files->has_aside = true;
     if (strcmp(text, STELE_LEADER_EPOCH_FILE) == 0)
@@ -279,8 +282,8 @@ static enum stele_err give_up_cleans(struct stele_found_files *files, int64_t ba
     return STELE_OK;
 }
 
-/* The offset after the last whole batch of a log that is to be swapped in. */
-static enum stele_err swap_end(struct stele_found_files *files, const char *name, int64_t base_offset, int64_t *out_end)
+enum stele_err stele_found_files_end(struct stele_found_files *files, const char *name, int64_t base_offset,
+                                     int64_t *out_end)
 {
     struct stele_vfs *vfs = files->env->vfs;
     struct stele_file *file = NULL;
@@ -382,7 +385,7 @@ static enum stele_err settle_swaps(struct stele_found_files *files, int64_t base
         if (name.kind != KIND_LOG)
             continue;
         int64_t swap = 0;
-        enum stele_err err = swap_end(files, files->leftovers[i], name.base_offset, &swap);
+        enum stele_err err = stele_found_files_end(files, files->leftovers[i], name.base_offset, &swap);
         if (err != STELE_OK)
             return stele_error_set(error, err, "%s/%s cannot be read: %s", files->dir, files->leftovers[i],
                                    stele_err_text(err));

@@ -25,6 +25,7 @@ struct stele_found_files {
     bool has_history, has_state, has_epochs, has_compaction, has_aside;
     struct stele_compaction_file compaction; /* generation 0: the file is missing or corrupt */
     bool needs_rescan;                       /* STELE_RESCAN_FILE exists */
+    bool had_history_gap;                    /* release 0.4 had marked the history as lacking lines */
     bool has_failed_sync;                    /* the mark of resync.h */
     char (*leftovers)[64];                   /* names to be unlinked or renamed */
     int leftover_count, leftover_capacity;
@@ -37,6 +38,9 @@ void stele_found_files_deinit(struct stele_found_files *files);
  * names the file. */
 STELE_MUST_CHECK enum stele_err stele_found_files_load(struct stele_found_files *files, struct stele_error *error);
 
+/** Reads the segment file `name`, and gives the offset after its last whole batch. Errors: IO, NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_found_files_end(struct stele_found_files *files, const char *name,
+                                                      int64_t base_offset, int64_t *out_end);
 /** Unlinks the *.deleted files beside living segments, once what may be missing of these was rebuilt. */
 STELE_MUST_CHECK enum stele_err stele_found_files_finish_deletions(struct stele_found_files *files);
 /** Unlinks the snapshot of this offset and takes it from the list; a file that is missing is fine. */

@@ -45,6 +45,7 @@ static enum stele_err migrate(struct stele_recovery *rec)
     struct stele_log_state *state = &rec->known;
     *state = STELE_LOG_STATE_NONE;
     state->generation = stored.generation;
+    state->aside_committed = stored.aside_committed;
     state->first_base = rec->open->expected.is_known ? rec->open->expected.first_base : -1;
     rec->is_migrated = true;
     const enum stele_err err = stele_history_read(rec->env, rec->open->dir, migrate_event, rec);
@@ -53,12 +54,12 @@ static enum stele_err migrate(struct stele_recovery *rec)
     if (rec->files.count > 0) /* a crash may have brought back only some segments of a deletion */
         (void)stele_log_state_add_damage(state, rec->files.segments[0].base_offset,
                                          stele_max_i64(state->first_base, stored.first_base));
-    if (!rec->is_foreign && state->first_base >= 0)
+    if (state->first_base >= 0)
         state->first_base = stele_max_i64(state->first_base, stored.first_base);
-    if (!rec->open->is_replicated || err != STELE_OK)
+    if (!rec->open->is_replicated || rec->files.had_history_gap || err != STELE_OK)
         state->first_base = -1;
     /* The disk was too full for the file, and then for the history too. */
-    if (stored.may_be_old && stored.generation == 0 && !rec->is_foreign)
+    if (stored.may_be_old && stored.generation == 0 && !rec->files.had_history_gap)
         state->first_base = stored.first_base < 0 ? -1 : stele_max_i64(state->first_base, stored.first_base);
     return err == STELE_TOO_LARGE || err == STELE_CORRUPT ? STELE_OK : err;
 }
@@ -95,6 +96,14 @@ static enum stele_err finish_deletion(struct stele_recovery *rec)
         return STELE_OK;
     enum stele_err err = sync_known(rec);
     err = err == STELE_NO_SPACE ? STELE_OK : err;
+    if (err == STELE_OK && files->segments[gone].base_offset > rec->known.first_base) {
+        /* The first segment is lost, or these are from a backup and the last of them has its records. */
+        char name[STELE_SEGMENT_NAME_BYTES];
+        int64_t end = 0;
+        stele_segment_name(files->segments[gone - 1].base_offset, ".log", name);
+        err = stele_found_files_end(files, name, files->segments[gone - 1].base_offset, &end);
+        gone -= end > rec->known.first_base;
+    }
     for (int i = 0; i < gone && err == STELE_OK; i++) {
         err = stele_segment_unlink_files(rec->env, files->dir, files->segments[i].base_offset);
         if (err == STELE_OK)

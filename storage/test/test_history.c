@@ -55,7 +55,7 @@ static void test_lines(void **state)
     event = (struct stele_history_event){-1, STELE_HISTORY_CUT, INT64_MAX, INT64_MIN, STELE_REASON_TORN_TAIL, 0, 0};
     assert_ok(stele_history_append(&f->env.env, "/log", &event));
     disk_assert_text(f->disk, PATH,
-                     "1700000000000 roll 42 0 SIZE +\n"
+                     "01700000000000 roll 42 0 SIZE +\n"
                      "-1 cut 9223372036854775807 -9223372036854775808 TORN_TAIL +\n");
     for (int kind = STELE_HISTORY_ROLL; kind <= STELE_HISTORY_REBUILD; kind++) {
         for (int reason = 0; reason < STELE_REASON_COUNT; reason++) {

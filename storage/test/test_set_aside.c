@@ -374,6 +374,52 @@ static void test_corrupt_state_loses_nothing(void **state)
     world_check_damaged(w, 16, 16);
 }
 
+static void test_restored_segment_across_the_first_offset_stays(void **state)
+{
+    struct log_world *w = *state;
+    fill(w);
+    world_drop(w);
+    world_begin_deletion(w, 3);
+    world_open(w);
+    check_short(w, 0, END);
+}
+
+/* A power loss cuts off the end of a line, and the garbage behind it begins with a newline. */
+static void test_torn_history_is_not_foreign(void **state)
+{
+    struct log_world *w = *state;
+    const struct path path = world_path(STELE_HISTORY_FILE);
+    struct stele_file *file = NULL;
+    fill(w);
+    assert_ok(world_vfs(w)->ops->open(world_vfs(w), path.text, STELE_OPEN_WRITE, &file));
+    assert_ok(stele_file_write(file, "\n?x", 3, world_size(w, path) - 3));
+    world_vfs(w)->ops->close(file);
+    assert_false(stele_history_is_foreign(&w->test.env, WORLD_DIR));
+}
+
+/* The history lacks a deletion: a power loss took its line, or release 0.4 found no space for it. */
+static void test_foreign_history_invents_no_lost_segment(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_file *file = NULL;
+    fill(w);
+    retain(w, 1300);
+    for (int has_gap = 0; has_gap <= 1; has_gap++) {
+        world_drop(w);
+        world_delete(w, world_path(STELE_HISTORY_FILE));
+        assert_ok(stele_history_create(&w->test.env, WORLD_DIR));
+        append_history(w, "1 roll 21 0 SIZE\n");
+        if (has_gap) {
+            world_delete(w, world_path(STELE_LOG_STATE_FILE));
+            assert_ok(world_vfs(w)->ops->open(world_vfs(w), world_path("stele-history-gap").text,
+                                              STELE_OPEN_WRITE | STELE_OPEN_CREATE, &file));
+            world_vfs(w)->ops->close(file);
+        }
+        world_open(w);
+        check_short(w, 7, END);
+    }
+}
+
 /* Release 0.4 does not update the state file. Here it restarts the log at a lower offset. */
 static void test_state_is_stale_after_a_rollback(void **state)
 {
@@ -460,6 +506,9 @@ int main(int argc, char **argv)
         TEST(test_state_is_stale_after_a_rollback),
         TEST(test_first_offset_is_recorded_on_a_full_disk),
         TEST(test_corrupt_state_does_not_hide_a_lost_first_segment),
+        TEST(test_restored_segment_across_the_first_offset_stays),
+        TEST(test_torn_history_is_not_foreign),
+        TEST(test_foreign_history_invents_no_lost_segment),
         TEST(test_crash_in_a_restart),
         TEST(test_an_old_splice_is_damage),
         TEST(test_state_is_durable_after_the_first_roll),
