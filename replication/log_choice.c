@@ -169,7 +169,8 @@ static const struct stele_replica_log *damaged_last_leader(const struct stele_pa
                                                            const struct stele_replica_log *best)
 {
     const struct stele_node_set last = {.ids = {state->last_leader_id}, .count = 1};
-    const struct stele_replica_log *log = best_of(&last, logs, count);
+    const bool is_recorded = state->last_leader_id != STELE_NO_NODE; /* from feature level 6 on */
+    const struct stele_replica_log *log = best_of(is_recorded ? &last : &state->elr, logs, count);
     if (log == NULL || !log->is_damaged || log->is_refetching)
         return NULL;
     const bool is_eligible = stele_node_set_has(&state->elr, log->node_id);
@@ -180,11 +181,13 @@ static const struct stele_replica_log *damaged_last_leader(const struct stele_pa
     return is_shorter && STELE_GUARD(162) ? NULL : log;
 }
 
-/* Rule 6: whether a replica has set aside records of which `log` has none. */
+/* Rule 6: whether a replica has set aside records of which `log` has none. If an intact log ends where the refetch
+ * does, the refetch is complete, and the rest of the old segments was never committed. */
 static bool lacks_set_aside(const struct stele_replica_log *log, const struct stele_replica_log *logs, int32_t count)
 {
+    const bool may_be_source = is_intact(log) && !is_empty(log);
     for (int32_t i = 0; i < count; i++) {
-        if (logs[i].is_refetching && readable_end(log) <= logs[i].end_offset)
+        if (logs[i].is_refetching && readable_end(log) + may_be_source <= logs[i].end_offset)
             return true;
     }
     return false;

@@ -11,8 +11,10 @@
  * 5. Only an operator elects an incomplete log. The exception is the last leader, if no intact log can be elected and
  *    its own has not become shorter or wholly unreadable: it served around its hole before, and its followers can
  *    catch up and take over.
- *    If the state does not name the last leader, a log with a hole is elected once every replica has responded.
- * 6. An unclean election needs consent if its log has nothing of what another replica has yet to refetch.
+ *    If the state does not name the last leader, the best ELR member stands for it, and another log with a hole is
+ *    elected once every replica has responded.
+ * 6. An unclean election needs consent if its log has nothing of what another replica has yet to refetch, unless
+ *    it is intact and the refetch has reached its end.
  */
 #ifndef STELE_REPLICATION_LOG_CHOICE_H
 #define STELE_REPLICATION_LOG_CHOICE_H

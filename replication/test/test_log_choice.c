@@ -136,6 +136,8 @@ static void test_incomplete_logs(void **unused)
         {"the last leader became shorter", "", "12", {"4x|", "x4|44", "x"}, 1, {0, 0, 2}, false},
         {"the last leader was rolled back in the ELR", "1", "2", {"4x|", "x444|", "x"}, 1, {0, 0, 2}, false},
         {"the last leader is not recorded", "", "12", {"4x|", "x444|", "x"}, STELE_NO_NODE, {2, 2, 2}, false},
+        {"nor is it, and an ELR member has a hole", "1", "", {"4x44|", NULL, NULL}, STELE_NO_NODE, {1, 1, 1}, true},
+        {"refetched all but an uncommitted tail", "", "13", {"4444|", "4444>", "4444|"}, 1, {1, 1, 1}, false},
         {"refetching, and its source was wiped", "", "12", {"", "44>>", ""}, 1, {0, 0, 2}, false},
         {"the same before its first fetch", "", "12", {"", ">>>>", ""}, 1, {0, 1, 1}, false},
         {"an ELR member's high watermark lags", "2", "1", {"444|", "x4|44", "4"}, 1, {0, 1, 2}, false},
