@@ -82,6 +82,8 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool is_ass
 static int32_t min_isr_of(const struct stele_topic_make *make)
 {
     const char *setting = NULL;
+    if (make->active->mlog->image.level < STELE_FEATURE_REPLICA_EVIDENCE)
+        return 1; /* no ELR: a member without a directory would count as having lost it */
     if (make->is_growth)
         return stele_active_min_isr(make->active, stele_image_topic_of(&make->active->mlog->image, &make->topic_id));
     for (size_t i = 0; i < make->setting_count; i++) {
