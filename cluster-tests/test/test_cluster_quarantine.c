@@ -367,8 +367,39 @@ static void test_shorter_leader_replaces_nothing(void **unused)
         throttle(NULL);
         cluster_nodes_until(&cluster, is_healed, "both are in the ISR");
         assert_int_equal(stele_log_end_offset(replica(leader)->log), END - SEGMENT_RECORDS);
-        assert_in_range(kept_of(victim), 1, restarts ? 1 : SEGMENTS);
+        assert_true(kept_of(victim) > 0);
         assert_int_equal(traced[STELE_TRACE_REPLICA_UNREPAIRED], 1);
+        end();
+    }
+}
+
+/* The leader has lost the end of its log before the set-aside, in an unclean election, or unnoticed and then
+ * appended other records at those offsets. */
+static void test_leader_of_another_history_replaces_nothing(void **unused)
+{
+    (void)unused;
+    for (int appended = 0; appended <= SEGMENT_RECORDS; appended += SEGMENT_RECORDS) {
+        set_up(2);
+        cut(leader, victim, true);
+        rot(victim, 1);
+        cluster_nodes_until(&cluster, is_victim_out, "the follower is out");
+        kill_node(leader, SIM_DEATH_KILL);
+        unlink_file(leader, dir, "00000000000000000075.log");
+        if (appended > 0)
+            unlink_file(leader, "a", STELE_REPLICA_CHECKPOINT_FILE);
+        unlink_file(leader, "a", "replication-offset-checkpoint");
+        unlink_file(leader, "a", "recovery-point-offset-checkpoint");
+        cluster_nodes_start(&cluster);
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        if (appended == 0)
+            assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "unclean.leader.election.enable", "true"));
+        cluster_nodes_run(&cluster, CHECKPOINT_US);
+        for (int i = 0; i < appended / RECORDS; i++)
+            assert_ok(put_sized(1, RECORDS, 100));
+        assert_int_equal(stele_log_end_offset(replica(leader)->log), END - SEGMENT_RECORDS + appended);
+        cut(leader, victim, false);
+        cluster_nodes_until(&cluster, is_healed, "both are in the ISR");
+        assert_true(kept_of(victim) > 0);
         end();
     }
 }
@@ -487,6 +518,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_leader_dies_during_the_refetch),
         cmocka_unit_test(test_forced_leader_keeps_its_old_segments),
         cmocka_unit_test(test_shorter_leader_replaces_nothing),
+        cmocka_unit_test(test_leader_of_another_history_replaces_nothing),
         cmocka_unit_test(test_killed_while_created_is_not_lost),
         cmocka_unit_test(test_id_lost_after_the_listing_is_restored),
         cmocka_unit_test(test_id_lost_under_an_open_log_is_restored),

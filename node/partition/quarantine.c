@@ -83,6 +83,18 @@ static const char *why_not_covered(const struct stele_partition *partition, cons
     return NULL;
 }
 
+/* Where the leader's log ends, not counting epochs of which this replica knows no record. */
+static int64_t common_end(const struct stele_partition *partition, const struct stele_described_log *leader)
+{
+    const int64_t epoch =
+        stele_max_i64(stele_epoch_cache_latest(stele_log_epochs(partition->log)), partition->open.expected.epoch);
+    for (size_t i = 0; i < leader->epoch_count && epoch >= 0; i++) {
+        if (leader->epochs[i].epoch > epoch)
+            return leader->epochs[i].start_offset;
+    }
+    return leader->log_end_offset;
+}
+
 static void warn(struct stele_partition *partition, const char *why)
 {
     const int64_t offset = stele_log_damage_offset(partition->log);
@@ -108,7 +120,7 @@ static void leader_responded(struct stele_call *call, enum stele_err err, const 
         return;
     }
     partition->quarantine.covered_epoch = state->leader_epoch;
-    partition->quarantine.covered_end_offset = leader->log_end_offset;
+    partition->quarantine.covered_end_offset = common_end(partition, leader);
     stele_partition__raise(partition, STELE_EVENT_DUE);
 }
 
@@ -154,8 +166,9 @@ enum stele_quarantine_exit stele_quarantine_leave(struct stele_partition *partit
         return STELE_QUARANTINE_STAYS;
     quarantine->covered_epoch = -1;
     quarantine->has_warned = false;
-    stele_refetch_begin(partition, stele_min_i64(committed_offset(partition), quarantine->covered_end_offset));
     *out_plan = stele_set_aside_plan(partition->log, quarantine->distrusts_history);
+    const int64_t committed = committed_offset(partition);
+    out_plan->committed_offset = quarantine->covered_end_offset >= committed ? committed : INT64_MAX;
     out_plan->end_offset = stele_max_i64(out_plan->end_offset, partition->open.expected.end_offset);
     stele_trace(partition->shard->env, STELE_TRACE_REPLICA_SET_ASIDE, partition->name, NULL, out_plan->offset,
                 out_plan->end_offset - 1, partition->replica.state.leader_id);

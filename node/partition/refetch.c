@@ -40,7 +40,6 @@ static void finish(struct stele_partition *partition, const struct stele_log_asi
                     last->end_offset - 1, partition->replica.leader_id);
     }
     refetch->keeps = false;
-    refetch->committed_offset = -1;
     stele_partition__raise(partition, STELE_EVENT_RELEASED); /* its next fetch tells the leader */
 }
 
@@ -96,7 +95,7 @@ static int64_t choose(struct stele_partition *partition)
     if (!has_caught_up || (last < aside->end_offset && aside->release_offset <= last))
         return stele_min_i64(synced, aside->end_offset - 1);
     /* The leader at the time of the set-aside had all committed records, and so has each that was elected cleanly. */
-    const bool may_lack = partition->refetch.committed_offset < 0 && replica->state.unclean_epoch > 0;
+    const bool may_lack = stele_set_aside_committed(partition->log) == 0 && replica->state.unclean_epoch > 0;
     return last < aside->end_offset && may_lack ? KEEP : INT64_MAX;
 }
 
@@ -107,7 +106,8 @@ void stele_refetch_look(struct stele_partition *partition)
     if (!stele_partition__is_refetching(partition) || partition->state != STELE_PARTITION_OPEN)
         return;
     const bool agrees = stele_replica__follows(partition) && replica->follower.has_agreed;
-    if (stele_replica__leads(partition) || (agrees && replica->leader_end_offset < refetch->committed_offset))
+    if (stele_replica__leads(partition) ||
+        (agrees && replica->leader_end_offset < stele_set_aside_committed(partition->log)))
         refetch->keeps = STELE_GUARD(145);
     if ((!agrees && !refetch->keeps) || refetch->release_offset != NONE || stele_timer_is_armed(&refetch->timer) ||
         partition->shard->is_stopping)
@@ -119,15 +119,6 @@ void stele_refetch_look(struct stele_partition *partition)
         release(partition);
 }
 
-void stele_refetch_begin(struct stele_partition *partition, int64_t committed_offset)
-{
-    struct stele_refetch *refetch = &partition->refetch;
-    if (!stele_partition__is_refetching(partition))
-        refetch->committed_offset = committed_offset;
-    else if (refetch->committed_offset >= 0) /* the new log was damaged too */
-        refetch->committed_offset = stele_max_i64(refetch->committed_offset, committed_offset);
-}
-
 static void timer_fired(struct stele_timer *timer)
 {
     stele_refetch_look(STELE_CONTAINER_OF(timer, struct stele_partition, refetch.timer));
@@ -136,6 +127,5 @@ static void timer_fired(struct stele_timer *timer)
 void stele_refetch_init(struct stele_partition *partition)
 {
     partition->refetch.release_offset = NONE;
-    partition->refetch.committed_offset = -1;
     stele_timer_init(&partition->refetch.timer, timer_fired);
 }

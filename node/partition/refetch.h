@@ -16,9 +16,8 @@
 struct stele_partition;
 
 struct stele_refetch {
-    int64_t first_offset;     /* where it began, for the node's log */
-    int64_t committed_offset; /* of the old log; -1: not known since a restart */
-    bool keeps;               /* invariant 2 applies */
+    int64_t first_offset; /* where it began, for the node's log */
+    bool keeps;           /* invariant 2 applies */
     struct stele_timer timer;
     struct stele_checkpoint_ask checkpoint;
     struct stele_job job;
@@ -28,8 +27,6 @@ struct stele_refetch {
 };
 
 void stele_refetch_init(struct stele_partition *partition);
-/** Segments are about to be set aside, in which the records below `committed_offset` must be replaced. */
-void stele_refetch_begin(struct stele_partition *partition, int64_t committed_offset);
 /** Releases what is due. Call it when the log was appended to or synced, or the role changed. O(1) without a refetch.
  */
 void stele_refetch_look(struct stele_partition *partition);

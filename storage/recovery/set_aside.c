@@ -116,6 +116,11 @@ enum stele_err stele_set_aside_retire(struct stele_env *env, const char *dir, st
     return visit((struct listing){.vfs = env->vfs, .dir = dir, .retires = true}, out_left);
 }
 
+int64_t stele_set_aside_committed(const struct stele_log *log)
+{
+    return log->state.aside_committed;
+}
+
 void stele_set_aside_released(struct stele_log *log, const struct stele_log_aside *left)
 {
     if (log->aside.count > 0 && left->count == 0)
@@ -229,6 +234,8 @@ enum stele_err stele_set_aside_run(struct stele_env *env, const char *dir, const
         state.aside_from = state.aside_copy > 0 ? stele_min_i64(state.aside_from, from) : from;
         state.aside_copy = state.aside_copy > 0 ? state.aside_copy : listing.last_copy + 1;
         state.aside_end = plan->end_offset;
+        state.aside_committed =
+            stele_max_i64(plan->committed_offset, listing.left.count > 0 ? state.aside_committed : 0);
         state.first_base = plan->is_all ? plan->offset : state.may_be_old ? -1 : state.first_base;
         state.may_be_old = 0;
         err = stele_log_state_write(env->vfs, dir, &state, true);

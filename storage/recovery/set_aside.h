@@ -22,6 +22,7 @@ struct stele_set_aside {
     bool is_all;
     int64_t offset;     /* where the new log ends: the base of the first segment that goes, or the log start offset */
     int64_t end_offset; /* of the old log, or what it is known to have reached */
+    int64_t committed_offset; /* only a leader whose log reaches it can replace the segments; INT64_MAX: none can */
 };
 
 /** Chooses the segments from the one with the first damage on. It chooses all if `wants_all`, if the log knows of no
@@ -43,6 +44,8 @@ STELE_MUST_CHECK enum stele_err stele_set_aside_release(struct stele_env *env, c
  * `bytes`, and no release deletes them. Otherwise as stele_set_aside_release. */
 STELE_MUST_CHECK enum stele_err stele_set_aside_retire(struct stele_env *env, const char *dir,
                                                        struct stele_log_aside *out_left);
+/** The highest `committed_offset` of the segments that are set aside, also after a restart; 0: not known. */
+int64_t stele_set_aside_committed(const struct stele_log *log);
 /** Tells the open log what a release has left. The end of the refetch goes into its history. */
 void stele_set_aside_released(struct stele_log *log, const struct stele_log_aside *left);
 
