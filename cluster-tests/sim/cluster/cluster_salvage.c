@@ -61,7 +61,7 @@ static bool is_required(const struct cluster_partition *partition, const struct 
     return false;
 }
 
-/* A replica that is intact up to a committed batch after the hole can catch up and take over without an operator. */
+/* A replica that is intact up to the end of the hole can catch up and take over without an operator. */
 static bool can_take_over(const struct salvage *self, int node, int64_t hole_end)
 {
     if (self->run->nodes[node].replicas[self->topic - self->run->book.topics][self->number].files !=
@@ -73,7 +73,7 @@ static bool can_take_over(const struct salvage *self, int node, int64_t hole_end
         const struct cluster_batch *batch = &self->partition->batches[i];
         if (!holdings.holds[i] && is_required(self->partition, batch))
             break;
-        is_past = holdings.holds[i] && batch->base_offset >= hole_end;
+        is_past = holdings.holds[i] && batch->end_offset >= hole_end;
     }
     free(holdings.holds);
     return is_past;
