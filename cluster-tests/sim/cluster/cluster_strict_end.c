@@ -63,6 +63,11 @@ static void add_batch(void *arg, const struct stele_batch_header *header, const 
         copy->is_corrupt = copy->is_corrupt || copy->files->start == 0 || copy->end > 0;
         return;
     }
+    if (copy->files->start > 0 && header->base_offset <= copy->files->start && copy->end > 0) {
+        copy->count = copy->end = 0; /* What came before is deleted, whatever its base offset claims. */
+        copy->epoch = INT32_MIN;
+        copy->is_corrupt = false;
+    }
     if (stele_batch_last_offset(header) < copy->files->start)
         return;
     copy->is_corrupt =

@@ -74,25 +74,28 @@ static bool find_behind(struct sim_disk *disk, const char *path, int64_t *inout_
     return false;
 }
 
-/* The next batch begins before this one: its base offset, which no CRC covers, is corrupt. */
+/* The next batch begins before this one ends, so one of two base offsets, which no CRC covers, is corrupt. */
 static bool is_misplaced(struct sim_disk *disk, const char *path, int64_t pos, const struct stele_batch_header *header)
 {
     struct stele_batch_header next;
     pos += size_of(header);
-    return read_header(disk, path, pos, &next) && next.base_offset < header->base_offset &&
+    return read_header(disk, path, pos, &next) && next.base_offset <= stele_batch_last_offset(header) &&
            is_sound(disk, path, pos, &next);
 }
 
 /* From `pos` of a segment on. */
-static bool walk(struct sim_disk *disk, const char *path, int64_t *inout_pos, int64_t offset,
+static bool walk(struct sim_disk *disk, const char *path, int64_t base, int64_t *inout_pos, int64_t offset,
                  struct stele_batch_header *out_header)
 {
+    int64_t expected = base;
     for (int i = 0; i < BATCHES_MAX; i++) {
         bool is_there = read_header(disk, path, *inout_pos, out_header) && is_sound(disk, path, *inout_pos, out_header);
         if (!is_there && !find_behind(disk, path, inout_pos, offset, out_header))
             return false;
-        if (stele_batch_last_offset(out_header) >= offset && !is_misplaced(disk, path, *inout_pos, out_header))
+        if (stele_batch_last_offset(out_header) >= offset &&
+            (out_header->base_offset == expected || !is_misplaced(disk, path, *inout_pos, out_header)))
             return true;
+        expected = stele_batch_last_offset(out_header) + 1;
         *inout_pos += size_of(out_header);
     }
     return false;
@@ -136,7 +139,7 @@ bool cluster_log_find(struct sim_disk *disk, const char *dir, struct cluster_log
     for (int64_t base = pick.base; base >= 0;) {
         int64_t pos = 0;
         path_of(dir, base, path);
-        if (walk(disk, path, &pos, offset, &header)) {
+        if (walk(disk, path, base, &pos, offset, &header)) {
             *place = (struct cluster_log_place){.segment_base = base,
                                                 .at = pos,
                                                 .pos = pos + size_of(&header),
