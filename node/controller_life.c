@@ -219,6 +219,9 @@ static bool was_single(const struct stele_controller *control)
     return is_used && control->formation.file.stage != STELE_FORM_FORMED;
 }
 
+/* Below this feature level release 0.4 may open the directory again, and would read "ID@HOST" as a host name. */
+enum { FEATURE_PEER_IDS = 6 };
+
 /* Only the metadata log will say that this node is the voter, and releases before 0.3 did not write that. */
 static enum stele_err prepare_growth(struct stele_controller *control)
 {
@@ -239,6 +242,12 @@ static enum stele_err prepare_growth(struct stele_controller *control)
                                "%.300s holds a single node that is not ready to grow: start it once without --peers, "
                                "or give an empty directory with --data",
                                path);
+    if (control->formation.file.peers.has_ids && control->mlog.image.level < FEATURE_PEER_IDS)
+        return stele_error_set(&control->error, STELE_FOREIGN,
+                               "%.200s holds a single node at feature level %d, and voters that are not numbered from "
+                               "1 need level %d: start it once without --peers and controller.quorum.voters, and run "
+                               "stele cluster level %d",
+                               path, (int)control->mlog.image.level, FEATURE_PEER_IDS, FEATURE_PEER_IDS);
     growth->formation = &control->formation;
     growth->refused = growth_refused;
     stele_uuid_text(&growth->cluster_id, node->cluster_id);

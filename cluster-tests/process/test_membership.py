@@ -197,7 +197,27 @@ def old_single_node_grows(cluster: Cluster) -> None:
     assert before and cluster.stele("consume", "codec-gzip", "--to", "end", "-o", "json").stdout == before
 
 
+def a_list_with_ids_needs_the_feature_level(cluster: Cluster) -> None:
+    run("tar", "-C", cluster.work, "--zstd", "-xf", ROOT / "cluster-tests/golden/v0.1.tar.zst")
+    single, with_ids = cluster[1], f"1@{cluster[1].address},5@{cluster[2].address}"
+    single.data = cluster.work / "clean"
+    single.peers = lambda: ""
+    single.start()
+    cluster.stele("cluster", "level", 5)
+    single.stop()
+    single.peers = lambda: with_ids
+    single.start(wait=False)
+    assert single.wait_exit() == 3 and "stele cluster level 6" in single.log_text()
+    single.peers = lambda: ""
+    single.start()
+    cluster.stele("cluster", "level", 6)
+    single.kill()
+    single.peers = lambda: with_ids
+    single.start()
+    assert cluster.stele("consume", "codec-gzip", "--to", "end").stdout
+
+
 run_test(all_move, copy_exits, join, recovery)
 run_test(recovery_keeps_new_records_below_a_former_start, a_refused_growth_exits_with_its_code)
 run_test(an_election_among_many_nodes)
-run_test(old_single_node_grows, start=False)
+run_test(old_single_node_grows, a_list_with_ids_needs_the_feature_level, start=False)
