@@ -147,6 +147,55 @@ static void test_values_that_would_have_no_effect_are_refused(void **state)
     assert_int_equal(set_cordon("*"), STELE_INVALID_CONFIG);
 }
 
+static void set(int32_t id, const char *name, const char *value)
+{
+    struct stele_error error = {.text = ""};
+    assert_ok(stele_settings_set(cluster.nodes[id - 1].settings, name, value, "test", &error));
+}
+
+/* Every node has one listener, as a broker of release 0.4 may. */
+static void test_only_a_dedicated_controller_gets_no_replicas(void **state)
+{
+    const int32_t broker = others[1];
+    (void)state;
+    assert_ok(set_cordon(NULL));
+    for (int32_t id = 1; id <= CLUSTER_NODES; id++) {
+        kill_node(id, SIM_DEATH_KILL);
+        set(id, "controller.listener.names", "PLAINTEXT");
+        set(id, "process.roles", id == broker ? "broker,controller" : "controller");
+    }
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, all_registered, "all are registered");
+    cluster_nodes_run(&cluster, 15 * SECOND_US);
+    assert_true(is_shown_as_cordoned());
+    assert_ok(create_striped("one", 1));
+    assert_int_equal(replicas_on_cordoned("one"), 0);
+    cordoned = broker;
+    assert_false(is_shown_as_cordoned());
+    assert_int_equal(replicas_on_cordoned("one"), 6);
+}
+
+static bool was_refused;
+
+static void note_refusal(struct sim_server *server, const struct stele_trace_event *event)
+{
+    (void)server;
+    was_refused |= event->kind == STELE_TRACE_NODE_REFUSED && strstr(event->text, "stele cluster level 6") != NULL;
+}
+
+static void test_a_dedicated_controller_needs_the_feature_level(void **state)
+{
+    (void)state;
+    kill_node(others[1], SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 15 * SECOND_US);
+    cluster_nodes_control(&cluster, controller)->mlog.image.level = 5;
+    cluster.nodes[controller - 1].traced = note_refusal;
+    set(others[1], "process.roles", "controller");
+    sim_server_start(&cluster.nodes[others[1] - 1]);
+    cluster_nodes_run(&cluster, 15 * SECOND_US);
+    assert_true(was_refused);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -154,6 +203,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_it_lasts_until_it_is_removed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unregistration_removes_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_values_that_would_have_no_effect_are_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_only_a_dedicated_controller_gets_no_replicas, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_dedicated_controller_needs_the_feature_level, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,7 +69,7 @@ static void fill_member(struct described *described, const struct stele_image_me
         .full_directory_count = disks.full_directory_count,
         .is_disk_hung = disks.is_hung,
         .is_cordoned = stele_node_is_cordoned(&described->services->mlog->image, member->node_id) ||
-                       stele_node_is_only_controller(described->services->node, member)};
+                       stele_node_is_only_controller(member)};
 }
 
 /* A node that is alone is not registered. */

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "node/broker/broker.h"
+#include "node/controller/cordon.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -428,10 +429,12 @@ static void fill_registration(struct stele_life *life)
     const struct stele_node_context *node = broker->node;
     struct stele_env *env = env_of(life);
     struct stele_node_registration *own = &life->request.node;
+    const char *roles = stele_settings_text(node->settings, "process.roles");
+    const bool is_broker = roles[0] == 0 || strstr(roles, "broker") != NULL;
     bool is_usable = false;
     *own = (struct stele_node_registration){.node_id = node->node_id,
                                             .boot_id = node->options.boot_id,
-                                            .feature_min = LEVEL_MIN,
+                                            .feature_min = is_broker ? LEVEL_MIN : STELE_FEATURE_DEDICATED_CONTROLLER,
                                             .feature_max = STELE_METADATA_LEVEL};
     while (!is_usable) {
         uint64_t high = env->ops->random(env), low = env->ops->random(env);

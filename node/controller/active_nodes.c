@@ -205,7 +205,11 @@ static void refuse(struct stele_active_nodes *nodes, struct stele_node_ask *ask,
     const struct stele_node_registration *node = &ask->registration->node;
     ask->err = err;
     ask->message = why;
-    if (err == STELE_UNSUPPORTED_VERSION) {
+    if (err == STELE_UNSUPPORTED_VERSION && node->feature_min == STELE_FEATURE_DEDICATED_CONTROLLER &&
+        log_of(nodes->active)->image.level < node->feature_min) {
+        ask->message = "process.roles=controller needs feature level 6: start it with the role broker too, and run "
+                       "stele cluster level 6";
+    } else if (err == STELE_UNSUPPORTED_VERSION) {
         (void)snprintf(ask->text, sizeof(ask->text),
                        "its program (version %.40s) supports feature levels %d to %d, and this cluster is at level %d: "
                        "install the version that the others run",

@@ -22,12 +22,9 @@ bool stele_node_is_cordoned(const struct stele_image *image, int32_t node_id)
     return cordon_of(image, node_id) != NULL;
 }
 
-bool stele_node_is_only_controller(const struct stele_node_context *node, const struct stele_image_member *member)
+bool stele_node_is_only_controller(const struct stele_image_member *member)
 {
-    const struct stele_settings *settings = node->options.settings;
-    if (member->listener_count != 1 || stele_settings_text(settings, "controller.listener.names")[0] == 0)
-        return false;
-    return node->listeners.count > 1 || strcmp(stele_settings_text(settings, "process.roles"), "controller") == 0;
+    return member->level_min == STELE_FEATURE_DEDICATED_CONTROLLER;
 }
 
 enum stele_err stele_cordon_check_setting(const struct stele_active *active, enum stele_subject_kind kind,
@@ -60,7 +57,7 @@ enum stele_err stele_cordon_check_replicas(const struct stele_active *active, co
     for (int32_t i = 0; i < replicas->count; i++) {
         const int32_t id = replicas->ids[i];
         const struct stele_image_member *member = stele_image_member_of(image, id);
-        if (!stele_node_set_has(present, id) && member != NULL && stele_node_is_only_controller(active->node, member))
+        if (!stele_node_set_has(present, id) && member != NULL && stele_node_is_only_controller(member))
             return stele_error_set(error, STELE_INVALID_REPLICA_ASSIGNMENT,
                                    "node %d has only the controller listener and gets no replicas; name a broker",
                                    (int)id);

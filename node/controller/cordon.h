@@ -8,11 +8,13 @@
 
 /** Below this feature level a controller of release 0.4 may take over, which would ignore the cordon. */
 enum { STELE_FEATURE_CORDON = 6 };
+/** The lowest feature level that a node with process.roles=controller registers as supported: below it, a controller of
+ * release 0.4 may take over and give it replicas. Every other node registers a lower one. */
+enum { STELE_FEATURE_DEDICATED_CONTROLLER = 6 };
 
 bool stele_node_is_cordoned(const struct stele_image *image, int32_t node_id);
-/** Whether `member` has process.roles=controller, and so never gets replicas. Its registration shows that by having
- * only the controller listener, where `node`, the one that asks, has a listener for clients or no broker role. */
-bool stele_node_is_only_controller(const struct stele_node_context *node, const struct stele_image_member *member);
+/** Whether `member` has process.roles=controller, and so never gets replicas. */
+bool stele_node_is_only_controller(const struct stele_image_member *member);
 /** Checks a change of any setting for what a cordon needs. Errors: INVALID_CONFIG. */
 STELE_MUST_CHECK enum stele_err stele_cordon_check_setting(const struct stele_active *active,
                                                            enum stele_subject_kind kind,

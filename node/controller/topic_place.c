@@ -38,8 +38,7 @@ static bool is_any_with_room(const struct stele_topic_make *make)
     const struct stele_image *image = &make->active->mlog->image;
     const struct stele_image_member *member = image->members;
     while (member != NULL && (member->is_fenced || member->is_shutting_down || !has_room(make, member) ||
-                              stele_node_is_cordoned(image, member->node_id) ||
-                              stele_node_is_only_controller(make->active->node, member)))
+                              stele_node_is_cordoned(image, member->node_id) || stele_node_is_only_controller(member)))
         member = member->next;
     return member != NULL;
 }
@@ -59,7 +58,7 @@ static enum stele_err find_candidates(struct stele_topic_make *make, bool is_ass
     }
     const bool avoids_full = is_any_with_room(make);
     for (; member != NULL && out->count < STELE_NODES_MAX; member = member->next) {
-        if (!is_assigned && stele_node_is_only_controller(make->active->node, member)) {
+        if (!is_assigned && stele_node_is_only_controller(member)) {
             out->controller_count++;
             continue;
         }
