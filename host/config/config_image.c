@@ -1,5 +1,6 @@
 /* What makes the settings of an apache/kafka container work here: that image's defaults, and the listener for traffic
  * between nodes, which Kafka's brokers do not need in this form (docs/kafka-image.md). */
+#include "base/settings_scope.h"
 #include "host/config/config.h"
 #include "node/core/listeners.h"
 #include "node/core/settings.h"
@@ -81,6 +82,26 @@ static const char *protocol_of(bool has_tls, bool has_sasl)
     return has_tls ? "SSL" : "PLAINTEXT";
 }
 
+/* Copies the overrides of `from` that `to` lacks. With SASL, a certificate does not name the principal. */
+static void copy_overrides(struct stele_node_config *config, const struct stele_listener *from,
+                           const struct stele_listener *to)
+{
+    int count = 0;
+    const struct stele_setting_row *rows = stele_node_setting_rows(&count);
+    for (const struct stele_setting_row *row = rows; row < rows + count; row++) {
+        const struct stele_settings *values = stele_settings_for(config->settings, from->name, row->name);
+        char name[200], number[STELE_SETTING_NUMBER_BYTES];
+        const char *origin = NULL;
+        if (values == config->settings ||
+            stele_settings_for(config->settings, to->name, row->name) != config->settings ||
+            (to->has_sasl && strncmp(row->name, "ssl.principal.", strlen("ssl.principal.")) == 0))
+            continue;
+        const char *value = stele_settings_in_force(values, row, number, &origin);
+        (void)snprintf(name, sizeof(name), "listener.name.%s.%s", to->name, row->name);
+        stele_config_take(config, name, value != NULL ? value : "", origin);
+    }
+}
+
 /* Replication moves to the controller listener, and keeps its protection. */
 static void protect_controller_listener(struct stele_node_config *config, const struct stele_listeners *listeners,
                                         const struct stele_listener *controller)
@@ -96,6 +117,8 @@ static void protect_controller_listener(struct stele_node_config *config, const 
         at += (size_t)snprintf(map + at, sizeof(map) - at, "%s%s:%s", at > 0 ? "," : "", each->name,
                                each == controller ? protocol : protocol_of(each->has_tls, each->has_sasl));
     stele_config_take(config, PROTOCOL_MAP, map, ORIGIN);
+    if (inter_broker->has_tls && !controller->has_tls)
+        copy_overrides(config, inter_broker, controller);
     stele_config_report(config, STELE_LEVEL_INFO, NULL,
                         "listener %s uses %s like listener %s, because it carries all traffic between nodes",
                         controller->name, protocol, inter_broker->name);

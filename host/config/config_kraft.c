@@ -2,6 +2,7 @@
  * Kafka's quorum name the controller listener, so that becomes the peer listener. */
 #include "host/config/config.h"
 #include "host/system/own_place.h"
+#include "host/tls/tls_node.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -48,6 +49,11 @@ const struct stele_listener *stele_config__controller_listener(const struct stel
     return NULL;
 }
 
+static bool requires_certificate(const struct stele_node_config *config, const struct stele_listener *listener)
+{
+    return listener->has_tls && stele_node_tls_client_auth(config->settings, listener) == STELE_TLS_AUTH_REQUIRED;
+}
+
 /* Marks the controller listener as the peer listener. */
 static void take_controller_listener(struct stele_node_config *config, struct stele_listeners *listeners)
 {
@@ -72,6 +78,12 @@ static void take_controller_listener(struct stele_node_config *config, struct st
             "all traffic between nodes uses the controller listener %s, which is less protected than %s: "
             "give both the same protocol in listener.security.protocol.map",
             found->name, before->name);
+    else if (is_chosen && requires_certificate(config, before) && !requires_certificate(config, found))
+        stele_config_report(config, config->is_kafka_image ? STELE_LEVEL_ERROR : STELE_LEVEL_WARN, /* as 0.4 starts */
+                            origin,
+                            "all traffic between nodes uses the controller listener %s, which unlike %s requires no "
+                            "certificate: set listener.name.%s.ssl.client.auth=required",
+                            found->name, before->name, found->name);
     else if (found != before && is_given(config, PEER_NAME))
         stele_config_report(config, STELE_LEVEL_INFO, stele_config__origin(config, PEER_NAME),
                             PEER_NAME " is ignored: all traffic between nodes uses the controller listener %s",
@@ -209,7 +221,6 @@ static void take_quorum(struct stele_node_config *config, const struct stele_lis
         stele_config_take(config, "peers", peers, quorum.origin);
 }
 
-/* The other nodes know a dedicated controller by its one listener (node/controller/cordon.h). */
 static void check_dedicated_controller(struct stele_node_config *config, const struct stele_listeners *listeners)
 {
     const char *origin = stele_config__origin(config, ROLES);

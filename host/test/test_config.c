@@ -1,4 +1,5 @@
 /* The start-up configuration: what a file means, and what is reported about it. Runs in a temporary directory. */
+#include "base/settings_scope.h"
 #include "base/test/support.h"
 #include "host/config/config.h"
 #include "node/core/settings.h"
@@ -461,6 +462,38 @@ static void test_quorums_of_kafka_image(void **state)
     assert_reported("TLS needs ssl.keystore.location");
 }
 
+#define MOVED                                                                                                          \
+    THREE "node.id=1\nlisteners=I://:1,C://:2\ncontroller.listener.names=C\ninter.broker.listener.name=I\n"            \
+          "listener.name.i.ssl.client.auth=required\n"
+
+static const char *value_of_listener(const char *listener, const char *name)
+{
+    return stele_settings_text(stele_settings_for(config.settings, listener, name), name);
+}
+
+static void test_replication_keeps_its_tls_settings(void **state)
+{
+    static const char both[] = MOVED "listener.security.protocol.map=I:SSL,C:SSL";
+    (void)state;
+    (void)load_in(true,
+                  MOVED "listener.security.protocol.map=I:SSL,C:PLAINTEXT\nlistener.name.i.ssl.keystore.location=k\n"
+                        "listener.name.i.ssl.keystore.password=p\nlistener.name.i.ssl.truststore.location=t\n"
+                        "listener.name.c.ssl.truststore.location=own",
+                  "");
+    assert_string_equal(value_of_listener("C", "ssl.client.auth"), "required");
+    assert_string_equal(value_of_listener("C", "ssl.keystore.location"), "k");
+    assert_string_equal(value_of_listener("C", "ssl.keystore.password"), "p");
+    assert_string_equal(value_of_listener("C", "ssl.truststore.location"), "own");
+    assert_null(strstr(reports, "requires no certificate"));
+
+    /* Each load also reports the missing keystore. Release 0.4 started with such settings outside the image. */
+    assert_int_equal(load_in(true, both, ""), 2);
+    assert_reported("set listener.name.C.ssl.client.auth=required");
+    assert_int_equal(load_in(true, both, "KAFKA_LISTENER_NAME_C_SSL_CLIENT_AUTH=required"), 1);
+    assert_int_equal(load_in(false, both, ""), 1);
+    assert_reported("set listener.name.C.ssl.client.auth=required");
+}
+
 static int enter(void **state)
 {
     (void)state;
@@ -497,6 +530,7 @@ int main(void)
         cmocka_unit_test(test_variables),
         cmocka_unit_test(test_variables_of_kafka_image),
         cmocka_unit_test(test_quorums_of_kafka_image),
+        cmocka_unit_test(test_replication_keeps_its_tls_settings),
     };
     return cmocka_run_group_tests(tests, enter, leave);
 }

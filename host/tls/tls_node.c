@@ -48,8 +48,8 @@ static struct stele_tls_file file_for(const struct stele_settings *settings, con
 }
 
 /* As in Kafka, a listener with SASL asks for certificates only by a setting of its own. */
-static enum stele_tls_client_auth client_auth_for(const struct stele_settings *settings,
-                                                  const struct stele_listener *listener)
+enum stele_tls_client_auth stele_node_tls_client_auth(const struct stele_settings *settings,
+                                                      const struct stele_listener *listener)
 {
     const struct stele_settings *from = stele_settings_for(settings, listener->name, "ssl.client.auth");
     const char *value = listener->has_sasl && from == settings ? "none" : stele_settings_text(from, "ssl.client.auth");
@@ -73,7 +73,7 @@ static struct stele_tls_options options_for(const struct stele_settings *setting
         .ca = file_for(settings, scope, "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type"),
         .protocols = text_for(settings, scope, "ssl.enabled.protocols"),
         .cipher_suites = text_for(settings, scope, "ssl.cipher.suites"),
-        .client_auth = client_auth_for(settings, listener),
+        .client_auth = stele_node_tls_client_auth(settings, listener),
         .handshake_timeout_ms = stele_settings_int(stele_settings_for(settings, scope, "ssl.handshake.timeout.ms"),
                                                    "ssl.handshake.timeout.ms"),
         .connects = listener->is_peer,

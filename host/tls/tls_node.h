@@ -26,6 +26,9 @@ STELE_MUST_CHECK enum stele_err stele_node_tls_new(struct stele_mem *mem, const 
 /** After the jobs and nets, before the loop. NULL is fine. */
 void stele_node_tls_free(struct stele_node_tls *tls);
 
+/** What the settings make a listener ask of its clients, if it has TLS. */
+enum stele_tls_client_auth stele_node_tls_client_auth(const struct stele_settings *settings,
+                                                      const struct stele_listener *listener);
 /** NULL: that listener is plaintext. */
 struct stele_tls *stele_node_tls_of(const struct stele_node_tls *tls, int listener);
 /** For connections to other nodes. NULL: they are plaintext. */
