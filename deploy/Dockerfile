@@ -20,7 +20,7 @@ COPY --from=build /out-kafka/ /
 USER 1000:1000
 VOLUME ["/etc/kafka/secrets", "/var/lib/kafka/data", "/mnt/shared/config"]
 EXPOSE 9092
-ENV PATH=/usr/bin:/opt/kafka/bin STELE_READY_FILE=/dev/shm/steled.ready
+ENV PATH=/usr/bin:/opt/kafka/bin STELE_READY_FILE=/dev/shm/steled-{container}.ready
 CMD ["/etc/kafka/docker/run"]
 
 FROM scratch AS stele
@@ -28,7 +28,7 @@ COPY --from=build /out/ /
 USER 7835:7835
 VOLUME /var/lib/stele
 EXPOSE 7835
-ENV PATH=/usr/bin STELED_LOG_DIRS=/var/lib/stele STELED_LISTENERS=PLAINTEXT://:7835 STELE_READY_FILE=/dev/shm/steled.ready
+ENV PATH=/usr/bin STELED_LOG_DIRS=/var/lib/stele STELED_LISTENERS=PLAINTEXT://:7835 STELE_READY_FILE=/dev/shm/steled-{container}.ready
 # Healthy is a node that serves and knows a leader of the cluster that it forms with others, or alone.
 HEALTHCHECK --interval=2s --timeout=5s --start-period=60s --retries=5 CMD ["steled", "--health"]
 # SIGTERM stops it cleanly, also as the first process.

@@ -3,17 +3,21 @@
 #include "node/core/listeners.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* The file has one line: OPEN or SECURED, and the address of the listener for other nodes. Only that listener's
  * advertised addresses are sure to be reachable from inside the container. */
 #define OPEN "open"
 #define SECURED "secured"
+#define CONTAINER "{container}"
 
 /* NULL: it is unset or empty. */
 static const char *variable(const char *name)
@@ -22,11 +26,19 @@ static const char *variable(const char *name)
     return value != NULL && value[0] != 0 ? value : NULL;
 }
 
-void stele_health_starting(void)
+/* False: the variable is unset. Containers that share the directory still have a mount namespace each. */
+static bool ready_path(char out_path[PATH_MAX])
 {
-    const char *path = variable("STELE_READY_FILE");
-    if (path != NULL)
-        (void)unlink(path);
+    const char *pattern = variable("STELE_READY_FILE");
+    const char *mark = pattern != NULL ? strstr(pattern, CONTAINER) : NULL;
+    struct stat mounts;
+    if (mark != NULL)
+        (void)snprintf(out_path, PATH_MAX, "%.*s%llu%s", (int)(mark - pattern), pattern,
+                       stat("/proc/self/ns/mnt", &mounts) == 0 ? (unsigned long long)mounts.st_ino : 0,
+                       mark + strlen(CONTAINER));
+    else if (pattern != NULL)
+        (void)snprintf(out_path, PATH_MAX, "%s", pattern);
+    return pattern != NULL;
 }
 
 /* The ready line has the bound port of each listener, in order. */
@@ -38,26 +50,46 @@ static long port_of(const char *addresses, int index)
     return colon != NULL ? strtol(colon + 1, NULL, 10) : 0;
 }
 
-void stele_health_ready(const struct stele_settings *settings, const char *addresses, const struct stele_log_sink *sink)
+int stele_health_ready(const struct stele_settings *settings, const char *addresses, const struct stele_log_sink *sink)
 {
-    const char *path = variable("STELE_READY_FILE");
     struct stele_listeners listeners;
-    char address[STELE_ADDRESS_BYTES], text[400];
-    if (path == NULL || stele_listeners_read(settings, &listeners, NULL) != STELE_OK)
-        return;
+    char path[PATH_MAX], address[STELE_ADDRESS_BYTES], text[400];
+    if (!ready_path(path) || stele_listeners_read(settings, &listeners, NULL) != STELE_OK)
+        return -1;
     const struct stele_listener *peer = stele_listeners_peer(&listeners);
     const bool is_secured =
         peer->has_tls || peer->has_sasl || stele_settings_text(settings, "authorizer.class.name")[0] != 0;
     const char *loopback = strchr(peer->host, ':') != NULL ? "::1" : "127.0.0.1";
     stele_address_join(stele_host_is_any(peer->host) ? loopback : peer->host,
                        (int32_t)port_of(addresses, (int)(peer - listeners.items)), address);
-    FILE *file = fopen(path, "wex");
-    const bool is_written = file != NULL && fprintf(file, "%s %s\n", is_secured ? SECURED : OPEN, address) > 0;
-    if ((file != NULL && fclose(file) != 0) || !is_written) {
-        (void)snprintf(text, sizeof(text), "cannot write %.200s (STELE_READY_FILE): %s; steled --health will fail",
-                       path, strerror(errno));
-        stele_log_sink_line(sink, STELE_LEVEL_WARN, text);
-    }
+    const int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
+    const bool is_taken = fd >= 0 && fcntl(fd, F_SETLK, &(struct flock){.l_type = F_WRLCK}) != 0;
+    if (fd >= 0 && !is_taken && ftruncate(fd, 0) == 0 &&
+        dprintf(fd, "%s %s\n", is_secured ? SECURED : OPEN, address) > 0)
+        return fd;
+    (void)snprintf(text, sizeof(text),
+                   "cannot write %.200s (STELE_READY_FILE): %s; steled --health will not check this node", path,
+                   is_taken && (errno == EAGAIN || errno == EACCES) ? "another node uses it" : strerror(errno));
+    stele_log_sink_line(sink, STELE_LEVEL_WARN, text);
+    if (fd >= 0)
+        (void)close(fd);
+    return -1;
+}
+
+void stele_health_stopped(int fd)
+{
+    char path[PATH_MAX];
+    if (fd < 0 || !ready_path(path))
+        return;
+    (void)unlink(path);
+    (void)close(fd);
+}
+
+/* The file of a node that was killed has no lock. */
+static bool is_locked(FILE *file)
+{
+    struct flock lock = {.l_type = F_RDLCK};
+    return fcntl(fileno(file), F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
 static bool accepts_connections(const char *address)
@@ -91,12 +123,12 @@ static int ask_for_quorum(void)
 
 int stele_health_check(void)
 {
-    const char *path = variable("STELE_READY_FILE");
-    char line[sizeof(SECURED) + STELE_ADDRESS_BYTES + 1] = "";
-    if (path == NULL || variable("STELE_BOOTSTRAP") != NULL || variable("STELE_PROFILE") != NULL)
+    char path[PATH_MAX], line[sizeof(SECURED) + STELE_ADDRESS_BYTES + 1] = "";
+    if (!ready_path(path) || variable("STELE_BOOTSTRAP") != NULL || variable("STELE_PROFILE") != NULL)
         return ask_for_quorum();
     FILE *file = fopen(path, "re");
-    char *address = file != NULL && fgets(line, sizeof(line), file) != NULL ? strchr(line, ' ') : NULL;
+    char *address =
+        file != NULL && is_locked(file) && fgets(line, sizeof(line), file) != NULL ? strchr(line, ' ') : NULL;
     if (file != NULL)
         (void)fclose(file);
     if (address == NULL) {

@@ -105,6 +105,7 @@ struct steled {
     struct stele_settings *settings;
     struct stele_node_config config;   /* fills `settings` */
     const struct stele_log_sink *sink; /* while it serves */
+    int ready_fd;                      /* of host/health.h */
     bool check_only;
 };
 
@@ -248,8 +249,8 @@ static int parse(struct steled *steled, int argc, char **argv)
 
 static void print_ready(void *arg, const char *addresses)
 {
-    const struct steled *steled = arg;
-    stele_health_ready(steled->settings, addresses, steled->sink);
+    struct steled *steled = arg;
+    steled->ready_fd = stele_health_ready(steled->settings, addresses, steled->sink);
     printf("ready %s\n", addresses);
     if (steled->config.is_kafka_image) /* the phrases that the Testcontainers modules wait for */
         printf("[KafkaServer id=%d] started: Kafka Server started, Transitioning from RECOVERY to RUNNING (Stele %s)\n",
@@ -328,7 +329,7 @@ static int serve(struct steled *steled)
                                            .ready = print_ready,
                                            .arg = steled};
     steled->sink = &sink;
-    stele_health_starting();
+    steled->ready_fd = -1;
     stele_log_output_init(&output, STDERR_FILENO);
     stele_vfs_posix_on_error(steled->vfs, log_io_error, &sink);
     steled->mem.machine_bytes = stele_max_i64(sysconf(_SC_PHYS_PAGES), 0) / 4 * 3 * sysconf(_SC_PAGESIZE);
@@ -340,6 +341,7 @@ static int serve(struct steled *steled)
         steled->mem.source = stele_heap_hold(&steled->heap, &steled->mem);
     stele_notify("STATUS=starting: recovering its logs, or waiting for a majority of the nodes");
     int code = stele_server_run(&options);
+    stele_health_stopped(steled->ready_fd);
     stele_log_sink_flush(&sink);
     return code;
 }

@@ -62,6 +62,18 @@ for text in 'no JVM: .*KAFKA_HEAP_OPTS' 'KAFKA_BROKER_RACK overrides broker.rack
     [ "$(grep -c "$text" "$work/log7")" = 1 ] || die "not one log line says '$text'"
 done
 is_healthy 7 || die "the node is not healthy: $(cat "$work/said")"
+refused "$work/data7" env STELE_READY_FILE="$work/ready7" steled --node 7 --data "$work/data7" --listen 127.0.0.1:0
+is_healthy 7 || die "a second steled on its directory made the node unhealthy: $(cat "$work/said")"
+start 8 KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0 STELE_READY_FILE="$work/ready7"
+ready 8
+end 8 TERM
+is_healthy 7 || die "another node replaced the ready file: $(cat "$work/said")"
+start 8 KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0 STELE_READY_FILE="$work/ready{container}"
+ready 8
+[ -s "$work/ready$(stat -Lc %i /proc/self/ns/mnt)" ] || die "the ready file is not named after the mount namespace"
+is_healthy '{container}' || die "the check does not find the container's file: $(cat "$work/said")"
+end 8 KILL
+refused "the node is not ready" env STELE_READY_FILE="$work/ready{container}" steled --health
 has_cluster_id "$broker" || die "clients do not get CLUSTER_ID"
 for _ in 1 2; do
     kafka-topics.sh --bootstrap-server "$broker" --create --if-not-exists --topic orders --config retention.ms=60000
