@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import ssl
 import subprocess
@@ -434,6 +435,18 @@ def test_growth():
     release.uninstall()
 
 
+def part(manifest, template):
+    return next(text for text in manifest.split("---\n") if f"templates/{template}.yaml\n" in text)
+
+
+def settings_files(manifest):
+    """The files of the pods' volume `settings`, by name."""
+    text = part(manifest, "statefulset")
+    annotations = json.loads(re.search(r"annotations: (\{.*)", text)[1])
+    items = re.findall(r"path: (\S+), fieldRef: .*annotations\['(.*)'\]", text)
+    return {path: annotations[name] for path, name in items}
+
+
 def test_values():
     step("wrong values")
 
@@ -446,6 +459,7 @@ def test_values():
         ("replica=4", "replica"),
         ("replicas=0", "/replicas"),
         ("voters=2", "/voters"),
+        ("voters=1", "a second, empty cluster"),
         ("persistence.size=10", "/persistence/size"),
         ("tls.enabled=true", "enabled"),
         ("fullnameOverride=1st", "must begin with a letter"),
@@ -459,6 +473,15 @@ def test_values():
     ):
         assert_fails(render(settings), text)
 
+    step("a node reads its settings from its own pod")
+    external = "external.type=NodePort,external.host=a,external.allowAnonymous=true"
+    assert render("voters=1,replicas=1").returncode == 0
+    assert part(render("config.log.retention.hours=1", external).stdout, "configmap") == part(render().stdout, "configmap")
+    assert part(render("replicas=16").stdout, "statefulset").replace("replicas: 16", "replicas: 3") == part(render().stdout, "statefulset")
+    files = settings_files(render("replicas=17", "config.num.partitions=2,nodeConfig.17.num.partitions=4", external).stdout)
+    assert "\nnum.partitions=2\n" in files["common.properties"]
+    assert files["node-17.properties"].endswith("EXTERNAL://a:30917\nnum.partitions=4\n"), files
+
     step("values that this cluster cannot run")
     values = {
         "config": {"log.retention.bytes": 10**10, "log.cleaner.min.cleanable.ratio": 0.25, "a": "b\\c\nd=e"},
@@ -470,7 +493,7 @@ def test_values():
     }
     text = run("helm", "template", "a", CHART, "--kube-version=1.34.0", "-f-", stdin=json.dumps(values)).stdout
     for line in "bytes=10000000000", "ratio=0.25", r"a=b\\c\nd=e", "//n3.example.com:9094", "//192.0.2.2:9094":
-        assert line + "\n" in text, line
+        assert line + "\n" in "".join(settings_files(text).values()), line
     run("kubectl", "create", "--dry-run=server", "-f-", stdin=text)
     assert "scheme: https" in render("metrics.serviceMonitor.enabled=true,tls.secretName=a").stdout
     assert "pre-upgrade" in render("removalCheck.always=true").stdout

@@ -3,6 +3,7 @@
 # The number of nodes. Pod NAME-K is node K, from 1. Run `stele node decommission` before you lower it.
 replicas: 3
 # The first nodes form the metadata quorum: this many, or all if there are fewer. The others join as observers.
+# 1 needs replicas=1.
 voters: 3
 
 image:

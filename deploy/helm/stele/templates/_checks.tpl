@@ -5,6 +5,10 @@
 {{- fail (printf "the name %q must begin with a letter, and have at most 48 lowercase letters, digits and dashes; set fullnameOverride" $name) }}
 {{- end }}
 
+{{- if and (eq (int .Values.voters) 1) (gt (int .Values.replicas) 1) }}
+{{- fail "with voters=1, node 1 would form a second, empty cluster if it lost its volume; set voters=3, or replicas=1" }}
+{{- end }}
+
 {{- $given := include "stele.userSettings" . }}
 {{- $owners := dict
       "node.id" "the pod's number" "broker.id" "the pod's number" "peers" "voters" "process.roles" "voters"
@@ -22,7 +26,7 @@
 {{- end }}
 {{- end }}
 {{- with regexFind "(?m)^[^=\n]*\\.password=" $given }}
-{{- fail (printf "%s would be stored in a ConfigMap; pass it from a Secret, as a STELED_ variable in extraEnv" (trimSuffix "=" .)) }}
+{{- fail (printf "%s would be stored in an annotation; pass it from a Secret, as a STELED_ variable in extraEnv" (trimSuffix "=" .)) }}
 {{- end }}
 
 {{- with .Values.auth }}

@@ -56,7 +56,8 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 {{- end }}
 
-{{/* A node's pod. It does not depend on `replicas` above `voters`, so adding a node restarts no other. */}}
+{{/* A node's pod. The settings are annotations, so a pod keeps its own until it is replaced. They are written for 16
+nodes at a time, so that adding a node restarts no other. */}}
 {{- define "stele.pod" -}}
 {{- $scheme := .Values.tls.secretName | empty | ternary "HTTP" "HTTPS" -}}
 {{- $isExternal := ne .Values.external.type "none" -}}
@@ -64,8 +65,12 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- /* Without a CPU limit, a node would start a thread for every CPU of the machine. */ -}}
 {{- $threadsFromRequest := and (dig "requests" "cpu" "" $resources) (not (dig "limits" "cpu" "" $resources))
       (not (contains "\nnum.network.threads=" (include "stele.userSettings" .))) -}}
-{{- $annotations := dict "checksum/config" (list (include "stele.nodeSettings" (list . 1)) .Values.nodeConfig
-      .Values.external.host .Values.external.hosts | toJson | sha256sum) -}}
+{{- $annotations := dict "stele/common.properties" (include "stele.commonSettings" . | printf "%s\n") -}}
+{{- range $i := until (div (add .Values.replicas 15) 16 | mul 16 | int) -}}
+{{- $_ := set $annotations (printf "stele/node-%d.properties" (add1 $i))
+      (include "stele.nodeSettings" (list $ (add1 $i)) | printf "%s\n") -}}
+{{- end -}}
+{{- $files := keys $annotations | sortAlpha -}}
 {{- if .Values.metrics.annotations -}}
 {{- $_ := merge $annotations
       (dict "prometheus.io/scrape" "true" "prometheus.io/port" "7837" "prometheus.io/scheme" (lower $scheme)) -}}
@@ -108,7 +113,9 @@ spec:
       # Options win over the image's variables.
       args:
         - --config
-        - /etc/stele/config/node-$(NODE_ID).properties
+        - /etc/stele/settings/common.properties
+        - --config
+        - /etc/stele/settings/node-$(NODE_ID).properties
         - --data
         - /var/lib/stele
         - --set
@@ -155,11 +162,18 @@ spec:
       resources: {{ toJson $resources }}
       volumeMounts:
         - {name: data, mountPath: /var/lib/stele}
+        - {name: settings, mountPath: /etc/stele/settings, readOnly: true}
         {{- include "stele.mounts" . | nindent 8 }}
         {{- range .Values.extraVolumeMounts }}
         - {{ toJson . }}
         {{- end }}
   volumes:
+    - name: settings
+      downwardAPI:
+        items:
+          {{- range $files }}
+          - {path: {{ base . }}, fieldRef: {fieldPath: "metadata.annotations['{{ . }}']"}}
+          {{- end }}
     {{- include "stele.volumes" . | nindent 4 }}
     {{- range .Values.extraVolumes }}
     - {{ toJson . }}

@@ -44,7 +44,7 @@ controlled.shutdown.max.wait.ms={{ mul .Values.terminationGracePeriodSeconds 500
 {{- include "stele.properties" (list "" (.Values.config | default dict)) }}
 {{- end }}
 
-{{/* The configuration file of one node. Takes a list of the root context and the node's id. */}}
+{{/* The settings of one node, which it reads after the common ones. Takes a list of the root context and the node's id. */}}
 {{- define "stele.nodeSettings" -}}
 {{- $root := first . -}}
 {{- $host := printf "%s-%d.%s" (include "stele.name" $root) (last .) (include "stele.domain" $root) -}}
@@ -53,7 +53,6 @@ advertised.listeners=CLIENT://{{ $host }}:9092,PEER://{{ $host }}:9093
 {{- if ne $root.Values.external.type "none" -}}
 ,EXTERNAL://{{ include "stele.externalHost" . }}:{{ include "stele.externalPort" . }}
 {{- end }}
-{{ include "stele.commonSettings" $root }}
 {{- include "stele.properties" (list "" (get $root.Values.nodeConfig (last . | toString) | default dict)) }}
 {{- end }}
 

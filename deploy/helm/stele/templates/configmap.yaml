@@ -8,7 +8,3 @@ metadata:
 data:
   client.properties: |
     {{- include "stele.profile" . | nindent 4 }}
-  {{- range $id := untilStep 1 (add1 .Values.replicas | int) 1 }}
-  node-{{ $id }}.properties: |
-    {{- include "stele.nodeSettings" (list $ $id) | nindent 4 }}
-  {{- end }}
