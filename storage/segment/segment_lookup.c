@@ -14,6 +14,7 @@
 
 enum {
     WINDOW_BYTES = 8192,        /* one read for a scan over the default index interval */
+    WALK_BYTES = 64 << 10,      /* a walk over small batches: larger reads are no cheaper per byte */
     MISSED_ENTRIES_MAX = 4,     /* restarts leave gaps of up to two intervals */
     HIDDEN_BYTES_MAX = 16 << 20 /* so much behind damage is looked through on the loop */
 };
@@ -26,12 +27,14 @@ struct header_scan {
     size_t window_bytes, window_max;
     bool has_healed; /* what was read from an index before is stale */
     int64_t missed;  /* entries that an index would have had between its entry and the batch found */
-    uint8_t window[WINDOW_BYTES];
+    uint8_t *window; /* of window_max bytes or more */
+    uint8_t own_window[WINDOW_BYTES];
 };
 
 static enum stele_err scan_begin(struct header_scan *scan, struct stele_segment *seg)
 {
     scan->seg = seg;
+    scan->window = scan->own_window;
     scan->window_pos = 0;
     scan->window_bytes = 0;
     scan->window_max = WINDOW_BYTES;
@@ -103,12 +106,16 @@ enum stele_err stele_segment_walk(struct stele_segment *seg, int64_t *inout_pos,
 {
     struct header_scan scan;
     struct stele_batch_header header;
-    int64_t bytes = WINDOW_BYTES;
+    uint8_t window[WALK_BYTES];
+    int64_t bytes = WALK_BYTES;
     enum stele_err err = scan_begin(&scan, seg);
     if (err != STELE_OK)
         return err;
+    scan.window = window;
     while (err == STELE_OK && *inout_pos < end) {
-        scan.window_max = bytes <= WINDOW_BYTES / 4 ? WINDOW_BYTES : STELE_BATCH_HEADER_BYTES;
+        /* One call costs about as much as copying WINDOW_BYTES. */
+        const int64_t wanted = stele_min_i64(end - *inout_pos + STELE_BATCH_HEADER_BYTES, WALK_BYTES);
+        scan.window_max = bytes < WINDOW_BYTES ? (size_t)wanted : STELE_BATCH_HEADER_BYTES;
         err = scan_header(&scan, *inout_pos, &header, &bytes);
         if (err == STELE_OK && !is_valid(arg, &header))
             err = STELE_CORRUPT;
