@@ -90,19 +90,42 @@ int32_t stele_epoch_cache_latest(const struct stele_epoch_cache *cache)
     return cache->count == 0 ? -1 : cache->entries[cache->count - 1].epoch;
 }
 
+struct stele_epoch_entry *stele_epoch_cache_entry_at(const struct stele_epoch_cache *cache, int64_t offset)
+{
+    int low = 0, high = cache->count; /* entries below `low` start at or before the offset */
+    while (low < high) {
+        const int middle = low + (high - low) / 2;
+        if (cache->entries[middle].start_offset <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low == 0 ? NULL : &cache->entries[low - 1];
+}
+
 int32_t stele_epoch_cache_epoch_at(const struct stele_epoch_cache *cache, int64_t offset)
 {
-    for (int i = cache->count - 1; i >= 0; i--) {
-        if (cache->entries[i].start_offset <= offset)
-            return cache->entries[i].epoch;
-    }
-    return -1;
+    const struct stele_epoch_entry *entry = stele_epoch_cache_entry_at(cache, offset);
+    return entry == NULL ? -1 : entry->epoch;
+}
+
+void stele_epoch_cache_tolerate(struct stele_epoch_cache *cache, int64_t offset, int32_t epoch, int64_t adjacent_offset,
+                                int32_t adjacent_epoch)
+{
+    struct stele_epoch_entry *entry = stele_epoch_cache_entry_at(cache, offset);
+    if (entry == NULL || entry != stele_epoch_cache_entry_at(cache, adjacent_offset) || epoch < 0 || adjacent_epoch < 0)
+        return;
+    if (epoch < entry->epoch - entry->below && adjacent_epoch < entry->epoch)
+        entry->below = entry->epoch - epoch;
+    if (epoch > entry->epoch + entry->above && adjacent_epoch > entry->epoch && epoch - 1 <= adjacent_epoch)
+        entry->above = epoch - entry->epoch;
 }
 
 bool stele_epoch_cache_contradicts(const struct stele_epoch_cache *cache, int64_t offset, int32_t epoch)
 {
-    const int32_t known = stele_epoch_cache_epoch_at(cache, offset);
-    return known >= 0 && epoch != -1 && epoch != known;
+    const struct stele_epoch_entry *entry = stele_epoch_cache_entry_at(cache, offset);
+    return entry != NULL && entry->epoch >= 0 && epoch != -1 &&
+           (epoch < entry->epoch - entry->below || epoch > entry->epoch + entry->above);
 }
 
 int64_t stele_epoch_cache_checksum(const struct stele_epoch_cache *cache)

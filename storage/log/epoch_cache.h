@@ -10,6 +10,7 @@
 struct stele_epoch_entry {
     int32_t epoch;
     int64_t start_offset;
+    int32_t below, above; /* how far the epochs of its batches are known to stray; not stored */
 };
 
 struct stele_epoch_cache {
@@ -35,6 +36,13 @@ void stele_epoch_cache_clear(struct stele_epoch_cache *cache);
 int32_t stele_epoch_cache_latest(const struct stele_epoch_cache *cache); /* -1 none */
 /** The epoch of the batch at `offset`, -1 when unknown. */
 int32_t stele_epoch_cache_epoch_at(const struct stele_epoch_cache *cache, int64_t offset);
+/** The entry that holds `offset`, NULL when there is none. Valid until the cache changes. */
+struct stele_epoch_entry *stele_epoch_cache_entry_at(const struct stele_epoch_cache *cache, int64_t offset);
+/** Entries only rise, so they misdescribe a log whose epochs go down, as after copied segments. A corrupt epoch hits
+ * one batch. If an adjacent batch strays from the same entry in the same way, `epoch` no longer contradicts that entry.
+ */
+void stele_epoch_cache_tolerate(struct stele_epoch_cache *cache, int64_t offset, int32_t epoch, int64_t adjacent_offset,
+                                int32_t adjacent_epoch);
 /** Whether a batch at `offset` cannot have `epoch`. False if either epoch is not known. */
 bool stele_epoch_cache_contradicts(const struct stele_epoch_cache *cache, int64_t offset, int32_t epoch);
 /** Of the entries; never 0. */

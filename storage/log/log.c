@@ -17,6 +17,7 @@ enum stele_err stele_log__new(const struct stele_log_open *open, struct stele_lo
         return STELE_NO_MEMORY;
     log->env = open->env;
     log->config = open->config;
+    log->is_replicated = open->is_replicated;
     log->last_snapshot = -1;
     log->state = STELE_LOG_STATE_NONE;
     log->compaction.state = STELE_COMPACTION_NONE;

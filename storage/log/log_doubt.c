@@ -54,14 +54,51 @@ enum stele_err stele_log__seek_before(struct stele_log *log, int at, int64_t pos
     return err;
 }
 
+bool stele_log__header_before(const struct stele_log *log, int at, int64_t pos, int64_t offset,
+                              struct stele_batch_header *out)
+{
+    int64_t end = 0, ignored = 0;
+    if (pos == 0 && at == 0)
+        return false;
+    struct stele_segment *seg = log->segments[at - (pos == 0)];
+    return stele_segment_end_before(seg, offset, &end) == STELE_OK && end > seg->base_offset &&
+           stele_segment_find(seg, end - 1, &ignored, out) == STELE_OK;
+}
+
+bool stele_log__header_after(const struct stele_log *log, int at, int64_t pos, struct stele_batch_header *out)
+{
+    int64_t bytes = 0;
+    enum stele_err err = stele_segment_header_at(log->segments[at], pos, out, &bytes);
+    if (err == STELE_END && at + 1 < log->segment_count)
+        err = stele_segment_header_at(log->segments[at + 1], 0, out, &bytes);
+    return err == STELE_OK;
+}
+
+/* Only in a log without other replicas. With them, several batches of another epoch may be a divergent history. */
+static void tolerate_epoch(struct stele_log *log, int at, const struct stele_scanned *batch)
+{
+    const int64_t offset = batch->header.base_offset;
+    const int32_t epoch = batch->header.partition_leader_epoch;
+    struct stele_batch_header other;
+    if (log->is_replicated || !stele_epoch_cache_contradicts(&log->epochs, offset, epoch))
+        return;
+    if (stele_log__header_after(log, at, batch->pos + batch->bytes, &other))
+        stele_epoch_cache_tolerate(&log->epochs, offset, epoch, other.base_offset, other.partition_leader_epoch);
+    if (stele_log__header_before(log, at, batch->pos, offset, &other))
+        stele_epoch_cache_tolerate(&log->epochs, offset, epoch, other.base_offset, other.partition_leader_epoch);
+}
+
 /* Moves the cursor from a bad batch to the next valid one, or to the end of the segment. */
-static enum stele_err skip_damage(struct stele_scan *scan, struct stele_log_cursor *cursor)
+static enum stele_err skip_damage(struct stele_log *log, int at, struct stele_scan *scan,
+                                  struct stele_log_cursor *cursor)
 {
     struct stele_scanned batch;
     enum stele_err err = stele_scan_start(scan, scan->file, cursor->pos, scan->end);
     while (err == STELE_OK) {
         struct stele_log_cursor behind = {0, cursor->next_offset + 1, INT64_MAX, cursor->bound, cursor->epochs};
         err = stele_scan_next(scan, &batch);
+        if (err == STELE_OK)
+            tolerate_epoch(log, at, &batch);
         if (err == STELE_CORRUPT)
             err = stele_scan_resync(scan, behind.next_offset);
         else if (err == STELE_OK && batch.pos > cursor->pos && stele_log__advance(&behind, &batch.header))
@@ -101,15 +138,18 @@ static enum stele_err record(struct stele_log *log, struct stele_segment *seg, c
     return stele_log__write_state(log, true) == STELE_IO ? STELE_IO : STELE_DAMAGED_RANGE;
 }
 
-static enum stele_err examine(struct stele_log *log, struct stele_segment *seg, struct stele_scan *scan,
-                              struct stele_log_cursor cursor, int64_t to)
+static enum stele_err examine(struct stele_log *log, int at, struct stele_scan *scan, struct stele_log_cursor cursor,
+                              int64_t to)
 {
+    struct stele_segment *seg = log->segments[at];
     struct stele_log_cursor before_gap = cursor; /* before the last batch if that left a gap, otherwise the cursor */
     struct stele_scanned batch;
     enum stele_err result = STELE_OK;
     while (cursor.pos <= to && cursor.pos < seg->bytes) {
         const struct stele_log_cursor before = cursor;
         enum stele_err err = stele_scan_next(scan, &batch);
+        if (err == STELE_OK)
+            tolerate_epoch(log, at, &batch);
         if (err == STELE_OK && stele_log__advance(&cursor, &batch.header)) {
             before_gap = batch.header.base_offset > before.next_offset ? before : cursor;
             continue;
@@ -119,7 +159,7 @@ static enum stele_err examine(struct stele_log *log, struct stele_segment *seg, 
             cursor = before_gap;
         const struct stele_log_cursor from = cursor;
         if (err == STELE_OK || err == STELE_CORRUPT)
-            err = skip_damage(scan, &cursor);
+            err = skip_damage(log, at, scan, &cursor);
         if (err == STELE_OK)
             err = record(log, seg, &from, &cursor, scan->has_met_unreadable);
         if (err != STELE_OK && err != STELE_DAMAGED_RANGE)
@@ -145,7 +185,7 @@ enum stele_err stele_log__examine(struct stele_log *log, int at, int64_t from, i
     scan.background_bytes = BUFFER_BYTES_MAX;
     err = stele_scan_start(&scan, file, cursor.pos, seg->bytes);
     if (err == STELE_OK)
-        err = examine(log, seg, &scan, cursor, to);
+        err = examine(log, at, &scan, cursor, to);
     stele_scan_deinit(&scan);
     stele_cached_file_unpin(seg->file);
     return stele_log__settle_read(log, err);
@@ -187,7 +227,9 @@ enum stele_err stele_log__verify_begin(struct stele_log *log, int at, struct ste
     doubt->segment_base = seg->base_offset;
     doubt->cut_count = log->cut_count;
     doubt->mem = log->env->mem;
-    doubt->epoch = (struct stele_epoch_entry){stele_epoch_cache_epoch_at(&log->epochs, doubt->offset), doubt->offset};
+    const struct stele_epoch_entry *epoch = stele_epoch_cache_entry_at(&log->epochs, doubt->offset);
+    doubt->epoch = epoch == NULL ? (struct stele_epoch_entry){.epoch = -1} : *epoch;
+    doubt->epoch.start_offset = doubt->offset;
     for (int i = log->epochs.count - 1; i >= 0 && log->epochs.entries[i].start_offset > doubt->offset; i--)
         doubt->end_offset = stele_min_i64(doubt->end_offset, log->epochs.entries[i].start_offset); /* one epoch a job */
     const bool is_marked = mark->pos > 0 && mark->offset == doubt->offset && mark->segment_base == seg->base_offset &&

@@ -32,6 +32,7 @@ struct stele_log {
     int64_t opened_point;     /* what the checkpoint said when the log was opened */
     int64_t last_snapshot;    /* offset of the newest producer snapshot; -1 none */
     bool is_failed, is_closed;
+    bool is_replicated;        /* when it was opened */
     void (*failed)(void *arg); /* may be NULL */
     void *failed_arg;
     bool has_lost_file; /* it failed because a file was missing or too short */
@@ -108,6 +109,12 @@ STELE_MUST_CHECK enum stele_err stele_log__drop_segments(struct stele_log *log, 
 int64_t stele_log__bound(const struct stele_log *log, int at);
 /** The segment in which a read of `offset` finds its first batch, as far as that is known without reading. */
 int stele_log__first_to_read(const struct stele_log *log, int64_t offset);
+/** The header before position `pos` of segment `at`, where the batch of `offset` starts; also in the previous segment.
+ * False if there is none, or if it cannot be read. */
+bool stele_log__header_before(const struct stele_log *log, int at, int64_t pos, int64_t offset,
+                              struct stele_batch_header *out);
+/** The same for the header at `pos`, where a batch ends; also in the next segment. */
+bool stele_log__header_after(const struct stele_log *log, int at, int64_t pos, struct stele_batch_header *out);
 /** Moves a struct stele_log_cursor over the batch if its offsets and its epoch are right there. */
 bool stele_log__advance(void *cursor, const struct stele_batch_header *header);
 /** The last place at or before position `pos` of segment `at` whose offset is certain: a batch that agrees with its

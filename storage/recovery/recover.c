@@ -121,6 +121,13 @@ static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, 
     *out_are_wrong = false;
     if (rec->epochs.count > 0 && epochs->count > 0 && epochs->entries[0].start_offset <= rec->start)
         return STELE_OK; /* a batch that contradicts a file with the right checksum is corrupt itself */
+    if (rec->epochs.count > 0 && epochs->count > 0 && !rec->open->is_replicated && end > rec->start) {
+        int64_t offset = stele_min_i64(epochs->entries[0].start_offset, end) - 1;
+        int32_t epoch = -1;
+        err = epoch_from(rec, &offset, &epoch);
+        if (err == STELE_OK && epoch > epochs->entries[0].epoch)
+            return STELE_OK; /* the epochs go down there, and a rebuild would keep only the earlier ones */
+    }
     for (int i = -1; i <= 2 * epochs->count && err == STELE_OK && !*out_are_wrong; i++) {
         int64_t offset = i < 0                    ? rec->start
                          : i == 2 * epochs->count ? end - 1

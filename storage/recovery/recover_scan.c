@@ -143,17 +143,6 @@ static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele
            (contradicts_file && stele_epoch_cache_epoch_at(&rec->epochs, last) == committed->epoch);
 }
 
-/* The header after `batch` of segment `at`, also in the next segment. False if there is none. */
-static bool header_after(const struct stele_log *log, int at, const struct stele_scanned *batch,
-                         struct stele_batch_header *out)
-{
-    int64_t bytes = 0;
-    enum stele_err err = stele_segment_header_at(log->segments[at], batch->pos + batch->bytes, out, &bytes);
-    if (err == STELE_END && at + 1 < log->segment_count)
-        err = stele_segment_header_at(log->segments[at + 1], 0, out, &bytes);
-    return err == STELE_OK;
-}
-
 /* No CRC covers an epoch. One that has grown shows when the next batch, which is no torn write, goes on with one
  * between `before` and it. */
 static bool has_raised_epoch(const struct stele_recovery *rec, int at, const struct stele_scanned *batch,
@@ -161,7 +150,8 @@ static bool has_raised_epoch(const struct stele_recovery *rec, int at, const str
 {
     const struct stele_batch_header *header = &batch->header;
     struct stele_batch_header next;
-    return header->partition_leader_epoch > before && header_after(rec->log, at, batch, &next) &&
+    return header->partition_leader_epoch > before &&
+           stele_log__header_after(rec->log, at, batch->pos + batch->bytes, &next) &&
            next.base_offset > header->base_offset &&
            (is_below_point(rec, stele_batch_last_offset(header)) ||
             stele_batch_last_offset(header) < rec->open->expected.high_watermark) &&
@@ -177,7 +167,7 @@ static bool has_moved(const struct segment_scan *scan, const struct stele_scanne
     struct stele_batch_header next;
     if (batch->header.base_offset == scan->expected)
         return false;
-    if (header_after(log, scan->at, batch, &next))
+    if (stele_log__header_after(log, scan->at, batch->pos + batch->bytes, &next))
         return next.base_offset == end;
     return scan->at + 1 < log->segment_count ? log->segments[scan->at + 1]->base_offset == end
                                              : end >= scan->rec->point;
@@ -185,12 +175,40 @@ static bool has_moved(const struct segment_scan *scan, const struct stele_scanne
 
 /* What a batch must be to follow the last one. It must also be of no older epoch: bytes of an earlier life of the file,
  * before a truncation, may lie behind a lost write. */
-static bool follows(const struct segment_scan *scan, const struct stele_batch_header *header)
+static bool follows(const struct segment_scan *scan, const struct stele_batch_header *header, int32_t epoch_before)
 {
-    const struct stele_batch_order order = {
-        .next_offset = scan->expected, .gaps_below = scan->rec->log->compaction.state.gaps_below, .epoch = scan->epoch};
+    const struct stele_batch_order order = {.next_offset = scan->expected,
+                                            .gaps_below = scan->rec->log->compaction.state.gaps_below,
+                                            .epoch = epoch_before};
     return stele_batch_place(&order, header) == STELE_BATCH_FOLLOWS && !has_wrong_epoch(scan->rec, header) &&
            stele_batch_last_offset(header) - scan->seg->base_offset <= INT32_MAX;
+}
+
+/* Epochs go down where a node has appended to copied segments. Whether the file of epochs or an adjacent batch confirms
+ * an epoch that is out of order. Above the point, or with other replicas, it may be of a divergent history. */
+static bool is_epoch_confirmed(const struct segment_scan *scan, const struct stele_scanned *batch)
+{
+    struct stele_recovery *rec = scan->rec;
+    struct stele_epoch_cache *file = &rec->epochs;
+    const int64_t offset = batch->header.base_offset;
+    const int32_t epoch = batch->header.partition_leader_epoch;
+    struct stele_batch_header other;
+    int32_t before = batch->pos > 0 ? scan->epoch : -1, after = -1;
+    if (rec->open->is_replicated || epoch < 0 || offset >= rec->point)
+        return false;
+    if (batch->pos == 0 && stele_log__header_before(rec->log, scan->at, 0, offset, &other))
+        before = other.partition_leader_epoch;
+    stele_epoch_cache_tolerate(file, offset, epoch, scan->expected - 1, before);
+    if (stele_log__header_after(rec->log, scan->at, batch->pos + batch->bytes, &other)) {
+        after = other.partition_leader_epoch;
+        stele_epoch_cache_tolerate(file, offset, epoch, other.base_offset, after);
+    }
+    if (stele_epoch_cache_epoch_at(file, offset) >= 0 && !stele_epoch_cache_contradicts(file, offset, epoch))
+        return true;
+    if (after >= 0 && file->count > 0 && file->entries[0].start_offset == other.base_offset)
+        return true; /* the next batch's epoch has pushed this one out of the file */
+    return before == epoch ||
+           (epoch < scan->epoch && ((before >= 0 && before < epoch) || (after >= epoch && after < scan->epoch)));
 }
 
 /* Where the epoch of a batch starts if it is a new one. A gap at the start of the log belongs to the first epoch. */
@@ -235,7 +253,9 @@ static enum stele_err take_batch(struct segment_scan *scan, const struct stele_s
 {
     struct stele_recovery *rec = scan->rec;
     const struct stele_batch_header *header = &batch->header;
-    const bool is_valid = follows(scan, header) && !has_raised_epoch(rec, scan->at, batch, scan->epoch);
+    const bool is_valid =
+        (follows(scan, header, scan->epoch) && !has_raised_epoch(rec, scan->at, batch, scan->epoch)) ||
+        (is_epoch_confirmed(scan, batch) && follows(scan, header, -1));
     enum stele_err err = is_valid ? check_after_gap(scan, batch) : STELE_CORRUPT;
     if (err == STELE_CORRUPT && (header->base_offset == scan->expected || has_moved(scan, batch))) {
         scan->skipped_bytes = batch->bytes;
@@ -343,6 +363,17 @@ static enum stele_err resume(struct segment_scan *scan, struct stele_file *file)
     return stele_scan_start(&rec->scan, file, batch.pos, scan->seg->bytes);
 }
 
+/* Whether unreadable bytes after the last valid batch may hold offsets that nothing else tells of. A checkpoint has the
+ * log end offset only if the log was closed. */
+static bool is_end_unknown(const struct segment_scan *scan)
+{
+    const struct stele_log_open *open = scan->rec->open;
+    const int64_t closed_end =
+        open->was_clean || open->was_open ? stele_max_i64(open->recovery_point, open->expected.end_offset) : -1;
+    const int64_t point = stele_max_i64(open->recovery_point, open->written_end);
+    return scan->rec->scan.unreadable_end > scan->bad_pos && (closed_end <= scan->expected || closed_end > point);
+}
+
 static enum stele_err read_batches(struct segment_scan *scan, struct stele_file *file)
 {
     struct stele_recovery *rec = scan->rec;
@@ -362,8 +393,13 @@ static enum stele_err read_batches(struct segment_scan *scan, struct stele_file 
         if (err == STELE_CORRUPT)
             err = resume(scan, file);
     }
-    if (err == STELE_CORRUPT && scan->is_main && scan->at == rec->log->segment_count - 1)
+    if (err == STELE_CORRUPT && scan->is_main && scan->at == rec->log->segment_count - 1) {
         err = learn_known_end(scan, &rec->known_end);
+        if (err == STELE_OK && !rec->open->is_replicated && is_end_unknown(scan))
+            return stele_recovery_fail(rec, STELE_IO, scan->seg,
+                                       "its end is unreadable, so the log end offset is unknown ('stele log salvage' "
+                                       "copies the readable batches)");
+    }
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
 }
 
@@ -398,6 +434,7 @@ static enum stele_err scan_segment(struct segment_scan *scan)
     scan->bad_pos = scan->gap_pos = -1;
     scan->epoch = scan->is_main ? rec->last_epoch : -1;
     rec->scan.has_met_unreadable = false;
+    rec->scan.unreadable_end = 0;
     seg->joint_count = 0;
     if (scan->is_rebuilding)
         err = stele_segment_restart_indexes(seg);

@@ -73,6 +73,7 @@ static enum stele_err fill_around_errors(struct stele_scan *scan, size_t full)
         if (err == STELE_CORRUPT) {
             memset(scan->buffer + scan->count, 0xff, count);
             scan->has_met_unreadable = true;
+            scan->unreadable_end = stele_max_i64(scan->unreadable_end, pos + (int64_t)count);
             failures++;
         }
         scan->count += count;

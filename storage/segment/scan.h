@@ -17,6 +17,7 @@ struct stele_scan {
     int64_t at;
     int64_t bad_bytes;       /* after CORRUPT: size of the bad batch when its header makes sense, else 0 */
     bool has_met_unreadable; /* a sector, which counts as corrupt; only the caller clears it */
+    int64_t unreadable_end;  /* position after the furthest such sector; the same */
     /* Set before start, for a scan in the background: the size of the buffer. It then spares the page cache. */
     size_t background_bytes;
 };

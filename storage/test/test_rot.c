@@ -585,9 +585,9 @@ static void find_and_check(struct log_world *w, enum finder finder, int64_t firs
     if (finder >= BY_CLEAN_START) {
         world_drop(w);
         w->open.was_clean = finder == BY_CLEAN_START;
-        w->open.is_suspect = finder == BY_RECOVERY;
+        w->open.is_suspect = w->open.was_open = finder == BY_RECOVERY;
         world_open(w);
-        w->open.is_suspect = false;
+        w->open.is_suspect = w->open.was_open = false;
     }
     if (finder == BY_SCRUB || finder == BY_CLEAN_START)
         scrub(w);
@@ -694,6 +694,112 @@ static void test_outdated_epochs_are_no_damage(void **state)
     w->open.expected = stele_log_extent(w->log, INT64_MAX);
     world_reopen(w, 0, RECORDS);
     world_check_readable(w, 0, RECORDS);
+}
+
+static void check_whole(struct log_world *w, bool is_scrubbed_first)
+{
+    if (is_scrubbed_first)
+        scrub(w);
+    for (int64_t offset = RECORDS - 1; offset >= 0; offset--)
+        world_check_readable(w, offset, offset + 1);
+    assert_int_equal(stele_log_damaged_count(w->log), 0);
+    assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+}
+
+/* A node has appended to copied segments, and restarted for each epoch. A digit is the epoch of a batch. */
+static void test_epochs_that_go_down(void **state)
+{
+    static const struct {
+        const char *epochs, *file; /* the file as release 0.4 leaves it; NULL: this release wrote the log */
+    } logs[] = {
+        {"222222222200000111113333333333", NULL},          {"222222222200000111112222222222", NULL},
+        {"222222220333333333333333333333", NULL},          {"200000000000000111113333333333", NULL},
+        {"000022222311111111113333333333", NULL},          {"222222222200000111113333333333", "0\n2\n2 0\n3 20\n"},
+        {"222222222222201222222222222222", "0\n1\n2 0\n"},
+    };
+    (void)state;
+    for (size_t i = 0; i < 2 * STELE_ARRAY_LEN(logs); i++) {
+        const char *epochs = logs[i / 2].epochs, *file = logs[i / 2].file;
+        void *world = NULL;
+        assert_int_equal(world_set_up(&world), 0);
+        struct log_world *w = world;
+        world_open(w);
+        for (int offset = 0; offset < RECORDS; offset++) {
+            if (offset > 0 && epochs[offset] != epochs[offset - 1]) {
+                world_stop(w);
+                world_open(w);
+            }
+            world_append(w, 1, epochs[offset] - '0');
+        }
+        const int64_t bytes = world_pos(w, 1, 0);
+        world_stop(w);
+        if (file != NULL) {
+            world_delete(w, world_path(STELE_LOG_STATE_FILE));
+            world_delete(w, world_path(STELE_LEADER_EPOCH_FILE));
+            world_write(w, world_path(STELE_LEADER_EPOCH_FILE), file, strlen(file), 0);
+        }
+        for (int round = 0; round < 2; round++) {
+            world_open(w);
+            check_whole(w, i % 2 == 0);
+            world_stop(w);
+        }
+        for (int64_t point = 0; point <= RECORDS; point += 5) {
+            struct log_world copy;
+            begin_copy(&copy, w);
+            world_reopen(&copy, point, RECORDS);
+            check_whole(&copy, i % 2 == 0);
+            world_deinit(&copy);
+        }
+        assert_ok(sim_disk_flip(w->disk, world_file(14, ".log").text, 3 * bytes + STELE_BATCH_POS_EPOCH + 3, 0x40));
+        world_open(w);
+        find_and_check(w, i % 2 == 0 ? BY_SCRUB : BY_RECOVERY, 17, 17);
+        assert_int_equal(world_tear_down(&world), 0);
+    }
+}
+
+/* With other replicas, the same may be a segment of a divergent history. */
+static void test_a_replica_tolerates_no_other_epochs(void **state)
+{
+    struct log_world *w = *state;
+    w->open.is_replicated = true;
+    world_open(w);
+    world_append(w, RECORDS, 3);
+    const int64_t bytes = world_pos(w, 1, 0);
+    world_stop(w);
+    world_open(w);
+    for (int64_t pos = 2 * bytes; pos < 4 * bytes; pos += bytes)
+        assert_ok(sim_disk_flip(w->disk, world_file(7, ".log").text, pos + STELE_BATCH_POS_EPOCH + 3, 1));
+    scrub(w);
+    for (int round = 0; round < 2; round++) {
+        assert_true(stele_log_damage_end(w->log, 9) > 0 && stele_log_damage_end(w->log, 10) > 0);
+        world_reopen(w, RECORDS, RECORDS);
+    }
+}
+
+/* After a crash, acknowledged records above the checkpoints may lie there. */
+static void test_an_unreadable_end_keeps_the_only_replica_closed(void **state)
+{
+    struct log_world *w = *state;
+    const struct path path = world_file(0, ".log");
+    fill_one_segment(w);
+    const int64_t pos = world_pos(w, 13, 0), bytes = world_size(w, path);
+    world_drop(w);
+    assert_ok(sim_disk_spoil(w->disk, path.text, pos, bytes));
+    for (int64_t point = 0; point <= 20; point += 10) {
+        w->open.recovery_point = w->open.high_watermark = point;
+        assert_int_equal(stele_log_open(&w->open, &w->log, &w->report, &w->error), STELE_IO);
+        assert_non_null(strstr(w->error.text, path.text));
+        assert_non_null(strstr(w->error.text, "stele log salvage"));
+    }
+    assert_ok(sim_disk_spoil(w->disk, path.text, 0, 0));
+    world_reopen(w, 0, 0);
+    world_check_readable(w, 0, RECORDS);
+
+    /* A replica that can refetch opens. */
+    assert_ok(sim_disk_spoil(w->disk, path.text, pos, bytes));
+    w->open.is_replicated = true;
+    world_reopen(w, 0, 0);
+    assert_int_equal(stele_log_damaged_count(w->log), 1);
 }
 
 static void test_rejected_last_epoch(void **state)
@@ -931,6 +1037,9 @@ int main(int argc, char **argv)
         CASE(test_raised_epoch_without_a_checksum),
         CASE(test_corrupt_epoch_after_a_crash),
         CASE(test_outdated_epochs_are_no_damage),
+        cmocka_unit_test(test_epochs_that_go_down),
+        CASE(test_a_replica_tolerates_no_other_epochs),
+        CASE(test_an_unreadable_end_keeps_the_only_replica_closed),
         CASE(test_rejected_last_epoch),
         CASE(test_unreadable_sectors),
         CASE(test_other_unreadable_files_are_rebuilt),
