@@ -271,6 +271,9 @@ static bool take_name(struct cursor *cursor, bool is_header, struct object *obje
     if (is_text(name, "key_schema_id") || is_text(name, "value_schema_id") || is_text(name, "key_error") ||
         is_text(name, "payload_error"))
         return fail(cursor, "kcat has decoded this record, so its bytes are lost; run kcat -J without -s");
+    if (cursor->is_kcat && !is_header)
+        return fail(cursor, "unknown member \"%.*s\" in kcat's output; remove it, for instance with jq -c 'del(.NAME)'",
+                    (int)stele_min_size(name.count, 40), name.at);
     return fail(cursor, "unknown member \"%.*s\"; %s", (int)stele_min_size(name.count, 40), name.at,
                 is_header ? "a header has key and value"
                           : "a record has key, value, headers, timestamp and partition; to send each line as it is, "

@@ -107,6 +107,7 @@ static void test_refusals(void **state)
         {"{\"value\":{\"a\":1,", "not valid JSON"},
         {"{\"value\":\"a\",\"payload\":\"b\"}", "given twice"},
         {"{\"payload\":{},\"value_schema_id\":1}", "without -s"},
+        {"{\"broker\":1,\"payload\":\"b\",\"note\":1}", "\"note\" in kcat's output; remove it"},
         {"{\"schema\":null,\"payload\":\"b\"}", "unknown member"},
         {"{\"value\":\"v\",}", "a name in double quotes"},
         {"{\"value\":\"v\"}{", "text follows"},

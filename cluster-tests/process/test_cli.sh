@@ -208,6 +208,8 @@ gives 2 "want a number from" "$stele" topic create x -p ' 3'
 gives 2 "want TOPIC/PARTITION=NODE,NODE..." "$stele" partition reassign orders/1
 gives 2 "want TOPIC/PARTITION=NODE,NODE..." "$stele" partition reassign orders=1,2
 gives 2 "want TOPIC/PARTITION=NODE,NODE..." "$stele" partition reassign orders/1=1,,2
+gives 1 "node 9 is not registered" "$stele" partition reassign orders/1=1,9
+gives 1 "node 1 is listed twice" "$stele" partition reassign orders/1=1,1
 gives 2 "want TOPIC/PARTITION;" "$stele" partition reassign --cancel orders/1=1,2
 gives 2 "--wait needs TOPIC/PARTITION" "$stele" partition reassign --wait
 gives 2 "name the partitions, or give --all" "$stele" partition elect
