@@ -185,10 +185,13 @@ bool stele_log_explain_damage(const struct stele_log *log, struct stele_log_expl
         return false;
     for (int i = 0; i < log->damaged_count; i++) {
         const struct stele_damaged_range *range = &log->damaged[i];
-        damaged[i] = (struct stele_described_damage){.first_offset = range->first_offset,
-                                                     .last_offset = range->last_offset,
-                                                     .segment_base = range->segment_base,
-                                                     .pos = range->pos};
+        int at = i; /* the log has them in the order in which they were found */
+        for (; at > 0 && damaged[at - 1].first_offset > range->first_offset; at--)
+            damaged[at] = damaged[at - 1];
+        damaged[at] = (struct stele_described_damage){.first_offset = range->first_offset,
+                                                      .last_offset = range->last_offset,
+                                                      .segment_base = range->segment_base,
+                                                      .pos = range->pos};
     }
     explain->out->damaged = damaged;
     explain->out->damaged_count = (size_t)log->damaged_count;
