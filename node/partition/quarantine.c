@@ -83,16 +83,28 @@ static const char *why_not_covered(const struct stele_partition *partition, cons
     return NULL;
 }
 
-/* Where the leader's log ends, not counting epochs of which this replica knows no record. */
-static int64_t common_end(const struct stele_partition *partition, const struct stele_described_log *leader)
+static int32_t epoch_at(const struct stele_described_log *leader, int64_t offset)
 {
-    const int64_t epoch =
-        stele_max_i64(stele_epoch_cache_latest(stele_log_epochs(partition->log)), partition->open.expected.epoch);
-    for (size_t i = 0; i < leader->epoch_count && epoch >= 0; i++) {
-        if (leader->epochs[i].epoch > epoch)
-            return leader->epochs[i].start_offset;
-    }
-    return leader->log_end_offset;
+    size_t at = leader->epoch_count;
+    while (at > 0 && leader->epochs[at - 1].start_offset > offset)
+        at--;
+    return at > 0 ? leader->epochs[at - 1].epoch : -1;
+}
+
+/* Whether the leader is known to have lost this replica's last committed record. It may have another in its place. */
+static bool lacks_committed(const struct stele_partition *partition, const struct stele_described_log *leader)
+{
+    const struct stele_log *log = partition->log;
+    const struct stele_log_extent *expected = &partition->open.expected;
+    const int64_t last = committed_offset(partition) - 1;
+    const bool is_readable =
+        !partition->quarantine.distrusts_history && last < stele_log_end_offset(log) &&
+        last >= stele_max_i64(stele_log_start_offset(log), stele_log_compaction(log)->gaps_below) &&
+        stele_log_damage_end(log, last) <= 0;
+    const int32_t epoch = is_readable ? stele_epoch_cache_epoch_at(stele_log_epochs(log), last) : -1;
+    return leader->log_end_offset < committed_offset(partition) || (epoch >= 0 && epoch_at(leader, last) > epoch) ||
+           (expected->epoch >= 0 && expected->gaps_below < expected->high_watermark &&
+            epoch_at(leader, expected->high_watermark - 1) > expected->epoch);
 }
 
 static void warn(struct stele_partition *partition, const char *why)
@@ -120,7 +132,7 @@ static void leader_responded(struct stele_call *call, enum stele_err err, const 
         return;
     }
     partition->quarantine.covered_epoch = state->leader_epoch;
-    partition->quarantine.covered_end_offset = common_end(partition, leader);
+    partition->quarantine.does_leader_lack = lacks_committed(partition, leader);
     stele_partition__raise(partition, STELE_EVENT_DUE);
 }
 
@@ -167,8 +179,7 @@ enum stele_quarantine_exit stele_quarantine_leave(struct stele_partition *partit
     quarantine->covered_epoch = -1;
     quarantine->has_warned = false;
     *out_plan = stele_set_aside_plan(partition->log, quarantine->distrusts_history);
-    const int64_t committed = committed_offset(partition);
-    out_plan->committed_offset = quarantine->covered_end_offset >= committed ? committed : INT64_MAX;
+    out_plan->committed_offset = quarantine->does_leader_lack ? INT64_MAX : committed_offset(partition);
     out_plan->end_offset = stele_max_i64(out_plan->end_offset, partition->open.expected.end_offset);
     stele_trace(partition->shard->env, STELE_TRACE_REPLICA_SET_ASIDE, partition->name, NULL, out_plan->offset,
                 out_plan->end_offset - 1, partition->replica.state.leader_id);

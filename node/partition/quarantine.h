@@ -24,7 +24,7 @@ struct stele_quarantine {
     bool distrusts_history; /* files were lost or rolled back, so what precedes the hole may be of another history */
     bool has_warned;        /* that the leader cannot help */
     int32_t covered_epoch;  /* the leader epoch whose leader was found to cover it; -1: none */
-    int64_t covered_end_offset; /* below it, that leader has this replica's records */
+    bool does_leader_lack;  /* that leader has lost records that were committed here */
     struct stele_timer timer;
     struct stele_link *link; /* on which `call` asks the leader; NULL: no call is under way */
     struct stele_call call;
