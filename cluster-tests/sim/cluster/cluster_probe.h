@@ -23,10 +23,10 @@ static inline bool cluster_probe_uses_log(const struct stele_partition *of)
     return !of->points.are_frozen && of->log != NULL;
 }
 
-/** Its log has been opened but is not in use, as while it is quarantined. */
+/** Its log has been opened but is not in use, as while it is quarantined or the job that opened it has yet to end. */
 static inline bool cluster_probe_holds_log_back(const struct stele_partition *of)
 {
-    return of->state == STELE_PARTITION_QUARANTINED && of->log != NULL;
+    return (of->state == STELE_PARTITION_QUARANTINED && of->log != NULL) || of->opening.log != NULL;
 }
 
 /** The recovery point that its log was opened with. */

@@ -275,6 +275,9 @@ static bool has_heard_of(const struct look *look, const struct cluster_node *nod
         if (leader->replicas.ids[i] == member->node_id && leader->followers[i].status.node_epoch < member->node_epoch)
             return false; /* the word is on its way */
     }
+    const struct stele_image_topic *topic = stele_image_topic_of(image, &look->topic->id);
+    if (topic != NULL && topic->partitions[look->of->key.number].state.partition_epoch > leader->partition_epoch)
+        return false; /* and so is the state that came with it */
     int count = of->context.log_dirs != NULL ? stele_log_dirs_count(of->context.log_dirs) : 0; /* it is ending */
     for (int i = 0; i < count; i++) {
         struct stele_uuid id;
@@ -298,7 +301,8 @@ static void check_members(struct look *look, const struct stele_node_set *member
         if (!cluster_node_lives(node))
             continue;
         bool has_lost = node->is_amnesiac || !has_heard_of(look, node);
-        bool may_lack = (has_lost && (!look->topic->flushes_before_ack || node->is_wiped)) ||
+        const bool was_hit = cluster_past_of(node, look->topic, look->of->key.number)->sent_at_loss > 0;
+        bool may_lack = (has_lost && (!look->topic->flushes_before_ack || node->is_wiped || was_hit)) ||
                         replica->files == CLUSTER_FILES_REFILLING;
         if (replica->of == NULL || !cluster_probe_is_online(replica->of) || may_lack)
             continue;

@@ -74,13 +74,12 @@ static bool find_behind(struct sim_disk *disk, const char *path, int64_t *inout_
     return false;
 }
 
-/* The next batch begins before this one ends, so one of two base offsets, which no CRC covers, is corrupt. */
+/* The next valid batch begins before this one ends, so one of two base offsets, which no CRC covers, is corrupt. */
 static bool is_misplaced(struct sim_disk *disk, const char *path, int64_t pos, const struct stele_batch_header *header)
 {
     struct stele_batch_header next;
-    pos += size_of(header);
-    return read_header(disk, path, pos, &next) && next.base_offset <= stele_batch_last_offset(header) &&
-           is_sound(disk, path, pos, &next);
+    pos += size_of(header) - 1;
+    return find_behind(disk, path, &pos, INT64_MAX, &next) && next.base_offset <= stele_batch_last_offset(header);
 }
 
 /* From `pos` of a segment on. */
