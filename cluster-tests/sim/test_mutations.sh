@@ -184,6 +184,8 @@ table='
 132 rot               1    quick
 133 rot               1    quick
 134 rot               1    quick
+135 rot               1    quick
+136 rot               1    quick
 180 salvage           1    quick
 181 salvage           1    quick
 182 salvage           1    quick
@@ -295,7 +297,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 134) $(seq 160 164); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 136) $(seq 160 164); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

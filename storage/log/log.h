@@ -42,8 +42,9 @@ struct stele_log_open {
     /* Of a log without a compaction state, which Kafka may have compacted: gaps below it are no damage. With 0, that
      * holds for segments that Kafka rolled if cleanup.policy has compact and the log is not replicated. */
     int64_t imported_gaps_below;
-    bool is_replicated; /* it has other replicas, from which it can be refilled */
-    bool must_exist;    /* without any segment, fail with NOT_FOUND instead of creating one */
+    int32_t unclean_epoch; /* of the partition's last unclean election, which `expected` may predate; 0: none */
+    bool is_replicated;    /* it has other replicas, from which it can be refilled */
+    bool must_exist;       /* without any segment, fail with NOT_FOUND instead of creating one */
 };
 
 /** What recovery did, for traces, metrics and tests. */
@@ -276,7 +277,8 @@ struct stele_log_cut {
     const struct stele_cached_file *file; /* of the segment that loses its end, only to be compared; NULL: none does */
     int64_t pos;                          /* where it will end */
 };
-/** Errors: IO (the log is now FAILED), OFFLINE, NO_MEMORY. */
+/** Errors: DAMAGED_RANGE (a replicated log is corrupt at the cut, and now knows), IO (the log is now FAILED), OFFLINE,
+ * NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_log_find_cut(struct stele_log *log, int64_t offset, struct stele_log_cut *out);
 /** True when the cut takes bytes of the range. */
 bool stele_slice_is_cut(const struct stele_slice *slice, const struct stele_log_cut *cut);

@@ -359,7 +359,8 @@ enum stele_err stele_log_find_cut(struct stele_log *log, int64_t offset, struct 
     enum stele_err err = stele_log__usable(log);
     if (err != STELE_OK)
         return err;
-    struct stele_segment *seg = log->segments[stele_log__floor(log, offset)];
+    const int at = stele_log__floor(log, offset);
+    struct stele_segment *seg = log->segments[at];
     if (seg->base_offset < offset) {
         cut.file = seg->file;
         err = stele_segment_find(seg, offset, &cut.pos, &header);
@@ -367,6 +368,10 @@ enum stele_err stele_log_find_cut(struct stele_log *log, int64_t offset, struct 
             cut.pos = 0; /* who knows: everything of that segment counts as cut */
         else if (err != STELE_OK && err != STELE_END)
             return stele_log__settle_read(log, err);
+        /* A corrupt base offset would lead the cut to another batch. */
+        else if (log->is_replicated && STELE_GUARD(135) &&
+                 (err = stele_log__examine(log, at, cut.pos, cut.pos)) != STELE_OK)
+            return err;
     }
     *out = cut;
     return STELE_OK;

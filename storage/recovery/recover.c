@@ -112,6 +112,23 @@ static enum stele_err epoch_from(struct stele_recovery *rec, int64_t *inout_offs
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
 }
 
+/* Whether the epochs agree with both neighbours of the batch at `offset`. A corrupt epoch hits one batch, and an
+ * outdated file seldom does. */
+static bool are_neighbours_right(const struct stele_log *log, int64_t offset)
+{
+    const int at = stele_log__floor(log, offset);
+    struct stele_batch_header header, other;
+    int64_t pos = 0;
+    if (stele_epoch_cache_epoch_at(&log->epochs, offset) < 0 ||
+        stele_segment_find(log->segments[at], offset, &pos, &header) != STELE_OK)
+        return false;
+    if (stele_log__header_before(log, at, pos, header.base_offset, &other) &&
+        stele_epoch_cache_contradicts(&log->epochs, other.base_offset, other.partition_leader_epoch))
+        return false;
+    return stele_log__header_after(log, at, pos + STELE_BATCH_PREFIX_BYTES + header.length, &other) &&
+           !stele_epoch_cache_contradicts(&log->epochs, other.base_offset, other.partition_leader_epoch);
+}
+
 /* Compares the epochs with the batches on both sides of each entry, and with the first and the last batch below `end`.
  * The first entry starts where the log began when the file was written, which the checkpoint may not have recorded. */
 static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, bool *out_are_wrong)
@@ -137,7 +154,9 @@ static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, 
             err = epoch_from(rec, &offset, &epoch);
         if (i < 0 && epochs->count > 0 && epoch == epochs->entries[0].epoch)
             epochs->entries[0].start_offset = stele_min_i64(epochs->entries[0].start_offset, rec->start);
-        *out_are_wrong = epoch >= 0 && epoch != stele_epoch_cache_epoch_at(epochs, offset);
+        *out_are_wrong =
+            epoch >= 0 && epoch != stele_epoch_cache_epoch_at(epochs, offset) &&
+            !(rec->open->is_replicated && are_neighbours_right(rec->log, offset)); /* a refetch settles that */
     }
     return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "cannot read the segment's batches");
 }

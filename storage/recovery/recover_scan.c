@@ -139,6 +139,8 @@ static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele
         return contradicts_file;
     if (!rec->open->is_replicated || committed->epoch < 0 || header->base_offset > last || !STELE_GUARD(134))
         return false;
+    if (rec->open->unclean_epoch > committed->epoch && epoch >= rec->open->unclean_epoch && STELE_GUARD(136))
+        return false; /* that election may have given the offsets to other records */
     return epoch > committed->epoch || (epoch < committed->epoch && stele_batch_last_offset(header) >= last) ||
            (contradicts_file && stele_epoch_cache_epoch_at(&rec->epochs, last) == committed->epoch);
 }
@@ -867,8 +869,15 @@ enum stele_err stele_recovery_scan_one(struct stele_recovery *rec, int at, bool 
     return err;
 }
 
+/* Epochs that are rebuilt around a bad batch may be wrong. The scan of its sealed segment makes the replica refetch. */
+static void suspect(struct stele_recovery *rec, int64_t offset, int64_t bound)
+{
+    if (rec->open->is_replicated && offset >= rec->start && offset < bound && bound < INT64_MAX)
+        (void)stele_log_state_add_damage(&rec->known, offset, offset + 1);
+}
+
 /* What rotted is passed over, as far as batches of the segment lie behind it: their epochs are as true. */
-static enum stele_err assign_epochs(struct stele_recovery *rec, int at)
+static enum stele_err assign_epochs(struct stele_recovery *rec, int at, int64_t *inout_doubted)
 {
     const struct stele_log *log = rec->log;
     const struct stele_segment *seg = log->segments[at];
@@ -883,17 +892,31 @@ static enum stele_err assign_epochs(struct stele_recovery *rec, int at)
     while (err == STELE_OK) {
         err = stele_segment_scan_next(seg, &rec->scan, &batch);
         if (err == STELE_CORRUPT) {
+            suspect(rec, end, bound);
             err = stele_scan_resync(&rec->scan, end);
             continue;
         }
-        if (err != STELE_OK || batch.header.base_offset < end || batch.header.base_offset >= bound)
+        if (err != STELE_OK)
             break;
+        const struct segment_scan place = {.rec = rec, .at = at, .expected = end};
+        if (batch.header.base_offset < end || batch.header.base_offset >= bound || has_moved(&place, &batch)) {
+            suspect(rec, end, bound);
+            continue;
+        }
         end = stele_batch_last_offset(&batch.header) + 1;
         const int32_t latest = stele_epoch_cache_latest(&rec->log->epochs);
-        if (batch.header.partition_leader_epoch > latest && !has_wrong_epoch(rec, &batch.header) &&
-            !has_raised_epoch(rec, at, &batch, latest))
-            err = stele_epoch_cache_assign(&rec->log->epochs, batch.header.partition_leader_epoch,
-                                           epoch_start(rec, at, batch.pos, &batch.header));
+        if (batch.header.partition_leader_epoch <= latest)
+            continue;
+        if (has_wrong_epoch(rec, &batch.header) || has_raised_epoch(rec, at, &batch, latest)) {
+            suspect(rec, batch.header.base_offset, bound);
+            *inout_doubted = stele_min_i64(*inout_doubted, batch.header.base_offset);
+            continue;
+        }
+        /* A doubted batch before the first entry would contradict none, and so never be found corrupt. */
+        const int64_t start = epoch_start(rec, at, batch.pos, &batch.header);
+        err = stele_epoch_cache_assign(&rec->log->epochs, batch.header.partition_leader_epoch,
+                                       latest < 0 && rec->open->is_replicated ? stele_min_i64(start, *inout_doubted)
+                                                                              : start);
     }
     stele_cached_file_unpin(seg->file);
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
@@ -901,9 +924,10 @@ static enum stele_err assign_epochs(struct stele_recovery *rec, int at)
 
 enum stele_err stele_recovery_rebuild_epochs(struct stele_recovery *rec, int count)
 {
+    int64_t doubted = INT64_MAX;
     stele_epoch_cache_clear(&rec->log->epochs);
     for (int at = 0; at < count; at++) {
-        enum stele_err err = assign_epochs(rec, at);
+        enum stele_err err = assign_epochs(rec, at, &doubted);
         if (err != STELE_OK)
             return stele_recovery_fail(rec, err, rec->log->segments[at], "it cannot be read");
     }

@@ -653,6 +653,81 @@ static void test_raised_epoch_without_a_checksum(void **state)
     world_deinit(&copy);
 }
 
+/* Below the recovery point, recovery reads only a few headers. It must not make a corrupt one the truth. */
+static void test_corrupt_epoch_is_not_adopted(void **state)
+{
+    static const struct {
+        int64_t offset;
+        uint8_t mask;
+        bool has_file;
+    } cases[] = {{0, 0x20, true}, {0, 0x20, false}, {9, 1, true}, {10, 2, true}};
+    struct log_world *w = *state;
+    world_open(w);
+    world_append(w, 10, 2);
+    world_append(w, RECORDS - 10, 6);
+    const int64_t bytes = world_pos(w, 1, 0);
+    world_stop(w);
+    world_delete(w, world_path(STELE_LOG_STATE_FILE));
+    for (size_t i = 0; i < STELE_ARRAY_LEN(cases); i++) {
+        const int64_t bad = cases[i].offset;
+        struct log_world copy;
+        begin_copy(&copy, w);
+        copy.open.is_replicated = true;
+        if (!cases[i].has_file)
+            world_delete(&copy, world_path(STELE_LEADER_EPOCH_FILE));
+        assert_ok(sim_disk_flip(copy.disk, world_file(bad / 7 * 7, ".log").text, bad % 7 * bytes + 15, cases[i].mask));
+        world_reopen(&copy, RECORDS, RECORDS);
+        scrub(&copy);
+        assert_int_equal(stele_log_damage_offset(copy.log), bad);
+        assert_int_equal(stele_log_damage_end(copy.log, bad), bad + 1);
+        world_deinit(&copy);
+    }
+}
+
+/* The epochs that start behind a corrupt base offset are rebuilt too, and the damage is known at once. */
+static void test_epochs_behind_a_moved_batch(void **state)
+{
+    struct log_world *w = *state;
+    w->open.is_replicated = true;
+    world_open(w);
+    world_append(w, 10, 2);
+    world_append(w, RECORDS - 10, 6);
+    const int64_t pos = world_pos(w, 8, 7);
+    world_stop(w);
+    assert_ok(sim_disk_flip(w->disk, world_file(7, ".log").text, pos + 2, 4));
+    world_delete(w, world_path(STELE_LEADER_EPOCH_FILE));
+    world_reopen(w, RECORDS, RECORDS);
+    assert_int_equal(stele_epoch_cache_epoch_at(stele_log_epochs(w->log), 10), 6);
+    assert_int_equal(stele_log_damage_offset(w->log), 8);
+}
+
+/* A search for offset 9 stops at the batch of offset 8, whose base offset has grown. */
+static void test_corrupt_base_offset_does_not_lead_a_cut(void **state)
+{
+    struct log_world *w = *state;
+    struct stele_log_cut cut;
+    w->open.is_replicated = true;
+    world_fill(w, RECORDS);
+    assert_ok(sim_disk_flip(w->disk, world_file(7, ".log").text, world_pos(w, 8, 7) + 2, 4));
+    assert_ok(stele_log_find_cut(w->log, 20, &cut));
+    assert_int_equal(stele_log_find_cut(w->log, 9, &cut), STELE_DAMAGED_RANGE);
+    assert_int_equal(stele_log_damage_offset(w->log), 8);
+}
+
+/* An unclean election gave committed offsets to new records, and the node is killed before its next checkpoint. */
+static void test_checkpoint_from_before_an_unclean_election(void **state)
+{
+    struct log_world *w = *state;
+    w->open.is_replicated = true;
+    world_open(w);
+    world_append(w, 10, 1);
+    world_append(w, RECORDS - 10, 3);
+    w->open.expected = (struct stele_log_extent){.is_known = true, .high_watermark = 20, .end_offset = 20, .epoch = 1};
+    w->open.unclean_epoch = 3;
+    world_reopen(w, 0, 0);
+    assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+}
+
 /* Above the recovery point, every bit of the epoch of the batches that bound an epoch. */
 static void test_corrupt_epoch_after_a_crash(void **state)
 {
@@ -1036,6 +1111,10 @@ int main(int argc, char **argv)
         CASE(test_corrupt_base_offset_or_epoch),
         CASE(test_raised_epoch_without_a_checksum),
         CASE(test_corrupt_epoch_after_a_crash),
+        CASE(test_epochs_behind_a_moved_batch),
+        CASE(test_corrupt_base_offset_does_not_lead_a_cut),
+        CASE(test_checkpoint_from_before_an_unclean_election),
+        CASE(test_corrupt_epoch_is_not_adopted),
         CASE(test_outdated_epochs_are_no_damage),
         cmocka_unit_test(test_epochs_that_go_down),
         CASE(test_a_replica_tolerates_no_other_epochs),
