@@ -135,7 +135,9 @@ static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele
     const bool contradicts_file = stele_epoch_cache_contradicts(&rec->epochs, header->base_offset, epoch);
     if (epoch < 0)
         return epoch != -1;
-    if (rec->open->was_clean || header->base_offset < rec->open->recovery_point)
+    /* What lies beyond the end of a closed log was copied in, and the file knows nothing of it. */
+    const bool is_copied = committed->is_known && header->base_offset >= committed->end_offset;
+    if ((rec->open->was_clean && !is_copied) || header->base_offset < rec->open->recovery_point)
         return contradicts_file;
     if (!rec->open->is_replicated || committed->epoch < 0 || header->base_offset > last || !STELE_GUARD(134))
         return false;

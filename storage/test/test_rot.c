@@ -832,6 +832,32 @@ static void test_epochs_that_go_down(void **state)
     }
 }
 
+/* The file of epochs, with its checksum, is that of the empty log. */
+static void test_segments_copied_into_a_closed_log(void **state)
+{
+    struct log_world *w = *state;
+    const struct path segment = world_file(0, ".log"), kept = world_path("kept");
+    w->open.config.segment_bytes = 4000;
+    world_open(w);
+    world_append(w, RECORDS, 2);
+    world_copy(w, segment, kept, 0);
+    assert_ok(stele_log_truncate(w->log, 0));
+    assert_ok(stele_log_begin_epoch(w->log, 0, 0));
+    const struct stele_log_extent empty = stele_log_extent(w->log, INT64_MAX);
+    world_stop(w);
+    world_copy(w, kept, segment, 0);
+    for (int is_replicated = 0; is_replicated < 2; is_replicated++) {
+        struct log_world copy;
+        begin_copy(&copy, w);
+        copy.open.was_clean = true;
+        copy.open.is_replicated = is_replicated;
+        copy.open.expected = empty;
+        world_open(&copy);
+        check_whole(&copy, true);
+        world_deinit(&copy);
+    }
+}
+
 /* With other replicas, the same may be a segment of a divergent history. */
 static void test_a_replica_tolerates_no_other_epochs(void **state)
 {
@@ -1117,6 +1143,7 @@ int main(int argc, char **argv)
         CASE(test_corrupt_epoch_is_not_adopted),
         CASE(test_outdated_epochs_are_no_damage),
         cmocka_unit_test(test_epochs_that_go_down),
+        CASE(test_segments_copied_into_a_closed_log),
         CASE(test_a_replica_tolerates_no_other_epochs),
         CASE(test_an_unreadable_end_keeps_the_only_replica_closed),
         CASE(test_rejected_last_epoch),
