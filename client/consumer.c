@@ -44,6 +44,11 @@ void stele_consumer__fail(struct stele_consumer *consumer, struct assigned *assi
                                               assigned->partition, (long long)assigned->position, text);
 }
 
+const char *stele_consumer__err_text(const struct stele_consumer *consumer, enum stele_err err)
+{
+    return err == STELE_TOO_LARGE && consumer->too_large_text != NULL ? consumer->too_large_text : stele_err_text(err);
+}
+
 bool stele_consumer__is_tired(const struct stele_consumer *consumer, const struct assigned *assigned)
 {
     return assigned->backoff.attempts >=
@@ -123,6 +128,7 @@ static struct stele_consumer *allocate(struct stele_client *client, const char *
     if (consumer == NULL)
         return NULL;
     consumer->client = consumer->leaders.client = client;
+    consumer->unpacked_bytes_max = (size_t)1 << 30;
     consumer->part = (struct stele_client_part){.tick = stele_consumer__tick, .deadline = stele_consumer__deadline};
     stele_list_init(&consumer->fetchers);
     stele_fetcher__init(&consumer->any, consumer, &client->any);
@@ -191,7 +197,7 @@ static void forget_failure(struct stele_consumer *consumer, const struct assigne
     for (int32_t i = 0; i < consumer->partitions; i++) {
         struct assigned *other = consumer->assigned[i];
         if (other != assigned && other->is_assigned && other->err != STELE_OK)
-            stele_consumer__fail(consumer, other, other->err, stele_err_text(other->err));
+            stele_consumer__fail(consumer, other, other->err, stele_consumer__err_text(consumer, other->err));
     }
 }
 

@@ -99,6 +99,11 @@ struct stele_consumer {
     void (*on_reset)(void *arg, const struct stele_reset *reset);
     void *reset_arg;
 
+    /* A caller may lower the limit of a batch after decompression. A larger batch then fails its partition with
+     * TOO_LARGE and this text. */
+    size_t unpacked_bytes_max;
+    const char *too_large_text; /* static; NULL: the limit is the default */
+
     struct stele_record_walker walker; /* of the batch being read, the first of the first ready range */
     bool is_walking;
     struct assigned *walked;
@@ -113,6 +118,8 @@ void stele_consumer__free_ready(struct stele_consumer *consumer, struct ready *r
 /** No retry can mend it: told once what was read before is given out. */
 void stele_consumer__fail(struct stele_consumer *consumer, struct assigned *assigned, enum stele_err err,
                           const char *text);
+/** The text for a partition's error that has no details. */
+const char *stele_consumer__err_text(const struct stele_consumer *consumer, enum stele_err err);
 /** Whether damage was met as often as it may be before it is told. */
 bool stele_consumer__is_tired(const struct stele_consumer *consumer, const struct assigned *assigned);
 /** Asks for everything from the position on again, a few times, then fails; the node is to look at what it has. */

@@ -4,7 +4,13 @@
 
 #include "base/check.h"
 
-enum { UNPACKED_BYTES_MAX = 1 << 30 };
+static enum stele_err begin_walk(const struct stele_consumer *consumer, struct stele_record_walker *walker,
+                                 const uint8_t *batch, size_t bytes)
+{
+    const enum stele_err err =
+        stele_record_walker_init(walker, consumer->client->env->mem, batch, bytes, consumer->unpacked_bytes_max);
+    return err == STELE_INVALID_RECORD && consumer->too_large_text != NULL ? STELE_TOO_LARGE : err;
+}
 
 /* Moves the aborted transactions of a range past a batch; true when the batch belongs to one. */
 static bool pass_aborted(struct ready *ready, const struct stele_batch_header *header)
@@ -28,8 +34,7 @@ static enum stele_err pass_control(struct stele_consumer *consumer, struct ready
     struct stele_control control;
     if (ready->aborted_count == 0)
         return STELE_OK;
-    enum stele_err err =
-        stele_record_walker_init(&walker, consumer->client->env->mem, ready->at, bytes, UNPACKED_BYTES_MAX);
+    enum stele_err err = begin_walk(consumer, &walker, ready->at, bytes);
     if (err != STELE_OK)
         return err;
     err = stele_record_next(&walker, &record);
@@ -81,7 +86,7 @@ static enum stele_err look_at_batch(struct stele_consumer *consumer, struct read
         ready->at += bytes;
         return STELE_OK;
     }
-    err = stele_record_walker_init(&consumer->walker, consumer->client->env->mem, ready->at, bytes, UNPACKED_BYTES_MAX);
+    err = begin_walk(consumer, &consumer->walker, ready->at, bytes);
     if (err != STELE_OK)
         return err;
     consumer->is_walking = true;
@@ -121,7 +126,7 @@ static enum stele_err bad_batch(struct stele_consumer *consumer, struct assigned
     if (err == STELE_CORRUPT_MESSAGE)
         stele_consumer__refetch(consumer, assigned, err);
     else
-        stele_consumer__fail(consumer, assigned, err, stele_err_text(err));
+        stele_consumer__fail(consumer, assigned, err, stele_consumer__err_text(consumer, err));
     assigned->generation++; /* the range goes, with everything behind it */
     return STELE_OK;
 }

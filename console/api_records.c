@@ -1,5 +1,5 @@
 /* A page of a partition's records: from an offset or a time on, or the last ones before an offset or the end. */
-#include "client/client_internal.h"
+#include "client/consumer_internal.h"
 #include "console/call.h"
 #include "console/record_list.h"
 
@@ -16,6 +16,18 @@ struct reader {
     int64_t log_start, high_watermark;
     struct stele_result result; /* the first failure */
 };
+
+struct stele_consumer *stele_console_consumer(struct stele_console_call *call, const struct stele_setting *settings,
+                                              struct stele_result *out_result)
+{
+    struct stele_consumer *consumer = stele_consumer_new(call->client, call->query->topic, settings, out_result);
+    if (consumer == NULL)
+        return NULL;
+    consumer->unpacked_bytes_max = (size_t)16 << 20;
+    consumer->too_large_text =
+        "the batch is too large for the console, above 16 MiB after decompression; read it with stele consume";
+    return consumer;
+}
 
 /* The next record below `end`. False: there is none, or reader->result says why not. */
 static bool next(struct reader *reader, int64_t end, struct stele_record_view *out_record)
@@ -108,7 +120,7 @@ struct stele_result stele_console_records(struct stele_console_call *call)
     int64_t start = clamp(&reader, query->time >= 0 ? offset_at(&reader, query->time) : query->offset);
     int64_t end = clamp(&reader, query->before);
     if (reader.result.code == 0)
-        reader.consumer = stele_consumer_new(call->client, query->topic, settings, &reader.result);
+        reader.consumer = stele_console_consumer(call, settings, &reader.result);
     if (reader.result.code == 0 && query->offset < 0 && query->time < 0)
         start = find_start(&reader, end);
     if (reader.result.code == 0)

@@ -1,7 +1,7 @@
 /* Searching a topic's records. The node keeps no state: the caller gets the offsets to scan from /api/ranges, and then
  * has /api/search scan them in bounded steps. A caller that stops has cancelled the search. */
 #include "base/check.h"
-#include "client/client_internal.h"
+#include "client/consumer_internal.h"
 #include "console/call.h"
 #include "console/record_list.h"
 #include "console/record_match.h"
@@ -58,9 +58,10 @@ struct step {
     struct stele_console_call *call;
     struct stele_consumer *consumer;
     struct stele_record_list matches;
-    int64_t next[STELE_CONSOLE_RANGES_MAX]; /* for each range of the query; it never decreases */
-    size_t open_count;                      /* ranges that have not reached their end */
-    int64_t records, bytes;                 /* scanned; the bytes of keys and values */
+    int64_t next[STELE_CONSOLE_RANGES_MAX];                 /* for each range of the query; it never decreases */
+    struct stele_result failures[STELE_CONSOLE_RANGES_MAX]; /* likewise; code 0: none */
+    size_t open_count;                                      /* ranges that have neither reached their end nor failed */
+    int64_t records, bytes;                                 /* scanned; the bytes of keys and values */
     bool has_advanced;
 };
 
@@ -86,13 +87,37 @@ static void advance_all(struct step *step)
         advance(step, i, stele_consumer_position(step->consumer, query->ranges[i].partition));
 }
 
+static size_t range_of(const struct stele_console_query *query, int32_t partition)
+{
+    size_t index = 0;
+    while (index < query->range_count && query->ranges[index].partition != partition)
+        index++;
+    STELE_ASSERT(index < query->range_count);
+    return index;
+}
+
+/* Ends the range whose partition the consumer cannot read. False: the failure concerns the whole search. */
+static bool fail_range(struct step *step, const struct stele_result *failure)
+{
+    const struct assigned *failed = step->consumer->failed;
+    if (failed == NULL || failure->code != (int)failed->err || failure->code == STELE_TOPIC_AUTHORIZATION_FAILED)
+        return false;
+    const size_t index = range_of(step->call->query, failed->partition);
+    const struct stele_console_range *range = &step->call->query->ranges[index];
+    advance(step, index, failed->position);
+    if (step->next[index] == range->end) /* what cannot be read lies after the range */
+        return true;
+    step->failures[index] = *failure;
+    step->has_advanced = true;
+    stele_consumer_unassign(step->consumer, range->partition);
+    step->open_count--;
+    return true;
+}
+
 static void scan_record(struct step *step, const struct stele_record_view *record)
 {
     const struct stele_console_query *query = step->call->query;
-    size_t index = 0;
-    while (index < query->range_count && query->ranges[index].partition != record->partition)
-        index++;
-    STELE_ASSERT(index < query->range_count);
+    const size_t index = range_of(query, record->partition);
     if (record->offset >= step->next[index] && record->offset < query->ranges[index].end) {
         step->records++;
         step->bytes += (int64_t)(record->key_bytes + record->value_bytes);
@@ -116,7 +141,7 @@ static struct stele_result scan(struct step *step)
             scan_record(step, &record);
         else if (result.code == STELE_REQUEST_TIMED_OUT)
             advance_all(step);
-        else
+        else if (!fail_range(step, &result))
             return result;
     }
     return (struct stele_result){.code = 0};
@@ -129,6 +154,9 @@ static void add_progress(const struct step *step)
     cJSON *list = stele_document_list(document, document->root, "next_offsets");
     for (size_t i = 0; i < step->call->query->range_count; i++)
         stele_document_number(document, list, NULL, step->next[i]);
+    list = stele_document_list(document, document->root, "errors");
+    for (size_t i = 0; i < step->call->query->range_count; i++)
+        stele_document_text(document, list, NULL, step->failures[i].code != 0 ? step->failures[i].text : NULL);
     stele_document_number(document, document->root, "scanned_records", step->records);
     stele_document_number(document, document->root, "scanned_bytes", step->bytes);
     stele_document_text(document, document->root, "stalled",
@@ -150,7 +178,7 @@ struct stele_result stele_console_search(struct stele_console_call *call)
         return stele_client__failure(STELE_INVALID_ARGUMENT,
                                      "the parameters topic and ranges are required; /api/ranges lists the offsets");
     struct stele_result result;
-    step.consumer = stele_consumer_new(call->client, query->topic, settings, &result);
+    step.consumer = stele_console_consumer(call, settings, &result);
     for (size_t i = 0; result.code == 0 && i < query->range_count; i++) {
         step.next[i] = query->ranges[i].start;
         result = stele_consumer_assign(step.consumer, query->ranges[i].partition, step.next[i]);

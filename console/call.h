@@ -22,6 +22,10 @@ void stele_console_add_page(struct stele_console_call *call);
 bool stele_console_matches(const struct stele_console_call *call, const char *name);
 /** The same for TOPIC-PARTITION. */
 bool stele_console_matches_partition(const struct stele_console_call *call, const char *topic, int32_t partition);
+/** As stele_consumer_new for the query's topic, with a limit on a decompressed batch, which memory.limit does not
+ * count. */
+struct stele_consumer *stele_console_consumer(struct stele_console_call *call, const struct stele_setting *settings,
+                                              struct stele_result *out_result);
 /** Fails unless the request names a topic. */
 struct stele_result stele_console_need_topic(const struct stele_console_call *call);
 /** Fails unless the request names a topic and a partition. */

@@ -5,14 +5,14 @@ from typing import Any
 from harness import Cluster, Unavailable
 
 
-def produce(cluster: Cluster, topic: str, records: list[dict[str, Any]]) -> None:
+def produce(cluster: Cluster, topic: str, records: list[dict[str, Any]], settings: dict[str, Any] | None = None) -> None:
     """Each record has the keyword arguments of confluent_kafka's Producer.produce, and by default goes to partition 0."""
     try:
         from confluent_kafka import Producer
     except ImportError:
         raise Unavailable("needs confluent_kafka; run tools/deps.sh full") from None
     errors: list[object] = []
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, **(settings or {})})
     for record in records:
         producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **{"partition": 0, **record})
     producer.flush(60)

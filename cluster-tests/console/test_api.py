@@ -102,8 +102,11 @@ def pages_records(cluster: Cluster) -> None:
     assert offsets(node, "topic=state&before=502&limit=2") == [1, 501]
 
 
-def search(node: Node, topic: str, conditions: str, limit: int = 50) -> list[tuple[int, int]]:
-    """Runs a search to its end, as the page does. Returns the partition and offset of each match."""
+def search(
+    node: Node, topic: str, conditions: str, limit: int = 50, errors: dict[int, str] | None = None
+) -> list[tuple[int, int]]:
+    """Runs a search to its end, as the page does. Returns the partition and offset of each match. `errors` gets the
+    partitions that failed; without it, none may."""
     start = "".join(f"&{pair}" for pair in conditions.split("&") if pair.startswith("time="))
     ranges = api(node, f"ranges?topic={topic}{start}")["ranges"]
     found = []
@@ -112,8 +115,11 @@ def search(node: Node, topic: str, conditions: str, limit: int = 50) -> list[tup
         step = api(node, f"search?topic={topic}&ranges={text}&limit={limit}&{conditions}")
         assert len(step["records"]) <= limit
         found += [(record["partition"], record["offset"]) for record in step["records"]]
-        for one, offset in zip(ranges, step["next_offsets"], strict=False):
-            one["start"] = offset
+        for one, offset, error in zip(ranges, step["next_offsets"], step["errors"], strict=False):
+            one["start"] = offset if error is None else one["end"]
+            if error is not None:
+                assert errors is not None, error
+                errors[one["partition"]] = error
     return sorted(found)
 
 
@@ -178,6 +184,24 @@ def searches_records(cluster: Cluster) -> None:
     (disk,) = api(node, "disks")["nodes"][0]["directories"]
     assert disk["bytes"] == sum(topic["bytes"] for topic in api(node, "topics?internal=1")["topics"]), disk
     assert api(node, "acls") == {"acls": [], "authorizer": False, "first": 0, "total": 0}
+
+
+def names_partitions_that_it_cannot_read(cluster: Cluster) -> None:
+    node = cluster[1]
+    cluster.create_topic("orders", 4)
+    produce(cluster, "orders", [{"partition": number, "value": "intact"} for number in range(4)])
+    compressed = {"compression.type": "zstd", "message.max.bytes": 32 << 20}
+    produce(cluster, "orders", [{"partition": number, "value": bytes(17 << 20)} for number in (2, 3)], compressed)
+    segment = next(node.data.glob("orders-1/*.log"))
+    with segment.open("r+b") as file:
+        file.seek(segment.read_bytes().index(b"intact"))
+        file.write(b"broken")
+
+    errors: dict[int, str] = {}
+    assert search(node, "orders", "", errors=errors) == [(0, 0), (2, 0), (3, 0)]
+    assert errors.keys() == {1, 2, 3} and "orders-1 at offset 0" in errors[1], errors
+    assert all("at offset 1: the batch is too large for the console" in errors[number] for number in (2, 3)), errors
+    assert "too large for the console" in api(node, "records?topic=orders&partition=2&offset=1", 503)["error"]
 
 
 def checks_the_host_and_hides_records(cluster: Cluster) -> None:
@@ -247,5 +271,5 @@ def starts_lazily_and_stays_bounded(cluster: Cluster) -> None:
 
 SETTINGS = {"log.cleaner.backoff.ms": 100, "offsets.topic.num.partitions": 1}
 ON_ONE_NODE = [shares_its_json_with_the_command_line, pages_records, searches_records, checks_the_host_and_hides_records]
-run_test(*ON_ONE_NODE, size=1, settings=SETTINGS)
+run_test(*ON_ONE_NODE, names_partitions_that_it_cannot_read, size=1, settings=SETTINGS)
 run_test(starts_lazily_and_stays_bounded, start=False)

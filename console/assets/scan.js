@@ -103,8 +103,8 @@ export class Scan {
       this.done += response.next_offsets[index] - range.next;
       range.next = response.next_offsets[index];
       range.stalls = response.stalled ? range.stalls + 1 : 0;
-      if (range.stalls === STALLS_MAX)
-        this.skipped.push({ partition: range.partition, reason: response.stalled ?? '' });
+      const reason = response.errors[index] ?? (range.stalls === STALLS_MAX ? response.stalled : null);
+      if (reason !== null) this.skipped.push({ partition: range.partition, reason });
       else if (range.next < range.end) left.push(range);
     });
     this.records += response.scanned_records;

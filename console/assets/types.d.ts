@@ -236,6 +236,7 @@ export interface Responses {
   'api/search': {
     records: LogRecord[];
     next_offsets: number[];
+    errors: (string | null)[];
     scanned_records: number;
     scanned_bytes: number;
     stalled: string | null;
