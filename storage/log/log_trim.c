@@ -364,14 +364,15 @@ enum stele_err stele_log_find_cut(struct stele_log *log, int64_t offset, struct 
     if (seg->base_offset < offset) {
         cut.file = seg->file;
         err = stele_segment_find(seg, offset, &cut.pos, &header);
+        if (err != STELE_OK && err != STELE_END && err != STELE_CORRUPT)
+            return stele_log__settle_read(log, err);
+        /* Corruption on the way would lead the cut to another batch. */
+        const enum stele_err found =
+            log->is_replicated && STELE_GUARD(135) ? stele_log__examine(log, at, cut.pos, cut.pos) : STELE_OK;
+        if (found != STELE_OK)
+            return found;
         if (err == STELE_CORRUPT)
             cut.pos = 0; /* who knows: everything of that segment counts as cut */
-        else if (err != STELE_OK && err != STELE_END)
-            return stele_log__settle_read(log, err);
-        /* A corrupt base offset would lead the cut to another batch. */
-        else if (log->is_replicated && STELE_GUARD(135) &&
-                 (err = stele_log__examine(log, at, cut.pos, cut.pos)) != STELE_OK)
-            return err;
     }
     *out = cut;
     return STELE_OK;

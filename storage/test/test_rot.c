@@ -712,6 +712,8 @@ static void test_corrupt_base_offset_does_not_lead_a_cut(void **state)
     assert_ok(stele_log_find_cut(w->log, 20, &cut));
     assert_int_equal(stele_log_find_cut(w->log, 9, &cut), STELE_DAMAGED_RANGE);
     assert_int_equal(stele_log_damage_offset(w->log), 8);
+    assert_ok(sim_disk_flip(w->disk, world_file(14, ".log").text, STELE_BATCH_POS_MAGIC, 1));
+    assert_int_equal(stele_log_find_cut(w->log, 15, &cut), STELE_DAMAGED_RANGE);
 }
 
 /* An unclean election gave committed offsets to new records, and the node is killed before its next checkpoint. */
