@@ -156,7 +156,8 @@ static void test_lost_files_take_the_whole_log(void **state)
         if (i != 2)
             world_delete(w, world_file(7 * i, ".log"));
     }
-    assert_ok(stele_set_aside_run(&w->test.env, WORLD_DIR, &(struct stele_set_aside){true, 3, END}));
+    assert_ok(stele_set_aside_run(&w->test.env, WORLD_DIR,
+                                  &(struct stele_set_aside){.is_all = true, .offset = 3, .end_offset = END}));
     w->open.must_exist = true;
     world_open(w);
     check_short(w, 3, 3);
