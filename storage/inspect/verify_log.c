@@ -312,13 +312,16 @@ static void note_lowest_cut(void *arg, const struct stele_history_event *event)
 }
 
 /* An index file keeps the entries of truncated batches until it is written again. After a crash, recovery rebuilds
- * those from the recovery point on. Returns the lowest offset that such an entry can have. */
+ * the indexes from the segment of the recovery point on. Returns the lowest offset that such an entry can have. */
 static int64_t stale_entries_from(const struct stele_verifying *v)
 {
     int64_t lowest = INT64_MAX;
     if (v->rebuilt_from == INT64_MAX || stele_history_read(v->env, v->dir, note_lowest_cut, &lowest) != STELE_OK)
         return INT64_MAX;
-    return stele_max_i64(lowest, v->rebuilt_from);
+    int at = 0;
+    while (at + 1 < v->base_count && v->bases[at + 1] <= v->rebuilt_from)
+        at++;
+    return stele_max_i64(lowest, v->base_count > 0 ? v->bases[at] : 0);
 }
 
 static void check_offset_entries(struct stele_verifying *v, const char *path, const uint8_t *bytes, size_t entries,
