@@ -49,7 +49,7 @@ begin --set http.listener=0 --set metrics.topics.max=1; http_port
 answers=0
 until get /readyz; head -n 1 "$work/answer" | grep ' 200 ' >/dev/null; do # from the first moment on there is an answer, and it says why
     says "503 Service Unavailable" "before it serves"
-    body | grep '^it ' >/dev/null || die "no reason"
+    body | grep '^the node ' >/dev/null || die "no reason"
     answers=$((answers + 1))
 done
 finish
