@@ -53,6 +53,37 @@ static void assert_starts(int64_t offset)
     }
 }
 
+static bool is_led_by_second_other(struct cluster_nodes *nodes)
+{
+    return is_led(nodes) && partition()->leader_id == others[1];
+}
+
+/* The leader dies during a trim that only one follower has heard of, and the other one takes over. */
+static void test_new_leader_completes_a_deletion(void **state)
+{
+    (void)state;
+    begin_led_by(1);
+    assert_ok(put(-1, 10));
+    assert_ok(put(-1, 10));
+    run_seconds(1);
+    cut(others[0], others[1], true);
+    const struct stele_delete_records_partition part = {.topic_id = topic_id, .current_leader_epoch = -1, .offset = 10};
+    const struct stele_request request = {
+        .header.api = STELE_API_DELETE_RECORDS,
+        .body.delete_records = {.partitions = &part, .partition_count = 1, .timeout_ms = 700}};
+    assert_int_not_equal(cluster_nodes_ask(&cluster, others[0], &request)->body.delete_records.results[0].err,
+                         STELE_OK);
+    assert_int_equal(stele_log_start_offset(replica(controller)->log), 10);
+    assert_int_equal(stele_log_start_offset(replica(others[1])->log), 0);
+    kill_node(others[0], SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, is_led_by_second_other, "the follower that missed it leads");
+    run_seconds(3);
+    assert_int_equal(stele_log_start_offset(replica(others[1])->log), 10);
+    cut(others[0], others[1], false);
+    cluster_nodes_start(&cluster);
+    end();
+}
+
 /* Sends one record of an idempotent producer. Every call repeats the same sequence number. */
 static void put_idempotent(int64_t timestamp)
 {
@@ -237,6 +268,7 @@ int main(void)
         cmocka_unit_test(test_create_time_with_clock_behind),
         cmocka_unit_test(test_mtime_with_clock_behind),
         cmocka_unit_test(test_full_follower_frees_space),
+        cmocka_unit_test(test_new_leader_completes_a_deletion),
         cmocka_unit_test(test_follower_syncs_before_it_acknowledges),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -134,6 +134,8 @@ static void lead_step(struct stele_partition *partition, struct stele_leader_eve
     enum stele_err err =
         out_update->has_isr_change ? stele_isr_wish_send(partition, &out_update->isr_change) : STELE_OK;
     carry_out(partition, out_update);
+    if (stele_partition__missed_deletion(partition) >= 0)
+        stele_partition__retain_soon(partition);
     if (err != STELE_OK) { /* as if it had been lost on the way */
         struct stele_leader_update update;
         struct stele_leader_event lost = {.kind = STELE_LEADER_ISR_ANSWER,

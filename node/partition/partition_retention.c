@@ -4,6 +4,7 @@
 #include "replication/guard.h"
 #include "storage/dirs/log_dirs.h"
 
+enum { FEATURE_TRUSTED_START = 6 };
 enum { RETRY_MS = 100, RETAIN_SOON_MS = 500 };
 
 static bool is_low_on_space(const struct stele_partition *partition)
@@ -114,6 +115,24 @@ static enum stele_err delete_segments(struct stele_partition *partition, int *ou
                                         : stele_log_retain_by(log, scope, clock.expiry_ms, out_deleted);
 }
 
+/* Older releases can take a lost first segment for a deletion. After an unclean election, a follower's log start offset
+ * may be of another history. */
+int64_t stele_partition__missed_deletion(const struct stele_partition *partition)
+{
+    const struct stele_leader *leader = &partition->replica.leader;
+    int64_t offset = leader->log.start_offset;
+    if (!leader->is_leading || partition->replica.state.unclean_epoch > 0 ||
+        partition->shard->node->feature_level < FEATURE_TRUSTED_START)
+        return -1;
+    for (int32_t i = 0; i < leader->replicas.count; i++) {
+        const struct stele_leader_replica *follower = &leader->followers[i];
+        if (follower->start_offset > offset && follower->start_offset <= leader->high_watermark &&
+            follower->damaged_offset < 0 && stele_node_set_has(&leader->isr, leader->replicas.ids[i]))
+            offset = follower->start_offset;
+    }
+    return offset > stele_log_start_offset(partition->log) ? offset : -1;
+}
+
 void stele_partition_retain(struct stele_partition *partition)
 {
     int deleted = 0;
@@ -122,7 +141,10 @@ void stele_partition_retain(struct stele_partition *partition)
         return;
     partition->retention.is_due = partition->flush.running != NULL || stele_partition__is_cleaning(partition);
     const int64_t start_offset = stele_log_start_offset(partition->log);
-    enum stele_err err = stele_log_roll_if_old(partition->log, &has_rolled);
+    const int64_t missed = stele_partition__missed_deletion(partition);
+    enum stele_err err = missed >= 0 ? stele_log_set_start_offset(partition->log, missed) : STELE_OK;
+    if (err == STELE_OK || err == STELE_NO_SPACE)
+        err = stele_log_roll_if_old(partition->log, &has_rolled);
     if (err == STELE_OK || err == STELE_NO_SPACE)
         err = delete_segments(partition, &deleted);
     stele_partition__check_log(partition); /* a hole may be among what was deleted */

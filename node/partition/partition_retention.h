@@ -29,5 +29,8 @@ enum stele_retention_scope stele_partition__retention_scope(const struct stele_p
                                                             struct stele_clock_reading clock);
 /** After an append: keeps a wrong clock from ageing a segment that retention judges by its modification time. */
 void stele_partition__correct_mtime(struct stele_partition *partition);
+/** Of a leader: the log start offset of an in-sync follower, if an earlier leader raised it above this log's; otherwise
+ * -1. The next retention check deletes up to it. */
+int64_t stele_partition__missed_deletion(const struct stele_partition *partition);
 
 #endif
