@@ -230,6 +230,8 @@ void stele_partition_free(struct stele_partition *partition)
     stele_checkpoint_ask_drop(&partition->truncation.lowering);
     stele_checkpoint_ask_drop(&partition->refetch.checkpoint);
     stele_checkpoint_ask_drop(&partition->replica.start_sync.ask);
+    if (partition->log != NULL)
+        stele_log_on_failure(partition->log, NULL, NULL); /* nothing would settle the event */
     if (partition->flush.running != NULL)
         stele_log_flush_end(partition->log, partition->flush.running, STELE_CANCELLED);
     stele_partition__free_cleaning(partition);

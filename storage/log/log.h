@@ -99,7 +99,7 @@ void stele_log_unprotect_producers(struct stele_log *log);
 const struct stele_log_config *stele_log_config(const struct stele_log *log);
 void stele_log_set_config(struct stele_log *log, const struct stele_log_config *config);
 bool stele_log_is_failed(const struct stele_log *log);
-/** `failed` is called from inside the call that fails the log, and must not use the log. */
+/** `failed`, unless NULL, is called from inside the call that fails the log, and must not use the log. */
 void stele_log_on_failure(struct stele_log *log, void (*failed)(void *arg), void *arg);
 /** Changes whenever positions in its files become void: at every truncation and every swap. */
 int64_t stele_log_cut_count(const struct stele_log *log);
