@@ -519,6 +519,23 @@ static bool is_unneeded_below(const struct scan *scan, int64_t offset)
     return model_may_start_above(scan->run, scan->place.life, scan->place.partition->number, offset - 1);
 }
 
+/* Unsynced batches that a power loss tore directly behind a rotten one are part of its damage, if a valid batch
+ * follows: nothing tells where the rot ends. */
+static void join_torn(struct scan *scan, struct run_rot *rot)
+{
+    struct stele_scanned batch;
+    const int64_t pos = rot->pos + rot->bytes;
+    if (!scan->run->power_was_lost || rot->last_offset + 1 < scan->place.partition->synced_end ||
+        rot_at(scan->place.partition, scan->segment_base, pos) != NULL ||
+        stele_scan_start(&scan->reader, scan->reader.file, pos, scan->reader.end) != STELE_OK ||
+        stele_scan_next(&scan->reader, &batch) != STELE_CORRUPT ||
+        stele_scan_resync(&scan->reader, rot->last_offset + 2) != STELE_OK ||
+        stele_scan_next(&scan->reader, &batch) != STELE_OK)
+        return;
+    rot->last_offset = batch.header.base_offset - 1;
+    rot->bytes = batch.pos - rot->pos;
+}
+
 /* A batch that rotted is damage, and the log goes on behind it. */
 static enum stele_err next_sound(struct scan *scan, struct stele_scanned *out_batch)
 {
@@ -527,6 +544,7 @@ static enum stele_err next_sound(struct scan *scan, struct stele_scanned *out_ba
         const struct run_rot *rot = rot_at(scan->place.partition, scan->segment_base, scan->reader.pos);
         if (err != STELE_CORRUPT || rot == NULL || rot->base_offset != scan->end)
             return err;
+        join_torn(scan, &scan->place.partition->rots[rot - scan->place.partition->rots]);
         scan->end = rot->last_offset + 1;
         err = stele_scan_start(&scan->reader, scan->reader.file, rot->pos + rot->bytes, scan->reader.end);
         STELE_ASSERT(err == STELE_OK);
