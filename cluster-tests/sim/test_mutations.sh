@@ -225,7 +225,7 @@ off() {
         "$bin/stele-sim-mutations" --mutation "$guard" --config cluster-tests/sim/migration.conf --seed 1 \
             --seeds "$seeds" --jobs 1 --failures 1
         ;;
-    group_model) "$bin/coordinator_model" "$guard" ;;
+    group_model) env -u CMOCKA_TEST_ABORT "$bin/coordinator_model" "$guard" ;; # it names the seed at its end
     group_offsets) "$bin/coordinator_offsets" "$guard" ;;
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;

@@ -366,9 +366,12 @@ static void test_follower_keeps_an_epoch_that_the_leader_lost(void **unused)
     assert_ok(vfs->ops->unlink(vfs, path));
     (void)snprintf(path, sizeof(path), "%s/leader-epoch-checkpoint", victim_dir);
     assert_ok(vfs->ops->unlink(vfs, path));
+    assert_ok(vfs->ops->unlink(vfs, "a/" STELE_CLEAN_SHUTDOWN_FILE));
+    server(victim)->mounts++;
 
     cluster_nodes_start(&cluster);
     cluster_nodes_until(&cluster, is_led_by_victim, "the damaged victim leads");
+    assert_true(partition()->unclean_epoch > 0);
     cluster_nodes_run(&cluster, (int64_t)10 * SECOND_US);
     assert_int_equal(stele_log_damage_offset(replica(victim)->log), first);
     assert_int_equal(stele_log_end_offset(replica(others[1])->log), kept);
