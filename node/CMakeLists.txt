@@ -14,6 +14,7 @@ stele_module(node
         api/handle_alter_partition.c
         api/handle_delete_records.c
         api/handle_describe_cluster.c
+        api/handle_describe_producers.c
         api/handle_describe_topic.c
         api/handle_elect_leaders.c
         api/handle_fetch.c
@@ -23,6 +24,7 @@ stele_module(node
         api/handle_hello.c
         api/handle_list_groups.c
         api/handle_list_offsets.c
+        api/handle_list_transactions.c
         api/handle_log.c
         api/handle_log_dirs.c
         api/handle_metadata.c
@@ -38,6 +40,9 @@ stele_module(node
         api/handle_sasl.c
         api/handle_settings.c
         api/handle_status.c
+        api/handle_transactions.c
+        api/handle_txn_markers.c
+        api/handle_txn_offsets.c
         api/handle_update_level.c
         api/handle_users.c
         api/handle_voters.c

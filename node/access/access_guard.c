@@ -237,6 +237,48 @@ static bool guard_init_producer_id(struct stele_server_call *call)
     return err == STELE_OK;
 }
 
+/* Transactions. */
+
+static bool guard_init_transactions(struct stele_server_call *call)
+{
+    return require_cluster_action(call);
+}
+
+static bool guard_add_partitions_to_txn(struct stele_server_call *call)
+{
+    return require_cluster_action(call);
+}
+
+static bool guard_end_txn(struct stele_server_call *call)
+{
+    return require_cluster_action(call);
+}
+
+static bool guard_txn_offset_commit(struct stele_server_call *call)
+{
+    return require_cluster_action(call);
+}
+
+static bool guard_describe_producers(struct stele_server_call *call)
+{
+    return require_cluster_action(call);
+}
+
+static bool guard_describe_transaction(struct stele_server_call *call)
+{
+    return require_cluster_action(call);
+}
+
+static bool guard_list_transactions(struct stele_server_call *call)
+{
+    return require_cluster_action(call);
+}
+
+static bool guard_abort_hanging_txn(struct stele_server_call *call)
+{
+    return require_cluster_action(call);
+}
+
 /* Groups. */
 
 static bool guard_find_coordinator(struct stele_server_call *call)

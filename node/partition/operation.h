@@ -5,6 +5,7 @@
 #include "node/core/context.h"
 #include "node/core/stages.h"
 #include "proto/api.h"
+#include "proto/txn_marker.h"
 #include "storage/inspect/explain.h"
 #include "storage/log/log_prune.h"
 #include "storage/log/validate.h"
@@ -65,6 +66,8 @@ struct stele_produce_op {
     /* A coordinator's batch for an internal topic. It is not validated, is appended also below min.insync.replicas, and
      * waits without a timeout. With `count` 0 nothing is appended, and it waits for the records that the log has. */
     bool is_internal;
+    const char *transactional_id; /* borrowed; NULL: a transactional batch is refused */
+    bool is_txn_v1;
 
     struct stele_appended appended;
     int64_t log_start_offset;
@@ -84,6 +87,17 @@ struct stele_produce_op {
     struct stele_produce_wait wait;
     bool is_validated;
     int64_t appended_us; /* monotonic */
+};
+
+/** Appends a transaction marker, and ends when it is acknowledged as with acks=all. A repeated or late marker appends
+ * nothing and waits for the log end. Set `marker`, `produce.op` and `produce.timeout_ms`; the rest is zero. The asker
+ * frees `produce.message`. Not for __consumer_offsets (node/coordinator/group_markers.h).
+ * Errors: those of a produce, TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE (forced). */
+struct stele_marker_op {
+    struct stele_produce_op produce;
+    struct stele_txn_marker marker;
+
+    uint8_t bytes[STELE_MARKER_BYTES]; /* the partition's */
 };
 
 /** A job that reads what is not in the page cache. */
@@ -168,6 +182,7 @@ struct stele_describe_op {
 /** Sends an operation to its partition: `run` there, then `done` here. `run` is one of those below. */
 void stele_op_submit(struct stele_op *op);
 void stele_partition_produce(struct stele_op *op);  /* struct stele_produce_op */
+void stele_partition_mark(struct stele_op *op);     /* struct stele_marker_op */
 void stele_partition_read(struct stele_op *op);     /* struct stele_read_op */
 void stele_partition_list(struct stele_op *op);     /* struct stele_list_op */
 void stele_partition_trim(struct stele_op *op);     /* struct stele_trim_op; it lasts with the next checkpoints */
