@@ -144,8 +144,10 @@ static void destroy(void *machine)
     stele_groups_free(machine);
 }
 
-static enum stele_err replay(void *machine, const struct stele_record *record)
+static enum stele_err replay(void *machine, const struct stele_batch_header *header, const struct stele_record *record)
 {
+    if ((header->attributes & STELE_BATCH_CONTROL) != 0)
+        return STELE_OK;
     return stele_groups_replay(machine, record->timestamp, record->key, (size_t)record->key_bytes, record->value,
                                (size_t)record->value_bytes);
 }
@@ -275,7 +277,9 @@ enum stele_err stele_group_service_new(struct stele_shard *shard)
         (struct stele_coordinators){.shard = shard,
                                     .topic = STELE_OFFSETS_TOPIC_NAME,
                                     .ops = &group_machine,
-                                    .commit_timeout_ms = int_setting(shard, "offsets.commit.timeout.ms")};
+                                    .commit_timeout_ms = int_setting(shard, "offsets.commit.timeout.ms"),
+                                    .commit_timeout_name = "offsets.commit.timeout.ms",
+                                    .budget = STELE_BUDGET_OFFSETS};
     service->topics_task.run = topics_changed;
     stele_lag_client_init(&service->lag, shard);
     stele_lag_monitor_init(&service->monitor, &service->coordinators, &service->lag,

@@ -62,6 +62,13 @@ static void retry_later(struct stele_coordinator *coordinator)
     coordinator->retry_ms = stele_env_mono_ms(env_of(coordinator)) + stele_min_i64(delay_ms, RETRY_MS_MAX);
 }
 
+void stele_coordinator_reload(struct stele_coordinator *coordinator)
+{
+    retry_later(coordinator);
+    coordinator->failures += coordinator->failures < INT32_MAX;
+    invalidate(coordinator);
+}
+
 static void fail(struct stele_coordinator *coordinator, enum stele_err err, const char *what)
 {
     (void)stele_error_set(&coordinator->failure, err, "%s", what);
@@ -69,9 +76,14 @@ static void fail(struct stele_coordinator *coordinator, enum stele_err err, cons
         stele_trace(env_of(coordinator), STELE_TRACE_COORDINATOR_FAILED, coordinator->all->topic, what,
                     coordinator->key.number, 0, 0);
     STELE_METRIC_ADD(env_of(coordinator)->metrics, coordinator_failures, 1);
-    retry_later(coordinator);
-    coordinator->failures += coordinator->failures < INT32_MAX;
-    invalidate(coordinator);
+    stele_coordinator_reload(coordinator);
+}
+
+void stele_coordinator_stepped(struct stele_coordinator *coordinator, enum stele_err err)
+{
+    if (err != STELE_OK)
+        fail(coordinator, err, stele_err_text(err));
+    post_turn(coordinator);
 }
 
 bool stele_coordinator_is_active(const struct stele_coordinator *coordinator)
@@ -115,11 +127,11 @@ static size_t pending_bytes(const struct stele_coordinator *coordinator)
     return coordinator->batch_bytes + unbatched_bytes(coordinator);
 }
 
-/* The records that wait on the whole node may take as much memory as its offsets. */
+/* The records that wait on the whole node may take as much memory as the state of the machines. */
 static bool has_backlog(const struct stele_coordinator *coordinator)
 {
     const struct stele_mem *mem = env_of(coordinator)->mem;
-    int64_t limit = stele_budget_limit(mem, STELE_BUDGET_OFFSETS);
+    int64_t limit = stele_budget_limit(mem, coordinator->all->budget);
     size_t bytes = pending_bytes(coordinator);
     return bytes > PENDING_BYTES_MAX ||
            (bytes > BATCH_BYTES && limit > 0 && mem->tag_bytes[STELE_MEM_COORDINATOR] > limit);
@@ -320,7 +332,8 @@ static void end_hold(struct stele_coordinator_request *request)
 {
     request->is_held = false;
     request->held_us += stele_env_mono_us(request->all->shard->env);
-    request->released(request);
+    if (request->released != NULL)
+        request->released(request);
 }
 
 static void unlink_request(struct stele_coordinator_request *request)
@@ -374,18 +387,31 @@ void stele_coordinator_release(struct stele_coordinator_request *request)
     if (!request->is_held)
         return;
     unlink_request(request);
-    enqueue(request, &request->coordinator->deferred, request->all->commit_timeout_ms);
+    if (request->runs_again)
+        stele_list_push(&request->coordinator->woken, &request->link);
+    else
+        enqueue(request, &request->coordinator->deferred, request->all->commit_timeout_ms);
     post_turn(request->coordinator);
+}
+
+static void expire_hold(struct stele_coordinator_request *request)
+{
+    request->reason = STELE_RUN_EXPIRED;
+    stele_coordinator_release(request);
 }
 
 static void request_timer_fired(struct stele_timer *timer)
 {
     struct stele_coordinator_request *request = STELE_CONTAINER_OF(timer, struct stele_coordinator_request, timer);
-    if (request->is_held)
-        stele_coordinator_release(request);
-    else
-        refuse(request, STELE_COORDINATOR_NOT_AVAILABLE,
-               "the records were not replicated within offsets.commit.timeout.ms; the request may still take effect");
+    if (request->is_held) {
+        expire_hold(request);
+        return;
+    }
+    struct stele_error why;
+    (void)stele_error_set(&why, STELE_COORDINATOR_NOT_AVAILABLE,
+                          "the records were not replicated within %s; the request may still take effect",
+                          request->all->commit_timeout_name);
+    refuse(request, why.err, why.text);
 }
 
 static void respond_committed(struct stele_coordinator *coordinator)
@@ -442,7 +468,7 @@ static void unload(struct stele_coordinator *coordinator)
         if (!batch->is_submitted)
             batch_free(batch);
     }
-    struct stele_list *const lists[] = {&coordinator->deferred, &coordinator->held};
+    struct stele_list *const lists[] = {&coordinator->deferred, &coordinator->held, &coordinator->woken};
     for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++) {
         while (!stele_list_is_empty(lists[i])) {
             if (coordinator->failure.err != STELE_OK)
@@ -471,7 +497,7 @@ static void load_done(struct stele_loader *loader)
     coordinator->state = STELE_COORDINATOR_ACTIVE;
     coordinator->failure.err = STELE_OK;
     coordinator->loaded_offset = coordinator->batched_offset = loader->offset;
-    coordinator->committed_offset = -1;
+    coordinator->committed_offset = coordinator->reported_offset = -1;
     STELE_METRIC_ADD(env->metrics, coordinator_loads, 1);
     stele_trace(env, STELE_TRACE_COORDINATOR_LOADED, coordinator->all->topic, NULL, coordinator->key.number,
                 loader->offset, stele_env_mono_ms(env) - coordinator->load_began_ms);
@@ -480,9 +506,7 @@ static void load_done(struct stele_loader *loader)
         (void)submit_batches(coordinator);
         err = coordinator->all->ops->loaded(coordinator, loader->offset);
     }
-    if (err != STELE_OK)
-        fail(coordinator, err, stele_err_text(err));
-    post_turn(coordinator);
+    stele_coordinator_stepped(coordinator, err);
 }
 
 static void load(struct stele_coordinator *coordinator, int32_t leader_epoch)
@@ -497,13 +521,13 @@ static void load(struct stele_coordinator *coordinator, int32_t leader_epoch)
         arm(coordinator, coordinator->retry_ms);
         return;
     }
+    coordinator->leader_epoch = leader_epoch;
     coordinator->machine = coordinator->all->ops->create(coordinator);
     if (coordinator->machine == NULL) {
         fail(coordinator, STELE_NO_MEMORY, stele_err_text(STELE_NO_MEMORY));
         return;
     }
     coordinator->state = STELE_COORDINATOR_LOADING;
-    coordinator->leader_epoch = leader_epoch;
     coordinator->load_began_ms = now_ms;
     loader->shard = shard;
     loader->key = coordinator->key;
@@ -546,17 +570,40 @@ static void coordinator_free(struct stele_coordinator *coordinator)
 
 #pragma GCC diagnostic pop
 
+static void run_request(struct stele_coordinator_request *request);
+
+/* Requests that these steps wake wait for the next turn. */
+static void run_woken(struct stele_coordinator *coordinator)
+{
+    const struct stele_list *last = coordinator->woken.prev;
+    for (bool is_over = last == &coordinator->woken; !is_over && !coordinator->is_stale;) {
+        struct stele_coordinator_request *request = request_at(coordinator->woken.next);
+        is_over = &request->link == last;
+        stele_list_remove(&request->link);
+        request->hold_ms = 0;
+        request->reason = request->reason == STELE_RUN_EXPIRED ? STELE_RUN_EXPIRED : STELE_RUN_WOKEN;
+        run_request(request);
+    }
+}
+
 static void serve(struct stele_coordinator *coordinator)
 {
+    const struct stele_coordinator_machine *ops = coordinator->all->ops;
     enum stele_err err = STELE_OK;
-    if (coordinator->wants_tick && !stele_coordinator_is_read_only(coordinator)) {
-        err = coordinator->all->ops->tick(coordinator);
+    if (ops->committed != NULL && coordinator->reported_offset < coordinator->committed_offset) {
+        coordinator->reported_offset = coordinator->committed_offset;
+        err = ops->committed(coordinator, coordinator->committed_offset);
+    }
+    if (err == STELE_OK && !coordinator->is_stale && coordinator->wants_tick &&
+        !stele_coordinator_is_read_only(coordinator)) {
+        err = ops->tick(coordinator);
         coordinator->wants_tick = false;
     }
-    if (err != STELE_OK) {
+    if (err != STELE_OK)
         fail(coordinator, err, stele_err_text(err));
+    run_woken(coordinator);
+    if (coordinator->is_stale)
         return;
-    }
     flush(coordinator);
     respond_committed(coordinator);
     arm_active(coordinator);
@@ -615,6 +662,7 @@ static struct stele_coordinator *coordinator_new(struct stele_coordinators *all,
     stele_list_init(&coordinator->batches);
     stele_list_init(&coordinator->held);
     stele_list_init(&coordinator->deferred);
+    stele_list_init(&coordinator->woken);
     post_turn(coordinator);
     return coordinator;
 }
@@ -624,7 +672,7 @@ void stele_coordinators_leadership_changed(struct stele_coordinators *all, const
     struct stele_coordinator *coordinator = stele_coordinators_find(all, key);
     if (coordinator != NULL)
         invalidate(coordinator);
-    else if (!all->is_stopped)
+    else if (!all->is_stopped && stele_internal_log_is_of(all->shard, key, all->topic))
         (void)coordinator_new(all, key);
 }
 
@@ -654,15 +702,9 @@ static const char *why_unavailable(const struct stele_coordinator_request *reque
     return request->writes || would_wait ? why_read_only(coordinator) : NULL;
 }
 
-static void request_arrived(struct stele_task *task)
+static void run_request(struct stele_coordinator_request *request)
 {
-    struct stele_coordinator_request *request = STELE_CONTAINER_OF(task, struct stele_coordinator_request, task);
-    struct stele_coordinator *coordinator = stele_coordinators_find(request->all, &request->key);
-    if (coordinator == NULL || !stele_coordinator_is_active(coordinator)) {
-        refuse_inactive(request, coordinator);
-        return;
-    }
-    request->coordinator = coordinator;
+    struct stele_coordinator *coordinator = request->coordinator;
     const char *why = why_unavailable(request);
     if (why != NULL) {
         if (request->refused != NULL)
@@ -675,11 +717,15 @@ static void request_arrived(struct stele_task *task)
     coordinator->running = NULL;
     if (request->hold_ms > 0) {
         request->is_held = true;
-        request->held_us = -stele_env_mono_us(env_of(coordinator));
+        request->held_us -= stele_env_mono_us(env_of(coordinator));
     }
     if (err != STELE_OK) {
         fail(coordinator, err, stele_err_text(err));
         refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, stele_err_text(err));
+        return;
+    }
+    if (coordinator->is_stale) {
+        refuse(request, STELE_NOT_COORDINATOR, "the coordinator loads the partition again");
         return;
     }
     size_t bytes = unbatched_bytes(coordinator);
@@ -694,6 +740,18 @@ static void request_arrived(struct stele_task *task)
         enqueue(request, &coordinator->deferred, request->all->commit_timeout_ms);
     else
         respond(request);
+}
+
+static void request_arrived(struct stele_task *task)
+{
+    struct stele_coordinator_request *request = STELE_CONTAINER_OF(task, struct stele_coordinator_request, task);
+    struct stele_coordinator *coordinator = stele_coordinators_find(request->all, &request->key);
+    if (coordinator == NULL || !stele_coordinator_is_active(coordinator)) {
+        refuse_inactive(request, coordinator);
+        return;
+    }
+    request->coordinator = coordinator;
+    run_request(request);
 }
 
 void stele_coordinator_submit(struct stele_coordinator_request *request)
@@ -713,7 +771,7 @@ static void hurry_home(struct stele_task *task)
 static void hurry_arrived(struct stele_task *task)
 {
     struct stele_coordinator_request *request = STELE_CONTAINER_OF(task, struct stele_coordinator_request, hurry_task);
-    stele_coordinator_release(request);
+    expire_hold(request);
     task->run = hurry_home;
     stele_shard_send(request->all->shard, request->home, task);
 }
@@ -745,6 +803,8 @@ void stele_coordinators_free(struct stele_coordinators *all)
             unlink_request(request_at(coordinator->held.next));
         while (!stele_list_is_empty(&coordinator->deferred))
             unlink_request(request_at(coordinator->deferred.next));
+        while (!stele_list_is_empty(&coordinator->woken))
+            unlink_request(request_at(coordinator->woken.next));
         while (!stele_list_is_empty(&coordinator->batches)) {
             stele_list_remove(&batch_at(coordinator->batches.next)->produce.op.link);
             batch_free(batch_at(coordinator->batches.next));

@@ -4,6 +4,8 @@
 #include "storage/dirs/log_dirs.h"
 #include "storage/log/log_compaction.h"
 
+#include <string.h>
+
 struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard, const struct stele_partition_key *key)
 {
     const struct stele_partition *partition = stele_partition_find(shard, key);
@@ -20,6 +22,12 @@ struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard,
                                        .is_disk_full =
                                            stele_log_dirs_is_full(shard->node->log_dirs, partition->dir) ||
                                            stele_leader_blocking_follower(&partition->replica.leader) != STELE_NO_NODE};
+}
+
+bool stele_internal_log_is_of(const struct stele_shard *shard, const struct stele_partition_key *key, const char *topic)
+{
+    const struct stele_partition *partition = stele_partition_find(shard, key);
+    return partition != NULL && strcmp(partition->topic, topic) == 0;
 }
 
 void stele_internal_log_hold(struct stele_shard *shard, const struct stele_partition_key *key, bool is_held)

@@ -17,6 +17,10 @@ struct stele_internal_log {
 /** On the partition's shard. */
 struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard, const struct stele_partition_key *key);
 
+/** Whether this shard has the partition, and its topic has that name. */
+bool stele_internal_log_is_of(const struct stele_shard *shard, const struct stele_partition_key *key,
+                              const char *topic);
+
 /** While a log is held, the cleaner replaces none of its segments. Does nothing if the partition is gone. */
 void stele_internal_log_hold(struct stele_shard *shard, const struct stele_partition_key *key, bool is_held);
 
