@@ -78,6 +78,7 @@ stele_module(node
         controller/topic_remove.c
         controller_life.c
         coordinator/group_service.c
+        coordinator/internal_topic.c
         coordinator/lag.c
         coordinator/lag_monitor.c
         coordinator/loader.c
@@ -85,6 +86,7 @@ stele_module(node
         coordinator/runtime.c
         core/context.c
         core/fixed_configs.c
+        core/internal_kinds.c
         core/listeners.c
         core/login_config.c
         core/nodes.c

@@ -133,6 +133,7 @@ void stele_services_init(struct stele_services *services, struct stele_broker *b
                                         .forward = forward};
     stele_list_init(&services->producer_ids.asking);
     stele_list_init(&services->parked);
+    stele_list_init(&services->finders);
 }
 
 void stele_services_deinit(struct stele_services *services)

@@ -6,6 +6,7 @@
 #include "node/access/access.h"
 #include "node/broker/broker.h"
 #include "node/broker/forward.h"
+#include "node/core/internal_kinds.h"
 #include "node/net/session.h"
 #include "node/quorum/formation.h"
 
@@ -38,8 +39,9 @@ struct stele_services {
     /* The handlers' own state, on the control shard. */
     struct stele_producer_ids producer_ids;
     struct stele_voters_call *voters_call; /* the change of voters under way; NULL: none */
-    bool is_creating_offsets_topic;
-    struct stele_list parked; /* fetches of the metadata log that wait */
+    bool is_creating[STELE_INTERNAL_COUNT];
+    struct stele_list finders; /* FindCoordinator requests that wait while another creates __transaction_state */
+    struct stele_list parked;  /* fetches of the metadata log that wait */
 };
 
 /** Borrows the arguments and what `broker` borrows. */

@@ -1,6 +1,7 @@
 #include "node/coordinator/group_service.h"
 
 #include "base/utf8.h"
+#include "node/coordinator/internal_topic.h"
 #include "node/metadata/metadata_view.h"
 
 #include <stdio.h>
@@ -187,24 +188,7 @@ static const struct stele_coordinator_machine group_machine = {.create = create,
 enum stele_err stele_offsets_topic(struct stele_shard *shard, const struct stele_metadata_topic **out_topic,
                                    struct stele_error *error)
 {
-    int32_t level = shard->node->feature_level;
-    if (level < STELE_FEATURE_GROUPS)
-        return stele_error_set(error, STELE_UNSUPPORTED_VERSION,
-                               "consumer groups need feature level %d and the cluster is at level %d: upgrade every "
-                               "node, then run: stele cluster level %d",
-                               STELE_FEATURE_GROUPS, (int)level, STELE_FEATURE_GROUPS);
-    const struct stele_metadata_topic *topic =
-        stele_metadata_view_topic(stele_shard_view(shard), STELE_OFFSETS_TOPIC_NAME);
-    if (topic == NULL || topic->partition_count == 0)
-        return stele_error_set(error, STELE_NOT_COORDINATOR, "%s does not exist yet: FindCoordinator creates it",
-                               STELE_OFFSETS_TOPIC_NAME);
-    if (!topic->is_internal)
-        return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
-                               "consumer groups need the topic name %s, but a user created a topic of that name: copy "
-                               "its records to another topic, then run: stele topic delete %s",
-                               STELE_OFFSETS_TOPIC_NAME, STELE_OFFSETS_TOPIC_NAME);
-    *out_topic = topic;
-    return STELE_OK;
+    return stele_internal_topic(shard, STELE_INTERNAL_OFFSETS, out_topic, error);
 }
 
 void stele_group_request_address(struct stele_coordinator_request *request, struct stele_shard *home,

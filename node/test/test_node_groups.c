@@ -7,6 +7,7 @@
 #include <string.h>
 
 #define OFFSETS STELE_OFFSETS_TOPIC_NAME
+#define TXN_STATE STELE_TXN_TOPIC_NAME
 
 static struct node_world *world;
 static struct node_conn *conn;
@@ -223,6 +224,87 @@ static void test_old_level_and_a_users_topic_of_the_name(void **state)
     assert_int_equal(node_world_check_partition(conn, &id, 0, false), 1);
     assert_ok(delete_offsets_topic());
     assert_ok(find("g").err);
+    end();
+}
+
+static struct stele_request find_txn_request(const char *id)
+{
+    return (struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                  .body.find_coordinator.transactional_id = id};
+}
+
+static struct stele_find_coordinator_response find_txn(const char *id)
+{
+    return call(find_txn_request(id)).body.find_coordinator;
+}
+
+static enum stele_err delete_txn_topic(void)
+{
+    return call((struct stele_request){.header.api = STELE_API_DELETE_TOPIC, .body.delete_topic.name = TXN_STATE})
+        .body.delete_topic.err;
+}
+
+static const char *txn_topic_setting(const char *name)
+{
+    const struct stele_describe_settings_response response =
+        call((struct stele_request){.header.api = STELE_API_DESCRIBE_SETTINGS,
+                                    .body.describe_settings = {.kind = STELE_SUBJECT_TOPIC, .subject = TXN_STATE}})
+            .body.describe_settings;
+    for (size_t i = 0; i < response.setting_count; i++)
+        if (strcmp(response.settings[i].name, name) == 0)
+            return response.settings[i].value;
+    return "";
+}
+
+static void test_the_first_producers_create_a_protected_transaction_topic(void **state)
+{
+    (void)state;
+    struct stele_uuid id;
+    char long_id[1026] = {0};
+    begin_without_groups(1);
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.num.partitions", "4"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.segment.bytes", "2048"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.replication.factor", "3"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "unclean.leader.election.enable", "true"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "offsets.topic.delete.enable", "true"));
+    assert_int_equal(node_conn_create_topic(conn, TXN_STATE, 1, &id), STELE_INVALID_TOPIC_EXCEPTION);
+    assert_int_equal(find_txn("").err, STELE_INVALID_REQUEST);
+    assert_int_equal(find_txn("\xff").err, STELE_INVALID_REQUEST);
+    assert_int_equal(find_txn(memset(long_id, 'x', sizeof(long_id) - 1)).err, STELE_INVALID_REQUEST);
+    assert_non_null(strstr(find_txn("a").message, "transaction.state.log.replication.factor"));
+
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.replication.factor", NULL));
+    struct node_conn *other = node_world_greet(world, STELE_SHARD_DATA);
+    struct stele_request request = find_txn_request("b");
+    (void)node_conn_send(other, &request, NULL, 0);
+    assert_int_equal(find_txn("c").partition, 'c' % 4);
+    assert_int_equal(take(other).body.find_coordinator.partition, 'b' % 4);
+    assert_int_equal(offsets_topic().err, STELE_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_string_equal(txn_topic_setting("cleanup.policy"), "compact");
+    assert_string_equal(txn_topic_setting("segment.bytes"), "2048");
+    assert_string_equal(txn_topic_setting("unclean.leader.election.enable"), "false");
+    assert_int_equal(alter(STELE_SUBJECT_TOPIC, TXN_STATE, "cleanup.policy", "delete"), STELE_INVALID_CONFIG);
+    assert_int_equal(delete_txn_topic(), STELE_INVALID_TOPIC_EXCEPTION);
+    end();
+}
+
+static void test_transactions_need_level_6_and_spare_a_users_topic(void **state)
+{
+    (void)state;
+    struct stele_uuid id;
+    begin_without_groups(2);
+    world->node->control.mlog.image.level = 5;
+    assert_ok(node_conn_create_topic(conn, TXN_STATE, 1, &id));
+    assert_int_equal(find_txn("a").err, STELE_UNSUPPORTED_VERSION);
+    assert_non_null(strstr(find_txn("a").message, "stele cluster level 6"));
+
+    assert_ok(call((struct stele_request){.header.api = STELE_API_UPDATE_LEVEL, .body.update_level.level = 6})
+                  .body.update_level.err);
+    assert_non_null(strstr(find_txn("a").message, "stele topic delete " TXN_STATE));
+    assert_ok(node_conn_produce(conn, &id, 0)->err);
+    assert_int_equal(node_world_check_partition(conn, &id, 0, false), 1);
+    assert_ok(delete_txn_topic());
+    assert_ok(find_txn("a").err);
     end();
 }
 
@@ -643,6 +725,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_first_use_creates_a_protected_topic),
         cmocka_unit_test(test_old_level_and_a_users_topic_of_the_name),
+        cmocka_unit_test(test_the_first_producers_create_a_protected_transaction_topic),
+        cmocka_unit_test(test_transactions_need_level_6_and_spare_a_users_topic),
         cmocka_unit_test(test_a_pattern_that_release_0_4_refuses_needs_level_6),
         cmocka_unit_test(test_nothing_is_served_while_loading),
         cmocka_unit_test(test_a_commit_and_a_read_of_it_wait_for_the_high_watermark),
