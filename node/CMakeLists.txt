@@ -168,6 +168,7 @@ stele_module(node
         partition/partition_lead.c
         partition/partition_life.c
         partition/partition_mailbox.c
+        partition/partition_marker.c
         partition/partition_marks.c
         partition/partition_move.c
         partition/partition_name.c
@@ -180,6 +181,7 @@ stele_module(node
         partition/partition_retention.c
         partition/partition_trim.c
         partition/partition_truncate.c
+        partition/partition_txn.c
         partition/partition_view.c
         partition/partition_waiters.c
         partition/partitions.c

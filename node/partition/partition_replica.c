@@ -55,9 +55,12 @@ void stele_replica__take_state(struct stele_partition *partition)
         if (replica->role == STELE_REPLICA_LEADER)
             stele_replica__resign(partition);
         replica->role = STELE_REPLICA_FOLLOWER;
+        stele_txns_follow(partition);
         stele_replica__follow(partition, state);
     } else {
         stele_replica__unfollow(partition);
+        if (replica->role != STELE_REPLICA_LEADER)
+            partition->txns.lead_ms = stele_env_mono_ms(partition->shard->env);
         stele_replica__lead(partition, state);
         stele_refetch_look(partition);
     }

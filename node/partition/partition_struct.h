@@ -15,6 +15,7 @@
 #include "node/partition/partition_owner.h"
 #include "node/partition/partition_replica.h"
 #include "node/partition/partition_retention.h"
+#include "node/partition/partition_txn.h"
 #include "node/partition/partition_waiters.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/quarantine.h"
@@ -42,6 +43,7 @@ struct stele_partition {
     struct stele_points points;
     struct stele_waiters waiters;
     struct stele_replica replica;
+    struct stele_txns txns;
     struct stele_flush flush;
     struct stele_names names;
     struct stele_truncation truncation;

@@ -51,6 +51,9 @@ struct stele_partition_status {
     int64_t copy_bytes, copy_end_offset;
     const struct stele_clean_choice *cleaning; /* as of the cleaner's last check; NULL: not open, or not compacted */
     bool is_cleaning, is_clean_queued, is_uncleanable;
+    bool is_blocked;                     /* it leads and has an open transaction */
+    struct stele_producer_entry blocker; /* the oldest one's producer */
+    int64_t blocked_ms;                  /* and its age */
 };
 void stele_partitions_visit(const struct stele_shard *shard,
                             void (*visit)(void *arg, const struct stele_partition_status *status), void *arg);

@@ -278,6 +278,7 @@ static void open_txn(struct stele_producers *producers, struct stele_known_produ
     struct stele_list *at = &producers->open;
     stele_producers__unlink(producer);
     producer->txn_first_offset = first_offset;
+    producer->txn_timestamp = producer->last_timestamp;
     while (at->prev != &producers->open && of_open(at->prev)->txn_first_offset > first_offset)
         at = at->prev;
     stele_list_push(at, &producer->link);
@@ -313,6 +314,8 @@ static bool apply_marker(struct stele_producers *producers, struct stele_known_p
     bool was_open = producer->txn_first_offset >= 0;
     set_epoch(producer, header->producer_epoch);
     producer->coordinator_epoch = control->coordinator_epoch;
+    if (producer->class == STELE_PRODUCER_ONE_SHOT) /* its epochs fence late batches, so it outlasts a flood */
+        producer->class = STELE_PRODUCER_REPEATED;
     producer->last_timestamp = header->max_timestamp;
     if (was_open) {
         *out_txn = (struct stele_completed_txn){.producer_id = producer->id,
@@ -494,6 +497,31 @@ static void entry_of(const struct stele_known_producer *producer, struct stele_p
         .coordinator_epoch = producer->coordinator_epoch,
         .txn_first_offset = producer->txn_first_offset,
     };
+}
+
+struct stele_producer_entry stele_producers_get(const struct stele_producers *producers, int64_t producer_id)
+{
+    const struct stele_known_producer *producer = find(producers, producer_id);
+    struct stele_producer_entry entry = {.producer_id = producer_id,
+                                         .producer_epoch = -1,
+                                         .last_sequence = -1,
+                                         .last_offset = -1,
+                                         .timestamp = -1,
+                                         .coordinator_epoch = -1,
+                                         .txn_first_offset = -1};
+    if (producer != NULL)
+        entry_of(producer, &entry);
+    return entry;
+}
+
+bool stele_producers_oldest_open(const struct stele_producers *producers, struct stele_producer_entry *out_entry,
+                                 int64_t *out_timestamp)
+{
+    if (stele_list_is_empty(&producers->open))
+        return false;
+    entry_of(of_open(producers->open.next), out_entry);
+    *out_timestamp = of_open(producers->open.next)->txn_timestamp;
+    return true;
 }
 
 static int by_id(const struct stele_known_producer *a, const struct stele_known_producer *b)

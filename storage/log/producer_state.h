@@ -94,6 +94,12 @@ struct stele_producer_entry {
     int64_t txn_first_offset;  /* -1 none */
 };
 
+/** Of a producer that is not known, every field but the id is -1 or 0. */
+struct stele_producer_entry stele_producers_get(const struct stele_producers *producers, int64_t producer_id);
+/** The producer of the oldest open transaction, and the timestamp of that transaction's first batch, or of a later one
+ * if it was loaded from a snapshot. False: none is open. */
+bool stele_producers_oldest_open(const struct stele_producers *producers, struct stele_producer_entry *out_entry,
+                                 int64_t *out_timestamp);
 /** Calls `each` in ascending producer id. */
 void stele_producers_each(const struct stele_producers *producers,
                           void (*each)(void *arg, const struct stele_producer_entry *entry), void *arg);

@@ -35,7 +35,10 @@ struct stele_known_producer {
     int64_t first_timestamp, last_timestamp;
     int64_t txn_first_offset; /* -1: no open transaction */
     int64_t offset;           /* of its last batch or marker */
-    int64_t rank_ms;          /* in an idle list: monotonic time at which it entered, plus the credit of its class */
+    union {
+        int64_t rank_ms;       /* in an idle list: monotonic time at which it entered, plus the credit of its class */
+        int64_t txn_timestamp; /* in the open list */
+    };
     struct stele_producer_batch batches[STELE_PRODUCER_BATCHES_MAX];
     int32_t coordinator_epoch;
     enum stele_producer_class class;
