@@ -176,6 +176,7 @@ stele_module(node
         partition/partition_owner.c
         partition/partition_points.c
         partition/partition_produce.c
+        partition/partition_producers.c
         partition/partition_read.c
         partition/partition_replica.c
         partition/partition_retention.c
@@ -237,9 +238,11 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
-    add_executable(node_node_guarded test/test_node.c)
-    target_compile_definitions(node_node_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(node_node_guarded PRIVATE stele_flags stele_guarded stele_node_world)
+    foreach(test node node_partition_txn)
+        add_executable(node_${test}_guarded test/test_${test}.c)
+        target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
+        target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)
+    endforeach()
 endif()
 
 stele_test(test/test_access_table.c DEPS stele_node_world)
@@ -271,6 +274,7 @@ stele_test(test/test_node_kafka_memory.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_login.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
+stele_test(test/test_node_partition_txn.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)
 stele_test(test/test_node_request_memory.c DEPS stele_node_world)
 stele_test(test/test_node_budgets.c DEPS stele_node_world)

@@ -191,6 +191,19 @@ table='
 182 salvage           1    quick
 183 salvage           1    quick
 184 salvage           1    quick
+245 partition_txn     1    quick
+246 partition_txn     1    quick
+247 partition_txn     1    quick
+248 partition_txn     1    quick
+249 partition_txn     1    quick
+250 partition_txn     1    quick
+251 partition_txn     1    quick
+252 partition_txn     1    quick
+253 partition_txn     1    quick
+254 partition_txn     1    quick
+255 partition_txn     1    quick
+256 partition_txn     1    quick
+257 disks             1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -232,6 +245,7 @@ off() {
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
     membership_model | log_choice) "$bin/replication_$program" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
+    partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
     set_aside | rot) "$bin/${program}_guarded" "$guard" ;;
@@ -265,6 +279,7 @@ on() {
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
     membership_model | log_choice) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
+    partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     set_aside | rot) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;

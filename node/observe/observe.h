@@ -46,6 +46,14 @@ struct stele_group_view {
     char name[];
 };
 
+enum { STELE_BLOCKED_VIEWS_MAX = 20 };
+
+/* A partition with an open transaction. */
+struct stele_blocked_view {
+    int64_t blocked_us;
+    char name[STELE_TOPIC_NAME_MAX + 16];
+};
+
 struct stele_observation {
     /* the asker's */
     struct stele_shard *home;
@@ -68,6 +76,8 @@ struct stele_observation {
     struct stele_topic_view *topics; /* a table by name */
     struct stele_group_view *groups;
     int group_count;
+    struct stele_blocked_view blocked[STELE_BLOCKED_VIEWS_MAX]; /* those blocked longest, in no order */
+    int blocked_count;
     struct stele_slow_entry *slow; /* of all shards, the slowest first */
     int slow_count;
 };

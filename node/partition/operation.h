@@ -115,6 +115,7 @@ struct stele_producers_op {
 
     struct stele_active_producer *producers; /* sorted by id */
     size_t count;
+    bool is_cut; /* `max_count` was too low, or 0 */
 };
 
 /** A job that reads what is not in the page cache. */

@@ -2,6 +2,7 @@
 #include "node/partition/partition_produce.h"
 
 #include "node/partition/partition_struct.h"
+#include "node/partition/replica_session.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -209,9 +210,19 @@ static void append_transactional(struct stele_partition *partition, struct stele
         stele_txns_settle(partition, producer_id);
 }
 
+static bool has_attribute(const struct stele_produce_op *produce, int attribute)
+{
+    struct stele_batch_header header;
+    return produce->count >= STELE_BATCH_HEADER_BYTES &&
+           stele_batch_header_read(produce->bytes, produce->count, &header) == STELE_OK &&
+           (header.attributes & attribute) != 0;
+}
+
 void stele_produce__internal(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     produce->validated.bytes = produce->count;
+    if (produce->is_marker || has_attribute(produce, STELE_BATCH_CONTROL))
+        partition->txns.marker_end_offset = stele_log_end_offset(partition->log) + (produce->count > 0);
     if (produce->count > 0) {
         append(partition, produce);
         return;
@@ -219,6 +230,8 @@ void stele_produce__internal(struct stele_partition *partition, struct stele_pro
     produce->appended.last_offset = stele_log_end_offset(partition->log) - 1;
     produce->appended_us = stele_env_mono_us(partition->shard->env);
     wait_for_ack(partition, produce);
+    if (produce->is_marker) /* a full follower may have the log up to here now */
+        stele_replica_watchers_wake(partition);
     stele_replica__lead_advance(partition);
 }
 
@@ -274,14 +287,6 @@ static void validate_done(struct stele_job *job)
         produce->validated.rebuilt = NULL;
     stele_partition__drain(partition);
     stele_partition__job_done(partition);
-}
-
-static bool has_attribute(const struct stele_produce_op *produce, int attribute)
-{
-    struct stele_batch_header header;
-    return produce->count >= STELE_BATCH_HEADER_BYTES &&
-           stele_batch_header_read(produce->bytes, produce->count, &header) == STELE_OK &&
-           (header.attributes & attribute) != 0;
 }
 
 /* A marker releases readers and lets compaction go on, and no client can multiply it. */

@@ -1,5 +1,6 @@
 /* Reads and lookups by time: what is in the page cache is answered at once, the rest is loaded by a job first. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
 #include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
@@ -449,6 +450,10 @@ static void list_step(struct stele_partition *partition, struct stele_list_op *l
         list->found.offset = bound;
     else if (err == STELE_OK && list->timestamp != STELE_TIME_EARLIEST && list->found.offset >= bound)
         list->found = (struct stele_time_offset){.offset = -1, .timestamp = -1, .leader_epoch = -1};
+    /* The previous leader may have shown the record that was found, or the marker that releases it. */
+    if (err == STELE_OK && list->found.offset < list->query.found.offset && list->timestamp != STELE_TIME_LATEST &&
+        STELE_GUARD(256))
+        err = stele_leader_latest_offset(&partition->replica.leader, &bound);
     stele_partition__check_log(partition);
     stele_op__finish(&list->op, err);
 }

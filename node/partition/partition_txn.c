@@ -95,6 +95,7 @@ void stele_txns_settle(struct stele_partition *partition, int64_t producer_id)
 
 void stele_txns_follow(struct stele_partition *partition)
 {
+    partition->txns.marker_end_offset = 0;
     for (struct stele_txn_slot *slot = partition->txns.slots, *next; slot != NULL; slot = next) {
         next = slot->hh.next;
         slot->first_offset = -1;
@@ -318,10 +319,12 @@ static bool is_late(const struct stele_txn_marker *marker, const struct stele_tx
            marker->producer_epoch == entry->producer_epoch;
 }
 
-/* The log has all that the marker would tell it. */
-static bool is_repeated(const struct stele_txn_marker *marker, const struct stele_producer_entry *entry)
+/* The log has all that the marker would tell it. A hole may hide a transaction that is open on other replicas. */
+static bool is_repeated(const struct stele_partition *partition, const struct stele_txn_marker *marker,
+                        const struct stele_producer_entry *entry)
 {
-    return STELE_GUARD(253) && entry->txn_first_offset < 0 && marker->producer_epoch == entry->producer_epoch &&
+    return STELE_GUARD(253) && !stele_partition__has_hole(partition) && entry->txn_first_offset < 0 &&
+           marker->producer_epoch == entry->producer_epoch &&
            marker->ticket.coordinator_epoch == entry->coordinator_epoch;
 }
 
@@ -343,7 +346,7 @@ enum stele_err stele_txns_mark(struct stele_partition *partition, const struct s
         return STELE_OK;
     if (slot != NULL && slot->waiting != NULL && stele_txn_ticket_is_below(slot->waiting->marker, marker->ticket))
         slot->waiting->marker = marker->ticket;
-    if (is_late(marker, slot, &entry) || is_repeated(marker, &entry))
+    if (is_late(marker, slot, &entry) || is_repeated(partition, marker, &entry))
         *out_step = STELE_MARKER_SKIP;
     else if (marker->producer_epoch < entry.producer_epoch)
         return stele_error_set(error, STELE_INVALID_PRODUCER_EPOCH, "the producer has epoch %d, which is above %d",

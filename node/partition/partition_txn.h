@@ -21,6 +21,7 @@ struct stele_txn_slot;
 struct stele_txns {
     struct stele_txn_slot *slots; /* a table by producer id */
     int admission_count;          /* under way */
+    int64_t marker_end_offset;    /* the log end offset after the leader took its last marker; 0: none */
     int64_t lead_ms;              /* monotonic; when this replica became the leader */
 };
 

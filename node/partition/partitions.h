@@ -3,6 +3,7 @@
 #define STELE_NODE_PARTITION_PARTITIONS_H
 
 #include "node/partition/partition.h"
+#include "proto/api.h"
 #include "storage/cleaner/cleaner.h"
 #include "storage/dirs/log_dirs.h"
 
@@ -55,6 +56,7 @@ struct stele_partition_status {
     struct stele_producer_entry blocker; /* the oldest one's producer */
     int64_t blocked_ms;                  /* and its age */
 };
+struct stele_active_producer stele_active_producer_of(const struct stele_producer_entry *entry);
 void stele_partitions_visit(const struct stele_shard *shard,
                             void (*visit)(void *arg, const struct stele_partition_status *status), void *arg);
 

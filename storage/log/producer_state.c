@@ -282,6 +282,7 @@ static void open_txn(struct stele_producers *producers, struct stele_known_produ
     while (at->prev != &producers->open && of_open(at->prev)->txn_first_offset > first_offset)
         at = at->prev;
     stele_list_push(at, &producer->link);
+    stele_producers__protect(producer);
 }
 
 /* Before a data batch is applied, or with the last batch of a snapshot's entry. */
@@ -522,6 +523,21 @@ bool stele_producers_oldest_open(const struct stele_producers *producers, struct
     entry_of(of_open(producers->open.next), out_entry);
     *out_timestamp = of_open(producers->open.next)->txn_timestamp;
     return true;
+}
+
+void stele_producers_visit(const struct stele_producers *producers, bool only_open,
+                           void (*each)(void *arg, const struct stele_producer_entry *entry), void *arg)
+{
+    struct stele_producer_entry entry;
+    for (struct stele_list *at = producers->open.next; at != &producers->open; at = at->next) {
+        entry_of(of_open(at), &entry);
+        each(arg, &entry);
+    }
+    for (const struct stele_known_producer *at = producers->table; at != NULL && !only_open; at = at->hh.next) {
+        entry_of(at, &entry);
+        if (!at->is_new && at->txn_first_offset < 0)
+            each(arg, &entry);
+    }
 }
 
 static int by_id(const struct stele_known_producer *a, const struct stele_known_producer *b)

@@ -100,6 +100,9 @@ struct stele_producer_entry stele_producers_get(const struct stele_producers *pr
  * if it was loaded from a snapshot. False: none is open. */
 bool stele_producers_oldest_open(const struct stele_producers *producers, struct stele_producer_entry *out_entry,
                                  int64_t *out_timestamp);
+/** Calls `each` in no particular order. With `only_open` it costs nothing for the other producers. */
+void stele_producers_visit(const struct stele_producers *producers, bool only_open,
+                           void (*each)(void *arg, const struct stele_producer_entry *entry), void *arg);
 /** Calls `each` in ascending producer id. */
 void stele_producers_each(const struct stele_producers *producers,
                           void (*each)(void *arg, const struct stele_producer_entry *entry), void *arg);
