@@ -300,8 +300,9 @@ void stele_partition_produce(struct stele_op *op)
     struct stele_produce_op *produce = produce_of(op);
     struct stele_partition *partition = op->partition;
     if (partition->is_internal && !produce->is_internal) {
-        set_message(produce,
-                    "the topic is internal and only the group coordinator writes to it: commit offsets instead");
+        set_message(
+            produce,
+            "the topic is internal and only its coordinator writes to it: commit offsets or transactions instead");
         stele_op__finish(op, STELE_INVALID_TOPIC_EXCEPTION);
         return;
     }

@@ -4,7 +4,7 @@
 #include "node/node_struct.h"
 #include "node/observe/observe.h"
 #include "node/partition/partition_struct.h"
-#include "node/test/node_world.h"
+#include "node/test/node_world_kafka.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -503,6 +503,30 @@ static void test_interrupted(void **state)
     }
 }
 
+/* Whichever allocation fails, the batch is refused or opens a transaction that its marker ends. */
+static void test_no_memory(void **state)
+{
+    int refused = 0;
+    (void)state;
+    for (int64_t at = 0; at < 16; at++) {
+        begin(15);
+        open_txn((struct batch){.pid = PID}, 1);
+        assert_ok(mark(commit_of(PID, 1, 2)));
+        stele_test_mem_fail(&the.world->mem, at + 1, false);
+        put(the.conn, (struct batch){.pid = PID, .epoch = 1});
+        if (the.asked_count > 0)
+            admit(1, 3);
+        stele_test_mem_fail(&the.world->mem, 0, false);
+        const bool is_open = stele_log_end_offset(partition()->log) > 2;
+        assert_int_equal(partition()->txns.slots != NULL, is_open);
+        refused += !is_open;
+        assert_ok(mark(abort_of(PID, 2, 4)));
+        assert_log(3 + is_open, 3 + is_open);
+        node_world_free(the.world);
+    }
+    assert_in_range(refused, 4, 15);
+}
+
 static void test_marker_waits(void **state)
 {
     struct marking marking;
@@ -710,6 +734,40 @@ static void test_waking(void **state)
                                     .body.delete_records = {.partitions = &part, .partition_count = 1}};
     (void)node_conn_send(the.conn, &request, NULL, 0);
     assert_false(is_silent(the.other));
+    node_world_free(the.world);
+}
+
+static void test_waking_a_kafka_session(void **state)
+{
+    enum { VERSION = 13 };
+    union kafka_request request;
+    union kafka_response response;
+    (void)state;
+    begin_with(33, "log.segment.bytes", "100000");
+    struct node_conn *conn = node_world_connect(the.world, 1);
+    open_txn((struct batch){.pid = PID, .bytes = 3000}, 1);
+    stele_kafka_defaults(KAFKA_TYPE_FETCH_REQUEST, &request);
+    request.fetch.isolation_level = 1;
+    request.fetch.session_epoch = 0;
+    struct kafka_fetch_request_partitions part;
+    stele_kafka_defaults(KAFKA_TYPE_OF(&part), &part);
+    part.partition_max_bytes = 1 << 20;
+    request.fetch.topics = &(struct kafka_fetch_request_topics){
+        .topic = "t", .topic_id = the.topic_id, .partitions = &part, .partitions_count = 1};
+    request.fetch.topics_count = 1;
+    request.fetch.session_id = node_kafka_call(conn, KAFKA_FETCH, VERSION, &request).fetch.session_id;
+    assert_int_not_equal(request.fetch.session_id, 0);
+    request.fetch.session_epoch = 1;
+    request.fetch.topics_count = 0;
+    request.fetch.min_bytes = 2000;
+    request.fetch.max_wait_ms = 10000;
+    node_kafka_send(conn, KAFKA_FETCH, VERSION, &request);
+    put(the.conn, (struct batch){.pid = PID, .sequence = 1});
+    assert_false(node_kafka_poll(conn, KAFKA_FETCH, VERSION, &response));
+    assert_ok(mark(abort_of(PID, 1, 2)));
+    assert_true(node_kafka_poll(conn, KAFKA_FETCH, VERSION, &response));
+    assert_int_equal(response.fetch.responses->partitions->last_stable_offset, 3);
+    assert_int_equal(response.fetch.responses->partitions->aborted_transactions_count, 1);
     node_world_free(the.world);
 }
 
@@ -935,13 +993,22 @@ int main(int argc, char **argv)
     (void)argv;
 #endif
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_order),          cmocka_unit_test(test_refusals),
-        cmocka_unit_test(test_late_admission), cmocka_unit_test(test_late_marker),
-        cmocka_unit_test(test_hanging),        cmocka_unit_test(test_interrupted),
-        cmocka_unit_test(test_marker_waits),   cmocka_unit_test(test_disk_reserve),
-        cmocka_unit_test(test_delays),         cmocka_unit_test(test_waking),
-        cmocka_unit_test(test_bound),          cmocka_unit_test(test_election),
-        cmocka_unit_test(test_blocker),        cmocka_unit_test(test_describe_producers),
+        cmocka_unit_test(test_order),
+        cmocka_unit_test(test_refusals),
+        cmocka_unit_test(test_late_admission),
+        cmocka_unit_test(test_late_marker),
+        cmocka_unit_test(test_hanging),
+        cmocka_unit_test(test_interrupted),
+        cmocka_unit_test(test_marker_waits),
+        cmocka_unit_test(test_disk_reserve),
+        cmocka_unit_test(test_delays),
+        cmocka_unit_test(test_waking),
+        cmocka_unit_test(test_waking_a_kafka_session),
+        cmocka_unit_test(test_no_memory),
+        cmocka_unit_test(test_bound),
+        cmocka_unit_test(test_election),
+        cmocka_unit_test(test_blocker),
+        cmocka_unit_test(test_describe_producers),
         cmocka_unit_test(test_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
