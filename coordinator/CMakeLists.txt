@@ -41,6 +41,17 @@ stele_module(coordinator
         step.c
         subscriptions.c
         topics.c
+        txn_add.c
+        txn_check.c
+        txn_describe.c
+        txn_end.c
+        txn_expiry.c
+        txn_ids.c
+        txn_init.c
+        txn_lifecycle.c
+        txn_records.c
+        txn_step.c
+        txn_store.c
     DEPS stele::proto PkgConfig::PCRE2)
 
 if(NOT STELE_BUILD_TESTS)
