@@ -13,6 +13,13 @@ static void take_offset(struct stele_waited *waited, const struct stele_response
 struct stele_result stele_offset_at(struct stele_client *client, const char *topic, int32_t partition, int64_t time_ms,
                                     int64_t *out_offset)
 {
+    return stele_client__offset_at(client, topic, partition, time_ms, stele_client__isolation(client->settings),
+                                   out_offset);
+}
+
+struct stele_result stele_client__offset_at(struct stele_client *client, const char *topic, int32_t partition,
+                                            int64_t time_ms, enum stele_isolation isolation, int64_t *out_offset)
+{
     struct stele_error error = {.text = ""};
     struct stele_list_offsets_partition wanted = {
         .partition = partition, .current_leader_epoch = -1, .timestamp = time_ms};
@@ -24,7 +31,7 @@ struct stele_result stele_offset_at(struct stele_client *client, const char *top
     struct stele_waited waited = {.take = take_offset, .error = &error, .arg = &offset};
     struct stele_request request = {
         .header.api = STELE_API_LIST_OFFSETS,
-        .body.list_offsets = {.replica_id = -1, .partitions = &wanted, .partition_count = 1}};
+        .body.list_offsets = {.replica_id = -1, .isolation = isolation, .partitions = &wanted, .partition_count = 1}};
     enum stele_err err = stele_client__wait_at_leader(client, &waited, &request, &place);
     if (err == STELE_OK)
         *out_offset = offset;
@@ -88,8 +95,11 @@ static void take_offsets(struct stele_waited *waited, const struct stele_respons
 static enum stele_err ask_node(struct search *search, struct stele_client_node *node)
 {
     struct stele_waited waited = {.node = node, .take = take_offsets, .error = search->error, .arg = search};
-    struct stele_request request = {.header.api = STELE_API_LIST_OFFSETS,
-                                    .body.list_offsets = {.replica_id = -1, .partitions = search->wanted}};
+    struct stele_request request = {
+        .header.api = STELE_API_LIST_OFFSETS,
+        .body.list_offsets = {.replica_id = -1,
+                              .isolation = stele_client__isolation(search->client->settings),
+                              .partitions = search->wanted}};
     size_t *count = &request.body.list_offsets.partition_count;
     for (int32_t i = 0; i < search->leaders.count && (size_t)i < search->offsets->partition_count; i++) {
         if (search->found[i] == NULL && stele_leaders__route(&search->leaders, i) == node)

@@ -8,11 +8,14 @@ static void tell(struct stele_group_consumer *consumer, int kind, size_t count, 
 {
     struct stele_rebalance event = {
         .kind = kind, .reason = reason, .partition_count = count, .partitions = consumer->scratch};
-    if (consumer->on_rebalance == NULL)
-        return;
+    /* A transaction that ends or begins inside the callback is not affected by the loss. */
+    const uint64_t order = ++consumer->client->order;
     consumer->is_in_callback = true;
-    consumer->on_rebalance(consumer->rebalance_arg, &event);
+    if (consumer->on_rebalance != NULL)
+        consumer->on_rebalance(consumer->rebalance_arg, &event);
     consumer->is_in_callback = false;
+    if (kind != STELE_REBALANCE_ASSIGNED)
+        consumer->given_up_order = order;
 }
 
 static void take_news(struct stele_group_consumer *consumer)
@@ -110,9 +113,20 @@ static bool has_news(const struct stele_group_consumer *consumer)
     return consumer->is_subscribed && stele_member__has_news(consumer->member);
 }
 
+static bool is_rewind_due(const struct stele_group_consumer *consumer)
+{
+    return consumer->has_rewound && !consumer->is_fetch_queued;
+}
+
+static enum stele_err fetch_for_rewind(struct stele_group_consumer *consumer)
+{
+    consumer->has_rewound = stele_group__count_needing_offsets(consumer) > 0;
+    return consumer->has_rewound ? stele_group__fetch_offsets(consumer) : STELE_OK;
+}
+
 bool stele_group__is_rebalance_due(const struct stele_group_consumer *consumer)
 {
-    if (has_news(consumer))
+    if (has_news(consumer) || is_rewind_due(consumer))
         return true;
     if (consumer->step == STEP_IDLE)
         return consumer->is_subscribed && consumer->may_have_target;
@@ -127,6 +141,8 @@ enum stele_err stele_group__rebalance(struct stele_group_consumer *consumer)
     while (err == STELE_OK && stele_group__is_rebalance_due(consumer)) {
         if (has_news(consumer))
             take_news(consumer);
+        else if (is_rewind_due(consumer))
+            err = fetch_for_rewind(consumer);
         else
             err = make_step(consumer);
     }

@@ -158,7 +158,8 @@ struct stele_offsets {
     const struct stele_offset_found *const *partitions; /* by number */
 };
 
-/** In every partition the first record at or after a time, or one of STELE_OFFSET_. */
+/** In every partition the first record at or after a time, or one of STELE_OFFSET_. If the client has
+ * isolation.level=read_committed, a partition ends at its last stable offset. */
 STELE_EXPORT struct stele_result stele_topic_offsets(struct stele_client *client, const char *topic, int64_t time_ms,
                                                      struct stele_offsets **out_offsets);
 STELE_EXPORT void stele_offsets_free(struct stele_offsets *offsets);
@@ -891,7 +892,8 @@ STELE_EXPORT struct stele_result stele_group_consumer_resume(struct stele_group_
 /** As stele_consumer_position. -1: not assigned, or not known yet. */
 STELE_EXPORT int64_t stele_group_consumer_position(const struct stele_group_consumer *consumer, const char *topic,
                                                    int32_t partition);
-/** As stele_consumer_status, for the first topic that has assigned partitions which cannot be read. */
+/** As stele_consumer_status, for the first topic that has assigned partitions which cannot be read. Code 88: a
+ * partition waits for a transaction that commits its offset. */
 STELE_EXPORT struct stele_result stele_group_consumer_status(const struct stele_group_consumer *consumer);
 
 /** How a commit ended. A partition whose commit timed out may have been committed. */
@@ -1048,7 +1050,7 @@ struct stele_transactor;
 
 enum {
     STELE_TXN_DONE = 0,
-    /* It has not finished. Make the same call again. After a commit, abort is still possible too. */
+    /* It has not finished. Make the same call again. Abort can replace a commit until the commit has been sent. */
     STELE_TXN_RETRY = 1,
     /* The transaction is not committed and cannot be: a record or an offset failed, or it timed out (code 120). Call
      * abort; the transactor can then begin another. */
@@ -1057,8 +1059,8 @@ enum {
     STELE_TXN_FENCED = 3,
     /* Only from commit: it may have taken effect. Call commit again to find out; other calls are refused until then. */
     STELE_TXN_UNKNOWN = 4,
-    /* Only from commit: it may have taken effect, and the coordinator can no longer tell, because another producer has
-     * taken the id or the id has expired. The transactor can only be freed. */
+    /* From commit, or abort after resume: a commit may have taken effect, and the coordinator can no longer tell,
+     * because another producer has taken the id or the id has expired. The transactor can only be freed. */
     STELE_TXN_UNKNOWN_FENCED = 5,
     /* The call changed nothing, and repeating it does not help by itself: it is out of order or has an invalid argument
      * (code 1005), is denied (53), has too long a timeout (50), or the cluster has no transactions (35). */
@@ -1084,7 +1086,8 @@ STELE_EXPORT void stele_transactor_free(struct stele_transactor *transactor);
 /** Like stele_producer_new, for a producer whose records belong to the transactor's transactions. It needs idempotence.
  * `delivered` may be NULL; a delivered record is not committed yet. Send fails with code 48 outside a transaction and
  * once commit or prepare was called, with 120 if the transaction must be aborted, and with 90 if the transactor is
- * fenced. Freeing the producer while it has pending records fails the transaction. Polls. */
+ * fenced. A record that send refuses for good fails the transaction, and so does freeing the producer while it has
+ * pending records. Polls. */
 STELE_EXPORT struct stele_producer *stele_transactor_producer_new(
     struct stele_transactor *transactor, const char *topic, const struct stele_setting *settings,
     void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg, struct stele_result *result);
@@ -1116,7 +1119,7 @@ enum { STELE_COMMIT_UNTIL_VISIBLE = 1 };
  * transaction without records and offsets needs no request. */
 STELE_EXPORT struct stele_txn_result stele_transactor_commit(struct stele_transactor *transactor, unsigned flags,
                                                              int wait_ms);
-/** Records that are not delivered yet fail with code 1012, and none of them can enter a later transaction. It does not
+/** Records that are not in flight fail with code 1012, and no record can enter a later transaction. It does not
  * move a consumer: see stele_group_consumer_rewind. */
 STELE_EXPORT struct stele_txn_result stele_transactor_abort(struct stele_transactor *transactor, int wait_ms);
 
@@ -1204,7 +1207,7 @@ enum {
     STELE_BLOCKER_UNVERIFIED = 3 /* its coordinator could not be asked, or the user may not describe its id */
 };
 
-/** A transaction that is open in a partition. read_committed consumers cannot pass its start offset. */
+/** The oldest open transaction of a partition. read_committed consumers cannot pass its start offset. */
 struct stele_txn_blocker {
     const char *topic;
     int32_t partition;
@@ -1219,13 +1222,13 @@ struct stele_txn_blocker {
 
 struct stele_txn_blockers {
     size_t blocker_count;
-    const struct stele_txn_blocker *const *blockers; /* by topic, partition and start offset */
-    size_t unchecked_count;                          /* partitions whose leader could not be asked, */
+    const struct stele_txn_blocker *const *blockers; /* by topic and partition */
+    size_t unchecked_count;                          /* nodes that could not be asked, */
     const char *unchecked_reason;                    /* and why, for one of them; otherwise "" */
 };
 
-/** The open transactions in the partitions of `topics`, which ends with NULL; NULL itself: every topic. A transaction
- * that ends normally during the call is never reported as hanging. */
+/** The blockers in the partitions of `topics`, which ends with NULL; NULL itself: every topic. A transaction
+ * that ends normally during the call is never reported as hanging. It needs Describe on the cluster. */
 STELE_EXPORT struct stele_result stele_txn_find_blockers(struct stele_client *client, const char *const *topics,
                                                          struct stele_txn_blockers **out_blockers);
 STELE_EXPORT void stele_txn_blockers_free(struct stele_txn_blockers *blockers);
