@@ -197,6 +197,7 @@ struct stele_log_cursor {
     int64_t pos, next_offset;
     int64_t gaps_below, bound; /* `bound`: where the segment ends */
     const struct stele_epoch_cache *epochs;
+    int64_t epochs_from; /* a batch around this offset has the epoch of this offset; 0: not checked */
 };
 
 /** A look at a batch whose bytes did not check where they came: the wire may have spoilt them, or they rotted here

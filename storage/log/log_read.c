@@ -91,7 +91,8 @@ static enum stele_err check_headers(struct stele_log *log, int at, const struct 
         .next_offset = stele_min_i64(slice->base_offset, stele_max_i64(read->offset, seg->base_offset)),
         .gaps_below = log->compaction.state.gaps_below,
         .bound = stele_log__bound(log, at),
-        .epochs = &log->epochs};
+        .epochs = &log->epochs,
+        .epochs_from = stele_log__epochs_from(log)};
     const int64_t second = slice->pos + slice->first_bytes;
     const int64_t end = stele_max_i64(slice->pos + *inout_bytes, second + !is_examined);
     int64_t pos = slice->pos;

@@ -115,6 +115,12 @@ bool stele_log__header_before(const struct stele_log *log, int at, int64_t pos, 
                               struct stele_batch_header *out);
 /** The same for the header at `pos`, where a batch ends; also in the next segment. */
 bool stele_log__header_after(const struct stele_log *log, int at, int64_t pos, struct stele_batch_header *out);
+/** The epoch cache begins at the log start offset, which may be inside a batch. Without other replicas, the cache can
+ * be wrong about that batch (stele_epoch_cache_tolerate). */
+static inline int64_t stele_log__epochs_from(const struct stele_log *log)
+{
+    return log->is_replicated ? log->log_start_offset : 0;
+}
 /** Moves a struct stele_log_cursor over the batch if its offsets and its epoch are right there. */
 bool stele_log__advance(void *cursor, const struct stele_batch_header *header);
 /** The last place at or before position `pos` of segment `at` whose offset is certain: a batch that agrees with its

@@ -132,7 +132,8 @@ static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele
     const struct stele_log_extent *committed = &rec->open->expected;
     const int64_t last = committed->high_watermark - 1;
     const int32_t epoch = header->partition_leader_epoch;
-    const bool contradicts_file = stele_epoch_cache_contradicts(&rec->epochs, header->base_offset, epoch);
+    const int64_t offset = stele_batch_offset_near(header, rec->open->is_replicated ? rec->start : 0);
+    const bool contradicts_file = stele_epoch_cache_contradicts(&rec->epochs, offset, epoch);
     if (epoch < 0)
         return epoch != -1;
     /* What lies beyond the end of a closed log was copied in, and the file knows nothing of it. */
@@ -177,6 +178,14 @@ static bool has_moved(const struct segment_scan *scan, const struct stele_scanne
                                              : end >= scan->rec->point;
 }
 
+/* Like a gap, a batch with fewer records than offsets shows a cleaning whose state is lost. A partition's only replica
+ * keeps it, because it cannot refetch. */
+static bool is_unknown_cleaning(const struct stele_recovery *rec, const struct stele_batch_header *header)
+{
+    return rec->open->is_replicated && header->record_count <= header->last_offset_delta &&
+           header->base_offset >= rec->log->compaction.state.gaps_below;
+}
+
 /* What a batch must be to follow the last one. It must also be of no older epoch: bytes of an earlier life of the file,
  * before a truncation, may lie behind a lost write. */
 static bool follows(const struct segment_scan *scan, const struct stele_batch_header *header, int32_t epoch_before)
@@ -185,6 +194,7 @@ static bool follows(const struct segment_scan *scan, const struct stele_batch_he
                                             .gaps_below = scan->rec->log->compaction.state.gaps_below,
                                             .epoch = epoch_before};
     return stele_batch_place(&order, header) == STELE_BATCH_FOLLOWS && !has_wrong_epoch(scan->rec, header) &&
+           !is_unknown_cleaning(scan->rec, header) &&
            stele_batch_last_offset(header) - scan->seg->base_offset <= INT32_MAX;
 }
 

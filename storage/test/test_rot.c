@@ -382,6 +382,51 @@ static void test_doubt_of_what_no_checksum_covers(void **state)
     }
 }
 
+/* A replicated log whose first batch has the offsets 0 to 2, and five more batches. */
+static void fill_with_long_batch(struct log_world *w)
+{
+    struct stele_batch_options options = world_options(STELE_NO_PRODUCER_ID, STELE_NO_SEQUENCE, 0);
+    struct stele_batch_builder *builder = stele_batch_builder_new(w->test.env.mem, &options);
+    struct stele_buf *batch = NULL;
+    for (int i = 0; i < 3; i++)
+        assert_ok(stele_batch_builder_add(builder, &(struct stele_record_in){.timestamp = WORLD_TIME}));
+    assert_ok(stele_batch_builder_finish(builder, &batch));
+    stele_batch_builder_free(builder);
+    w->open.is_replicated = true;
+    world_open(w);
+    assert_ok(world_put(w, batch, STELE_ORIGIN_CLIENT, 3));
+    world_append(w, 5, 3);
+    assert_ok(stele_log_flush(w->log));
+    stele_log_set_high_watermark(w->log, 8);
+}
+
+static void test_cleaned_batch_without_a_compaction_state(void **state)
+{
+    struct log_world *w = *state;
+    uint8_t bytes[200];
+    fill_with_long_batch(w);
+    const size_t count = (size_t)world_pos(w, 3, 0);
+    assert_int_equal(sim_disk_peek(w->disk, world_file(0, ".log").text, bytes, count, 0), count);
+    stele_put_i32(bytes + STELE_BATCH_HEADER_BYTES - 4, 2); /* the record count */
+    stele_batch_restamp_time(bytes, count, 0, WORLD_TIME);
+    world_drop(w);
+    world_write(w, world_file(0, ".log"), bytes, count, 0);
+    world_reopen(w, 0, 8);
+    world_check_damaged(w, 0, 2);
+    world_check_readable(w, 3, 8);
+}
+
+static void test_corrupt_epoch_around_the_log_start(void **state)
+{
+    struct log_world *w = *state;
+    fill_with_long_batch(w);
+    assert_ok(stele_log_set_start_offset(w->log, 1));
+    assert_int_equal(doubt(w, 1), STELE_OK);
+    flip_bit(w, world_file(0, ".log"), (STELE_BATCH_POS_EPOCH + 3) * 8);
+    assert_int_equal(doubt(w, 1), STELE_DAMAGED_RANGE);
+    assert_int_equal(stele_log_damage_offset(w->log), 1);
+}
+
 /* A cut, a deletion or a restart between question and answer: what was looked at is not there any more. */
 static void test_doubt_of_what_is_gone(void **state)
 {
@@ -1158,6 +1203,8 @@ int main(int argc, char **argv)
         CASE(test_mixed_copies_damage_the_whole_log),
         CASE(test_known_hole_at_the_end_keeps_its_size),
         CASE(test_doubt_of_what_no_checksum_covers),
+        CASE(test_cleaned_batch_without_a_compaction_state),
+        CASE(test_corrupt_epoch_around_the_log_start),
         CASE(test_doubt_of_what_is_gone),
         CASE(test_doubt_that_fails),
         CASE(test_a_sector_of_batches),
