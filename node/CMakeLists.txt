@@ -77,6 +77,7 @@ stele_module(node
         controller/topic_place.c
         controller/topic_remove.c
         controller_life.c
+        coordinator/group_markers.c
         coordinator/group_service.c
         coordinator/internal_topic.c
         coordinator/lag.c

@@ -3,6 +3,7 @@
 #include "base/utf8.h"
 #include "node/coordinator/internal_topic.h"
 #include "node/metadata/metadata_view.h"
+#include "node/partition/internal_log.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -62,6 +63,7 @@ struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinat
                                      .is_wall_trusted = clock.is_trusted,
                                      .has_old_nodes = shard->node->feature_level < FEATURE_RE2_PATTERNS,
                                      .is_read_only = stele_coordinator_is_read_only(coordinator),
+                                     .committed_offset = coordinator->committed_offset,
                                      .topics = {.find = find_topic,
                                                 .at = topic_at,
                                                 .count = view->topic_count,
@@ -81,11 +83,42 @@ struct stele_group_step stele_group_request_step(const struct stele_group_reques
     return step;
 }
 
+struct stele_group_producer stele_group_stored_producer(const struct stele_coordinator *coordinator,
+                                                        int64_t producer_id)
+{
+    const struct stele_producer_entry entry =
+        stele_internal_log_producer(coordinator->all->shard, &coordinator->key, producer_id);
+    return (struct stele_group_producer){entry.producer_epoch, entry.coordinator_epoch, entry.txn_first_offset};
+}
+
 /* What a machine calls. */
 
 static enum stele_err emit(void *arg, const uint8_t *key, size_t key_bytes, const uint8_t *value, size_t value_bytes)
 {
     return stele_coordinator_emit(arg, key, key_bytes, value, value_bytes);
+}
+
+static enum stele_err emit_pending(void *arg, int64_t producer_id, int16_t producer_epoch, const uint8_t *key,
+                                   size_t key_bytes, const uint8_t *value, size_t value_bytes)
+{
+    return stele_coordinator_emit_in_txn(arg, producer_id, producer_epoch, key, key_bytes, value, value_bytes);
+}
+
+static enum stele_err emit_marker(void *arg, int64_t producer_id, int16_t producer_epoch, int32_t coordinator_epoch,
+                                  bool is_commit)
+{
+    const struct stele_control control = {is_commit ? STELE_CONTROL_COMMIT : STELE_CONTROL_ABORT, coordinator_epoch};
+    return stele_coordinator_emit_marker(arg, producer_id, producer_epoch, &control);
+}
+
+static void hanging_aborted(void *arg, int64_t producer_id, int64_t first_offset, const char *why)
+{
+    const struct stele_coordinator *coordinator = arg;
+    struct stele_env *env = coordinator->all->shard->env;
+    char name[LOG_TEXT_BYTES];
+    (void)snprintf(name, sizeof(name), STELE_OFFSETS_TOPIC_NAME "-%d", (int)coordinator->key.number);
+    STELE_METRIC_ADD(env->metrics, txn_hanging_aborts, 1);
+    stele_trace(env, STELE_TRACE_TXN_HANGING_ABORTED, name, why, producer_id, first_offset, 0);
 }
 
 static void wake(void *arg, struct stele_group_waiter *waiter)
@@ -132,6 +165,9 @@ static void rebalanced(void *arg, const char *group_id, const struct stele_group
 static void *create(struct stele_coordinator *coordinator)
 {
     struct stele_groups_sink sink = {.emit = emit,
+                                     .emit_pending = emit_pending,
+                                     .emit_marker = emit_marker,
+                                     .hanging_aborted = hanging_aborted,
                                      .wake = wake,
                                      .response_lost = response_lost,
                                      .pressure = pressure,
@@ -145,10 +181,24 @@ static void destroy(void *machine)
     stele_groups_free(machine);
 }
 
+static enum stele_err replay_control(void *machine, int64_t producer_id, const struct stele_record *record)
+{
+    struct stele_control control;
+    if (stele_control_read(record, &control) != STELE_OK)
+        return STELE_CORRUPT;
+    if (control.type != STELE_CONTROL_COMMIT && control.type != STELE_CONTROL_ABORT)
+        return STELE_OK;
+    return stele_groups_replay_marker(machine, producer_id, control.type == STELE_CONTROL_COMMIT);
+}
+
 static enum stele_err replay(void *machine, const struct stele_batch_header *header, const struct stele_record *record)
 {
     if ((header->attributes & STELE_BATCH_CONTROL) != 0)
-        return STELE_OK;
+        return replay_control(machine, header->producer_id, record);
+    if ((header->attributes & STELE_BATCH_TRANSACTIONAL) != 0)
+        return stele_groups_replay_pending(machine, header->producer_id, header->producer_epoch, record->offset,
+                                           record->key, (size_t)record->key_bytes, record->value,
+                                           (size_t)record->value_bytes);
     return stele_groups_replay(machine, record->timestamp, record->key, (size_t)record->key_bytes, record->value,
                                (size_t)record->value_bytes);
 }

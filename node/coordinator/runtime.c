@@ -22,7 +22,8 @@ struct batch {
     struct stele_buf *bytes; /* NULL: it only waits for the records before it */
     int64_t end_offset;      /* as the machine expects it */
     bool is_submitted;       /* false again after a full disk has refused it */
-    bool is_done;
+    int64_t retry_ms;        /* of a marker: when it may try a full disk again */
+    bool is_marker, is_done;
     bool is_orphan; /* its machine was dropped */
 };
 
@@ -93,29 +94,6 @@ bool stele_coordinator_is_active(const struct stele_coordinator *coordinator)
 
 /* Appending. */
 
-enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, const uint8_t *key, size_t key_bytes,
-                                      const uint8_t *value, size_t value_bytes)
-{
-    static const struct stele_batch_options options = {.codec_level = STELE_CODEC_LEVEL_DEFAULT,
-                                                       .partition_leader_epoch = -1,
-                                                       .producer_id = STELE_NO_PRODUCER_ID,
-                                                       .producer_epoch = -1,
-                                                       .base_sequence = STELE_NO_SEQUENCE};
-    struct stele_env *env = env_of(coordinator);
-    if (key_bytes > INT32_MAX || value_bytes > INT32_MAX)
-        return STELE_TOO_LARGE;
-    if (coordinator->builder == NULL)
-        coordinator->builder = stele_batch_builder_new_tagged(env->mem, STELE_MEM_COORDINATOR, &options);
-    if (coordinator->builder == NULL)
-        return STELE_NO_MEMORY;
-    struct stele_record_in record = {.timestamp = stele_node_clock(coordinator->all->shard->node, env).timestamp_ms,
-                                     .key = key,
-                                     .value = value,
-                                     .key_bytes = (int32_t)key_bytes,
-                                     .value_bytes = (int32_t)value_bytes};
-    return stele_batch_builder_add(coordinator->builder, &record);
-}
-
 static size_t unbatched_bytes(const struct stele_coordinator *coordinator)
 {
     const struct stele_batch_builder *builder = coordinator->builder;
@@ -170,7 +148,7 @@ static void batch_free(struct batch *batch)
     struct stele_coordinator *coordinator = batch->coordinator;
     stele_list_remove(&batch->link);
     coordinator->batch_count--;
-    coordinator->batch_bytes -= batch_size(batch);
+    coordinator->batch_bytes -= sizeof(*batch) + batch_size(batch);
     stele_buf_unref(batch->bytes);
     stele_mem_free(env_of(coordinator)->mem, batch->produce.message);
     stele_mem_free(env_of(coordinator)->mem, batch);
@@ -191,8 +169,92 @@ static enum stele_err add_batch(struct stele_coordinator *coordinator, struct st
     stele_list_init(&batch->produce.op.link);
     stele_list_push(&coordinator->batches, &batch->link);
     coordinator->batch_count++;
-    coordinator->batch_bytes += batch_size(batch);
+    coordinator->batch_bytes += sizeof(*batch) + batch_size(batch);
     return STELE_OK;
+}
+
+/* Turns the emitted records, if there are any, into a batch. */
+static enum stele_err close_batch(struct stele_coordinator *coordinator)
+{
+    if (unbatched_bytes(coordinator) == 0)
+        return STELE_OK;
+    struct stele_buf *bytes = NULL;
+    int32_t record_count = stele_batch_builder_count(coordinator->builder);
+    enum stele_err err = stele_batch_builder_finish(coordinator->builder, &bytes);
+    return err == STELE_OK ? add_batch(coordinator, bytes, record_count) : err;
+}
+
+static int64_t timestamp_now(const struct stele_coordinator *coordinator)
+{
+    return stele_node_clock(coordinator->all->shard->node, env_of(coordinator)).timestamp_ms;
+}
+
+static enum stele_err open_batch(struct stele_coordinator *coordinator, int64_t producer_id, int16_t producer_epoch)
+{
+    const bool is_in_txn = producer_id != STELE_NO_PRODUCER_ID;
+    /* As in Kafka, every transactional batch of a coordinator has sequence 0. */
+    const struct stele_batch_options options = {.codec_level = STELE_CODEC_LEVEL_DEFAULT,
+                                                .partition_leader_epoch = -1,
+                                                .producer_id = producer_id,
+                                                .producer_epoch = producer_epoch,
+                                                .base_sequence = is_in_txn ? 0 : STELE_NO_SEQUENCE,
+                                                .attributes = is_in_txn ? STELE_BATCH_TRANSACTIONAL : 0};
+    enum stele_err err = close_batch(coordinator);
+    if (err != STELE_OK)
+        return err;
+    coordinator->producer_id = producer_id;
+    coordinator->producer_epoch = producer_epoch;
+    if (coordinator->builder == NULL)
+        coordinator->builder =
+            stele_batch_builder_new_tagged(env_of(coordinator)->mem, STELE_MEM_COORDINATOR, &options);
+    else
+        stele_batch_builder_set_options(coordinator->builder, &options);
+    return coordinator->builder != NULL ? STELE_OK : STELE_NO_MEMORY;
+}
+
+enum stele_err stele_coordinator_emit_in_txn(struct stele_coordinator *coordinator, int64_t producer_id,
+                                             int16_t producer_epoch, const uint8_t *key, size_t key_bytes,
+                                             const uint8_t *value, size_t value_bytes)
+{
+    if (key_bytes > INT32_MAX || value_bytes > INT32_MAX)
+        return STELE_TOO_LARGE;
+    if (coordinator->builder == NULL || coordinator->producer_id != producer_id ||
+        coordinator->producer_epoch != producer_epoch) {
+        enum stele_err err = open_batch(coordinator, producer_id, producer_epoch);
+        if (err != STELE_OK)
+            return err;
+        post_turn(coordinator);
+    }
+    struct stele_record_in record = {.timestamp = timestamp_now(coordinator),
+                                     .key = key,
+                                     .value = value,
+                                     .key_bytes = (int32_t)key_bytes,
+                                     .value_bytes = (int32_t)value_bytes};
+    return stele_batch_builder_add(coordinator->builder, &record);
+}
+
+enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, const uint8_t *key, size_t key_bytes,
+                                      const uint8_t *value, size_t value_bytes)
+{
+    return stele_coordinator_emit_in_txn(coordinator, STELE_NO_PRODUCER_ID, -1, key, key_bytes, value, value_bytes);
+}
+
+enum stele_err stele_coordinator_emit_marker(struct stele_coordinator *coordinator, int64_t producer_id,
+                                             int16_t producer_epoch, const struct stele_control *control)
+{
+    enum stele_err err = close_batch(coordinator);
+    if (err != STELE_OK)
+        return err;
+    struct stele_buf *bytes = stele_buf_new(env_of(coordinator)->mem, STELE_MEM_COORDINATOR, STELE_MARKER_BYTES);
+    if (bytes == NULL)
+        return STELE_NO_MEMORY;
+    stele_marker_encode(bytes->bytes, producer_id, producer_epoch, control, timestamp_now(coordinator));
+    bytes->count = STELE_MARKER_BYTES;
+    err = add_batch(coordinator, bytes, 1);
+    if (err == STELE_OK)
+        batch_at(coordinator->batches.prev)->is_marker = true;
+    post_turn(coordinator);
+    return err;
 }
 
 static void submit_batch(struct batch *batch)
@@ -221,13 +283,19 @@ static bool is_appended(const struct batch *batch)
            (batch->is_done ? batch->produce.op.err == STELE_OK : batch->produce.appended_us >= 0);
 }
 
+static bool may_submit(const struct batch *batch)
+{
+    const struct stele_coordinator *coordinator = batch->coordinator;
+    return batch->bytes == NULL || !stele_internal_log_of(coordinator->all->shard, &coordinator->key).is_disk_full ||
+           (batch->is_marker && batch->retry_ms <= stele_env_mono_ms(env_of(coordinator)));
+}
+
 /* A batch must not reach the log if the one before it does not. Returns whether all have reached it. */
 static bool submit_batches(struct stele_coordinator *coordinator)
 {
     for (struct stele_list *at = coordinator->batches.next; at != &coordinator->batches; at = at->next) {
         struct batch *batch = batch_at(at);
-        if (!batch->is_submitted &&
-            (batch->bytes == NULL || !stele_internal_log_of(coordinator->all->shard, &coordinator->key).is_disk_full))
+        if (!batch->is_submitted && may_submit(batch))
             submit_batch(batch);
         if (!batch->is_orphan && !is_appended(batch))
             return false;
@@ -243,17 +311,19 @@ static bool is_stalled(const struct stele_coordinator *coordinator)
     return !batch_at(coordinator->batches.next)->is_submitted;
 }
 
+/* Whether the emitted records should wait for those of later steps. Few steps could join a transaction's batch. */
+static bool is_sharing(const struct stele_coordinator *coordinator)
+{
+    return coordinator->batch_count >= BATCHES_IN_FLIGHT && coordinator->producer_id == STELE_NO_PRODUCER_ID;
+}
+
 static void flush(struct stele_coordinator *coordinator)
 {
     size_t bytes = unbatched_bytes(coordinator);
-    bool has_slot = submit_batches(coordinator) && coordinator->batch_count < BATCHES_IN_FLIGHT;
+    bool has_slot = submit_batches(coordinator) && !is_sharing(coordinator);
     enum stele_err err;
     if (bytes >= BATCH_BYTES || (bytes > 0 && has_slot)) {
-        struct stele_buf *batch = NULL;
-        int32_t record_count = stele_batch_builder_count(coordinator->builder);
-        err = stele_batch_builder_finish(coordinator->builder, &batch);
-        if (err == STELE_OK)
-            err = add_batch(coordinator, batch, record_count);
+        err = close_batch(coordinator);
     } else if (coordinator->batch_count == 0 && is_stalled(coordinator) &&
                !stele_coordinator_is_read_only(coordinator)) {
         err = add_batch(coordinator, NULL, 0); /* the ISR was too small to acknowledge the last batch */
@@ -307,6 +377,7 @@ static void reap_batches(struct stele_coordinator *coordinator)
         bool is_current = !batch->is_orphan && !coordinator->is_stale;
         if (is_current && batch->produce.op.err == STELE_NO_SPACE) {
             batch->is_submitted = batch->is_done = false;
+            batch->retry_ms = stele_env_mono_ms(env_of(coordinator)) + READ_ONLY_POLL_MS;
             continue;
         }
         if (is_current)
@@ -731,7 +802,7 @@ static void run_request(struct stele_coordinator_request *request)
     size_t bytes = unbatched_bytes(coordinator);
     if (bytes >= BATCH_BYTES)
         flush(coordinator);
-    else if (bytes > 0 && coordinator->batch_count < BATCHES_IN_FLIGHT)
+    else if (bytes > 0 && !is_sharing(coordinator))
         post_turn(coordinator); /* the other requests of this round of the loop join the batch */
     arm_active(coordinator);
     if (request->is_held)

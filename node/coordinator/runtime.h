@@ -7,11 +7,12 @@
  *  1. A machine serves no request before it has replayed the log up to its end.
  *  2. A request succeeds only when every record that the load saw, and every record below its `wait_offset`, is
  *     acknowledged as with acks=all, in the leader epoch of the load.
- *  3. The log holds a prefix of the emitted records, and the records of one step are in one batch. The machine never
- *     needs to undo a change: records that a full disk refuses wait in memory until it has room, and after any other
- *     failure the machine is dropped and loaded again.
+ *  3. The log holds a prefix of the emitted records, and consecutive records of one step and producer are in one batch.
+ * The machine never needs to undo a change: records that a full disk refuses wait in memory until it has room, and
+ * after any other failure the machine is dropped and loaded again.
  *  4. While records cannot be committed, the coordinator is read-only. It refuses requests that write, and delays the
- *     machine's ticks. It still serves every request that does not depend on a waiting record.
+ *     machine's ticks. It still serves every request that does not depend on a waiting record. A marker may use the
+ *     disk's reserve, but does not overtake a waiting record.
  * A response that waits for no new record may come from a leader that is deposed and does not know it yet. To rule that
  * out, the step emits a record, if only an unchanged one, and waits for it.
  * States: WAITING -> LOADING -> ACTIVE, and any -> WAITING. A coordinator that does not lead is freed. */
@@ -67,6 +68,7 @@ struct stele_coordinator {
     struct stele_coordinator_request *running; /* during its step */
     struct stele_list held;                    /* requests, by `link` */
     int32_t leader_epoch;                      /* in which the machine was created */
+    int64_t committed_offset;                  /* an end; -1 until the loaded records are committed */
 
     /* Private. */
     enum stele_coordinator_state state;
@@ -80,12 +82,14 @@ struct stele_coordinator {
     struct stele_error failure; /* the last one; OK once a load has succeeded */
 
     struct stele_batch_builder *builder; /* emitted records that are in no batch yet */
-    struct stele_list batches;           /* oldest first */
+    int64_t producer_id;                 /* of those records, with the epoch; -1: they are in no transaction */
+    int16_t producer_epoch;
+    struct stele_list batches; /* oldest first */
     int batch_count;
     size_t batch_bytes;
-    int64_t loaded_offset, batched_offset, committed_offset; /* ends; committed_offset is -1 at first */
-    int64_t reported_offset;                                 /* to `committed` */
-    struct stele_list deferred, woken;                       /* requests that wait for a commit, and to run again */
+    int64_t loaded_offset, batched_offset; /* ends */
+    int64_t reported_offset;               /* to `committed` */
+    struct stele_list deferred, woken;     /* requests that wait for a commit, and to run again */
 };
 
 /** Why a request's `run` is called. */
@@ -139,6 +143,15 @@ void stele_coordinator_release(struct stele_coordinator_request *request);
 /** From inside a step: adds a record. `value` is NULL for a tombstone. Errors: NO_MEMORY, TOO_LARGE. */
 STELE_MUST_CHECK enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, const uint8_t *key,
                                                        size_t key_bytes, const uint8_t *value, size_t value_bytes);
+/** The same in a transaction of that producer. The log's producer state must accept the epoch. */
+STELE_MUST_CHECK enum stele_err stele_coordinator_emit_in_txn(struct stele_coordinator *coordinator,
+                                                              int64_t producer_id, int16_t producer_epoch,
+                                                              const uint8_t *key, size_t key_bytes,
+                                                              const uint8_t *value, size_t value_bytes);
+/** The same for a marker, whose two epochs the log must accept. */
+STELE_MUST_CHECK enum stele_err stele_coordinator_emit_marker(struct stele_coordinator *coordinator,
+                                                              int64_t producer_id, int16_t producer_epoch,
+                                                              const struct stele_control *control);
 /** Ends a step of the active machine that the runtime did not call, for instance one for a peer's response. It appends
  * the step's records and reads the deadline again. An error makes it load the partition again. */
 void stele_coordinator_stepped(struct stele_coordinator *coordinator, enum stele_err err);

@@ -30,6 +30,20 @@ bool stele_internal_log_is_of(const struct stele_shard *shard, const struct stel
     return partition != NULL && strcmp(partition->topic, topic) == 0;
 }
 
+struct stele_producer_entry stele_internal_log_producer(const struct stele_shard *shard,
+                                                        const struct stele_partition_key *key, int64_t producer_id)
+{
+    const struct stele_partition *partition = stele_partition_find(shard, key);
+    if (partition != NULL && partition->state == STELE_PARTITION_OPEN)
+        return stele_producers_get(stele_log_producers(partition->log), producer_id);
+    return (struct stele_producer_entry){.producer_id = producer_id,
+                                         .producer_epoch = -1,
+                                         .last_sequence = -1,
+                                         .last_offset = -1,
+                                         .coordinator_epoch = -1,
+                                         .txn_first_offset = -1};
+}
+
 void stele_internal_log_hold(struct stele_shard *shard, const struct stele_partition_key *key, bool is_held)
 {
     struct stele_partition *partition = stele_partition_find(shard, key);

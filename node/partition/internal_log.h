@@ -4,6 +4,7 @@
 #define STELE_NODE_PARTITION_INTERNAL_LOG_H
 
 #include "node/core/shard.h"
+#include "storage/log/producer_state.h"
 
 struct stele_internal_log {
     int32_t leader_epoch; /* -1: this node does not lead the partition, and the other fields are zero */
@@ -20,6 +21,10 @@ struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard,
 /** Whether this shard has the partition, and its topic has that name. */
 bool stele_internal_log_is_of(const struct stele_shard *shard, const struct stele_partition_key *key,
                               const char *topic);
+
+/** As stele_producers_get. A log that is not open knows no producer. */
+struct stele_producer_entry stele_internal_log_producer(const struct stele_shard *shard,
+                                                        const struct stele_partition_key *key, int64_t producer_id);
 
 /** While a log is held, the cleaner replaces none of its segments. Does nothing if the partition is gone. */
 void stele_internal_log_hold(struct stele_shard *shard, const struct stele_partition_key *key, bool is_held);

@@ -1,5 +1,7 @@
 /* The coordinator runtime and the group handlers on one node with two data shards. */
 #include "coordinator/groups.h"
+#include "node/coordinator/group_markers.h"
+#include "node/core/txn_admission.h"
 #include "node/node_struct.h"
 #include "node/test/node_world.h"
 
@@ -662,16 +664,220 @@ static void test_lag_is_described_and_exported(void **state)
     end();
 }
 
+/* Offsets in a transaction, with a transaction coordinator that admits whatever the test says. */
+
+static struct {
+    struct stele_task task;
+    struct stele_txn_admission *admission;
+    enum stele_err err;
+    int64_t ticket_offset;
+    int count;
+} admitter;
+
+static struct stele_group_marker marker;
+
+static void admission_done(struct stele_task *task)
+{
+    (void)task;
+    admitter.admission->done(admitter.admission);
+}
+
+/* Each ticket is one higher than the last. */
+static void admit(struct stele_txn_admission *admission)
+{
+    admission->error.err = admitter.err;
+    admission->ticket = (struct stele_txn_ticket){1, admitter.ticket_offset++};
+    admitter.admission = admission;
+    admitter.count++;
+    admitter.task.run = admission_done;
+    admission->shard->env->ops->post(admission->shard->env, &admitter.task);
+}
+
+static void send_pending(int16_t epoch, int64_t ticket_offset, int64_t offset)
+{
+    const struct stele_commit_partition partition = {.topic = "t", .offset = offset, .leader_epoch = -1};
+    struct stele_request request = {.header.api = STELE_API_TXN_OFFSET_COMMIT,
+                                    .body.txn_offset_commit = {.transactional_id = "x",
+                                                               .producer_id = 7,
+                                                               .producer_epoch = epoch,
+                                                               .group_id = "g",
+                                                               .member_epoch = -1,
+                                                               .partitions = &partition,
+                                                               .partition_count = 1}};
+    world->node->context.shards[conn->shard].admit_transaction = admit;
+    admitter.ticket_offset = ticket_offset;
+    admitter.count = 0;
+    (void)node_conn_send(conn, &request, NULL, 0);
+}
+
+static enum stele_err pend(int16_t epoch, int64_t ticket_offset, int64_t offset)
+{
+    send_pending(epoch, ticket_offset, offset);
+    struct stele_txn_offset_commit_response response = take(conn).body.txn_offset_commit;
+    return response.err != STELE_OK ? response.err : response.results[0].err;
+}
+
+static void marked(struct stele_group_marker *done)
+{
+    done->done = NULL;
+}
+
+static void prepare_marker(int16_t epoch, int64_t ticket_offset, bool is_commit)
+{
+    marker = (struct stele_group_marker){.home = &world->node->context.shards[STELE_SHARD_DATA],
+                                         .key = {offsets_topic().topic_id, stele_group_partition("g", 3)},
+                                         .leader_epoch = -1,
+                                         .marker = {7, epoch, is_commit, .ticket = {1, ticket_offset}},
+                                         .done = marked};
+}
+
+static void submit_marker(void)
+{
+    world->poster = STELE_SHARD_DATA;
+    stele_group_marker_submit(&marker);
+}
+
+static enum stele_err mark(int16_t epoch, int64_t ticket_offset, bool is_commit)
+{
+    prepare_marker(epoch, ticket_offset, is_commit);
+    submit_marker();
+    node_world_run(world);
+    assert_true(marker.done == NULL);
+    return marker.err;
+}
+
+static struct node_conn *send_stable_fetch(int shard)
+{
+    struct node_conn *reader = node_world_greet(world, shard);
+    struct stele_request fetch = fetch_request("g");
+    fetch.body.offset_fetch.require_stable = true;
+    (void)node_conn_send(reader, &fetch, NULL, 0);
+    return reader;
+}
+
+static void test_a_stable_fetch_waits_for_the_committed_marker(void **state)
+{
+    (void)state;
+    for (int shard = STELE_SHARD_DATA; shard < STELE_SHARD_DATA + 2; shard++) {
+        begin(20);
+        assert_ok(commit("g", 1));
+        assert_ok(pend(0, 1, 5));
+        assert_int_equal(committed("g"), 1);
+        assert_int_equal(describe("g").offsets[0].offset, 1);
+        struct node_conn *reader = send_stable_fetch(shard);
+        node_world_pass(world, 450);
+        assert_false(has_response(reader));
+        node_world_pass(world, 100);
+        assert_true(take(reader).body.offset_fetch.offsets[0].is_unstable);
+
+        struct stele_request next = fetch_request("g");
+        reader = send_stable_fetch(shard);
+        assert_false(has_response(reader));
+        (void)node_conn_send(reader, &next, NULL, 0);
+        assert_true(take(reader).body.offset_fetch.offsets[0].is_unstable);
+
+        reader = send_stable_fetch(shard);
+        assert_false(has_response(reader));
+        prepare_marker(1, 2, true);
+        world->holds_jobs = true;
+        submit_marker();
+        node_world_pass(world, 1000);
+        assert_false(has_response(reader) || marker.done == NULL);
+        world->holds_jobs = false;
+        assert_int_equal(take(reader).body.offset_fetch.offsets[0].offset, 5);
+        assert_true(marker.done == NULL && marker.err == STELE_OK);
+        expect_no_reload();
+        end();
+    }
+}
+
+static void test_transactions_are_loaded_with_their_outcome_and_epochs(void **state)
+{
+    (void)state;
+    begin(21);
+    assert_ok(pend(0, 1, 5));
+    assert_ok(mark(1, 2, true));
+    assert_ok(pend(1, 3, 6));
+    assert_ok(mark(2, 4, false));
+    node_world_crash(world, SIM_DISK_ADVERSARIAL);
+    start();
+    assert_int_equal(pend(1, 9, 7), STELE_INVALID_PRODUCER_EPOCH);
+    assert_int_equal(mark(1, 9, true), STELE_INVALID_PRODUCER_EPOCH);
+    assert_ok(pend(2, 10, 8));
+    node_world_crash(world, SIM_DISK_ADVERSARIAL);
+    start();
+    assert_ok(mark(2, 4, false));
+    assert_int_equal(committed("g"), 5);
+    assert_ok(mark(3, 11, true));
+    assert_int_equal(committed("g"), 8);
+
+    assert_ok(pend(3, 12, 9));
+    assert_ok(pend(4, 13, 10));
+    assert_int_equal(world->traces[STELE_TRACE_TXN_HANGING_ABORTED], 1);
+    prepare_marker(5, 14, true);
+    marker.leader_epoch = 1000;
+    submit_marker();
+    node_world_run(world);
+    assert_int_equal(marker.err, STELE_UNKNOWN_LEADER_EPOCH);
+    assert_int_equal(committed("g"), 8);
+    assert_int_equal(world->traces[STELE_TRACE_COORDINATOR_FAILED], 0);
+    end();
+}
+
+static void test_an_outdated_or_failed_admission_is_retriable(void **state)
+{
+    (void)state;
+    begin(22);
+    assert_ok(mark(0, 10, false));
+    assert_int_equal(pend(0, 1, 5), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_ok(pend(0, 10, 5));
+    assert_int_equal(admitter.count, 2);
+    assert_int_equal(pend(-1, 20, 5), STELE_INVALID_REQUEST);
+    admitter.err = STELE_NOT_ENOUGH_REPLICAS;
+    assert_int_equal(pend(0, 20, 5), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    admitter.err = STELE_TRANSACTION_ABORTABLE;
+    assert_int_equal(pend(0, 20, 5), STELE_TRANSACTION_ABORTABLE);
+    admitter.err = STELE_OK;
+    end();
+}
+
+static void test_a_marker_uses_the_reserve_of_a_full_disk(void **state)
+{
+    (void)state;
+    begin(23);
+    assert_ok(pend(0, 1, 5));
+    prepare_marker(1, 2, true);
+    sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk));
+    sim_disk_break(world->disk, "*" OFFSETS "*", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+    submit_marker();
+    node_world_pass(world, 1000);
+    assert_true(marker.done != NULL);
+    sim_disk_mend(world->disk, "*" OFFSETS "*");
+    sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk) + 8192);
+    node_world_pass(world, 300);
+    assert_true(marker.done == NULL && marker.err == STELE_OK);
+    assert_int_equal(commit("g", 6), STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(committed("g"), 5);
+    expect_no_reload();
+    sim_disk_set_quota(world->disk, INT64_MAX / 2);
+    end();
+}
+
 static void send_traffic(void)
 {
     struct stele_request requests[] = {describe_request("h"), {.header.api = STELE_API_LIST_GROUPS}};
     struct node_conn *member = node_world_greet(world, STELE_SHARD_DATA + 1);
     struct node_conn *leaver = node_world_greet(world, STELE_SHARD_DATA + 1);
     assert_ok(commit("h", 1));
+    assert_ok(pend(0, 1, 5));
+    prepare_marker(0, 2, true);
+    (void)send_stable_fetch(STELE_SHARD_DATA + 1);
     (void)join(leaver, "b");
     send_heartbeat(member, "a", join(member, "a"), 3000);
     node_conn_drop(leaver);
+    submit_marker();
     send_commit("h", 2);
+    send_pending(1, 3, 6);
     for (size_t i = 0; i < STELE_ARRAY_LEN(requests); i++)
         (void)node_conn_send(conn, &requests[i], NULL, 0);
 }
@@ -738,6 +944,10 @@ int main(void)
         cmocka_unit_test(test_offsets_beyond_the_memory_limit_are_loaded_listed_and_deleted),
         cmocka_unit_test(test_many_groups_are_listed_in_slices),
         cmocka_unit_test(test_lag_is_described_and_exported),
+        cmocka_unit_test(test_a_stable_fetch_waits_for_the_committed_marker),
+        cmocka_unit_test(test_transactions_are_loaded_with_their_outcome_and_epochs),
+        cmocka_unit_test(test_an_outdated_or_failed_admission_is_retriable),
+        cmocka_unit_test(test_a_marker_uses_the_reserve_of_a_full_disk),
         cmocka_unit_test(test_stop_or_crash_at_any_step),
         cmocka_unit_test(test_every_allocation_may_fail),
     };
