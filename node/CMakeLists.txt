@@ -46,6 +46,7 @@ stele_module(node
         api/handle_update_level.c
         api/handle_users.c
         api/handle_voters.c
+        api/listing.c
         api/turn_call.c
         broker/broker.c
         broker/broker_rounds.c
@@ -72,6 +73,7 @@ stele_module(node
         controller/cordon.c
         controller/log_inquiry.c
         controller/node_watch.c
+        controller/producer_ids.c
         controller/replica_list.c
         controller/topic_make.c
         controller/topic_place.c
@@ -85,6 +87,12 @@ stele_module(node
         coordinator/loader.c
         coordinator/offset_lookup.c
         coordinator/runtime.c
+        coordinator/txn_admission_client.c
+        coordinator/txn_marker_delivery.c
+        coordinator/txn_marker_sender.c
+        coordinator/txn_request.c
+        coordinator/txn_service.c
+        coordinator/txn_spare_ids.c
         core/context.c
         core/fixed_configs.c
         core/internal_kinds.c

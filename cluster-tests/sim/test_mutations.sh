@@ -191,6 +191,9 @@ table='
 182 salvage           1    quick
 183 salvage           1    quick
 184 salvage           1    quick
+220 txn_service       1    quick
+221 txn_service       1    quick
+222 txn_service       1    quick
 245 partition_txn     1    quick
 246 partition_txn     1    quick
 247 partition_txn     1    quick
@@ -248,7 +251,7 @@ off() {
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
-    set_aside | rot) "$bin/${program}_guarded" "$guard" ;;
+    set_aside | rot | txn_service) "$bin/${program}_guarded" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
@@ -281,7 +284,7 @@ on() {
     node_node) "$bin/node_node_guarded" ;;
     partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
-    set_aside | rot) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
+    set_aside | rot | txn_service) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
     salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;

@@ -264,12 +264,6 @@ void stele_group_service_disconnected(struct stele_group_service *service, int64
 
 /* Start and stop. */
 
-static void leadership_changed(struct stele_shard *shard, const struct stele_partition_key *key)
-{
-    if (shard->groups != NULL)
-        stele_coordinators_leadership_changed(&shard->groups->coordinators, key);
-}
-
 static int32_t int_setting(const struct stele_shard *shard, const char *name)
 {
     return (int32_t)stele_settings_int(shard->node->settings, name);
@@ -319,7 +313,6 @@ enum stele_err stele_group_service_new(struct stele_shard *shard)
     stele_lag_monitor_init(&service->monitor, &service->coordinators, &service->lag,
                            int_setting(shard, "group.lag.interval.ms"));
     shard->groups = service;
-    shard->leadership_changed = leadership_changed;
     return STELE_OK;
 }
 

@@ -43,6 +43,13 @@ struct stele_scrub_limits {
     _Atomic int64_t interval_ms, initial_delay_ms;
 };
 
+/** The settings that the transaction coordinator applies. */
+struct stele_transaction_limits {
+    _Atomic int32_t timeout_max_ms, partitions_max;
+    _Atomic int64_t expiration_ms;
+    int16_t epoch_max;
+};
+
 /** Read from the settings once; constant afterwards, but for what is atomic. */
 struct stele_node_limits {
     uint32_t frame_bytes_max;
@@ -60,6 +67,7 @@ struct stele_node_limits {
     _Atomic int64_t move_bytes_per_s; /* replica.alter.log.dirs.io.max.bytes.per.second */
     struct stele_cleaner_limits cleaner;
     struct stele_scrub_limits scrub;
+    struct stele_transaction_limits transactions;
 };
 
 /** What shards tell each other of a log directory. */
@@ -160,6 +168,7 @@ struct stele_node_context {
     struct stele_quorum_loss quorum_loss; /* published by the leader search */
 
     struct stele_request_pressure requests;
+    _Atomic int64_t last_connection_order; /* counts the accepted connections of all shards */
 
     _Atomic int64_t move_due_us;  /* monotonic, when moves may copy the next bytes */
     _Atomic int64_t clean_due_us; /* monotonic, when the cleaner may read or write the next bytes */

@@ -216,6 +216,7 @@ static void take_data(struct stele_observation *observation, struct stele_shard 
         views->requests_open += STELE_CONTAINER_OF(at, struct stele_session, link)->call_count;
     stele_partitions_visit(shard, take_partition, observation);
     stele_observe__groups(observation, shard);
+    stele_observe__transactions(observation, shard);
     take_scrubber(views, shard);
     if (observation->with_slow)
         take_slow(observation, shard);

@@ -122,6 +122,7 @@ void stele_observe_answer(struct stele_server_call *call);
 void stele_observe__replica(struct stele_observation *observation, const struct stele_partition_status *partition);
 /** Of the consumer groups of a data shard; on that shard. */
 void stele_observe__groups(struct stele_observation *observation, const struct stele_shard *shard);
+void stele_observe__transactions(struct stele_observation *observation, const struct stele_shard *shard);
 /** Of the cluster and the metadata quorum; on the control shard. */
 void stele_observe__cluster(struct stele_observation *observation);
 

@@ -14,6 +14,7 @@ struct stele_internal_log stele_internal_log_of(const struct stele_shard *shard,
         return (struct stele_internal_log){.leader_epoch = -1};
     const struct stele_leader *leader = &partition->replica.leader;
     return (struct stele_internal_log){.leader_epoch = leader->leader_epoch,
+                                       .unclean_epoch = partition->replica.state.unclean_epoch,
                                        .start_offset = stele_log_start_offset(partition->log),
                                        .end_offset = stele_log_end_offset(partition->log),
                                        .gaps_below = stele_log_compaction(partition->log)->gaps_below,

@@ -196,7 +196,7 @@ enum stele_err stele_produce__abort_hanging(struct stele_partition *partition, i
 static void append_transactional(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     const int64_t producer_id = produce->validated.header.producer_id;
-    const enum stele_txn_step step = stele_txns_admit(partition, produce);
+    const enum stele_txn_verdict step = stele_txns_admit(partition, produce);
     enum stele_err err = step == STELE_TXN_REFUSE ? produce->error.err : STELE_OK;
     if (step == STELE_TXN_WAIT)
         return;

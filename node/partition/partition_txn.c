@@ -214,13 +214,13 @@ bool stele_txns_join(struct stele_partition *partition, struct stele_produce_op 
     return true;
 }
 
-static enum stele_txn_step refuse(struct stele_produce_op *produce, enum stele_err err, const char *text)
+static enum stele_txn_verdict refuse(struct stele_produce_op *produce, enum stele_err err, const char *text)
 {
     (void)stele_error_set(&produce->error, err, "%s", text);
     return STELE_TXN_REFUSE;
 }
 
-static enum stele_txn_step wait_for_admission(struct stele_partition *partition, struct stele_produce_op *produce)
+static enum stele_txn_verdict wait_for_admission(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     struct stele_mem *mem = partition->shard->env->mem;
     if (partition->shard->admit_transaction == NULL)
@@ -242,8 +242,8 @@ static enum stele_txn_step wait_for_admission(struct stele_partition *partition,
     return STELE_TXN_WAIT;
 }
 
-static enum stele_txn_step open_txn(struct stele_partition *partition, struct stele_produce_op *produce,
-                                    const struct stele_producer_entry *entry)
+static enum stele_txn_verdict open_txn(struct stele_partition *partition, struct stele_produce_op *produce,
+                                       const struct stele_producer_entry *entry)
 {
     const bool is_hanging = entry->txn_first_offset >= 0 && STELE_GUARD(248);
     /* In the second protocol each transaction starts at sequence 0, and an open one is never evicted. */
@@ -269,7 +269,7 @@ static bool is_duplicate(const struct stele_partition *partition, const struct s
            is_found;
 }
 
-enum stele_txn_step stele_txns_admit(struct stele_partition *partition, struct stele_produce_op *produce)
+enum stele_txn_verdict stele_txns_admit(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     const struct stele_batch_header *header = &produce->validated.header;
     if (header->producer_id < 0 || header->producer_epoch < 0)

@@ -28,7 +28,7 @@ struct stele_txns {
 /** True: the producer of this validated batch waits for an admission, and the batch now waits behind it. */
 bool stele_txns_join(struct stele_partition *partition, struct stele_produce_op *produce);
 
-enum stele_txn_step {
+enum stele_txn_verdict {
     STELE_TXN_APPEND,      /* the log decides */
     STELE_TXN_OPEN,        /* the same, then call stele_txns_settle */
     STELE_TXN_ABORT_FIRST, /* as OPEN, but a transaction of an older epoch is open and must be aborted before */
@@ -36,7 +36,7 @@ enum stele_txn_step {
     STELE_TXN_REFUSE       /* with `produce->error` */
 };
 /** What to do with a validated transactional batch that stele_txns_join did not take. */
-enum stele_txn_step stele_txns_admit(struct stele_partition *partition, struct stele_produce_op *produce);
+enum stele_txn_verdict stele_txns_admit(struct stele_partition *partition, struct stele_produce_op *produce);
 
 enum stele_marker_step {
     STELE_MARKER_APPEND,

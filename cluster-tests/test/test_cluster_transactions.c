@@ -1,0 +1,729 @@
+/* The transaction coordinator on three nodes: admissions, markers, held requests and failover. */
+#include "base/guard.h"
+#include "base/test/support.h"
+#include "cluster-tests/test/one_partition.h"
+#include "node/coordinator/txn_service.h"
+#include "node/metadata/metadata_view.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { PARTITIONS = 3, MS_US = 1000 };
+
+struct producer {
+    const char *id;
+    bool is_v1;
+    int64_t producer_id;
+    int32_t epoch;
+    int32_t sequences[PARTITIONS];
+    struct stele_produce_partition sent; /* of the produce under way */
+};
+
+static int32_t coordinator;
+static struct cluster_ask *last_ask; /* its response is valid until the next one is taken */
+static int64_t delay_traces;
+
+/* The cluster. */
+
+static int32_t node_after(int32_t node_id, int steps)
+{
+    return (node_id - 1 + steps) % CLUSTER_NODES + 1;
+}
+
+static const struct stele_response *take(struct cluster_ask *asked)
+{
+    if (last_ask != NULL)
+        cluster_ask_end(last_ask);
+    last_ask = asked;
+    while (!asked->is_done) /* its link has a timeout */
+        cluster_nodes_run(&cluster, 100);
+    return &asked->response;
+}
+
+static const struct stele_response *call(int32_t node_id, const struct stele_request *request)
+{
+    const struct stele_response *response = take(cluster_nodes_send(&cluster, node_id, request));
+    assert_ok(last_ask->err);
+    return response;
+}
+
+/* STELE_NO_NODE: there is no controller, or no leader that runs. */
+static int32_t leader_of(const char *name, int32_t number)
+{
+    const int32_t node_id = cluster_nodes_leader(&cluster);
+    const struct stele_image_topic *topic =
+        node_id > 0 ? stele_image_topic_named(&cluster_nodes_control(&cluster, node_id)->mlog.image, name) : NULL;
+    const int32_t leader_id = topic != NULL ? topic->partitions[number].state.leader_id : STELE_NO_NODE;
+    return leader_id > 0 && cluster_nodes_control(&cluster, leader_id) != NULL ? leader_id : STELE_NO_NODE;
+}
+
+static const struct stele_describe_transaction_response *describe(const char *id)
+{
+    return &call(coordinator, &(struct stele_request){.header.api = STELE_API_DESCRIBE_TRANSACTION,
+                                                      .body.describe_transaction.transactional_id = id})
+                ->body.describe_transaction;
+}
+
+static bool has_coordinator(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    coordinator = leader_of(STELE_TXN_TOPIC_NAME, 0);
+    return coordinator != STELE_NO_NODE && describe("nobody")->err == STELE_TRANSACTIONAL_ID_NOT_FOUND;
+}
+
+/* last_stable_offset is -1 after an error. */
+static struct stele_fetch_result read_committed(int32_t number)
+{
+    const struct stele_fetch_partition part = {.topic_id = topic_id,
+                                               .partition = number,
+                                               .max_bytes = 1 << 20,
+                                               .current_leader_epoch = -1,
+                                               .last_fetched_epoch = -1,
+                                               .doubted_offset = -1};
+    const struct stele_request request = {.header.api = STELE_API_FETCH,
+                                          .body.fetch = {.replica_id = -1,
+                                                         .max_bytes = 1 << 20,
+                                                         .isolation = STELE_READ_COMMITTED,
+                                                         .partitions = &part,
+                                                         .partition_count = 1}};
+    const int32_t leader_id = leader_of("t", number);
+    struct stele_fetch_result result = {.err = STELE_LEADER_NOT_AVAILABLE};
+    if (leader_id != STELE_NO_NODE)
+        result = call(leader_id, &request)->body.fetch.results[0];
+    if (result.err != STELE_OK)
+        result.last_stable_offset = -1;
+    return result;
+}
+
+static bool is_stable(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    for (int32_t number = 0; number < PARTITIONS; number++) {
+        const struct stele_fetch_result result = read_committed(number);
+        if (result.err != STELE_OK || result.last_stable_offset != result.high_watermark)
+            return false;
+    }
+    return true;
+}
+
+/* `end_offset` counts records and markers. */
+static void expect_log(int32_t number, int64_t end_offset, size_t aborted_count)
+{
+    cluster_nodes_until(&cluster, is_stable, "no transaction is open");
+    const struct stele_fetch_result result = read_committed(number);
+    assert_int_equal(result.last_stable_offset, end_offset);
+    assert_int_equal(result.aborted_count, aborted_count);
+}
+
+/* Partition 0 is led by the coordinator's node, and each further one by the next node. */
+static void create_topic(size_t replica_count)
+{
+    int32_t ids[PARTITIONS][CLUSTER_NODES];
+    struct stele_assigned_partition assigned[PARTITIONS];
+    for (int i = 0; i < PARTITIONS; i++) {
+        for (int k = 0; k < CLUSTER_NODES; k++)
+            ids[i][k] = node_after(coordinator, i + k);
+        assigned[i] =
+            (struct stele_assigned_partition){.partition = i, .replicas = ids[i], .replica_count = replica_count};
+    }
+    const struct stele_create_topic_response *response =
+        &call(coordinator, &(struct stele_request){.header.api = STELE_API_CREATE_TOPIC,
+                                                   .body.create_topic = {.name = "t",
+                                                                         .partition_count = PARTITIONS,
+                                                                         .replication_factor = -1,
+                                                                         .timeout_ms = 10000,
+                                                                         .assignments = assigned,
+                                                                         .assignment_count = PARTITIONS}})
+             ->body.create_topic;
+    assert_ok(response->err);
+    topic_id = response->topic_id;
+    cluster_nodes_until(&cluster, is_stable, "the partitions are led");
+}
+
+static void count_trace(struct sim_server *server, const struct stele_trace_event *event)
+{
+    (void)server;
+    delay_traces += event->kind == STELE_TRACE_TXN_MARKERS_DELAYED;
+}
+
+static void begin_cluster(uint64_t seed, size_t replica_count)
+{
+    last_ask = NULL;
+    begin_nodes(seed, "transaction.state.log.num.partitions", "1");
+    cluster_nodes_set(&cluster, "offsets.topic.num.partitions", "1");
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, all_registered, "all are registered");
+    (void)call(cluster_nodes_leader(&cluster),
+               &(struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                       .body.find_coordinator = {.group_id = "", .transactional_id = "a"}});
+    cluster_nodes_until(&cluster, has_coordinator, "there is a coordinator");
+    create_topic(replica_count);
+}
+
+static void fail_over(void)
+{
+    kill_node(coordinator, SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, has_coordinator, "another node coordinates");
+}
+
+static bool is_in_sync(struct cluster_nodes *nodes)
+{
+    if (!all_registered(nodes))
+        return false;
+    const struct stele_image *image = &cluster_nodes_control(nodes, cluster_nodes_leader(nodes))->mlog.image;
+    bool is_full = stele_image_topic_named(image, STELE_TXN_TOPIC_NAME)->partitions[0].state.isr.count == CLUSTER_NODES;
+    for (int i = 0; i < PARTITIONS; i++) {
+        const struct stele_partition_state *state = &stele_image_topic_named(image, "t")->partitions[i].state;
+        is_full = is_full && state->isr.count == state->replicas.count;
+    }
+    return is_full;
+}
+
+static void restart_nodes(void)
+{
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_in_sync, "all replicas are in sync");
+    cluster_nodes_until(&cluster, has_coordinator, "there is a coordinator");
+}
+
+/* Delays the next request, and the next response, of one API. */
+static struct delay {
+    enum stele_api api;
+    int64_t us;
+    int count; /* that are left */
+} delays[2];
+
+static void delay_message(void *arg, const struct sim_net_sent *sent)
+{
+    struct stele_arena arena;
+    struct stele_request request;
+    struct stele_response response;
+    (void)arg;
+    stele_arena_init(&arena, &cluster.process.mem, STELE_MEM_CLIENT, 0);
+    assert_ok(sent->is_answer ? stele_response_decode(&arena, sent->message, sent->bytes, &response)
+                              : stele_request_decode(&arena, sent->message, sent->bytes, &request));
+    const enum stele_api api = sent->is_answer ? response.header.api : request.header.api;
+    stele_arena_deinit(&arena);
+    struct delay *delay = &delays[sent->is_answer];
+    if (delay->count > 0 && delay->api == api) {
+        delay->count--;
+        assert_true(sim_net_hold(&cluster.world, sent->connection, sent->from, delay->us));
+    }
+}
+
+static void delay_next(enum stele_api api, bool is_response, int64_t ms)
+{
+    delays[is_response] = (struct delay){.api = api, .us = ms * MS_US, .count = 1};
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = delay_message});
+}
+
+static bool are_delayed(struct cluster_nodes *nodes)
+{
+    (void)nodes;
+    return delays[0].count == 0 && delays[1].count == 0;
+}
+
+/* A producer. */
+
+static enum stele_err init_with(struct producer *producer, int32_t timeout_ms)
+{
+    const struct stele_init_transactions_response *response =
+        &call(coordinator, &(struct stele_request){.header.api = STELE_API_INIT_TRANSACTIONS,
+                                                   .body.init_transactions = {.transactional_id = producer->id,
+                                                                              .transaction_timeout_ms = timeout_ms,
+                                                                              .producer_id = -1,
+                                                                              .producer_epoch = -1}})
+             ->body.init_transactions;
+    producer->producer_id = response->producer_id;
+    producer->epoch = response->producer_epoch;
+    return response->err;
+}
+
+static struct producer producer_of(const char *id, bool is_v1)
+{
+    struct producer producer = {.id = id, .is_v1 = is_v1};
+    assert_ok(init_with(&producer, 60000));
+    return producer;
+}
+
+static enum stele_err add_named(const struct producer *producer, const char *topic, int32_t number,
+                                const char *group_id)
+{
+    const struct stele_group_partition part = {.topic = topic, .partition = number};
+    return call(coordinator,
+                &(struct stele_request){.header.api = STELE_API_ADD_PARTITIONS_TO_TXN,
+                                        .body.add_partitions_to_txn = {.transactional_id = producer->id,
+                                                                       .producer_id = producer->producer_id,
+                                                                       .producer_epoch = producer->epoch,
+                                                                       .partitions = &part,
+                                                                       .partition_count = topic != NULL,
+                                                                       .group_id = group_id}})
+        ->body.add_partitions_to_txn.err;
+}
+
+static struct cluster_ask *send_record(struct producer *producer, int32_t number)
+{
+    const struct stele_batch_options options = {.codec_level = STELE_CODEC_LEVEL_DEFAULT,
+                                                .partition_leader_epoch = -1,
+                                                .attributes = STELE_BATCH_TRANSACTIONAL,
+                                                .producer_id = producer->producer_id,
+                                                .producer_epoch = (int16_t)producer->epoch,
+                                                .base_sequence = producer->sequences[number]};
+    struct stele_batch_builder *builder = stele_batch_builder_new(&cluster.process.mem, &options);
+    struct stele_buf *batch = NULL;
+    assert_non_null(builder);
+    assert_ok(stele_batch_builder_add(
+        builder,
+        &(struct stele_record_in){.timestamp = stele_env_wall_ms(&cluster.env.env), .value = "v", .value_bytes = 1}));
+    assert_ok(stele_batch_builder_finish(builder, &batch));
+    stele_batch_builder_free(builder);
+    producer->sent = (struct stele_produce_partition){
+        .topic_id = topic_id, .partition = number, .records_bytes = (uint32_t)batch->count};
+    struct cluster_ask *asked =
+        cluster_nodes_send(&cluster, leader_of("t", number),
+                           &(struct stele_request){.header.api = STELE_API_PRODUCE,
+                                                   .body.produce = {.acks = -1,
+                                                                    .timeout_ms = 10000,
+                                                                    .partitions = &producer->sent,
+                                                                    .partition_count = 1,
+                                                                    .transactional_id = producer->id,
+                                                                    .is_txn_v1 = producer->is_v1}});
+    asked->records = batch;
+    return asked;
+}
+
+static enum stele_err take_record(struct producer *producer, struct cluster_ask *asked)
+{
+    const struct stele_response *response = take(asked);
+    const enum stele_err err = asked->err != STELE_OK ? asked->err : response->body.produce.results[0].err;
+    producer->sequences[producer->sent.partition] += err == STELE_OK;
+    return err;
+}
+
+static void write_to(struct producer *producer, int32_t number)
+{
+    if (producer->is_v1)
+        assert_ok(add_named(producer, "t", number, NULL));
+    assert_ok(take_record(producer, send_record(producer, number)));
+}
+
+static void write_all(struct producer *producer)
+{
+    for (int32_t number = 0; number < PARTITIONS; number++)
+        write_to(producer, number);
+}
+
+static struct cluster_ask *send_end(const struct producer *producer, bool is_commit, int32_t visible_wait_ms)
+{
+    return cluster_nodes_send(&cluster, coordinator,
+                              &(struct stele_request){.header.api = STELE_API_END_TXN,
+                                                      .body.end_txn = {.transactional_id = producer->id,
+                                                                       .producer_id = producer->producer_id,
+                                                                       .producer_epoch = producer->epoch,
+                                                                       .is_commit = is_commit,
+                                                                       .is_txn_v1 = producer->is_v1,
+                                                                       .visible_wait_ms = visible_wait_ms}});
+}
+
+static enum stele_err take_end(struct producer *producer, struct cluster_ask *asked)
+{
+    const struct stele_end_txn_response *response = &take(asked)->body.end_txn;
+    const enum stele_err err = asked->err != STELE_OK ? asked->err : response->err;
+    if (err == STELE_OK && !producer->is_v1) {
+        producer->producer_id = response->producer_id;
+        producer->epoch = response->producer_epoch;
+        memset(producer->sequences, 0, sizeof(producer->sequences));
+    }
+    return err;
+}
+
+static enum stele_err end_txn(struct producer *producer, bool is_commit)
+{
+    return take_end(producer, send_end(producer, is_commit, 0));
+}
+
+/* The tests. */
+
+/* No request is retried, although each transaction begins while the markers of the last are under way. */
+static void test_commit_and_abort(void **state)
+{
+    (void)state;
+    for (int is_v1 = 0; is_v1 <= 1; is_v1++) {
+        begin_cluster(1 + (uint64_t)is_v1, 3);
+        struct producer producer = producer_of("a", is_v1);
+        for (int round = 0; round < 4; round++) {
+            write_all(&producer);
+            assert_int_equal(read_committed(1).last_stable_offset, 2 * round);
+            assert_int_equal(metric(coordinator, "stele_transactions_open"), 1);
+            delay_next(STELE_API_TXN_MARKERS, false, 100);
+            assert_ok(end_txn(&producer, round != 2));
+        }
+        for (int32_t number = 0; number < PARTITIONS; number++)
+            expect_log(number, 8, 1);
+
+        write_all(&producer);
+        delay_next(STELE_API_TXN_MARKERS, false, 100);
+        assert_ok(take_end(&producer, send_end(&producer, true, 5000)));
+        assert_true(last_ask->response.body.end_txn.is_visible);
+        assert_true(is_stable(&cluster));
+        assert_int_equal(metric(coordinator, "stele_transactions_committed_total"), 4);
+        assert_int_equal(metric(coordinator, "stele_transactions_aborted_total"), 1);
+        assert_int_equal(metric(coordinator, "stele_transaction_marker_retries_total"), 0);
+        assert_int_equal(metric(coordinator, "stele_transactions_open"), 0);
+        end();
+    }
+}
+
+static void test_new_ids_need_no_retry(void **state)
+{
+    enum { IDS = 150 };
+    int64_t last_id = -1;
+    (void)state;
+    begin_cluster(3, 3);
+    for (int i = 0; i < IDS; i++) {
+        char id[16];
+        (void)snprintf(id, sizeof(id), "id-%d", i);
+        const struct producer producer = producer_of(id, false);
+        assert_int_equal(producer.epoch, 0);
+        assert_true(producer.producer_id > last_id);
+        last_id = producer.producer_id;
+    }
+    assert_int_equal(metric(coordinator, "stele_transactional_ids"), IDS);
+    struct stele_request list = {.header.api = STELE_API_LIST_TRANSACTIONS,
+                                 .body.list_transactions = {.min_duration_ms = -1, .pattern = "id-1."}};
+    const struct stele_list_transactions_response *listed = &call(coordinator, &list)->body.list_transactions;
+    assert_int_equal(listed->transaction_count, 10);
+    assert_int_equal(listed->partition_count, 1);
+    listed = &call(node_after(coordinator, 1), &list)->body.list_transactions;
+    assert_int_equal(listed->partition_count, 0);
+    assert_int_equal(listed->total_partitions, 1);
+    list.body.list_transactions.pattern = "(";
+    assert_int_equal(call(coordinator, &list)->body.list_transactions.err, STELE_INVALID_REGULAR_EXPRESSION);
+
+    struct producer slow = {.id = "slow"};
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.max.timeout.ms", "1000"));
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_int_equal(init_with(&slow, 1001), STELE_INVALID_TRANSACTION_TIMEOUT);
+    end();
+}
+
+static void test_a_refused_commit_is_never_visible(void **state)
+{
+    (void)state;
+    begin_cluster(4, 3);
+    struct producer first = producer_of("a", true);
+    assert_int_equal(take_record(&first, send_record(&first, 1)), STELE_TRANSACTION_ABORTABLE); /* it was not added */
+    assert_int_equal(add_named(&first, STELE_TXN_TOPIC_NAME, 0, NULL), STELE_OPERATION_NOT_ATTEMPTED);
+    write_to(&first, 1);
+    struct producer second = {.id = "a"};
+    assert_ok(init_with(&second, 500));
+    assert_int_equal(take_record(&first, send_record(&first, 2)), STELE_INVALID_PRODUCER_EPOCH);
+    assert_int_equal(end_txn(&first, true), STELE_PRODUCER_FENCED);
+    expect_log(1, 2, 1);
+
+    write_to(&second, 1);
+    expect_log(1, 4, 2);
+    assert_int_not_equal(end_txn(&second, true), STELE_OK);
+    assert_int_equal(metric(coordinator, "stele_transactions_timed_out_total"), 1);
+    end();
+}
+
+static void test_a_group_is_added_before_its_topic_exists(void **state)
+{
+    (void)state;
+    begin_cluster(5, 3);
+    struct producer producer = producer_of("a", true);
+    assert_ok(add_named(&producer, NULL, 0, "g"));
+    assert_string_equal(describe("a")->topics[0].topic, STELE_OFFSETS_TOPIC_NAME);
+    assert_ok(take_end(&producer, send_end(&producer, true, 5000)));
+    assert_true(last_ask->response.body.end_txn.is_visible);
+    end();
+}
+
+static void test_a_leaderless_partition_delays_only_its_transaction(void **state)
+{
+    (void)state;
+    begin_cluster(6, 1);
+    struct producer stuck = producer_of("a", false), old = producer_of("b", true), other = producer_of("c", false);
+    write_to(&stuck, 2);
+    write_to(&old, 2);
+    delay_traces = 0;
+    cluster.nodes[coordinator - 1].traced = count_trace;
+    kill_node(node_after(coordinator, 2), SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 2 * (int64_t)SECOND_US);
+    assert_ok(take_end(&stuck, send_end(&stuck, true, 100)));
+    assert_false(last_ask->response.body.end_txn.is_visible);
+    assert_ok(end_txn(&old, true));
+
+    /* Both admissions take the same connection. */
+    struct cluster_ask *held = send_record(&stuck, 1);
+    cluster_nodes_run(&cluster, 50 * (int64_t)MS_US);
+    const int64_t began_us = cluster.world.now_us;
+    write_to(&other, 1);
+    assert_ok(end_txn(&other, true));
+    assert_true(cluster.world.now_us - began_us < SECOND_US / 2);
+    assert_int_equal(take_record(&stuck, held), STELE_NOT_ENOUGH_REPLICAS);
+
+    assert_int_equal(add_named(&old, "t", 0, NULL), STELE_CONCURRENT_TRANSACTIONS);
+    assert_int_equal(init_with(&old, 60000), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US);
+    assert_int_equal(describe("a")->state, STELE_TXN_PREPARE_COMMIT);
+    assert_int_equal(delay_traces, 2);
+    restart_nodes();
+    expect_log(2, 4, 0);
+    write_to(&stuck, 1);
+    end();
+}
+
+static void test_adds_survive_the_coordinator(void **state)
+{
+    (void)state;
+    for (int is_v1 = 0; is_v1 <= 1; is_v1++) {
+        begin_cluster(7 + (uint64_t)is_v1, 3);
+        struct producer producer = producer_of("a", is_v1);
+        for (int32_t number = 0; number < PARTITIONS; number++) {
+            write_to(&producer, number);
+            fail_over();
+            restart_nodes();
+        }
+        assert_ok(end_txn(&producer, true));
+        for (int32_t number = 0; number < PARTITIONS; number++)
+            expect_log(number, 2, 0);
+        end();
+    }
+}
+
+/* The leader waits for the next coordinator, so the producer sees no error. */
+static void test_an_admission_follows_the_coordinator(void **state)
+{
+    (void)state;
+    begin_cluster(9, 3);
+    struct producer producer = producer_of("a", false);
+    struct cluster_ask *asked = send_record(&producer, 1);
+    const int64_t killed_us = cluster.world.now_us;
+    kill_node(coordinator, SIM_DEATH_KILL);
+    assert_ok(take_record(&producer, asked));
+    cluster_nodes_until(&cluster, has_coordinator, "another node coordinates");
+    assert_ok(take_end(&producer, send_end(&producer, true, 5000)));
+    assert_true(cluster.world.now_us - killed_us < SECOND_US);
+    expect_log(1, 2, 0);
+    end();
+}
+
+/* From before the decision until after Complete. */
+static void test_a_node_ends_during_a_commit(void **state)
+{
+    (void)state;
+    begin_cluster(10, 3);
+    struct producer producers[] = {producer_of("a", false), producer_of("b", true)};
+    for (int round = 0; round < 12; round++) {
+        struct producer *producer = &producers[round % 2];
+        write_all(producer);
+        struct cluster_ask *asked = send_end(producer, round % 4 != 1, 1000);
+        cluster_nodes_run(&cluster, 800 + 400 * (int64_t)round);
+        struct sim_server *victim = &cluster.nodes[node_after(coordinator, round % 3 == 2) - 1];
+        if (round % 5 == 4)
+            sim_server_stop(victim);
+        else
+            sim_server_die(victim, SIM_DEATH_KILL);
+        while (victim->state != SIM_SERVER_DOWN)
+            cluster_nodes_run(&cluster, MS_US);
+        cluster_ask_end(asked);
+        cluster_nodes_until(&cluster, has_coordinator, "there is a coordinator");
+        assert_ok(end_txn(producer, round % 4 != 1));
+        cluster_nodes_until(&cluster, is_stable, "no transaction is open");
+        for (int32_t number = 0; number < PARTITIONS; number++) { /* a new coordinator may repeat a marker */
+            const struct stele_fetch_result result = read_committed(number);
+            assert_in_range(result.last_stable_offset, 2 * (round + 1), 3 * (round + 1));
+            assert_int_equal(result.aborted_count, (round + 3) / 4);
+        }
+        restart_nodes();
+    }
+    end();
+}
+
+static void test_a_lost_marker_response_adds_no_marker(void **state)
+{
+    (void)state;
+    begin_cluster(11, 3);
+    struct producer producer = producer_of("a", true);
+    write_to(&producer, 1);
+    delay_next(STELE_API_TXN_MARKERS, true, 60000);
+    assert_ok(take_end(&producer, send_end(&producer, true, 10000)));
+    assert_true(last_ask->response.body.end_txn.is_visible);
+    assert_int_equal(metric(coordinator, "stele_transaction_marker_retries_total"), 1);
+    expect_log(1, 2, 0);
+    end();
+}
+
+static void test_only_the_newest_copy_of_a_marker_counts(void **state)
+{
+    (void)state;
+    begin_cluster(12, 3);
+    struct producer producer = producer_of("a", true);
+    write_to(&producer, 1);
+    delay_next(STELE_API_TXN_MARKERS, true, 1500);
+    assert_ok(end_txn(&producer, true));
+    cluster_nodes_until(&cluster, are_delayed, "the first leader has responded");
+    delay_next(STELE_API_TXN_MARKERS, false, 3000);
+    kill_node(leader_of("t", 1), SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 2500 * (int64_t)MS_US);
+    assert_true(are_delayed(&cluster));
+    assert_int_equal(describe("a")->state, STELE_TXN_PREPARE_COMMIT);
+    cluster_nodes_run(&cluster, 2 * (int64_t)SECOND_US);
+    assert_int_equal(describe("a")->state, STELE_TXN_COMPLETE_COMMIT);
+    expect_log(1, 2, 0);
+    end();
+}
+
+static void test_a_topic_that_is_created_again_gets_no_marker(void **state)
+{
+    (void)state;
+    begin_cluster(13, 3);
+    struct producer producer = producer_of("a", false);
+    write_all(&producer);
+    assert_ok(call(coordinator, &(struct stele_request){.header.api = STELE_API_DELETE_TOPIC,
+                                                        .body.delete_topic = {.name = "t", .timeout_ms = 10000}})
+                  ->body.delete_topic.err);
+    create_topic(3);
+    assert_ok(take_end(&producer, send_end(&producer, true, 5000)));
+    assert_true(last_ask->response.body.end_txn.is_visible);
+    for (int32_t number = 0; number < PARTITIONS; number++)
+        expect_log(number, 0, 0);
+    end();
+}
+
+static int finished_count;
+
+static void count_finished(struct stele_coordinator *at, const struct stele_txn_decision *decision)
+{
+    (void)at;
+    (void)decision;
+    finished_count++;
+}
+
+/* As after a failover to a node that has not applied the topic's creation yet. */
+static void test_a_topic_is_not_deleted_by_older_metadata(void **state)
+{
+    struct stele_marker_sender sender;
+    (void)state;
+    begin_cluster(14, 3);
+    struct sim_server *server = &cluster.nodes[coordinator - 1];
+    struct stele_shard *shard = &server->node->context.shards[STELE_SHARD_DATA];
+    while (shard->transactions->coordinators.table == NULL)
+        shard++;
+    const struct stele_txn_member member = {.topic_id.bytes = {1, 2, 3}, .topic = "unknown"};
+    const struct stele_txn_decision decision = {.transactional_id = "a",
+                                                .partitions = &member,
+                                                .partition_count = 1,
+                                                .topics_version = stele_shard_view(shard)->offset + 1};
+    finished_count = 0;
+    cluster.world.running = &server->envs[shard->index];
+    stele_marker_sender_init(&sender, shard, count_finished);
+    assert_ok(stele_marker_sender_add(&sender, shard->transactions->coordinators.table, &decision));
+    cluster.world.running = NULL;
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_int_equal(finished_count, 0);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "retention.ms", "100000"));
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_int_equal(finished_count, 1);
+    stele_marker_sender_deinit(&sender);
+    end();
+}
+
+static void test_a_delayed_end_does_not_end_the_next_transaction(void **state)
+{
+    (void)state;
+    begin_cluster(15, 3);
+    struct producer producer = producer_of("a", true);
+    write_to(&producer, 1);
+    delay_next(STELE_API_END_TXN, false, 500);
+    struct cluster_ask *delayed = send_end(&producer, true, 0);
+    cluster_nodes_until(&cluster, are_delayed, "the first EndTxn is sent");
+    assert_ok(end_txn(&producer, true));
+    write_to(&producer, 1);
+    assert_int_equal(take_end(&producer, delayed), STELE_CLOSED);
+    assert_int_equal(describe("a")->state, STELE_TXN_ONGOING);
+    assert_ok(end_txn(&producer, false));
+    expect_log(1, 4, 1);
+    end();
+}
+
+static void test_a_deposed_coordinator_sends_no_fatal_error(void **state)
+{
+    (void)state;
+    begin_cluster(16, 3);
+    struct producer producer = producer_of("a", false);
+    const int32_t deposed = coordinator;
+    cut(deposed, node_after(deposed, 1), true);
+    cut(deposed, node_after(deposed, 2), true);
+    cluster_nodes_run(&cluster, 15 * (int64_t)SECOND_US);
+    cluster_nodes_until(&cluster, has_coordinator, "another node coordinates");
+    const int32_t successor = coordinator;
+    assert_int_not_equal(successor, deposed);
+    assert_ok(init_with(&producer, 60000));
+    write_to(&producer, 1);
+
+    coordinator = deposed;
+    const enum stele_err err = end_txn(&producer, true);
+    assert_true(err == STELE_COORDINATOR_NOT_AVAILABLE || err == STELE_NOT_COORDINATOR);
+    coordinator = successor;
+    assert_ok(end_txn(&producer, true));
+    cut(deposed, node_after(deposed, 1), false);
+    cut(deposed, node_after(deposed, 2), false);
+    expect_log(1, 2, 0);
+    end();
+}
+
+static void test_an_operator_aborts_an_open_transaction(void **state)
+{
+    (void)state;
+    begin_cluster(17, 3);
+    struct producer producer = producer_of("a", false);
+    write_to(&producer, 1);
+    struct stele_request request = {.header.api = STELE_API_ABORT_HANGING_TXN,
+                                    .body.abort_hanging_txn = {.topic_id = topic_id,
+                                                               .partition = 1,
+                                                               .producer_id = producer.producer_id,
+                                                               .producer_epoch = 70000,
+                                                               .coordinator_epoch = -1,
+                                                               .txn_first_offset = 1}};
+    const int32_t leader_id = leader_of("t", 1);
+    assert_int_equal(call(leader_id, &request)->body.abort_hanging_txn.err, STELE_INVALID_REQUEST);
+    request.body.abort_hanging_txn.producer_epoch = producer.epoch;
+    assert_int_equal(call(leader_id, &request)->body.abort_hanging_txn.err, STELE_INVALID_TXN_STATE);
+    request.body.abort_hanging_txn.txn_first_offset = 0;
+    assert_int_equal(call(coordinator, &request)->body.abort_hanging_txn.err, STELE_NOT_LEADER_OR_FOLLOWER);
+    assert_ok(call(leader_id, &request)->body.abort_hanging_txn.err);
+    expect_log(1, 2, 1);
+    end();
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_topic_is_not_deleted_by_older_metadata),
+        cmocka_unit_test(test_only_the_newest_copy_of_a_marker_counts),
+        cmocka_unit_test(test_a_leaderless_partition_delays_only_its_transaction),
+        cmocka_unit_test(test_commit_and_abort),
+        cmocka_unit_test(test_new_ids_need_no_retry),
+        cmocka_unit_test(test_a_refused_commit_is_never_visible),
+        cmocka_unit_test(test_a_group_is_added_before_its_topic_exists),
+        cmocka_unit_test(test_adds_survive_the_coordinator),
+        cmocka_unit_test(test_an_admission_follows_the_coordinator),
+        cmocka_unit_test(test_a_node_ends_during_a_commit),
+        cmocka_unit_test(test_a_lost_marker_response_adds_no_marker),
+        cmocka_unit_test(test_a_topic_that_is_created_again_gets_no_marker),
+        cmocka_unit_test(test_a_delayed_end_does_not_end_the_next_transaction),
+        cmocka_unit_test(test_a_deposed_coordinator_sends_no_fatal_error),
+        cmocka_unit_test(test_an_operator_aborts_an_open_transaction),
+    };
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
