@@ -1,9 +1,10 @@
-/* The transaction coordinator on three nodes: admissions, markers, held requests and failover. */
+/* The transaction coordinator on three nodes and on one: admissions, markers, held requests and failover. */
 #include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 #include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
+#include "node/test/node_world.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -700,6 +701,115 @@ static void test_an_operator_aborts_an_open_transaction(void **state)
     end();
 }
 
+static void test_a_fenced_marker_reloads_the_coordinator_once(void **state)
+{
+    (void)state;
+    begin_cluster(18, 3);
+    struct producer producer = producer_of("a", true);
+    write_to(&producer, 1);
+    const struct stele_marker_partition part = {.topic_id = topic_id, .partition = 1, .leader_epoch = -1};
+    struct stele_request request = {.header.api = STELE_API_TXN_MARKERS,
+                                    .body.txn_markers = {.producer_id = producer.producer_id,
+                                                         .producer_epoch = producer.epoch,
+                                                         .coordinator_epoch = 100,
+                                                         .timeout_ms = 1000,
+                                                         .partitions = &part,
+                                                         .partition_count = 1}};
+    assert_ok(call(leader_of("t", 1), &request)->body.txn_markers.results[0].err);
+    const int64_t loads = metric(coordinator, "stele_coordinator_loads_total");
+    assert_ok(end_txn(&producer, false));
+    cluster_nodes_run(&cluster, 2 * (int64_t)SECOND_US);
+    assert_int_equal(metric(coordinator, "stele_coordinator_loads_total"), loads + 1);
+    assert_int_equal(describe("a")->state, STELE_TXN_PREPARE_ABORT);
+    (void)producer_of("b", false);
+
+    request.body.txn_markers.partition_count = 0;
+    (void)take(cluster_nodes_send(&cluster, coordinator, &request));
+    assert_int_equal(last_ask->err, STELE_CLOSED);
+    end();
+}
+
+/* One node, whose tasks run one at a time. */
+
+/* False: `steps` have run out before the response came. */
+static bool exchange(struct node_conn *conn, struct stele_request request, struct stele_buf *batch, int *steps,
+                     struct node_answer *out)
+{
+    (void)node_conn_send(conn, &request, batch != NULL ? batch->bytes : NULL, batch != NULL ? batch->count : 0);
+    stele_buf_unref(batch);
+    while (!node_conn_poll(conn, out)) {
+        if ((*steps)-- <= 0)
+            return false;
+        assert_true(node_world_step(conn->world));
+    }
+    return true;
+}
+
+static bool commit_within(struct node_conn *conn, const struct stele_uuid *id, int steps)
+{
+    struct node_answer answer;
+    struct stele_request init = {
+        .header.api = STELE_API_INIT_TRANSACTIONS,
+        .body.init_transactions = {
+            .transactional_id = "b", .transaction_timeout_ms = 60000, .producer_id = -1, .producer_epoch = -1}};
+    if (!exchange(conn, init, NULL, &steps, &answer))
+        return false;
+    init.body.init_transactions.transactional_id = "a"; /* the world's batches need a producer id above 0 */
+    if (!exchange(conn, init, NULL, &steps, &answer))
+        return false;
+    assert_ok(answer.response.body.init_transactions.err);
+    const int64_t producer_id = answer.response.body.init_transactions.producer_id;
+    struct stele_buf *batch = node_world_batch(
+        conn->world,
+        &(struct node_shape){.count = 1, .value_bytes = 16, .producer_id = producer_id, .is_transactional = true}, 1);
+    const struct stele_produce_partition part = {.topic_id = *id, .records_bytes = (uint32_t)batch->count};
+    const struct stele_request produce = {
+        .header.api = STELE_API_PRODUCE,
+        .body.produce = {
+            .acks = -1, .timeout_ms = 1000, .partitions = &part, .partition_count = 1, .transactional_id = "a"}};
+    if (!exchange(conn, produce, batch, &steps, &answer))
+        return false;
+    assert_ok(answer.response.body.produce.results[0].err);
+    const struct stele_request commit = {
+        .header.api = STELE_API_END_TXN,
+        .body.end_txn = {
+            .transactional_id = "a", .producer_id = producer_id, .is_commit = true, .visible_wait_ms = 1000}};
+    if (!exchange(conn, commit, NULL, &steps, &answer))
+        return false;
+    assert_true(answer.response.body.end_txn.is_visible);
+    return true;
+}
+
+/* The world fails the test if the node leaves memory behind, or if its stop does not end. */
+static void test_one_node_ends_at_any_step(void **state)
+{
+    bool is_committed = false;
+    (void)state;
+    for (int steps = 0; !is_committed; steps++) {
+        struct node_world *world = node_world_new((uint64_t)steps + 1, 3);
+        struct node_answer answer;
+        struct stele_uuid id;
+        node_world_set(world, "transaction.state.log.num.partitions", "1");
+        node_world_set(world, "log.flush.before.ack", steps % 4 < 2 ? "true" : "false");
+        node_world_start(world);
+        struct node_conn *conn = node_world_greet(world, STELE_SHARD_DATA);
+        assert_ok(node_conn_create_topic(conn, "t", 1, &id));
+        (void)node_conn_send(
+            conn,
+            &(struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                    .body.find_coordinator = {.group_id = "", .transactional_id = "a"}},
+            NULL, 0);
+        node_conn_take(conn, &answer);
+        node_world_pass(world, 100);
+        is_committed = commit_within(conn, &id, steps / 2) && steps % 2 == 1;
+        if (steps % 2 == 0)
+            node_world_crash(world, SIM_DISK_KILL);
+        else
+            assert_ok(node_world_stop(world));
+        node_world_free(world);
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -718,6 +828,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_delayed_end_does_not_end_the_next_transaction),
         cmocka_unit_test(test_a_deposed_coordinator_sends_no_fatal_error),
         cmocka_unit_test(test_an_operator_aborts_an_open_transaction),
+        cmocka_unit_test(test_a_fenced_marker_reloads_the_coordinator_once),
+        cmocka_unit_test(test_one_node_ends_at_any_step),
     };
 #ifdef STELE_MUTATIONS
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;

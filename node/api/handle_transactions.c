@@ -4,6 +4,8 @@
 #include "node/coordinator/txn_request.h"
 #include "node/net/subcall.h"
 
+#include <string.h>
+
 struct txn_call {
     struct stele_txn_request txn;
     struct stele_server_call *call;
@@ -71,21 +73,30 @@ static void submit_add(struct stele_server_call *call)
     submit(call, call->request.body.add_partitions_to_txn.transactional_id);
 }
 
-/* A producer may add a group before any consumer has caused __consumer_offsets to be created. */
+static void refuse_add(struct stele_server_call *call, const struct stele_error *error)
+{
+    const char *message = stele_arena_string(&call->arena, error->text, strlen(error->text));
+    call->response.body.add_partitions_to_txn =
+        (struct stele_add_partitions_to_txn_response){.err = error->err, .message = message != NULL ? message : ""};
+    stele_server_call_done(call);
+}
+
 void stele_handle_add_partitions_to_txn(struct stele_server_call *call)
 {
     const char *group_id = call->request.body.add_partitions_to_txn.group_id;
     const struct stele_metadata_topic *topic = NULL;
     struct stele_error error;
     if (group_id == NULL || stele_txn_topic(call->shard, &topic, &error) != STELE_OK ||
-        stele_internal_topic(call->shard, STELE_INTERNAL_OFFSETS, &topic, &error) != STELE_NOT_COORDINATOR) {
+        stele_internal_topic(call->shard, STELE_INTERNAL_OFFSETS, &topic, &error) == STELE_OK) {
         submit_add(call);
-        return;
+    } else if (error.err != STELE_NOT_COORDINATOR) {
+        refuse_add(call, &error);
+    } else { /* no consumer has caused __consumer_offsets to be created yet */
+        struct stele_server_call *find = stele_subcall_new(call, STELE_API_FIND_COORDINATOR);
+        if (find != NULL)
+            find->request.body.find_coordinator.group_id = group_id;
+        stele_subcalls_run(call, submit_add);
     }
-    struct stele_server_call *find = stele_subcall_new(call, STELE_API_FIND_COORDINATOR);
-    if (find != NULL)
-        find->request.body.find_coordinator.group_id = group_id;
-    stele_subcalls_run(call, submit_add);
 }
 
 void stele_handle_end_txn(struct stele_server_call *call)

@@ -69,6 +69,7 @@ struct stele_coordinator {
     struct stele_list held;                    /* requests, by `link` */
     int32_t leader_epoch;                      /* in which the machine was created */
     int64_t committed_offset;                  /* an end; -1 until the loaded records are committed */
+    int64_t fenced_epochs;                     /* the owner's: a marker was fenced in the leader epoch below this */
 
     /* Private. */
     enum stele_coordinator_state state;

@@ -119,6 +119,16 @@ static void target_failed(struct job *job, struct target *target, enum stele_err
         stele_backoff_next(&job->backoff, env_of(job), POLL_MS, RETRY_MS_MAX);
 }
 
+/* A coordinator that is fenced again after a load has not been deposed so far: the partition may
+ * have the higher epoch from elsewhere, and the other transactional ids must still be served. */
+static void reload_once(struct stele_coordinator *coordinator)
+{
+    if (!stele_coordinator_is_active(coordinator) || coordinator->fenced_epochs > coordinator->leader_epoch)
+        return;
+    coordinator->fenced_epochs = (int64_t)coordinator->leader_epoch + 1;
+    stele_coordinator_reload(coordinator);
+}
+
 static void take_result(struct job *job, struct target *target, enum stele_err err)
 {
     if (err == STELE_INVALID_PRODUCER_EPOCH) /* the higher epoch has ended that transaction there */
@@ -128,8 +138,8 @@ static void take_result(struct job *job, struct target *target, enum stele_err e
         return;
     }
     target_failed(job, target, err);
-    if (err == STELE_TRANSACTION_COORDINATOR_FENCED && stele_coordinator_is_active(job->coordinator))
-        stele_coordinator_reload(job->coordinator);
+    if (err == STELE_TRANSACTION_COORDINATOR_FENCED)
+        reload_once(job->coordinator);
 }
 
 /* `results` is NULL if `err` applies to every partition. */

@@ -27,7 +27,7 @@ struct stele_marker_sender {
 void stele_marker_sender_init(struct stele_marker_sender *sender, struct stele_shard *shard,
                               void (*finished)(struct stele_coordinator *, const struct stele_txn_decision *));
 /** Borrows `decision` until `finished` or forget. A partition that knows a newer coordinator makes `coordinator` load
- * again. Errors: NO_MEMORY. */
+ * again, once in each leader epoch. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_marker_sender_add(struct stele_marker_sender *sender,
                                                         struct stele_coordinator *coordinator,
                                                         const struct stele_txn_decision *decision);
