@@ -134,6 +134,8 @@ stele_module(node
         kafka/kafka_refetch.c
         kafka/kafka_sasl.c
         kafka/kafka_topics.c
+        kafka/kafka_transaction_admin.c
+        kafka/kafka_transactions.c
         kafka/kafka_users.c
         metadata/authorizer.c
         metadata/metadata_image.c
@@ -280,6 +282,7 @@ stele_test(test/test_node_quotas.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_admin.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_groups.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_memory.c DEPS stele_node_world)
+stele_test(test/test_node_kafka_transactions.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_login.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)

@@ -58,6 +58,7 @@ struct stele_node_limits {
     int64_t retain_ms, expire_ms, checkpoint_ms;
     _Atomic int64_t slow_us; /* slow.request.ms */
     _Atomic bool auto_creates_topics;
+    _Atomic bool announces_txn_v2; /* transaction.protocol.v2.enable */
     int metrics_topics_max;
     int opening_max; /* partitions that one shard opens at the same time */
     int32_t replica_lag_ms;

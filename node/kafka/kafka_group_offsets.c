@@ -81,6 +81,13 @@ static size_t topic_end(const struct stele_offset_fetch_response *native, size_t
     return end;
 }
 
+static int16_t offset_error(const struct stele_group_offset *offset)
+{
+    if (offset->is_denied != 0)
+        return STELE_TOPIC_AUTHORIZATION_FAILED;
+    return offset->is_unstable ? STELE_UNSTABLE_OFFSET_COMMIT : STELE_OK;
+}
+
 /* `asked` is NULL if the request was for all topics. */
 static bool fill_topics(struct stele_arena *arena, struct kafka_item *item,
                         const struct kafka_offset_fetch_request_groups_topics *asked, size_t asked_count,
@@ -101,8 +108,7 @@ static bool fill_topics(struct stele_arena *arena, struct kafka_item *item,
             bool has_metadata = stele_kafka_message(in->metadata) != NULL;
             item->keeps = item->keeps || asked == NULL || has_metadata;
             out->partitions[k] = (struct kafka_offset_fetch_response_groups_topics_partitions){
-                in->partition, in->offset, in->leader_epoch, has_metadata ? in->metadata : "",
-                in->is_denied != 0 ? STELE_TOPIC_AUTHORIZATION_FAILED : 0};
+                in->partition, in->offset, in->leader_epoch, has_metadata ? in->metadata : "", offset_error(in)};
         }
     }
     return has_memory;
@@ -186,6 +192,7 @@ static bool add_fetch(struct kafka_call *kafka, struct kafka_item *item)
                                                 .member_id = group->member_id != NULL ? group->member_id : "",
                                                 .member_epoch = group->member_epoch,
                                                 .all_partitions = group->topics == NULL,
+                                                .require_stable = kafka->request.offset_fetch.require_stable,
                                                 .partitions = partitions,
                                                 .partition_count = count};
     return native != NULL;
