@@ -1,5 +1,6 @@
 /* FindCoordinator: served from the shard's view. The first request creates the internal topic on the control shard. */
 #include "coordinator/groups.h"
+#include "coordinator/transactions.h"
 #include "node/api/auto_create.h"
 #include "node/coordinator/internal_topic.h"
 #include "node/metadata/metadata_view.h"
@@ -131,7 +132,7 @@ void stele_handle_find_coordinator(struct stele_server_call *call)
     find->kind = stele_internal_kind(is_txn ? STELE_INTERNAL_TRANSACTIONS : STELE_INTERNAL_OFFSETS);
     find->key = is_txn ? request->transactional_id : request->group_id;
     enum stele_err err =
-        is_txn ? stele_transactional_id_check(find->key, &find->error) : stele_group_id_check(find->key, &find->error);
+        is_txn ? stele_txn_id_check(find->key, &find->error) : stele_group_id_check(find->key, &find->error);
     if (err == STELE_OK)
         err = stele_internal_topic(call->shard, find->kind->id, &topic, &find->error);
     if (err != STELE_NOT_COORDINATOR) {

@@ -1,10 +1,7 @@
 #include "node/coordinator/internal_topic.h"
 
-#include "base/utf8.h"
 #include "node/core/context.h"
 #include "node/metadata/metadata_view.h"
-
-#include <string.h>
 
 enum stele_err stele_internal_topic(struct stele_shard *shard, enum stele_internal_id id,
                                     const struct stele_metadata_topic **out_topic, struct stele_error *error)
@@ -33,21 +30,4 @@ enum stele_err stele_txn_topic(struct stele_shard *shard, const struct stele_met
                                struct stele_error *error)
 {
     return stele_internal_topic(shard, STELE_INTERNAL_TRANSACTIONS, out_topic, error);
-}
-
-enum stele_err stele_transactional_id_check(const char *id, struct stele_error *error)
-{
-    const size_t bytes = id != NULL ? strlen(id) : 0;
-    if (bytes == 0 || bytes > STELE_TRANSACTIONAL_ID_BYTES_MAX)
-        return stele_error_set(error, STELE_INVALID_REQUEST, "the transactional id has %zu bytes; use 1 to %d", bytes,
-                               STELE_TRANSACTIONAL_ID_BYTES_MAX);
-    for (size_t at = 0; at < bytes;) {
-        bool is_valid = false;
-        const size_t length = stele_utf8_next((const uint8_t *)id + at, bytes - at, &is_valid);
-        if (!is_valid)
-            return stele_error_set(error, STELE_INVALID_REQUEST,
-                                   "the transactional id is not valid UTF-8 at byte %zu; use UTF-8 text", at);
-        at += length;
-    }
-    return STELE_OK;
 }

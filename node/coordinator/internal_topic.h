@@ -7,8 +7,6 @@
 #include "node/core/shard.h"
 #include "proto/api.h"
 
-enum { STELE_TRANSACTIONAL_ID_BYTES_MAX = 1024 };
-
 /** The topic is borrowed from the shard's view.
  * Errors, each with a text for the client: UNSUPPORTED_VERSION (the feature level is too low), INVALID_TOPIC_EXCEPTION
  * (a user's topic has the name), NOT_COORDINATOR (the topic does not exist). */
@@ -18,8 +16,5 @@ STELE_MUST_CHECK enum stele_err stele_internal_topic(struct stele_shard *shard, 
 /** stele_internal_topic for __transaction_state. */
 STELE_MUST_CHECK enum stele_err
 stele_txn_topic(struct stele_shard *shard, const struct stele_metadata_topic **out_topic, struct stele_error *error);
-
-/** An id has 1 to STELE_TRANSACTIONAL_ID_BYTES_MAX bytes of UTF-8; NULL counts as empty. Errors: INVALID_REQUEST. */
-STELE_MUST_CHECK enum stele_err stele_transactional_id_check(const char *id, struct stele_error *error);
 
 #endif

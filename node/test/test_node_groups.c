@@ -262,7 +262,7 @@ static void test_the_first_producers_create_a_protected_transaction_topic(void *
 {
     (void)state;
     struct stele_uuid id;
-    char long_id[1026] = {0};
+    static char long_id[INT16_MAX + 2];
     begin_without_groups(1);
     assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.num.partitions", "4"));
     assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.segment.bytes", "2048"));
