@@ -46,6 +46,13 @@ stele_module(client
         transactor_steps.c
     DEPS stele::proto)
 
+# The exactly-once copier, which tests and the demo run. It is installed only as a source file.
+if(STELE_BUILD_PROGRAMS)
+    add_executable(copy_once examples/copy_once.c)
+    target_include_directories(copy_once PRIVATE .)
+    target_link_libraries(copy_once PRIVATE stele_flags stele::host)
+endif()
+
 if(NOT STELE_BUILD_TESTS)
     return()
 endif()

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "cli/common/options.h"
 #include "cli/common/places.h"
+#include "client/client_internal.h"
 #include "host/system/clock.h"
 
 #include <errno.h>
@@ -134,6 +135,13 @@ struct stele_result stele_consume_find_spans(const struct stele_consume *consume
     }
     free(starts);
     return result;
+}
+
+struct stele_result stele_consume_find_end(const struct stele_consume *consume, const char *topic, int32_t partition,
+                                           int64_t *out_end)
+{
+    return stele_client__offset_at(consume->client, topic, partition, STELE_OFFSET_LATEST, STELE_READ_UNCOMMITTED,
+                                   out_end);
 }
 
 struct stele_result stele_consume_check_from(const struct stele_consume *consume, const char *topic, int32_t partition,

@@ -163,6 +163,70 @@ def signal_reports_the_lines(cluster):
     assert producer.stderr.read() == b"stele produce: stored: line 1\nstele produce: not stored: lines 2 and later\n"
 
 
+def committed(cluster, *arguments):
+    return read(cluster, *arguments, "--isolation-level", "read_committed")
+
+
+def open_transaction(cluster, transactional_id, *options):
+    """Returns once its first line blocks the topic."""
+    command = cluster.command("produce", "atomic/0", "--transactional-id", transactional_id, "-ojson", *options)
+    end = len(read(cluster, "atomic/0"))
+    producer = cluster.spawn(command, **PIPES)
+    producer.stdin.write(b"open\n")
+    producer.stdin.flush()
+    wait_for("the first record", lambda: len(read(cluster, "atomic/0")) > end, interval=0.01)
+    return producer
+
+
+def all_or_nothing(cluster):
+    cluster.create_topic("atomic", 2)
+    produce = ["produce", "atomic/0", "--transactional-id", "load", "--input=json", "-Xbatch.size=1"]
+    run(cluster, *produce, stdin=b'{"value":"a"}\n')
+    said = run(cluster, *produce, stdin=b'{"value":"b"}\n' * 3 + b"x\n", code=FAILED).stderr
+    assert b"line 4" in said and b"stored: nothing" in said
+    run(cluster, *produce, "--acks=1", code=USAGE)
+
+    producer = open_transaction(cluster, "odd\x1b[2J")
+    assert committed(cluster, "atomic") == b"a\n"
+    listed = run(cluster, "txn", "list").stdout
+    assert b"odd\\x1b[2J" in listed and b"Ongoing" in listed and b"Hanging" not in listed
+    (block,) = cluster.json("txn", "describe", "odd\x1b[2J")["blocks"]
+    assert (block["topic"], block["partition"], block["status"]) == ("atomic", 0, "live")
+    place = ["--topic=atomic", "--partition=0", "--start-offset", block["start_offset"]]
+    assert b"does not hang" in run(cluster, "txn", "abort", *place, "--yes", code=FAILED).stderr
+    run(cluster, "txn", "abort", "odd\x1b[2J", stdin=b"no\n", code=FAILED)
+    assert b"\x1b" not in run(cluster, "txn", "abort", "odd\x1b[2J", stdin=b"abort\n").stdout
+    summary, said = producer.communicate(timeout=120)
+    assert producer.returncode == FAILED and b"taken over" in said and b"\x1b" not in said
+    assert json.loads(summary)["transaction"] == "aborted" and json.loads(summary)["not_stored"] == [[1, None]]
+    run(cluster, "txn", "abort", "missing", "--yes", code=MISSING)
+
+    producer = open_transaction(cluster, "load")
+    producer.terminate()
+    assert producer.wait(timeout=120) == -signal.SIGTERM and b"stored: nothing" in producer.stderr.read()
+
+    command = cluster.command("produce", "atomic/0", "--transactional-id=slow", "--transaction-timeout=1")
+    producer = cluster.spawn(command, **PIPES)
+    producer.stdin.write(b"late\n")
+    producer.stdin.flush()
+    wait_for("the timeout", lambda: "CompleteAbort" in cluster.stele("txn", "describe", "slow", check=False).stdout)
+    assert b"--transaction-timeout 15m" in producer.communicate(timeout=120)[1] and producer.returncode == FAILED
+    assert committed(cluster, "atomic") == committed(cluster, "atomic", "--group", "atomic") == b"a\n"
+
+
+def copying_once(cluster):
+    """The input ends with a marker, and has aborted records."""
+    run(cluster, "produce", "atomic", "-K:", "-Hh=v", "--transactional-id", "load", stdin=numbers(1, 200))
+    cluster.create_topic("once", 2)
+    copier = [cluster.programs / "copy_once", cluster.bootstrap, "atomic", "once", "copiers", "copier"]
+    options = ["--stop-at-end", "--records", "20", "--abort-percent", "30", "-X", "fetch.max.wait.ms=10"]
+    said = subprocess.run([*copier, *options], capture_output=True, check=True, timeout=120).stdout
+    assert said.startswith(b"201 records") and not said.endswith(b" 0 aborted\n")
+    for partition in 0, 1:
+        copied, original = (committed(cluster, f"{t}/{partition}", "-f%k %s %h %T;") for t in ("once", "atomic"))
+        assert copied == original
+
+
 def choosing_records(cluster):
     for topic, partitions in ("a", 4), ("b", 2):
         cluster.create_topic(topic, partitions)
@@ -320,6 +384,8 @@ def one_node(cluster: Cluster) -> None:
     stops_at_a_refused_line(cluster)
     refusal_with_requests_in_flight(cluster)
     signal_reports_the_lines(cluster)
+    all_or_nothing(cluster)
+    copying_once(cluster)
     choosing_records(cluster)
     start_positions(cluster)
     group_of_a_profile(cluster)
@@ -355,5 +421,6 @@ def three_nodes(cluster: Cluster) -> None:
     wait_for("smaller ISRs", lambda: described("--under-replicated") == {"single": 1, "triple": 3})
 
 
-run_test(one_node, size=1, settings={"offsets.topic.num.partitions": 1, "group.lag.interval.ms": 100})
+SETTINGS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1, "group.lag.interval.ms": 100}
+run_test(one_node, size=1, settings=SETTINGS)
 run_test(three_nodes)
