@@ -18,16 +18,21 @@ static void expire(struct stele_transactions *txns, struct txn_id *id)
     stele_txn__remove(txns, id);
 }
 
+static bool has_ids_to_date(const struct stele_transactions *txns)
+{
+    return txns->step->is_wall_trusted && !stele_list_is_empty(&txns->undated);
+}
+
 /** Until a tick has work on the idle ids; INT64_MAX: there are none. */
 static int64_t expiry_delay_ms(struct stele_transactions *txns)
 {
     const struct stele_txn_step *step = txns->step;
     if (txns->counts.ids == txns->counts.open)
         return INT64_MAX;
-    if (!step->is_wall_trusted && STELE_GUARD(217))
-        return UNTRUSTED_CHECK_MS;
-    if (!stele_list_is_empty(&txns->undated))
+    if (has_ids_to_date(txns))
         return 0;
+    if ((!step->is_wall_trusted && STELE_GUARD(217)) || stele_list_is_empty(&txns->idle))
+        return UNTRUSTED_CHECK_MS;
     int64_t left_ms = step->limits.expiration_ms - txn_age_ms(step, txn_id_of(txns->idle.next)->update_ms);
     return stele_max_i64(0, stele_min_i64(left_ms, TRUSTED_CHECK_MS));
 }
@@ -57,7 +62,7 @@ static bool tick_once(struct stele_transactions *txns)
         stele_txn__store(txns, id);
     } else if (expiry_delay_ms(txns) > 0) {
         return false;
-    } else if (!stele_list_is_empty(&txns->undated)) {
+    } else if (has_ids_to_date(txns)) {
         stele_txn__store_implied(txns, txn_id_of(txns->undated.next)); /* its idle time starts now */
     } else {
         expire(txns, txn_id_of(txns->idle.next));

@@ -19,7 +19,7 @@ size_t stele_txn_topic_end(const struct stele_txn_member *partitions, size_t cou
 {
     const struct stele_txn_member *first = &partitions[start];
     size_t end = start + 1;
-    while (end < count && stele_uuid_equal(&partitions[end].topic_id, &first->topic_id) &&
+    while (end < count && memcmp(&partitions[end].topic_id, &first->topic_id, sizeof first->topic_id) == 0 &&
            (partitions[end].topic == first->topic || strcmp(partitions[end].topic, first->topic) == 0))
         end++;
     return end;

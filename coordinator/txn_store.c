@@ -49,7 +49,7 @@ static struct stele_txn_record record_of(const struct txn_id *id)
         record.partition_count = id->open->partition_count;
         record.topics_version = id->open->topics_version;
     }
-    if (txn_is_finishing(id)) { /* as in Kafka, the record has the pair of the markers */
+    if (id->open != NULL && txn_is_finishing(id)) { /* as in Kafka, the record has the pair of the markers */
         record.producer_id = id->open->decision.marker.producer_id;
         record.producer_epoch = id->open->decision.marker.producer_epoch;
         if (record.producer_id != id->producer_id && STELE_GUARD(202))

@@ -196,6 +196,26 @@ table='
 182 salvage           1    quick
 183 salvage           1    quick
 184 salvage           1    quick
+200 txn_machine       1    quick
+201 txn_machine       1    quick
+202 txn_machine       1    quick
+203 txn_machine       1    quick
+204 txn_machine       1    quick
+205 txn_machine       1    quick
+206 txn_machine       1    quick
+207 txn_machine       1    quick
+208 txn_machine       1    quick
+209 txn_machine       1    quick
+210 txn_machine       1    quick
+211 txn_machine       1    quick
+212 txn_machine       1    quick
+213 txn_machine       1    quick
+214 txn_machine       1    quick
+215 txn_machine       1    quick
+216 txn_machine       1    quick
+217 txn_machine       1    quick
+218 txn_machine       1    quick
+219 txn_machine       1    quick
 220 txn_service       1    quick
 221 txn_service       1    quick
 222 txn_service       1    quick
@@ -247,6 +267,7 @@ off() {
             --seeds "$seeds" --jobs 1 --failures 1
         ;;
     group_model) env -u CMOCKA_TEST_ABORT "$bin/coordinator_model" "$guard" ;; # it names the seed at its end
+    txn_machine) "$bin/coordinator_transactions" "$guard" ;;
     group_offsets) "$bin/coordinator_offsets" "$guard" ;;
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
@@ -282,6 +303,7 @@ on() {
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
+    txn_machine) "$bin/coordinator_transactions" ;;
     group_offsets) "$bin/coordinator_offsets" ;;
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
