@@ -194,6 +194,7 @@ stele_module(node
         partition/partition_trim.c
         partition/partition_truncate.c
         partition/partition_txn.c
+        partition/partition_txn_check.c
         partition/partition_view.c
         partition/partition_waiters.c
         partition/partitions.c

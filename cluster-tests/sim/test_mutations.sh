@@ -186,6 +186,13 @@ table='
 134 rot               1    quick
 135 rot               1    quick
 136 rot               1    quick
+260 aborted           1    quick
+261 aborted           1    quick
+262 aborted           1    quick
+263 aborted           1    quick
+264 aborted           1    quick
+265 aborted           1    quick
+266 aborted           1    quick
 275 transactor        1    quick
 276 transactor        1    quick
 277 transactor        1    quick
@@ -277,7 +284,7 @@ off() {
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
-    set_aside | rot | txn_service) "$bin/${program}_guarded" "$guard" ;;
+    aborted | set_aside | rot | txn_service) "$bin/${program}_guarded" "$guard" ;;
     transactor) "$bin/client_transactor" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
@@ -312,7 +319,7 @@ on() {
     node_node) "$bin/node_node_guarded" ;;
     partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
-    set_aside | rot | txn_service) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
+    aborted | set_aside | rot | txn_service) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
     transactor) "$bin/client_transactor" ;;
     salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
@@ -344,7 +351,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 136) $(seq 160 164); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 136) $(seq 260 266) $(seq 160 164); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -123,6 +123,7 @@ static void init_parts(struct stele_partition *partition, const struct stele_par
     stele_list_init(&partition->waiters.trims);
     stele_list_init(&partition->waiters.reads);
     stele_list_init(&partition->scrub.link);
+    stele_list_init(&partition->txn_checking.reads);
     stele_replica__init(partition, &setup->state);
     stele_partition__init_flush(partition);
     stele_partition__init_names(partition);
@@ -239,6 +240,7 @@ void stele_partition_free(struct stele_partition *partition)
     stele_txns_free(partition);
     stele_slice_release(&partition->flush.write_back);
     stele_slice_release(&partition->doubt.batch.slice);
+    (void)stele_txn_check_end(partition->txn_checking.check);
     stele_log_free(partition->opening.log);
     stele_log_free(partition->log);
     stele_list_remove(&partition->all);

@@ -984,6 +984,105 @@ static void test_budget(void **state)
     node_world_free(the.world);
 }
 
+/* Transaction indexes. */
+
+static void file_of(const char *suffix, char out_path[STELE_PATH_BYTES])
+{
+    char name[STELE_SEGMENT_NAME_BYTES];
+    stele_segment_name(0, suffix, name);
+    assert_ok(stele_path_join(out_path, partition()->path, name));
+}
+
+/* Offset 1 is aborted and offset 3 committed. */
+static void begin_with_an_abort(uint64_t seed, const char *setting, const char *value)
+{
+    begin_with(seed, setting, value);
+    put(the.conn, (struct batch){.pid = OTHER_PID, .is_plain = true});
+    assert_ok(result_of(the.conn).err);
+    open_txn((struct batch){.pid = PID}, 1);
+    assert_ok(mark(abort_of(PID, 1, 2)));
+    open_txn((struct batch){.pid = PID, .epoch = 1}, 3);
+    assert_ok(mark(commit_of(PID, 2, 4)));
+}
+
+static void restart_without_the_index(void)
+{
+    struct stele_vfs *vfs = sim_disk_vfs(the.world->disk);
+    char path[STELE_PATH_BYTES];
+    file_of(".txnindex", path);
+    assert_ok(node_world_stop(the.world));
+    assert_ok(vfs->ops->unlink(vfs, path));
+    start();
+}
+
+static void test_a_fetch_waits_for_a_lost_index(void **state)
+{
+    (void)state;
+    begin_with_an_abort(40, "log.segment.bytes", "100000");
+    restart_without_the_index();
+    const struct fetched *fetched = fetch(0, 1 << 20);
+    assert_int_equal(fetched->count, 5);
+    assert_int_equal(fetched->result.aborted_count, 1);
+    assert_int_equal(fetched->result.aborted[0].first_offset, 1);
+    assert_int_equal(shard()->env->metrics->log_index_rebuilds, 1);
+    assert_ok(node_world_stop(the.world));
+    node_world_free(the.world);
+}
+
+static void test_a_node_stops_during_a_check(void **state)
+{
+    (void)state;
+    bool has_begun = false, has_ended = false;
+    for (int steps = 0; !has_ended; steps++) {
+        begin_with_an_abort(41, "log.segment.bytes", "100000");
+        restart_without_the_index();
+        send_fetch(0, 0, 1 << 20);
+        for (int i = 0; i < steps; i++)
+            (void)node_world_step(the.world);
+        has_ended = has_begun && partition()->txn_checking.check == NULL;
+        has_begun = has_begun || partition()->txn_checking.check != NULL;
+        assert_true(steps < 100);
+        assert_ok(node_world_stop(the.world));
+        node_world_free(the.world);
+    }
+}
+
+static void test_the_scrubber_rebuilds_an_index(void **state)
+{
+    char path[STELE_PATH_BYTES];
+    (void)state;
+    begin_with_an_abort(42, "log.scrub.initial.delay.ms", "5000");
+    file_of(".txnindex", path);
+    assert_ok(sim_disk_flip(the.world->disk, path, 9, 1));
+    node_world_pass(the.world, 10000);
+    assert_int_equal(shard()->env->metrics->scrub_errors, 1);
+    assert_int_equal(shard()->env->metrics->log_index_rebuilds, 1);
+    node_world_free(the.world);
+}
+
+static void test_the_only_replica_loses_a_marker(void **state)
+{
+    char path[STELE_PATH_BYTES];
+    struct stele_batch_header header;
+    struct node_answer answer;
+    int64_t pos = 0;
+    (void)state;
+    begin_with_an_abort(43, "log.segment.bytes", "100000");
+    file_of(".log", path);
+    assert_ok(stele_segment_find(stele_log_segment(partition()->log, 0), 2, &pos, &header));
+    assert_ok(node_world_stop(the.world));
+    assert_ok(sim_disk_flip(the.world->disk, path, pos + STELE_MARKER_BYTES - 1, 1));
+    start();
+    assert_int_equal(fetch(0, 1 << 20)->count, 1);
+    send_fetch(1, 0, 1 << 20);
+    node_conn_take(the.other, &answer);
+    assert_int_equal(answer.response.body.fetch.results[0].err, STELE_CORRUPT_MESSAGE);
+    assert_int_equal(answer.response.body.fetch.results[0].damaged_end_offset, 3);
+    const struct fetched *fetched = fetch(3, 1 << 20);
+    assert_true(fetched->count == 2 && fetched->result.aborted_count == 0);
+    node_world_free(the.world);
+}
+
 int main(int argc, char **argv)
 {
 #ifdef STELE_MUTATIONS
@@ -1010,6 +1109,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_blocker),
         cmocka_unit_test(test_describe_producers),
         cmocka_unit_test(test_budget),
+        cmocka_unit_test(test_a_fetch_waits_for_a_lost_index),
+        cmocka_unit_test(test_a_node_stops_during_a_check),
+        cmocka_unit_test(test_the_scrubber_rebuilds_an_index),
+        cmocka_unit_test(test_the_only_replica_loses_a_marker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -143,6 +143,7 @@ struct stele_slice {
     int64_t pos;
     size_t bytes;
     int64_t base_offset;     /* of the first batch in it; may be below the offset asked for */
+    int64_t bound;           /* of the read */
     int32_t first_bytes;     /* of that batch */
     int32_t readable_end;    /* the position up to which the same read could go with any max_bytes */
     bool has_more;           /* there are records after it that no slice from the same offset can hold */
@@ -187,7 +188,7 @@ STELE_MUST_CHECK enum stele_err stele_log_locate(struct stele_log *log, int64_t 
 STELE_MUST_CHECK enum stele_err stele_slice_load(struct stele_mem *mem, struct stele_file *file, int64_t pos,
                                                  int64_t bytes);
 /** Aborted transactions that a read_committed reader of this slice needs (facts 5.3), into memory of tag LOG that the
- * caller frees. */
+ * caller frees. Blocks for the checks that stele_log_list_aborted asks for (log_aborted.h). */
 STELE_MUST_CHECK enum stele_err stele_log_aborted(struct stele_log *log, int64_t offset,
                                                   const struct stele_slice *slice, struct stele_aborted_txn **out_txns,
                                                   size_t *out_count);
@@ -205,6 +206,9 @@ struct stele_log_cursor {
 struct stele_log_doubt {
     int64_t offset, end_offset; /* the batches that hold these are verified */
     int64_t bytes, max_bytes;   /* of those: verified so far, and after which to stop */
+    enum stele_err (*see)(void *arg, const struct stele_scanned *batch); /* called by work for each; may be NULL */
+    void *see_arg;
+    bool has_txns; /* one of them is transactional */
 
     /* the log's */
     int64_t segment_base, cut_count;

@@ -283,7 +283,12 @@ void stele_log_doubt_work(struct stele_log_doubt *doubt)
         err = stele_scan_next(&scan, &batch);
         if (err == STELE_OK && !stele_log__advance(cursor, &batch.header))
             err = STELE_CORRUPT;
-        doubt->bytes += err == STELE_OK && cursor->next_offset > doubt->offset ? batch.bytes : 0;
+        if (err != STELE_OK || cursor->next_offset <= doubt->offset)
+            continue;
+        doubt->bytes += batch.bytes;
+        doubt->has_txns = doubt->has_txns || (batch.header.attributes & STELE_BATCH_TRANSACTIONAL) != 0;
+        if (doubt->see != NULL)
+            err = doubt->see(doubt->see_arg, &batch);
     }
     cursor->epochs = NULL;
     stele_scan_deinit(&scan);

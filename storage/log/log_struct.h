@@ -56,6 +56,9 @@ struct stele_log {
 
     int64_t cut_count; /* truncations and swaps: what a step-wise lookup knows from before is void */
 
+    bool has_txns;          /* it has a transaction index, or a transactional batch was appended or read */
+    int64_t txn_generation; /* counts the calls of stele_log__distrust_txns */
+
     struct stele_unlink_due *unlinks; /* renamed files that wait, oldest first */
     int unlink_count, unlink_capacity;
 
@@ -146,6 +149,8 @@ STELE_MUST_CHECK enum stele_err stele_log__pin_range(struct stele_segment *seg, 
                                                      struct stele_slice *out);
 /** Replays producer state up to `offset` from the newest snapshot at or below it and the batches after. */
 STELE_MUST_CHECK enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset);
+/** Whether `producers`, the snapshot at `offset`, has an open transaction whose marker the cleaner may have removed. */
+bool stele_log__is_snapshot_stale(const struct stele_log *log, const struct stele_producers *producers, int64_t offset);
 /** The first record of a whole control batch that has one. */
 STELE_MUST_CHECK enum stele_err stele_log__read_control(struct stele_env *env, const uint8_t *batch,
                                                         const struct stele_batch_header *header,
@@ -153,6 +158,13 @@ STELE_MUST_CHECK enum stele_err stele_log__read_control(struct stele_env *env, c
 /** Rolls to a base above the log end offset. Errors: as stele_log_skip_to. */
 STELE_MUST_CHECK enum stele_err stele_log__roll_over_gap(struct stele_log *log, int64_t base_offset,
                                                          enum stele_reason reason);
+
+/* log_aborted.c */
+
+/** Every transaction index has to be checked again. Only entries of later appends count without that. */
+void stele_log__distrust_txns(struct stele_log *log);
+/** The first offset of the open transactions, or `end_offset` if there are none. */
+int64_t stele_log__stable_at(const struct stele_log *log, int64_t end_offset);
 
 /* log_compaction.c */
 

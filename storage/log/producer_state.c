@@ -304,7 +304,9 @@ static void apply_data(struct stele_producers *producers, struct stele_known_pro
     set_epoch(producer, header->producer_epoch);
     add_batch(producer, header);
     producer->last_timestamp = header->max_timestamp;
-    if ((header->attributes & STELE_BATCH_TRANSACTIONAL) != 0 && producer->txn_first_offset < 0)
+    /* Only compaction empties a batch, and only of an ended transaction, whose marker another replica may lack. */
+    if ((header->attributes & STELE_BATCH_TRANSACTIONAL) != 0 && producer->txn_first_offset < 0 &&
+        header->record_count > 0)
         open_txn(producers, producer, header->base_offset);
 }
 

@@ -717,6 +717,8 @@ static enum stele_err scan_main(struct stele_recovery *rec, int at, enum join *o
         return err;
     STELE_METRIC_ADD(rec->env->metrics, log_recoveries, 1);
     rec->end = scan.expected;
+    scan.seg->txns.checked_from = scan.seg->base_offset;
+    scan.seg->txns.stable_offset = at + 1 < log->segment_count ? stele_log__stable_at(log, rec->end) : 0;
     rec->known_end = stele_max_i64(rec->known_end, rec->end);
     return scan.bad_pos < 0 ? STELE_OK : settle_bad(&scan, out_join);
 }
@@ -785,8 +787,8 @@ enum stele_err stele_recovery_scan_from(struct stele_recovery *rec, int first)
     return STELE_OK;
 }
 
-/* Applies the batches of one segment that lie in [map end, target). It stops at what does not check, as a scan does,
- * and leaves the judgement to a scan. */
+/* Applies the batches of one segment that lie in [map end, target). It goes on behind an invalid batch, and notes
+ * where the first one is. */
 static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_producers *producers,
                                      const struct stele_segment *seg, int64_t target)
 {
@@ -798,6 +800,14 @@ static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_pr
     err = stele_scan_start(&rec->scan, file, 0, seg->bytes);
     while (err == STELE_OK) {
         err = stele_segment_scan_next(seg, &rec->scan, &batch);
+        if (err == STELE_CORRUPT) {
+            if (rec->skipped_pos < 0) {
+                rec->skipped_base = seg->base_offset;
+                rec->skipped_pos = rec->scan.pos;
+            }
+            err = stele_scan_resync(&rec->scan, seg->base_offset);
+            continue;
+        }
         if (err != STELE_OK || batch.header.base_offset >= target)
             break;
         err = apply_producer(rec, producers, &batch, NULL);
@@ -818,6 +828,8 @@ static enum stele_err load_snapshot(struct stele_recovery *rec, struct stele_pro
         enum stele_err err = stele_path_join(path, rec->open->dir, name);
         if (err == STELE_OK)
             err = stele_producers_load_file(producers, rec->env->vfs, path, offset);
+        if (err == STELE_OK && stele_log__is_snapshot_stale(rec->log, producers, offset))
+            continue;
         if (err != STELE_CORRUPT && err != STELE_TOO_LARGE && err != STELE_NOT_FOUND)
             return err;
         stele_trace(rec->env, STELE_TRACE_LOG_SNAPSHOT_BAD, rec->open->name, stele_err_text(err), offset, 0, 0);
