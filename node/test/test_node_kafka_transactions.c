@@ -30,18 +30,25 @@ static void start(void)
     assert_ok(node_conn_create_topic(admin, "t", 3, &id));
 }
 
-static int begin(void **state)
+static int begin_without_groups(void **state)
 {
     (void)state;
     start();
     conn = node_world_connect(world, STELE_SHARD_DATA);
     assert_ok(CALL(find_coordinator, FIND_COORDINATOR, 2, .key = "x", .key_type = 1).error_code);
-    assert_ok(CALL(find_coordinator, FIND_COORDINATOR, 2, .key = "g").error_code);
     node_world_pass(world, 100);
     const struct kafka_init_producer_id_response response = init(5, -1, -1);
     assert_ok(response.error_code);
     assert_int_equal(response.producer_epoch, 0);
     producer_id = response.producer_id;
+    return 0;
+}
+
+static int begin(void **state)
+{
+    (void)begin_without_groups(state);
+    assert_ok(CALL(find_coordinator, FIND_COORDINATOR, 2, .key = "g").error_code);
+    node_world_pass(world, 100);
     return 0;
 }
 
@@ -132,6 +139,16 @@ static void test_the_first_protocol_adds_explicitly_and_keeps_its_epoch(void **s
     assert_int_equal(last_stable_offset(), 2);
     assert_int_equal(fetch_offset(true).committed_offset, 42);
     assert_ok(add(V1, 0, 0));
+}
+
+static void test_adding_offsets_creates_the_offsets_topic(void **state)
+{
+    (void)state;
+    assert_ok(add_offsets(0, 0));
+    node_world_pass(world, 100);
+    assert_ok(commit_offset(0, 0, -1));
+    assert_ok(end_txn(V1, 0, true).error_code);
+    assert_int_equal(fetch_offset(true).committed_offset, 42);
 }
 
 static void test_the_second_protocol_adds_implicitly_and_raises_its_epoch(void **state)
@@ -254,6 +271,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_first_protocol_adds_explicitly_and_keeps_its_epoch, begin, end),
+        cmocka_unit_test_setup_teardown(test_adding_offsets_creates_the_offsets_topic, begin_without_groups, end),
         cmocka_unit_test_setup_teardown(test_the_second_protocol_adds_implicitly_and_raises_its_epoch, begin, end),
         cmocka_unit_test_setup_teardown(test_a_fenced_producer_gets_the_code_of_its_version, begin, end),
         cmocka_unit_test_setup_teardown(test_an_operator_finds_and_aborts_a_transaction, begin, end),
