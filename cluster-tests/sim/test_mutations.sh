@@ -226,6 +226,21 @@ table='
 220 txn_service       1    quick
 221 txn_service       1    quick
 222 txn_service       1    quick
+230 group_offsets     1    quick
+231 group_offsets     1    quick
+232 group_offsets     1    quick
+233 group_offsets     1    quick
+234 group_offsets     1    quick
+235 group_offsets     1    quick
+236 group_offsets     1    quick
+237 group_offsets     1    quick
+238 group_offsets     1    quick
+239 group_offsets     1    quick
+240 group_offsets     1    quick
+241 group_offsets     1    quick
+242 group_offsets     1    quick
+243 group_offsets     1    quick
+244 group_offsets     1    quick
 245 partition_txn     1    quick
 246 partition_txn     1    quick
 247 partition_txn     1    quick
@@ -311,7 +326,7 @@ on() {
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
     txn_machine) "$bin/coordinator_transactions" ;;
-    group_offsets) "$bin/coordinator_offsets" ;;
+    group_offsets) [ -e "$work/$program" ] || { "$bin/coordinator_offsets" && touch "$work/$program"; } ;;
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;

@@ -102,7 +102,7 @@ static void stepped(struct stele_coordinator_request *request)
 static enum stele_err check_producer(const struct stele_shard *shard,
                                      const struct stele_txn_offset_commit_request *asked, struct stele_error *error)
 {
-    if (shard->node->feature_level < STELE_FEATURE_TRANSACTIONS || shard->admit_transaction == NULL)
+    if (shard->node->feature_level < STELE_FEATURE_TRANSACTIONS)
         return stele_error_set(error, STELE_UNSUPPORTED_VERSION,
                                "transactions need feature level %d and the cluster is at level %d: upgrade every node, "
                                "then run: stele cluster level %d",

@@ -3,6 +3,7 @@
 #include "node/coordinator/group_markers.h"
 #include "node/core/txn_admission.h"
 #include "node/node_struct.h"
+#include "node/partition/internal_log.h"
 #include "node/test/node_world.h"
 
 #include <stdio.h>
@@ -824,6 +825,27 @@ static void test_transactions_are_loaded_with_their_outcome_and_epochs(void **st
     end();
 }
 
+static void test_the_cleaner_does_not_change_the_outcome_of_transactions(void **state)
+{
+    enum { ROUNDS = 40 };
+    (void)state;
+    begin(24);
+    for (int16_t epoch = 0; epoch < ROUNDS; epoch++) {
+        assert_ok(pend(epoch, 2 * epoch + 1, epoch));
+        assert_ok(mark((int16_t)(epoch + 1), 2 * epoch + 2, epoch < ROUNDS / 4));
+    }
+    assert_ok(pend(ROUNDS, 100, 100));
+    node_world_pass(world, 60000);
+    const struct stele_shard *shard = stele_shard_of(&world->node->context, &marker.key.topic_id, marker.key.number);
+    assert_true(stele_internal_log_of(shard, &marker.key).gaps_below > ROUNDS);
+    assert_ok(node_world_stop(world));
+    start();
+    assert_int_equal(committed("g"), ROUNDS / 4 - 1);
+    assert_ok(mark(ROUNDS + 1, 101, true));
+    assert_int_equal(committed("g"), 100);
+    end();
+}
+
 static void test_an_outdated_or_failed_admission_is_retriable(void **state)
 {
     (void)state;
@@ -946,6 +968,7 @@ int main(void)
         cmocka_unit_test(test_lag_is_described_and_exported),
         cmocka_unit_test(test_a_stable_fetch_waits_for_the_committed_marker),
         cmocka_unit_test(test_transactions_are_loaded_with_their_outcome_and_epochs),
+        cmocka_unit_test(test_the_cleaner_does_not_change_the_outcome_of_transactions),
         cmocka_unit_test(test_an_outdated_or_failed_admission_is_retriable),
         cmocka_unit_test(test_a_marker_uses_the_reserve_of_a_full_disk),
         cmocka_unit_test(test_stop_or_crash_at_any_step),
