@@ -193,6 +193,7 @@ table='
 264 aborted           1    quick
 265 aborted           1    quick
 266 aborted           1    quick
+267 aborted           1    quick
 275 transactor        1    quick
 276 transactor        1    quick
 277 transactor        1    quick
@@ -366,7 +367,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 136) $(seq 260 266) $(seq 160 164); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 136) $(seq 260 267) $(seq 160 164); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

@@ -5,6 +5,7 @@
 #include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
 #include "node/test/node_world.h"
+#include "storage/log/log_compaction.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +25,7 @@ struct producer {
 static int32_t coordinator;
 static struct cluster_ask *last_ask; /* its response is valid until the next one is taken */
 static int64_t delay_traces;
+static int64_t start_offsets[PARTITIONS];
 
 /* The cluster. */
 
@@ -78,6 +80,7 @@ static struct stele_fetch_result read_committed(int32_t number)
 {
     const struct stele_fetch_partition part = {.topic_id = topic_id,
                                                .partition = number,
+                                               .fetch_offset = start_offsets[number],
                                                .max_bytes = 1 << 20,
                                                .current_leader_epoch = -1,
                                                .last_fetched_epoch = -1,
@@ -151,6 +154,7 @@ static void count_trace(struct sim_server *server, const struct stele_trace_even
 static void begin_cluster(uint64_t seed, size_t replica_count)
 {
     last_ask = NULL;
+    memset(start_offsets, 0, sizeof(start_offsets));
     begin_nodes(seed, "transaction.state.log.num.partitions", "1");
     cluster_nodes_set(&cluster, "offsets.topic.num.partitions", "1");
     cluster_nodes_start(&cluster);
@@ -274,9 +278,12 @@ static struct cluster_ask *send_record(struct producer *producer, int32_t number
     struct stele_batch_builder *builder = stele_batch_builder_new(&cluster.process.mem, &options);
     struct stele_buf *batch = NULL;
     assert_non_null(builder);
-    assert_ok(stele_batch_builder_add(
-        builder,
-        &(struct stele_record_in){.timestamp = stele_env_wall_ms(&cluster.env.env), .value = "v", .value_bytes = 1}));
+    assert_ok(
+        stele_batch_builder_add(builder, &(struct stele_record_in){.timestamp = stele_env_wall_ms(&cluster.env.env),
+                                                                   .key = "k",
+                                                                   .key_bytes = 1,
+                                                                   .value = "v",
+                                                                   .value_bytes = 1}));
     assert_ok(stele_batch_builder_finish(builder, &batch));
     stele_batch_builder_free(builder);
     producer->sent = (struct stele_produce_partition){
@@ -810,6 +817,111 @@ static void test_one_node_ends_at_any_step(void **state)
     }
 }
 
+/* Replicas of partition 1 that were damaged or away. Its second replica is the victim. */
+
+static struct stele_partition *replica_on(int32_t node_id)
+{
+    const struct stele_partition_key key = {.topic_id = topic_id, .number = 1};
+    return stele_partition_find(stele_shard_of(&cluster.nodes[node_id - 1].node->context, &topic_id, 1), &key);
+}
+
+static void elect(int32_t victim)
+{
+    restart_nodes();
+    kill_node(leader_of("t", 1), SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, is_stable, "the victim leads");
+    assert_int_equal(leader_of("t", 1), victim);
+}
+
+static void test_a_repaired_replica_hides_the_same_records(void **state)
+{
+    enum { FIRST_BATCH, MARKER, INDEX, FAULTS };
+    (void)state;
+    for (int fault = 0; fault < FAULTS; fault++) {
+        char path[STELE_PATH_BYTES];
+        begin_cluster(50 + (uint64_t)fault, 3);
+        const int32_t victim = node_after(coordinator, 2);
+        struct producer producer = producer_of("a", true);
+        for (int round = 0; round < 2; round++) {
+            write_to(&producer, 1);
+            assert_ok(end_txn(&producer, round == 1));
+        }
+        expect_log(1, 4, 1);
+        cluster_nodes_run(&cluster, 6 * (int64_t)SECOND_US); /* for a checkpoint */
+        const struct stele_segment *seg = stele_log_segment(replica_on(victim)->log, 0);
+        const int64_t pos = fault == INDEX ? 9 : seg->bytes / 2 - 1 - (fault == FIRST_BATCH ? STELE_MARKER_BYTES : 0);
+        (void)snprintf(path, sizeof(path), "%s", stele_cached_file_path(fault == INDEX ? seg->txns.file : seg->file));
+        kill_node(victim, SIM_DEATH_KILL);
+        assert_ok(sim_disk_flip(cluster.nodes[victim - 1].disk, path, pos, 1));
+        cluster_nodes_start(&cluster);
+        cluster_nodes_run(&cluster, 5 * (int64_t)SECOND_US);
+        elect(victim);
+        expect_log(1, 4, 1);
+        const struct stele_fetch_result result = read_committed(1);
+        assert_true(result.aborted[0].producer_id == producer.producer_id && result.aborted[0].first_offset == 0);
+        end();
+    }
+}
+
+static void test_a_replica_begins_inside_a_transaction(void **state)
+{
+    (void)state;
+    begin_cluster(55, 3);
+    const int32_t victim = node_after(coordinator, 2);
+    struct producer fenced = producer_of("a", false);
+    kill_node(victim, SIM_DEATH_KILL);
+    cluster_nodes_run(&cluster, 10 * (int64_t)SECOND_US); /* it leaves the ISR */
+    write_to(&fenced, 1);
+    write_to(&fenced, 1);
+    const struct stele_delete_records_partition part = {
+        .topic_id = topic_id, .partition = 1, .current_leader_epoch = -1, .offset = 1};
+    (void)call(leader_of("t", 1),
+               &(struct stele_request){.header.api = STELE_API_DELETE_RECORDS,
+                                       .body.delete_records = {.partitions = &part, .partition_count = 1}});
+    start_offsets[1] = 1;
+    restart_nodes();
+    assert_int_equal(stele_log_first_base(replica_on(victim)->log), 1);
+    assert_int_equal(stele_log_last_stable_offset(replica_on(victim)->log), 1);
+    (void)producer_of("a", false);
+    elect(victim);
+    expect_log(1, 3, 1);
+    assert_int_equal(take_record(&fenced, send_record(&fenced, 1)), STELE_INVALID_PRODUCER_EPOCH);
+    end();
+}
+
+static void test_a_marker_waits_for_a_replica_that_is_away(void **state)
+{
+    static const char *const settings[][2] = {{"cleanup.policy", "compact"},
+                                              {"segment.bytes", "1024"},
+                                              {"delete.retention.ms", "1"},
+                                              {"min.cleanable.dirty.ratio", "0.01"}};
+    (void)state;
+    begin_cluster(56, 3);
+    for (size_t i = 0; i < STELE_ARRAY_LEN(settings); i++)
+        assert_ok(alter(STELE_SUBJECT_TOPIC, "t", settings[i][0], settings[i][1]));
+    const int32_t victim = node_after(coordinator, 2);
+    struct producer producer = producer_of("a", true);
+    write_to(&producer, 1);
+    kill_node(victim, SIM_DEATH_KILL);
+    assert_ok(end_txn(&producer, false));
+    for (int round = 1; round <= 32; round++) {
+        write_to(&producer, 1);
+        assert_ok(end_txn(&producer, true));
+        if (round % 8 == 0)
+            cluster_nodes_run(&cluster, 16 * (int64_t)SECOND_US);
+    }
+    const struct stele_compaction marks = *stele_log_compaction(replica_on(leader_of("t", 1))->log);
+    assert_true(marks.cleaned_offset > 40 && marks.tombstone_horizon == 0);
+    elect(victim);
+    const struct stele_fetch_result result = read_committed(1);
+    assert_int_equal(result.last_stable_offset, 66);
+    struct stele_batch_header first;
+    int64_t bytes = 0;
+    assert_ok(stele_segment_header_at(stele_log_segment(replica_on(victim)->log, 0), 0, &first, &bytes));
+    assert_int_equal(result.aborted_count, first.base_offset == 0 ? first.record_count : 0);
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -830,6 +942,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_an_operator_aborts_an_open_transaction),
         cmocka_unit_test(test_a_fenced_marker_reloads_the_coordinator_once),
         cmocka_unit_test(test_one_node_ends_at_any_step),
+        cmocka_unit_test(test_a_repaired_replica_hides_the_same_records),
+        cmocka_unit_test(test_a_replica_begins_inside_a_transaction),
+        cmocka_unit_test(test_a_marker_waits_for_a_replica_that_is_away),
     };
 #ifdef STELE_MUTATIONS
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;

@@ -91,6 +91,10 @@ static enum stele_err apply_producer(struct stele_recovery *rec, struct stele_pr
     struct stele_control control;
     if (next <= stele_producers_map_end(producers))
         return STELE_OK;
+    /* Deleted batches are missing without being damage. The open transactions may have lost their markers with them. */
+    const int64_t map_end = stele_producers_map_end(producers);
+    if (map_end < rec->start && header->base_offset > stele_max_i64(map_end, rec->log->compaction.state.gaps_below))
+        stele_producers_clear(producers, map_end);
     /* A control batch without a record is what compaction leaves of a marker. */
     if (header->producer_id != STELE_NO_PRODUCER_ID && !(is_control && header->record_count == 0)) {
         struct stele_completed_txn txn;
@@ -816,13 +820,16 @@ static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_pr
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
 }
 
-/* Loads the newest good snapshot in [start, target]; a bad one is deleted. */
+/* Loads the newest good snapshot up to `target`; a bad one is deleted. Batches below the log start offset count too:
+ * that offset may fall back, and the snapshots that are written from now on must know their transactions. */
 static enum stele_err load_snapshot(struct stele_recovery *rec, struct stele_producers *producers, int64_t target)
 {
+    const bool counts_deleted = rec->log->segment_count > 0 && STELE_GUARD(267);
+    const int64_t first = counts_deleted ? rec->log->segments[0]->base_offset : rec->start;
     for (int i = rec->files.snapshot_count - 1; i >= 0; i--) {
         int64_t offset = rec->files.snapshots[i];
         char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
-        if (offset > target || offset < rec->start)
+        if (offset > target || offset < first)
             continue;
         stele_segment_name(offset, ".snapshot", name);
         enum stele_err err = stele_path_join(path, rec->open->dir, name);
@@ -838,8 +845,7 @@ static enum stele_err load_snapshot(struct stele_recovery *rec, struct stele_pro
             return err;
         rec->is_changed = true;
     }
-    int64_t first = rec->log->segment_count == 0 ? rec->start : rec->log->segments[0]->base_offset;
-    stele_producers_clear(producers, stele_max_i64(rec->start, first));
+    stele_producers_clear(producers, first);
     return STELE_OK;
 }
 

@@ -277,6 +277,31 @@ static void a_deleted_transaction_stays_aborted_when_the_start_falls_back(void *
     assert_true(is_aborted(&c->w, 0, 3));
 }
 
+static void a_start_remembers_the_producers_of_deleted_records(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "3:a x | x");
+    c->w.open.log_start_offset = 2;
+    world_reopen(&c->w, 0, 3);
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 2);
+    clean_write(c, "3- |");
+    c->w.open.log_start_offset = 0;
+    come_up(&c->w, CRASH);
+    assert_true(is_aborted(&c->w, 0, 3));
+}
+
+static void a_corrupt_marker_among_deleted_records_blocks_nobody(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "3:a 3+ x x x");
+    corrupt(&c->w, 0, 1);
+    c->w.open.log_start_offset = 2;
+    world_reopen(&c->w, 0, 5);
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 5);
+    assert_ok(stele_log_truncate(c->w.log, 4));
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 4);
+}
+
 static void a_replica_begins_inside_a_transaction(void **state)
 {
     struct log_world *w = &((struct clean_world *)*state)->w;
@@ -415,6 +440,8 @@ int main(int argc, char **argv)
         CASE(a_start_does_not_replay_past_corruption_unnoticed),
         CASE(a_truncation_does_not_replay_past_corruption_unnoticed),
         CASE(a_deleted_transaction_stays_aborted_when_the_start_falls_back),
+        CASE(a_start_remembers_the_producers_of_deleted_records),
+        CASE(a_corrupt_marker_among_deleted_records_blocks_nobody),
         CASE(a_replica_begins_inside_a_transaction),
         CASE(a_removed_marker_leaves_no_transaction_open),
         CASE(an_empty_batch_opens_no_transaction),
