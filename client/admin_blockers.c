@@ -13,7 +13,10 @@
 
 #include <string.h>
 
-enum { ATTEMPT_MS = 3000 };
+enum {
+    ATTEMPT_MS = 3000,
+    YOUNG_MS = 1000, /* a younger transaction is not worth a request of its own */
+};
 
 struct blocker {
     struct stele_txn_blocker shown;
@@ -25,10 +28,14 @@ struct search {
     struct stele_client *client;
     const char *const *topics;
     struct stele_txn_blockers *answer; /* the memory of everything here */
-    struct blocker *blockers;          /* sorted after step 1 */
+    struct blocker *blockers;          /* sorted after step 2 */
     size_t count, capacity;
     int32_t node_id; /* that is being asked */
     bool is_again;
+    /* The id that was described last. Step 2 takes the blockers in the order of their producer ids. */
+    const char *described_id;
+    struct stele_txn_description *described; /* NULL: see the result */
+    struct stele_result described_result;
 };
 
 /* Steps 1 and 3 */
@@ -151,23 +158,37 @@ static void set_status(struct search *search, struct stele_txn_blocker *blocker,
     blocker->reason = stele_answer_text(stele_answer_of(search->answer), reason);
 }
 
+static bool has_partition(const struct stele_txn_description *transaction, const struct stele_txn_blocker *blocker)
+{
+    for (size_t low = 0, high = transaction->partition_count; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        const struct stele_partition_choice *choice = transaction->partitions[middle];
+        int order = strcmp(choice->topic, blocker->topic);
+        order = order != 0 ? order : compare_numbers(choice->partition, blocker->partition);
+        if (order == 0)
+            return true;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return false;
+}
+
 /* In the first protocol one epoch serves many transactions, so the open one may be a later one. */
 static void check_partition(struct search *search, struct stele_txn_blocker *blocker, const char *transactional_id)
 {
-    struct stele_txn_description *transaction = NULL;
-    struct stele_result result = stele_txn_describe(search->client, transactional_id, &transaction);
-    if (transaction == NULL) {
-        set_status(search, blocker, STELE_BLOCKER_UNVERIFIED, result.text);
-        return;
+    if (search->described_id != transactional_id) {
+        stele_txn_description_free(search->described);
+        search->described = NULL;
+        search->described_id = transactional_id;
+        search->described_result = stele_txn_describe(search->client, transactional_id, &search->described);
     }
-    bool has_it = false;
-    for (size_t i = 0; i < transaction->partition_count && !has_it; i++)
-        has_it = transaction->partitions[i]->partition == blocker->partition &&
-                 strcmp(transaction->partitions[i]->topic, blocker->topic) == 0;
-    /* The description of a finishing transaction loses partitions, and the user may not see the internal topic. */
-    if (!has_it && strcmp(transaction->state, "Ongoing") == 0 && strcmp(blocker->topic, "__consumer_offsets") != 0)
+    if (search->described == NULL)
+        set_status(search, blocker, STELE_BLOCKER_UNVERIFIED, search->described_result.text);
+    /* A description hides the internal topic from a user who may not describe it. */
+    else if (!has_partition(search->described, blocker) && strcmp(blocker->topic, "__consumer_offsets") != 0)
         set_status(search, blocker, STELE_BLOCKER_HANGING, "the producer's open transaction lacks this partition");
-    stele_txn_description_free(transaction);
 }
 
 static void judge(struct search *search, struct stele_txn_blocker *blocker, const struct stele_txn_description *listed,
@@ -185,7 +206,7 @@ static void judge(struct search *search, struct stele_txn_blocker *blocker, cons
     blocker->transactional_id = stele_answer_text(stele_answer_of(search->answer), listed->transactional_id);
     if (is_ongoing ? listed->producer_epoch != blocker->producer_epoch : strncmp(listed->state, "Prepare", 7) != 0)
         set_status(search, blocker, STELE_BLOCKER_HANGING, "its coordinator has finished it");
-    else if (is_ongoing && blocker->blocked_ms > listed->open_ms)
+    else if (is_ongoing && blocker->blocked_ms >= YOUNG_MS)
         check_partition(search, blocker, listed->transactional_id);
 }
 
@@ -211,9 +232,10 @@ static const struct stele_txn_description *find_producer(const struct listing *l
     return NULL;
 }
 
-static int compare_ids(const void *a, const void *b)
+static int compare_by_producer(const void *a, const void *b)
 {
-    return compare_numbers(*(const int64_t *)a, *(const int64_t *)b);
+    const struct blocker *left = a, *right = b;
+    return compare_numbers(left->shown.producer_id, right->shown.producer_id);
 }
 
 static void ask_coordinators(struct search *search)
@@ -223,12 +245,10 @@ static void ask_coordinators(struct search *search)
     size_t id_count = 0;
     if (ids == NULL)
         return;
-    for (size_t i = 0; i < search->count; i++)
-        ids[i] = search->blockers[i].shown.producer_id;
-    stele_sort(ids, search->count, sizeof(*ids), compare_ids);
+    stele_sort(search->blockers, search->count, sizeof(search->blockers[0]), compare_by_producer);
     for (size_t i = 0; i < search->count; i++) {
-        if (id_count == 0 || ids[id_count - 1] != ids[i])
-            ids[id_count++] = ids[i];
+        if (id_count == 0 || ids[id_count - 1] != search->blockers[i].shown.producer_id)
+            ids[id_count++] = search->blockers[i].shown.producer_id;
     }
     const struct stele_result result = stele_client__list_producers(search->client, ids, id_count, &listing);
     stele_sort(listing.items, listing.count, sizeof(void *), compare_producers);
@@ -239,6 +259,7 @@ static void ask_coordinators(struct search *search)
         else
             judge(search, blocker, find_producer(&listing, blocker->producer_id), listing.has_hidden);
     }
+    stele_txn_description_free(search->described);
     stele_answer_free(listing.object);
 }
 
@@ -291,8 +312,8 @@ static enum stele_err run(struct search *search, struct stele_error *error)
     if (err == STELE_OK)
         err = ask_nodes(search, error);
     if (err == STELE_OK && search->count > 0) {
-        stele_sort(search->blockers, search->count, sizeof(search->blockers[0]), compare_blockers);
         ask_coordinators(search);
+        stele_sort(search->blockers, search->count, sizeof(search->blockers[0]), compare_blockers);
         err = confirm_suspects(search, error);
     }
     const struct stele_txn_blocker **list = stele_answer_list(stele_answer_of(search->answer), search->count);

@@ -188,17 +188,20 @@ struct stele_result stele_txn_terminate(struct stele_client *client, const char 
     struct stele_error error = {.text = ""};
     struct stele_txn_description *description = NULL;
     struct stele_result result = stele_txn_describe(client, transactional_id, &description);
-    if (result.code != 0)
+    if (description == NULL)
         return result;
-    stele_txn_description_free(description);
-    /* No transaction uses this timeout, and any cluster allows it. */
     struct stele_request request = {.header.api = STELE_API_INIT_TRANSACTIONS,
                                     .body.init_transactions = {.transactional_id = transactional_id,
-                                                               .transaction_timeout_ms = 1,
+                                                               .transaction_timeout_ms = description->timeout_ms,
                                                                .producer_id = -1,
                                                                .producer_epoch = -1}};
     struct stele_waited waited = {.take = take_init, .error = &error, .is_change = true};
+    stele_txn_description_free(description);
     enum stele_err err = stele_client__wait_at_txn_coordinator(client, transactional_id, &waited, &request);
+    if (err == STELE_INVALID_TRANSACTION_TIMEOUT) { /* the limit has been lowered; no transaction will use this one */
+        request.body.init_transactions.transaction_timeout_ms = 1;
+        err = stele_client__wait_at_txn_coordinator(client, transactional_id, &waited, &request);
+    }
     return stele_client__result(err, error.text);
 }
 

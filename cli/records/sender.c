@@ -316,8 +316,11 @@ static void finish_transaction(struct stele_sender *sender)
         sender->status = stele_cli_txn_commit(sender->cli, sender->transactor, wait_ms, &caught_signal);
         may_be_committed = sender->status == STELE_CLI_DONE || sender->status == STELE_CLI_UNKNOWN;
     }
-    if (may_be_committed) /* a signal came too late, and must not hide the outcome */
+    if (may_be_committed) { /* a signal comes too late now, and must not hide the outcome */
+        (void)signal(SIGINT, SIG_IGN);
+        (void)signal(SIGTERM, SIG_IGN);
         caught_signal = 0;
+    }
     if (sender->is_transaction_lost)
         stele_cli_txn_explain(sender->cli, sender->transactor);
     if (!may_be_committed && sender->has_begun)

@@ -154,6 +154,7 @@ static void end_transaction(struct copier *copier)
 static void on_rebalance(void *arg, const struct stele_rebalance *event)
 {
     struct copier *copier = arg;
+    copier->positions = -1; /* a revocation ends even an empty transaction */
     if (copier->status == 0 && event->kind == STELE_REBALANCE_REVOKED)
         end_transaction(copier);
     else if (copier->status == 0 && event->kind == STELE_REBALANCE_LOST)

@@ -14,6 +14,8 @@ int stele_mutation;
 
 enum { PID = 500, NODES = 3 };
 
+enum cause { BY_INIT, BY_COMMIT, BY_ABORT, BY_TIMEOUT, BY_OWN_INIT };
+
 struct world {
     struct peer_group *group;
     struct peer *peer;
@@ -25,7 +27,7 @@ struct world {
     /* The coordinator. With `raised_by`, it knows what became of the epoch before the current one. */
     int64_t producer_id;
     int32_t epoch;
-    enum { BY_INIT, BY_COMMIT, BY_ABORT, BY_TIMEOUT, BY_OWN_INIT } raised_by;
+    enum cause raised_by;
     struct group_script inits, ends, offset_commits;
     enum stele_err partition_err;
     int lost_responses; /* to EndTxn and TxnOffsetCommit, which take effect */
@@ -67,7 +69,7 @@ static enum stele_err next_err(struct group_script *script)
     return err;
 }
 
-static void raise_epoch(int by)
+static void raise_epoch(enum cause by)
 {
     world.epoch++;
     world.raised_by = by;
@@ -101,7 +103,7 @@ static void on_init(const struct stele_init_transactions_request *request,
 
 static void on_end(const struct stele_end_txn_request *request, struct stele_end_txn_response *response)
 {
-    const int by = request->is_commit ? BY_COMMIT : BY_ABORT;
+    const enum cause by = request->is_commit ? BY_COMMIT : BY_ABORT;
     assert_false(request->is_txn_v1);
     say("%s %d; ", request->is_commit ? "commit" : "abort", request->producer_epoch);
     response->err = next_err(&world.ends);
@@ -113,7 +115,7 @@ static void on_end(const struct stele_end_txn_request *request, struct stele_end
     else if (request->producer_epoch != world.epoch - 1 ||
              (world.raised_by != BY_COMMIT && world.raised_by != BY_ABORT))
         response->err = STELE_PRODUCER_FENCED;
-    else if ((int)world.raised_by != by)
+    else if (world.raised_by != by)
         response->err = STELE_INVALID_TXN_STATE;
     response->producer_id = world.producer_id;
     response->producer_epoch = world.epoch;
@@ -688,8 +690,6 @@ static void test_only_a_transaction_that_nobody_will_end_hangs(void **state)
     (void)state;
     open_cluster();
     expect_blocker(2, STELE_BLOCKER_LIVE, "");
-    world.listed.open_ms = 10;
-    expect_blocker(2, STELE_BLOCKER_LIVE, "");
     world.lacks_partition = true;
     expect_blocker(2, STELE_BLOCKER_HANGING, "lacks this partition");
     world.listed.producer_epoch++;
@@ -709,6 +709,40 @@ static void test_only_a_transaction_that_nobody_will_end_hangs(void **state)
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "__transaction_state-0 has no coordinator");
     peer_down(world.peer, 3);
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "has no coordinator");
+}
+
+static bool is_retried(struct stele_txn_result result)
+{
+    return result.outcome == STELE_TXN_RETRY || result.outcome == STELE_TXN_UNKNOWN;
+}
+
+static void test_a_lack_of_memory_never_commits_a_part(void **state)
+{
+    bool has_failed = true;
+    for (int nth = 1; has_failed; nth++) {
+        struct stele_txn_blockers *found = NULL;
+        struct stele_txn_result result;
+        assert_int_equal(set_up(state), 0);
+        open_cluster();
+        start();
+        world.blocker_responses = 2;
+        stele_test_mem_fail(&world.peer->env.mem, nth, false);
+        do
+            result = send_offset("g", 1);
+        while (is_retried(result));
+        do
+            result = commit();
+        while (is_retried(result));
+        if (result.outcome == STELE_TXN_DONE)
+            assert_true(world.delivered == 1 && strstr(world.log, "g 0@1; commit") != NULL);
+        else
+            assert_true(result.outcome == STELE_TXN_MUST_ABORT && strstr(world.log, "commit") == NULL);
+        if (stele_txn_find_blockers(world.group->client, NULL, &found).code == 0)
+            assert_true(found->blocker_count == 0 || found->blockers[0]->status != STELE_BLOCKER_HANGING);
+        stele_txn_blockers_free(found);
+        has_failed = world.peer->env.mem.has_failed;
+        assert_int_equal(tear_down(state), 0);
+    }
 }
 
 static void test_list_describe_and_abort(void **state)
@@ -758,6 +792,7 @@ int main(int argc, char **argv)
         TEST(test_a_read_committed_consumer_ends_at_the_last_stable_offset),
         TEST(test_only_a_transaction_that_nobody_will_end_hangs),
         TEST(test_list_describe_and_abort),
+        cmocka_unit_test(test_a_lack_of_memory_never_commits_a_part),
     };
     return cmocka_run_group_tests_name("transactor", tests, NULL, NULL);
 }
