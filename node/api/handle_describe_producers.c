@@ -1,4 +1,5 @@
-/* DescribeProducers: one partition after another, so that they share the call's arena and one limit. */
+/* DescribeProducers: one partition after another, so that they share the call's arena and one limit. A follower
+ * serves Kafka's request too, because kafka-transactions find-hanging asks one node about all its replicas. */
 #include "node/api/services.h"
 #include "node/partition/operation.h"
 
@@ -56,6 +57,7 @@ static void list_next(struct stele_task *task)
                                                    .topic_id = partition->topic_id,
                                                    .number = partition->partition,
                                                    .leader_epoch = -1,
+                                                   .may_follow = call->parent != NULL,
                                                    .run = stele_partition_producers,
                                                    .done = listed},
                                             .only_open = request->only_open,
