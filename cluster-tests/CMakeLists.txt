@@ -38,12 +38,16 @@ target_link_libraries(sim_log_crash PRIVATE stele_flags stele_keyed_model stele:
 add_test(NAME sim_log_crash COMMAND sim_log_crash)
 set_tests_properties(sim_log_crash PROPERTIES LABELS sim TIMEOUT 600)
 
-add_library(sim_strict_checker STATIC sim/cluster/cluster_strict.c sim/cluster/cluster_strict_end.c)
+add_library(sim_strict_checker STATIC
+    sim/cluster/cluster_outcomes.c
+    sim/cluster/cluster_strict.c
+    sim/cluster/cluster_strict_end.c)
 target_link_libraries(sim_strict_checker PRIVATE stele_flags PUBLIC stele::sim_world)
 stele_test(sim/cluster/test_strict_checker.c DEPS sim_strict_checker)
 
 add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_book.c
+    sim/cluster/cluster_book_txn.c
     sim/cluster/cluster_budget.c
     sim/cluster/cluster_classic.c
     sim/cluster/cluster_classic_check.c
@@ -67,6 +71,11 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_script.c
     sim/cluster/cluster_states.c
     sim/cluster/cluster_try.c
+    sim/cluster/cluster_txn_audit.c
+    sim/cluster/cluster_txn_kafka.c
+    sim/cluster/cluster_txn_native.c
+    sim/cluster/cluster_txn_peer.c
+    sim/cluster/cluster_txns.c
     sim/cluster/cluster_watch.c
     sim/cluster/cluster_world.c
     sim/node/node_admin.c
