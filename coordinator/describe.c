@@ -1,4 +1,5 @@
 /* The steps that only read: fetching offsets, and describing and listing groups. */
+#include "base/guard.h"
 #include "base/sort.h"
 #include "base/utf8.h"
 #include "coordinator/pending.h"
@@ -284,6 +285,33 @@ static bool has_unstable(const struct stele_groups *groups, const struct coord_g
     return false;
 }
 
+/** A deposed coordinator lacks the latest commits, and an exactly-once consumer would process their input again. So in
+ * a cluster that uses transactions, a stable offset waits for a new record, which only the leader can commit. */
+static bool must_confirm_leadership(const struct stele_groups *groups, const struct stele_offset_fetch_request *request)
+{
+    const struct stele_group_topics *topics = &groups->step->topics;
+    return request->require_stable && topics->find(topics->arg, STELE_TXN_TOPIC_NAME) != NULL &&
+           (!groups->step->is_read_only || groups->producers != NULL) && STELE_GUARD(229);
+}
+
+/** Emits a tombstone for a key that no group has. Returns the offset to wait for. */
+static int64_t confirm_leadership(struct stele_groups *groups, struct stele_error *error)
+{
+    const struct stele_group_record record = {
+        .type = STELE_GROUP_RECORD_OFFSET, .group_id = "", .topic = "", .is_tombstone = true};
+    uint8_t key[16];
+    struct stele_writer writer = stele_writer_of(key, sizeof key);
+    if (groups->step->is_read_only) {
+        stele_error_set(error, STELE_COORDINATOR_NOT_AVAILABLE,
+                        "the coordinator cannot write to " STELE_OFFSETS_TOPIC_NAME
+                        ", so it cannot confirm that its offsets are the latest; retry, and if this lasts, run: "
+                        "stele doctor");
+        return 0;
+    }
+    groups->failure = groups->sink.emit(groups->sink.arg, key, stele_group_record_write(&record, &writer), NULL, 0);
+    return ++groups->end_offset;
+}
+
 enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct stele_group_step *step,
                                           const struct stele_offset_fetch_request *request,
                                           struct stele_offset_fetch_response *out_response)
@@ -293,6 +321,7 @@ enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct st
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
     struct coord_group *group = stele_coord_group_find(groups, request->group_id);
+    int64_t wait_offset = 0;
     bool has_member = request->member_epoch >= 0 || coord_text(request->member_id)[0] != 0;
     if (step->is_kafka && (group == NULL || group->type->protocol_type(group) != NULL))
         has_member = false; /* Kafka checks only the members of KIP-848 groups */
@@ -300,16 +329,19 @@ enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct st
         check_fetch_size(groups, group, request, &error) == STELE_OK &&
         (!has_member || stele_coord_check_member(group, request->group_id, request->member_id, NULL,
                                                  request->member_epoch, &error) == STELE_OK)) {
-        if (request->require_stable && step->waiter != NULL && group != NULL && has_unstable(groups, group, request))
+        if (request->require_stable && step->waiter != NULL && group != NULL && has_unstable(groups, group, request)) {
             stele_list_push(&group->fetch_waiters, &step->waiter->link);
-        else if (!request->all_partitions)
-            fetch_named(groups, group, request, out_response);
-        else if (group != NULL)
-            out_response->offsets =
-                list_offsets(groups, group, NULL, request->require_stable, &out_response->offset_count);
+        } else {
+            wait_offset = must_confirm_leadership(groups, request) ? confirm_leadership(groups, &error) : 0;
+            if (error.err == STELE_OK && !request->all_partitions)
+                fetch_named(groups, group, request, out_response);
+            else if (error.err == STELE_OK && group != NULL)
+                out_response->offsets =
+                    list_offsets(groups, group, NULL, request->require_stable, &out_response->offset_count);
+        }
     }
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
-    return stele_coord_end(groups, stele_coord_group_end(groups, group));
+    return stele_coord_end(groups, stele_max_i64(wait_offset, stele_coord_group_end(groups, group)));
 }
 
 static int compare_members(const void *a, const void *b)

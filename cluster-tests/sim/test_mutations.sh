@@ -242,6 +242,7 @@ table='
 242 group_offsets     1    quick
 243 group_offsets     1    quick
 244 group_offsets     1    quick
+229 group_offsets     1    quick
 245 partition_txn     1    quick
 246 partition_txn     1    quick
 247 partition_txn     1    quick

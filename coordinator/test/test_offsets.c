@@ -447,6 +447,35 @@ static void count_offset(void *count, const char *group_id, const struct stele_g
     ++*(int *)count;
 }
 
+static void test_a_stable_offset_needs_proof_of_leadership(void **state)
+{
+    struct machine *machine = *state;
+    struct stele_offset_fetch_request request = {"g", "", -1, .all_partitions = true, .require_stable = true};
+    struct stele_offset_fetch_response response;
+    machine_set_topic(machine, "t", 1);
+    commit(machine, "g", "t", 3);
+    int64_t end_offset = machine->end_offset;
+    assert_int_equal(stable(machine), 3);
+    assert_int_equal(machine->end_offset, end_offset); /* the cluster has no transactions */
+
+    machine_set_topic(machine, STELE_TXN_TOPIC_NAME, 1);
+    assert_int_equal(stable(machine), 3);
+    assert_int_equal(machine->end_offset, end_offset + 1);
+    assert_int_equal(machine->step.wait_offset, machine->end_offset);
+    assert_ok(machine_load(machine));
+    assert_int_equal(stable(machine), 3);
+
+    machine_step(machine)->is_read_only = true;
+    assert_ok(stele_groups_fetch_offsets(machine->groups, &machine->step, &request, &response));
+    assert_int_equal(response.offset_count, 1);
+    assert_ok(pend(machine, 1, 0, 1, 5));
+    assert_ok(machine_mark(machine, marker_of(1, 0, 2, true)));
+    machine_step(machine)->is_read_only = true;
+    assert_ok(stele_groups_fetch_offsets(machine->groups, &machine->step, &request, &response));
+    assert_int_equal(response.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(response.offset_count, 0);
+}
+
 static void test_a_pending_offset_shows_only_as_unstable(void **state)
 {
     struct machine *machine = *state;
@@ -674,6 +703,7 @@ int main(int argc, char **argv)
         TEST(test_many_groups_expire_in_bounded_steps),
         TEST(test_an_error_of_the_sink_fails_the_step),
         TEST(test_a_pending_offset_shows_only_as_unstable),
+        TEST(test_a_stable_offset_needs_proof_of_leadership),
         TEST(test_the_last_record_decides_and_a_pending_offset_prevents_expiry),
         TEST(test_a_late_commit_opens_no_transaction),
         TEST(test_a_late_marker_ends_no_transaction),
