@@ -9,9 +9,9 @@ enum { REFUSAL_MEMORY_US = 1000000 };
 /* The low byte of a batch's attributes; 0 if it has no header of the current format. */
 static uint8_t attributes_of(const struct kafka_records *records)
 {
-    return records->count >= STELE_BATCH_HEADER_BYTES && records->at[STELE_BATCH_POS_MAGIC] == STELE_BATCH_MAGIC
-               ? records->at[STELE_BATCH_POS_ATTRIBUTES + 1]
-               : 0;
+    if (records->at == NULL || records->count < STELE_BATCH_HEADER_BYTES)
+        return 0;
+    return records->at[STELE_BATCH_POS_MAGIC] == STELE_BATCH_MAGIC ? records->at[STELE_BATCH_POS_ATTRIBUTES + 1] : 0;
 }
 
 /* What the version of the request forbids. The partition checks everything else. */
