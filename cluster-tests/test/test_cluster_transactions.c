@@ -602,6 +602,14 @@ static void test_a_topic_that_is_created_again_gets_no_marker(void **state)
     end();
 }
 
+static struct stele_shard *coordinator_shard(void)
+{
+    struct stele_shard *shard = &cluster.nodes[coordinator - 1].node->context.shards[STELE_SHARD_DATA];
+    while (shard->transactions->coordinators.table == NULL)
+        shard++;
+    return shard;
+}
+
 static int finished_count;
 
 static void count_finished(struct stele_coordinator *at, const struct stele_txn_decision *decision)
@@ -618,9 +626,7 @@ static void test_a_topic_is_not_deleted_by_older_metadata(void **state)
     (void)state;
     begin_cluster(14, 3);
     struct sim_server *server = &cluster.nodes[coordinator - 1];
-    struct stele_shard *shard = &server->node->context.shards[STELE_SHARD_DATA];
-    while (shard->transactions->coordinators.table == NULL)
-        shard++;
+    struct stele_shard *shard = coordinator_shard();
     const struct stele_txn_member member = {.topic_id.bytes = {1, 2, 3}, .topic = "unknown"};
     const struct stele_txn_decision decision = {.transactional_id = "a",
                                                 .partitions = &member,
@@ -733,6 +739,105 @@ static void test_a_fenced_marker_reloads_the_coordinator_once(void **state)
     request.body.txn_markers.partition_count = 0;
     (void)take(cluster_nodes_send(&cluster, coordinator, &request));
     assert_int_equal(last_ask->err, STELE_CLOSED);
+    end();
+}
+
+static int64_t state_end_offset(void)
+{
+    struct stele_shard *shard = coordinator_shard();
+    return stele_log_end_offset(stele_partition_find(shard, &shard->transactions->coordinators.table->key)->log);
+}
+
+static void test_only_a_complete_record_waits_for_others(void **state)
+{
+    (void)state;
+    begin_cluster(19, 3);
+    struct producer producer = producer_of("a", false);
+    const int64_t start = state_end_offset();
+    write_to(&producer, 0);
+    assert_ok(take_end(&producer, send_end(&producer, true, 5000)));
+    assert_int_equal(state_end_offset(), start + 2);
+    cluster_nodes_run(&cluster, 10 * (int64_t)MS_US);
+    assert_int_equal(state_end_offset(), start + 3);
+
+    /* No add waits for the replication of another. */
+    struct cluster_ask *asked[PARTITIONS];
+    struct producer copies[PARTITIONS] = {producer, producer, producer};
+    delays[true] = (struct delay){.api = STELE_API_FETCH, .us = 100 * (int64_t)MS_US, .count = INT32_MAX};
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = delay_message});
+    for (int32_t number = 0; number < PARTITIONS; number++) {
+        asked[number] = send_record(&copies[number], number);
+        cluster_nodes_run(&cluster, 10 * (int64_t)MS_US);
+        assert_int_equal(state_end_offset(), start + 4 + number);
+    }
+    delays[true].count = 0;
+    for (int32_t number = 0; number < PARTITIONS; number++)
+        assert_ok(take_record(&copies[number], asked[number]));
+    end();
+}
+
+static struct stele_coordinator_request ordered[3];
+static char run_order[8];
+
+/* The first is held. The second wakes it, and the third arrives before the next turn. */
+static enum stele_err run_ordered(struct stele_coordinator_request *request, struct stele_coordinator *at)
+{
+    (void)at;
+    run_order[strlen(run_order)] = (char)('0' + (request - ordered));
+    if (request == &ordered[0] && request->reason == STELE_RUN_FIRST)
+        request->hold_ms = 1000;
+    if (request == &ordered[1])
+        stele_coordinator_release(&ordered[0]);
+    return STELE_OK;
+}
+
+static void ordered_done(struct stele_coordinator_request *request)
+{
+    assert_ok(request->error.err);
+}
+
+static void test_a_woken_request_runs_before_a_new_one(void **state)
+{
+    (void)state;
+    begin_cluster(20, 3);
+    struct stele_shard *shard = coordinator_shard();
+    struct stele_coordinators *all = &shard->transactions->coordinators;
+    cluster.world.running = &cluster.nodes[coordinator - 1].envs[shard->index];
+    for (size_t i = 0; i < STELE_ARRAY_LEN(ordered); i++) {
+        ordered[i] = (struct stele_coordinator_request){.home = shard,
+                                                        .all = all,
+                                                        .key = all->table->key,
+                                                        .runs_again = true,
+                                                        .run = run_ordered,
+                                                        .done = ordered_done};
+        stele_coordinator_submit(&ordered[i]);
+    }
+    cluster.world.running = NULL;
+    cluster_nodes_run(&cluster, 10 * (int64_t)MS_US);
+    assert_string_equal(run_order, "0102");
+    end();
+}
+
+static void test_a_group_marker_has_the_timeout_of_its_request(void **state)
+{
+    (void)state;
+    begin_cluster(21, 3);
+    struct producer producer = producer_of("a", true);
+    assert_ok(add_named(&producer, NULL, 0, "g"));
+    assert_ok(take_end(&producer, send_end(&producer, true, 5000)));
+    const int32_t leader_id = leader_of(STELE_OFFSETS_TOPIC_NAME, 0);
+    const struct stele_marker_partition part = {
+        .topic_id =
+            stele_metadata_view_topic(stele_shard_view(coordinator_shard()), STELE_OFFSETS_TOPIC_NAME)->topic_id,
+        .leader_epoch = -1};
+    cut(leader_id, node_after(leader_id, 1), true);
+    cut(leader_id, node_after(leader_id, 2), true);
+    const int64_t began_us = cluster.world.now_us;
+    const struct stele_request request = {
+        .header.api = STELE_API_TXN_MARKERS,
+        .body.txn_markers = {.producer_id = 1000, .timeout_ms = 200, .partitions = &part, .partition_count = 1}};
+    assert_int_equal(call(leader_id, &request)->body.txn_markers.results[0].err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_in_range(cluster.world.now_us - began_us, 199 * MS_US, 300 * MS_US);
     end();
 }
 
@@ -941,6 +1046,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_deposed_coordinator_sends_no_fatal_error),
         cmocka_unit_test(test_an_operator_aborts_an_open_transaction),
         cmocka_unit_test(test_a_fenced_marker_reloads_the_coordinator_once),
+        cmocka_unit_test(test_only_a_complete_record_waits_for_others),
+        cmocka_unit_test(test_a_woken_request_runs_before_a_new_one),
+        cmocka_unit_test(test_a_group_marker_has_the_timeout_of_its_request),
         cmocka_unit_test(test_one_node_ends_at_any_step),
         cmocka_unit_test(test_a_repaired_replica_hides_the_same_records),
         cmocka_unit_test(test_a_replica_begins_inside_a_transaction),

@@ -35,7 +35,11 @@ static void done(struct stele_coordinator_request *request)
 void stele_group_marker_submit(struct stele_group_marker *marker)
 {
     const struct stele_shard *shard = stele_shard_of(marker->home->node, &marker->key.topic_id, marker->key.number);
-    marker->request = (struct stele_coordinator_request){
-        .home = marker->home, .all = &shard->groups->coordinators, .key = marker->key, .run = run, .done = done};
+    marker->request = (struct stele_coordinator_request){.home = marker->home,
+                                                         .all = &shard->groups->coordinators,
+                                                         .key = marker->key,
+                                                         .timeout_ms = marker->timeout_ms,
+                                                         .run = run,
+                                                         .done = done};
     stele_coordinator_submit(&marker->request);
 }

@@ -7,12 +7,13 @@
 #include "proto/txn_marker.h"
 
 /** Lives in the caller's memory until `done`, which comes on `home`, perhaps from inside submit, within
- * offsets.commit.timeout.ms. */
+ * `timeout_ms` and offsets.commit.timeout.ms. */
 struct stele_group_marker {
     /* Set by the caller; the rest is zero. */
     struct stele_shard *home;
     struct stele_partition_key key;
     int32_t leader_epoch; /* -1: not checked */
+    int32_t timeout_ms;
     struct stele_txn_marker marker;
     void (*done)(struct stele_group_marker *marker);
 

@@ -307,7 +307,8 @@ enum stele_err stele_group_service_new(struct stele_shard *shard)
                                     .ops = &group_machine,
                                     .commit_timeout_ms = int_setting(shard, "offsets.commit.timeout.ms"),
                                     .commit_timeout_name = "offsets.commit.timeout.ms",
-                                    .budget = STELE_BUDGET_OFFSETS};
+                                    .budget = STELE_BUDGET_OFFSETS,
+                                    .batches_in_flight = 2};
     service->topics_task.run = topics_changed;
     stele_lag_client_init(&service->lag, shard);
     stele_lag_monitor_init(&service->monitor, &service->coordinators, &service->lag,

@@ -7,8 +7,7 @@
 #include "node/partition/internal_log.h"
 
 enum {
-    BATCHES_IN_FLIGHT = 2,        /* beyond these, steps share the next batch */
-    BATCH_BYTES = 512 << 10,      /* a batch of this size does not wait for that */
+    BATCH_BYTES = 512 << 10,      /* a batch of this size does not wait for more records */
     PENDING_BYTES_MAX = 16 << 20, /* uncommitted, before the coordinator is read-only */
     READ_ONLY_POLL_MS = 250,
     RETRY_MS = 50,
@@ -176,6 +175,7 @@ static enum stele_err add_batch(struct stele_coordinator *coordinator, struct st
 /* Turns the emitted records, if there are any, into a batch. */
 static enum stele_err close_batch(struct stele_coordinator *coordinator)
 {
+    coordinator->linger_until_ms = 0;
     if (unbatched_bytes(coordinator) == 0)
         return STELE_OK;
     struct stele_buf *bytes = NULL;
@@ -225,6 +225,8 @@ enum stele_err stele_coordinator_emit_in_txn(struct stele_coordinator *coordinat
             return err;
         post_turn(coordinator);
     }
+    if (coordinator->all->linger_ms > 0 && unbatched_bytes(coordinator) == 0)
+        coordinator->linger_until_ms = stele_env_mono_ms(env_of(coordinator)) + coordinator->all->linger_ms;
     struct stele_record_in record = {.timestamp = timestamp_now(coordinator),
                                      .key = key,
                                      .value = value,
@@ -314,15 +316,18 @@ static bool is_stalled(const struct stele_coordinator *coordinator)
 /* Whether the emitted records should wait for those of later steps. Few steps could join a transaction's batch. */
 static bool is_sharing(const struct stele_coordinator *coordinator)
 {
-    return coordinator->batch_count >= BATCHES_IN_FLIGHT && coordinator->producer_id == STELE_NO_PRODUCER_ID;
+    return coordinator->batch_count >= coordinator->all->batches_in_flight &&
+           coordinator->producer_id == STELE_NO_PRODUCER_ID;
 }
 
 static void flush(struct stele_coordinator *coordinator)
 {
     size_t bytes = unbatched_bytes(coordinator);
-    bool has_slot = submit_batches(coordinator) && !is_sharing(coordinator);
+    if (coordinator->linger_until_ms != 0 && coordinator->linger_until_ms <= stele_env_mono_ms(env_of(coordinator)))
+        coordinator->linger_until_ms = 0;
+    bool is_due = submit_batches(coordinator) && !is_sharing(coordinator) && coordinator->linger_until_ms == 0;
     enum stele_err err;
-    if (bytes >= BATCH_BYTES || (bytes > 0 && has_slot)) {
+    if (bytes >= BATCH_BYTES || (bytes > 0 && is_due)) {
         err = close_batch(coordinator);
     } else if (coordinator->batch_count == 0 && is_stalled(coordinator) &&
                !stele_coordinator_is_read_only(coordinator)) {
@@ -453,15 +458,24 @@ static void enqueue(struct stele_coordinator_request *request, struct stele_list
     stele_shard_arm(shard, &request->timer, stele_env_mono_ms(shard->env) + timeout_ms);
 }
 
+static void defer(struct stele_coordinator_request *request)
+{
+    const int64_t max_ms = request->all->commit_timeout_ms;
+    enqueue(request, &request->coordinator->deferred,
+            request->timeout_ms > 0 ? stele_min_i64(request->timeout_ms, max_ms) : max_ms);
+}
+
 void stele_coordinator_release(struct stele_coordinator_request *request)
 {
     if (!request->is_held)
         return;
     unlink_request(request);
+    if (request->reason == STELE_RUN_FIRST)
+        request->reason = STELE_RUN_WOKEN;
     if (request->runs_again)
         stele_list_push(&request->coordinator->woken, &request->link);
     else
-        enqueue(request, &request->coordinator->deferred, request->all->commit_timeout_ms);
+        defer(request);
     post_turn(request->coordinator);
 }
 
@@ -516,6 +530,8 @@ static void arm_active(struct stele_coordinator *coordinator)
         deadline_ms = stele_env_mono_ms(env_of(coordinator)) + READ_ONLY_POLL_MS;
     else if (coordinator->wants_tick || is_stalled(coordinator))
         deadline_ms = stele_env_mono_ms(env_of(coordinator));
+    if (coordinator->linger_until_ms != 0)
+        deadline_ms = stele_min_i64(deadline_ms, coordinator->linger_until_ms);
     arm(coordinator, deadline_ms);
 }
 
@@ -526,6 +542,7 @@ static void drop_machine(struct stele_coordinator *coordinator)
     stele_batch_builder_free(coordinator->builder);
     coordinator->machine = NULL;
     coordinator->builder = NULL;
+    coordinator->linger_until_ms = 0;
 }
 
 static void unload(struct stele_coordinator *coordinator)
@@ -652,7 +669,6 @@ static void run_woken(struct stele_coordinator *coordinator)
         is_over = &request->link == last;
         stele_list_remove(&request->link);
         request->hold_ms = 0;
-        request->reason = request->reason == STELE_RUN_EXPIRED ? STELE_RUN_EXPIRED : STELE_RUN_WOKEN;
         run_request(request);
     }
 }
@@ -799,16 +815,18 @@ static void run_request(struct stele_coordinator_request *request)
         refuse(request, STELE_NOT_COORDINATOR, "the coordinator loads the partition again");
         return;
     }
+    if (request->wait_offset > coordinator->batched_offset)
+        coordinator->linger_until_ms = 0;
     size_t bytes = unbatched_bytes(coordinator);
     if (bytes >= BATCH_BYTES)
         flush(coordinator);
     else if (bytes > 0 && !is_sharing(coordinator))
         post_turn(coordinator); /* the other requests of this round of the loop join the batch */
     arm_active(coordinator);
-    if (request->is_held)
-        enqueue(request, &coordinator->held, request->hold_ms);
+    if (request->is_held) /* it may have been hurried before its first step */
+        enqueue(request, &coordinator->held, request->reason == STELE_RUN_EXPIRED ? 0 : request->hold_ms);
     else if (!is_committed(request))
-        enqueue(request, &coordinator->deferred, request->all->commit_timeout_ms);
+        defer(request);
     else
         respond(request);
 }
@@ -822,7 +840,10 @@ static void request_arrived(struct stele_task *task)
         return;
     }
     request->coordinator = coordinator;
-    run_request(request);
+    if (stele_list_is_empty(&coordinator->woken))
+        run_request(request);
+    else
+        stele_list_push(&coordinator->woken, &request->link); /* a turn is due for the others */
 }
 
 void stele_coordinator_submit(struct stele_coordinator_request *request)

@@ -13,6 +13,7 @@
  *  4. While records cannot be committed, the coordinator is read-only. It refuses requests that write, and delays the
  *     machine's ticks. It still serves every request that does not depend on a waiting record. A marker may use the
  *     disk's reserve, but does not overtake a waiting record.
+ *  5. A request that arrives does not overtake one that was woken.
  * A response that waits for no new record may come from a leader that is deposed and does not know it yet. To rule that
  * out, the step emits a record, if only an unchanged one, and waits for it.
  * States: WAITING -> LOADING -> ACTIVE, and any -> WAITING. A coordinator that does not lead is freed. */
@@ -53,6 +54,8 @@ struct stele_coordinators {
     int64_t commit_timeout_ms;
     const char *commit_timeout_name; /* for error texts: its setting, or a duration such as "5 s" */
     enum stele_budget_kind budget;   /* of the machines' state; uncommitted records may take as much again */
+    int batches_in_flight;           /* beyond these, steps share the next batch */
+    int64_t linger_ms;               /* how long records that no request waits for may wait for others */
 
     struct stele_coordinator *table; /* iterate with hh.next */
     bool is_stopped;
@@ -85,12 +88,13 @@ struct stele_coordinator {
     struct stele_batch_builder *builder; /* emitted records that are in no batch yet */
     int64_t producer_id;                 /* of those records, with the epoch; -1: they are in no transaction */
     int16_t producer_epoch;
+    int64_t linger_until_ms;   /* of those records; 0: they do not wait for others */
     struct stele_list batches; /* oldest first */
     int batch_count;
     size_t batch_bytes;
     int64_t loaded_offset, batched_offset; /* ends */
     int64_t reported_offset;               /* to `committed` */
-    struct stele_list deferred, woken;     /* requests that wait for a commit, and to run again */
+    struct stele_list deferred, woken;     /* requests that wait for a commit, and to run */
 };
 
 /** Why a request's `run` is called. */
@@ -109,6 +113,7 @@ struct stele_coordinator_request {
     bool writes;         /* refuse it at once if the coordinator is read-only */
     bool runs_again;     /* when a hold ends, `run` is called again in a later turn, with `hold_ms` reset to 0 */
     const char *subject; /* what it is about, such as a group; may be NULL */
+    int64_t timeout_ms;  /* shortens `commit_timeout_ms`; 0: it does not */
     /** One step of the active machine, on its shard. It may emit, and set `wait_offset` and `hold_ms`. */
     enum stele_err (*run)(struct stele_coordinator_request *request, struct stele_coordinator *coordinator);
     /** Called instead of `run` if the coordinator refuses the request as read-only. It must not emit. May be NULL. */

@@ -65,6 +65,7 @@ static void submit(struct stele_marker_part *part, const struct stele_marker_par
             (struct stele_group_marker){.home = delivery->home,
                                         .key = {.topic_id = partition->topic_id, .number = partition->partition},
                                         .leader_epoch = partition->leader_epoch,
+                                        .timeout_ms = delivery->timeout_ms,
                                         .marker = delivery->marker,
                                         .done = group_done};
         stele_group_marker_submit(&part->u.group);

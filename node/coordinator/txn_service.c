@@ -8,6 +8,11 @@
 /* With the hold before it, this stays below the timeout of an admission's lane. */
 enum { COMMIT_TIMEOUT_MS = 2000, LOG_TEXT_BYTES = 200 };
 
+enum {
+    BATCHES_IN_FLIGHT = 8, /* the leaders of a transaction's partitions add them at about the same time */
+    LINGER_MS = 5,         /* a Complete record shares the batch of the next transaction's first add */
+};
+
 /* What the runtime holds as a machine. */
 struct machine {
     struct stele_coordinator *coordinator;
@@ -203,7 +208,9 @@ enum stele_err stele_txn_service_new(struct stele_shard *shard, struct stele_led
                                                         .ops = &txn_machine,
                                                         .commit_timeout_ms = COMMIT_TIMEOUT_MS,
                                                         .commit_timeout_name = "2 s",
-                                                        .budget = STELE_BUDGET_TRANSACTIONS};
+                                                        .budget = STELE_BUDGET_TRANSACTIONS,
+                                                        .batches_in_flight = BATCHES_IN_FLIGHT,
+                                                        .linger_ms = LINGER_MS};
     service->ledger = ledger;
     stele_list_init(&service->id_waiters);
     stele_spare_ids_init(&service->spare, shard, source, ids_arrived);
