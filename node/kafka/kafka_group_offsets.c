@@ -1,4 +1,5 @@
 /* OffsetCommit, OffsetFetch and OffsetDelete. */
+#include "node/core/context.h"
 #include "node/kafka/kafka_groups.h"
 #include "node/kafka/kafka_items.h"
 
@@ -209,7 +210,13 @@ static bool fetch_group(struct kafka_call *kafka, struct kafka_item *item)
         if (item->subcall_count > 0)
             return true;
     } else {
-        out->error_code = stele_kafka_error(item->subcalls[0]->response.body.offset_fetch.err);
+        enum stele_err err = item->subcalls[0]->response.body.offset_fetch.err;
+        struct stele_shard *shard = kafka->call->shard;
+        /* librdkafka passes NOT_COORDINATOR on to the application. A node that is cut off must still send it. */
+        if (!shard->node->is_view_stale && !shard->node->quorum_loss.is_leaderless &&
+            stele_kafka_is_starting(shard, stele_kafka_offsets_group(in->group_id), err))
+            err = STELE_COORDINATOR_LOAD_IN_PROGRESS;
+        out->error_code = stele_kafka_error(err);
         if (out->error_code == 0 && !fill_topics(kafka->arena, item, in->topics, in->topics_count, out))
             return false;
     }

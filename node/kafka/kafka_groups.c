@@ -22,6 +22,18 @@ const char *stele_kafka_client_host(struct stele_arena *arena, const char *host)
     return text;
 }
 
+bool stele_kafka_is_starting(struct stele_shard *shard, const char *group_id, enum stele_err err)
+{
+    if (err != STELE_NOT_COORDINATOR && err != STELE_COORDINATOR_LOAD_IN_PROGRESS)
+        return false;
+    const struct stele_metadata_topic *topic =
+        stele_metadata_view_topic(stele_shard_view(shard), STELE_OFFSETS_TOPIC_NAME);
+    if (topic == NULL || topic->partition_count == 0)
+        return true;
+    const int32_t number = stele_group_partition(group_id, (int32_t)topic->partition_count);
+    return topic->partitions[number].leader_id == shard->node->node_id;
+}
+
 const char *stele_kafka_offsets_group(const char *group_id)
 {
     return group_id[0] != 0 ? group_id : "__no_group_id";

@@ -27,6 +27,8 @@ static void begin(uint64_t seed)
     assert_ok(node_conn_create_topic(node_world_greet(world, STELE_SHARD_DATA), "t", 2, &topic_id));
     conn = node_world_connect(world, STELE_SHARD_DATA + (int)(seed % 2));
     assert_int_equal(CALL(heartbeat, HEARTBEAT, 0, "g", 1, "m", NULL).error_code, STELE_NOT_COORDINATOR);
+    assert_int_equal(CALL(offset_fetch, OFFSET_FETCH, 2, .group_id = "g").error_code,
+                     STELE_COORDINATOR_LOAD_IN_PROGRESS);
     assert_ok(CALL(find_coordinator, FIND_COORDINATOR, 0, .key = "g").error_code);
     node_world_pass(world, 100);
 }
