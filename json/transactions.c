@@ -1,6 +1,6 @@
 #include "json/transactions.h"
 
-static void add_fields(struct stele_document *document, cJSON *to, const struct stele_txn_description *transaction)
+void stele_json_txn_fields(struct stele_document *document, cJSON *to, const struct stele_txn_description *transaction)
 {
     stele_document_text(document, to, "transactional_id", transaction->transactional_id);
     stele_document_text(document, to, "state", transaction->state);
@@ -12,7 +12,7 @@ static void add_fields(struct stele_document *document, cJSON *to, const struct 
     stele_document_number(document, to, "partition_count", (int64_t)transaction->partition_count);
 }
 
-static void add_blocker(struct stele_document *document, cJSON *list, const struct stele_txn_blocker *blocker)
+void stele_json_txn_blocker(struct stele_document *document, cJSON *list, const struct stele_txn_blocker *blocker)
 {
     cJSON *row = stele_document_row(document, list);
     stele_document_text(document, row, "topic", blocker->topic);
@@ -40,13 +40,13 @@ void stele_json_transactions(struct stele_document *document, cJSON *to, const s
 {
     cJSON *list = stele_document_list(document, to, "transactions");
     for (size_t i = 0; i < listings->transaction_count; i++)
-        add_fields(document, stele_document_row(document, list), listings->transactions[i]);
+        stele_json_txn_fields(document, stele_document_row(document, list), listings->transactions[i]);
     cJSON *hanging = stele_document_list(document, to, "hanging");
     cJSON *unverified = stele_document_list(document, to, "unverified");
     for (size_t i = 0; blockers != NULL && i < blockers->blocker_count; i++) {
         const struct stele_txn_blocker *blocker = blockers->blockers[i];
         if (blocker->status != STELE_BLOCKER_LIVE)
-            add_blocker(document, blocker->status == STELE_BLOCKER_HANGING ? hanging : unverified, blocker);
+            stele_json_txn_blocker(document, blocker->status == STELE_BLOCKER_HANGING ? hanging : unverified, blocker);
     }
     add_completeness(document, to, blockers);
 }
@@ -54,7 +54,7 @@ void stele_json_transactions(struct stele_document *document, cJSON *to, const s
 void stele_json_transaction(struct stele_document *document, cJSON *to, const struct stele_txn_description *transaction,
                             const struct stele_txn_blockers *blockers)
 {
-    add_fields(document, to, transaction);
+    stele_json_txn_fields(document, to, transaction);
     stele_document_known(document, to, "start_time", transaction->start_time_ms);
     cJSON *partitions = stele_document_list(document, to, "partitions");
     for (size_t i = 0; i < transaction->partition_count; i++) {
@@ -65,7 +65,7 @@ void stele_json_transaction(struct stele_document *document, cJSON *to, const st
     cJSON *blocks = stele_document_list(document, to, "blocks");
     for (size_t i = 0; blockers != NULL && i < blockers->blocker_count; i++) {
         if (blockers->blockers[i]->producer_id == transaction->producer_id)
-            add_blocker(document, blocks, blockers->blockers[i]);
+            stele_json_txn_blocker(document, blocks, blockers->blockers[i]);
     }
     add_completeness(document, to, blockers);
 }

@@ -5,6 +5,11 @@
 #include "client/stele.h"
 #include "json/tree.h"
 
+/** Adds the fields of a listed transaction to the object `to`. */
+void stele_json_txn_fields(struct stele_document *document, cJSON *to, const struct stele_txn_description *transaction);
+/** Adds a row to `list`. */
+void stele_json_txn_blocker(struct stele_document *document, cJSON *list, const struct stele_txn_blocker *blocker);
+
 /* `blockers` is NULL if they could not be looked for. */
 
 /** Adds "transactions", and the blockers that are "hanging" or "unverified", to the object `to`. */

@@ -63,7 +63,7 @@ def check_console(node):
     assert "payroll" in console(node, "/api/topics", "admin:admin-secret")[1]
     assert console(node, "/api/records?topic=shop.orders&partition=0", "alice:secret")[0] == 200
     for path in (
-        "cluster", "doctor", "disks", "acls", "records?topic=payroll&partition=0", "ranges?topic=payroll",
+        "cluster", "doctor", "disks", "acls", "blockers", "records?topic=payroll&partition=0", "ranges?topic=payroll",
         "search?topic=payroll&ranges=0:0-1", "settings?topic=payroll", "settings?topic=shop.orders",
     ):  # fmt: skip
         status, body = console(node, f"/api/{path}", "alice:secret")
