@@ -239,6 +239,8 @@ static struct stele_producer *new_producer(struct stele_client *client, struct s
     }
     if (err == STELE_OK)
         err = read_settings(producer, &error);
+    if (err == STELE_OK && transactor != NULL)
+        err = stele_transactor__claim(transactor, topic, &producer->claim, &error);
     if (err == STELE_OK)
         err = stele_client__topic_to_use(client, topic, &producer->leaders, &error);
     if (err == STELE_OK && transactor != NULL)
@@ -412,6 +414,8 @@ struct stele_result stele_producer__send_record(struct stele_producer *producer,
     struct stele_result result = check_transaction(producer->transactor);
     if (result.code == STELE_OK)
         result = add_record(producer, partition, record, tag);
+    if (result.code == STELE_OK)
+        producer->claim->has_sent = true;
     tell_transactor(producer->transactor, &result);
     return result;
 }
@@ -487,6 +491,7 @@ void stele_producer_free(struct stele_producer *producer)
     stele_list_remove(&producer->part.link);
     producer->is_ending = true;
     stele_list_remove(&producer->transactor_link);
+    stele_transactor__release(producer->transactor, producer->claim);
     if (producer->transactor != NULL && producer->pending > 0)
         stele_transactor__fail(producer->transactor, STELE_CANCELLED, "a producer was freed with pending records");
     if (producer->is_asking)

@@ -88,6 +88,7 @@ struct stele_producer {
 
     struct stele_transactor *transactor; /* NULL: none. Otherwise it gives the identity, which no queue changes */
     struct stele_list transactor_link;
+    struct topic_claim *claim; /* the transactor's */
 };
 
 /** Like stele_producer_send, for any record that a log can hold: header keys may contain NUL, the number of headers is

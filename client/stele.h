@@ -1087,7 +1087,10 @@ STELE_EXPORT void stele_transactor_free(struct stele_transactor *transactor);
  * `delivered` may be NULL; a delivered record is not committed yet. Send fails with code 48 outside a transaction and
  * once commit or prepare was called, with 120 if the transaction must be aborted, and with 90 if the transactor is
  * fenced. A record that send refuses for good fails the transaction, and so does freeing the producer while it has
- * pending records. Polls. */
+ * pending records. Polls.
+ *
+ * A transactor has one producer for each topic. Another is refused while the first exists, and after that until the end
+ * of the transaction in which the first has sent. */
 STELE_EXPORT struct stele_producer *stele_transactor_producer_new(
     struct stele_transactor *transactor, const char *topic, const struct stele_setting *settings,
     void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg, struct stele_result *result);

@@ -73,6 +73,54 @@ void stele_transactor__note_work(struct stele_transactor *transactor)
     transactor->needs_end = true;
 }
 
+/* Claims */
+
+enum stele_err stele_transactor__claim(struct stele_transactor *transactor, const char *topic,
+                                       struct topic_claim **out_claim, struct stele_error *error)
+{
+    for (struct stele_list *at = transactor->claims.next; at != &transactor->claims; at = at->next) {
+        const struct topic_claim *other = STELE_CONTAINER_OF(at, struct topic_claim, link);
+        if (strcmp(other->topic, topic) == 0)
+            return stele_error_set(error, STELE_INVALID_ARGUMENT, "topic '%.250s' %s", topic,
+                                   other->has_producer
+                                       ? "already has a producer of this transactor; use that one"
+                                       : "got records in this transaction from a producer that was freed; keep that "
+                                         "producer, or commit or abort first");
+    }
+    const size_t bytes = strlen(topic) + 1;
+    struct topic_claim *claim = stele_mem_alloc(transactor->client->env->mem, STELE_MEM_CLIENT, sizeof(*claim) + bytes);
+    if (claim == NULL)
+        return STELE_NO_MEMORY;
+    claim->has_producer = true;
+    memcpy(claim->topic, topic, bytes);
+    stele_list_init(&claim->link);
+    stele_list_push(&transactor->claims, &claim->link);
+    *out_claim = claim;
+    return STELE_OK;
+}
+
+void stele_transactor__release(struct stele_transactor *transactor, struct topic_claim *claim)
+{
+    if (claim == NULL)
+        return;
+    claim->has_producer = false;
+    if (claim->has_sent)
+        return;
+    stele_list_remove(&claim->link);
+    stele_mem_free(transactor->client->env->mem, claim);
+}
+
+void stele_transactor__reset_claims(struct stele_transactor *transactor)
+{
+    for (struct stele_list *at = transactor->claims.next; at != &transactor->claims;) {
+        struct topic_claim *claim = STELE_CONTAINER_OF(at, struct topic_claim, link);
+        at = at->next;
+        claim->has_sent = false;
+        if (!claim->has_producer)
+            stele_transactor__release(transactor, claim);
+    }
+}
+
 /* Creating and freeing */
 
 static enum stele_err set_up(struct stele_transactor *transactor, const char *id, const struct stele_setting *settings,
@@ -113,6 +161,7 @@ struct stele_transactor *stele_transactor_new(struct stele_client *client, const
         (struct stele_client_part){.tick = stele_transactor__tick, .deadline = stele_transactor__deadline};
     transactor->identity = (struct stele_txn_identity){-1, -1};
     stele_list_init(&transactor->producers);
+    stele_list_init(&transactor->claims);
     stele_list_init(&transactor->offsets.requests);
     stele_coordinator__init(&transactor->coordinator, client, client->env, client->driver->net, "", FIND_PATIENCE_MS);
     transactor->coordinator.transactional_id = transactor->id;
@@ -128,6 +177,7 @@ void stele_transactor_free(struct stele_transactor *transactor)
     STELE_ASSERT(stele_list_is_empty(&transactor->producers));
     stele_client__begin_free(transactor->client);
     stele_list_remove(&transactor->part.link);
+    stele_transactor__reset_claims(transactor);
     stele_transactor__free_offsets(transactor);
     stele_coordinator__deinit(&transactor->coordinator);
     stele_mem_free(mem, transactor->id);
@@ -279,7 +329,8 @@ struct stele_txn_result stele_transactor_abort(struct stele_transactor *transact
         return wait_for_call(transactor, wait_ms);
     if (!has_transaction(transactor) || may_be_committed(transactor))
         return refuse_now(transactor);
-    stele_transactor__fail(transactor, STELE_CANCELLED, "abort was called");
+    if (!transactor->is_resumed) /* which may be committed already, and only its coordinator knows */
+        stele_transactor__fail(transactor, STELE_CANCELLED, "abort was called");
     transactor->state = TRANSACTOR_CLOSED;
     transactor->call = CALL_ABORT;
     if (transactor->step != TXN_STEP_INIT) /* which aborts too */

@@ -9,7 +9,8 @@
  *  1. A commit is sent only when every record and offset of the transaction is acknowledged.
  *  2. Once a commit may have reached a coordinator, only the coordinator's word makes it a failure.
  *  3. A transaction that was given a record or an offset ends with a new epoch, and none of its batches is pending when
- *     the next one begins. */
+ *     the next one begins.
+ *  4. In one epoch at most one producer sends to a topic, because each numbers its batches from 0. */
 #ifndef STELE_CLIENT_TRANSACTOR_INTERNAL_H
 #define STELE_CLIENT_TRANSACTOR_INTERNAL_H
 
@@ -46,6 +47,13 @@ struct offset_sender {
     bool has_lost_copy; /* a request of this transaction got no response, so it may still arrive */
 };
 
+/* Invariant 4. It lasts while its producer lives, and until the end of the last transaction in which that has sent. */
+struct topic_claim {
+    struct stele_list link;
+    bool has_producer, has_sent;
+    char topic[];
+};
+
 struct stele_transactor {
     struct stele_client_part part;
     struct stele_client *client;
@@ -53,7 +61,7 @@ struct stele_transactor {
     int32_t timeout_ms;
     int64_t request_timeout_ms;
     struct stele_txn_identity identity;
-    struct stele_list producers;
+    struct stele_list producers, claims;
     struct offset_sender offsets;
     enum transactor_state state;
 
@@ -84,6 +92,13 @@ struct stele_txn_result stele_transactor__result(int outcome, enum stele_err err
 struct stele_txn_result stele_transactor__check_open(const struct stele_transactor *transactor);
 /** The transaction has taken a record or an offset. */
 void stele_transactor__note_work(struct stele_transactor *transactor);
+/** For a new producer. Errors: INVALID_ARGUMENT (the topic is claimed), NO_MEMORY. */
+enum stele_err stele_transactor__claim(struct stele_transactor *transactor, const char *topic,
+                                       struct topic_claim **out_claim, struct stele_error *error);
+/** Its producer is freed. NULL is fine. */
+void stele_transactor__release(struct stele_transactor *transactor, struct topic_claim *claim);
+/** Nothing more is sent in this epoch. */
+void stele_transactor__reset_claims(struct stele_transactor *transactor);
 
 /* transactor_steps.c */
 

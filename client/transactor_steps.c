@@ -77,6 +77,7 @@ static void end_transaction(struct stele_transactor *transactor, struct stele_tx
     transactor->needs_end = transactor->is_resumed = transactor->is_in_doubt = false;
     transactor->offsets.has_lost_copy = false;
     transactor->failure.err = STELE_OK;
+    stele_transactor__reset_claims(transactor);
     finish(transactor, result);
 }
 

@@ -218,10 +218,16 @@ static void coordinate(struct peer *peer, const struct stele_request *request, s
     else
         world.coordinate_groups(peer, request, response);
     if (api == STELE_API_OFFSET_FETCH && world.unstable_fetches > 0 && request->body.offset_fetch.require_stable) {
-        static struct stele_group_offset unstable = {.topic = "t", .offset = -1, .metadata = "", .is_unstable = true};
+        static struct stele_group_offset offsets[PEER_PARTITIONS];
+        struct stele_offset_fetch_response *fetch = &response->body.offset_fetch;
         world.unstable_fetches--;
-        response->body.offset_fetch.offsets = &unstable;
-        response->body.offset_fetch.offset_count = 1;
+        for (size_t i = 0; i < fetch->offset_count; i++) {
+            offsets[i] = fetch->offsets[i];
+            if (offsets[i].partition == 0)
+                offsets[i] =
+                    (struct stele_group_offset){.topic = "t", .offset = -1, .metadata = "", .is_unstable = true};
+        }
+        fetch->offsets = offsets;
     }
 }
 
@@ -339,7 +345,9 @@ static void test_a_commit_needs_no_sleep_and_one_request(void **state)
 {
     start();
     const int64_t before_ms = group_now_ms(*state);
-    struct stele_producer *second = stele_transactor_producer_new(world.transactor, "t", NULL, NULL, NULL, NULL);
+    world.peer->topic = "u";
+    struct stele_producer *second = stele_transactor_producer_new(world.transactor, "u", NULL, NULL, NULL, NULL);
+    world.peer->topic = "t";
     assert_int_equal(stele_producer_flush(world.producer, -1).code, 0);
     assert_int_equal(try_send(0).code, 0);
     assert_int_equal(stele_producer_send(second, &(struct stele_message){.partition = 1}, 0).code, 0);
@@ -354,6 +362,41 @@ static void test_a_commit_needs_no_sleep_and_one_request(void **state)
     expect_batches("0/0 0/1 1/0 ");
     assert_int_equal(group_now_ms(*state), before_ms);
     assert_int_equal(world.peer->inits, 0);
+}
+
+static void expect_no_new_producer(const char *text)
+{
+    struct stele_result result;
+    assert_null(stele_transactor_producer_new(world.transactor, "t", NULL, NULL, NULL, &result));
+    group_expect_error(result, STELE_INVALID_ARGUMENT, text);
+}
+
+static void replace_producer(void)
+{
+    stele_producer_free(world.producer);
+    world.producer = stele_transactor_producer_new(world.transactor, "t", NULL, delivered, NULL, NULL);
+    assert_non_null(world.producer);
+}
+
+static void test_no_sequence_number_is_used_twice(void **state)
+{
+    (void)state;
+    start();
+    expect_no_new_producer("already has a producer");
+    assert_int_equal(stele_producer_flush(world.producer, -1).code, 0);
+    stele_producer_free(world.producer);
+    world.producer = NULL;
+    expect_no_new_producer("commit or abort");
+    DONE(commit());
+    replace_producer();
+    begin_and_send();
+    DONE(commit());
+    expect_no_new_producer("already has a producer");
+    DONE(stele_transactor_begin(world.transactor));
+    replace_producer(); /* it has sent nothing in this transaction */
+    assert_int_equal(try_send(0).code, 0);
+    DONE(commit());
+    expect_batches("0/0 1/0 2/0 ");
 }
 
 static void test_calls_out_of_order_change_nothing(void **state)
@@ -535,6 +578,20 @@ static void test_resume(void **state)
     expect_log("commit 0; commit 0; abort 0; init -1; commit 0; ");
 }
 
+static void test_a_refused_abort_does_not_hide_an_earlier_commit(void **state)
+{
+    struct stele_txn_identity saved;
+    (void)state;
+    start();
+    DONE(stele_transactor_prepare(world.transactor, -1, &saved));
+    DONE(commit());
+    resume(saved);
+    world.ends = (struct group_script){{STELE_TRANSACTIONAL_ID_AUTHORIZATION_FAILED}, 1};
+    EXPECT(abort_it(), REFUSED, TRANSACTIONAL_ID_AUTHORIZATION_FAILED, "");
+    DONE(commit());
+    expect_log("commit 0; abort 0; commit 0; ");
+}
+
 static void test_refusals(void **state)
 {
     struct peer_group *group = *state;
@@ -641,6 +698,40 @@ static void test_a_rewind_waits_for_stable_offsets(void **state)
     group_expect_record(group, 0, 2);
     assert_int_equal(stele_group_consumer_status(group->consumer).code, 0);
     group_expect(group, "");
+}
+
+/* Whether the log has `event`. Clears it. */
+static bool has_seen(struct peer_group *group, const char *event)
+{
+    const bool is_found = strstr(group->log, event) != NULL;
+    group->log[0] = 0;
+    return is_found;
+}
+
+static void test_an_unstable_offset_holds_up_only_its_partition(void **state)
+{
+    struct peer_group *group = *state;
+    group_join(group, MANUAL, 0x2);
+    world.unstable_fetches = 10000;
+    group_assign(group, 0x7);
+    group_idle(group, 2000);
+    assert_true(has_seen(group, "assigned 2@-1; "));
+    group_append(group, 2, 1);
+    group_expect_record(group, 2, 0);
+    group_assign(group, 0x6);
+    group_idle(group, 3000);
+    group_expect(group, "owns 1 2; ");
+    group_assign(group, 0xb);
+    group_idle(group, 3000);
+    assert_non_null(strstr(group->log, "revoked 2@1; "));
+    assert_true(has_seen(group, "assigned 3@-1; "));
+    group_expect_error(stele_group_consumer_status(group->consumer), STELE_UNSTABLE_OFFSET_COMMIT, "t-0 waits");
+    assert_in_range(world.unstable_fetches, 9000, 9999); /* it pauses between fetches */
+    world.unstable_fetches = 0;
+    group->committed[0] = 2;
+    group_append(group, 0, 3);
+    group_expect_record(group, 0, 2);
+    group_expect(group, "assigned 0@2; ");
 }
 
 static void test_a_read_committed_consumer_ends_at_the_last_stable_offset(void **state)
@@ -777,6 +868,7 @@ int main(int argc, char **argv)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_a_commit_needs_no_sleep_and_one_request),
+        TEST(test_no_sequence_number_is_used_twice),
         TEST(test_calls_out_of_order_change_nothing),
         TEST(test_a_failed_record_fails_the_commit),
         TEST(test_an_abort_keeps_batches_out_of_the_next_transaction),
@@ -785,10 +877,12 @@ int main(int argc, char **argv)
         TEST(test_fencing_is_final),
         TEST(test_it_goes_on_after_a_timeout),
         TEST(test_resume),
+        TEST(test_a_refused_abort_does_not_hide_an_earlier_commit),
         TEST(test_refusals),
         TEST(test_offsets_of_any_group),
         TEST(test_offsets_of_a_member),
         TEST(test_a_rewind_waits_for_stable_offsets),
+        TEST(test_an_unstable_offset_holds_up_only_its_partition),
         TEST(test_a_read_committed_consumer_ends_at_the_last_stable_offset),
         TEST(test_only_a_transaction_that_nobody_will_end_hangs),
         TEST(test_list_describe_and_abort),
