@@ -401,8 +401,8 @@ const struct stele_cli_command stele_cmd_produce = {
         "partition. A value that is a JSON object is sent as it is written. -p and --timestamp override the input.\n\n"
         "At the first record that fails, and at SIGINT or SIGTERM, it stops and reports which lines were stored.\n\n"
         "With --transactional-id it commits at the end of the input, and otherwise aborts. Exit code 0 means that "
-        "everything is stored, 8 that the outcome is unknown, and any other that nothing is. Only read_committed "
-        "consumers skip aborted records.",
+        "everything is stored, 8 that the outcome is unknown, and any other that nothing is. If a signal kills it "
+        "during the commit, the outcome is unknown too. Only read_committed consumers skip aborted records.",
     .options = options,
     .line_bytes = sizeof(struct produce),
     .initial = &initial,

@@ -312,6 +312,8 @@ static void finish_transaction(struct stele_sender *sender)
     stele_progress_wipe(&sender->progress);
     sender->is_aborted = true;
     if (stele_sender_is_running(sender)) {
+        (void)signal(SIGPIPE, SIG_IGN); /* an output that fails must not hide the outcome */
+        (void)signal(SIGXFSZ, SIG_IGN);
         const int64_t wait_ms = stele_settings_int(sender->producer->settings, "request.timeout.ms");
         sender->status = stele_cli_txn_commit(sender->cli, sender->transactor, wait_ms, &caught_signal);
         may_be_committed = sender->status == STELE_CLI_DONE || sender->status == STELE_CLI_UNKNOWN;
@@ -344,8 +346,15 @@ static void print_summary(struct stele_sender *sender, bool has_stopped)
                                                                   : "aborted");
     if (has_stopped)
         stele_outcomes_add(&sender->outcomes, &document);
-    (void)stele_document_print(&document, sender->cli, &sender->status);
+    int status = sender->status;
+    (void)stele_document_print(&document, sender->cli, &status);
     stele_document_deinit(&document);
+    if (sender->transactor == NULL) {
+        sender->status = status;
+    } else if (fflush(stdout) != 0 || ferror(stdout)) { /* the exit code tells only what is stored */
+        (void)stele_cli_fail(sender->cli, STELE_CLI_DONE, "warning: standard output: %s", strerror(errno));
+        clearerr(stdout);
+    }
 }
 
 int stele_sender_close(struct stele_sender *sender)

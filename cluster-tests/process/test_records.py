@@ -213,6 +213,14 @@ def all_or_nothing(cluster):
     assert b"--transaction-timeout 15m" in producer.communicate(timeout=120)[1] and producer.returncode == FAILED
     assert committed(cluster, "atomic") == committed(cluster, "atomic", "--group", "atomic") == b"a\n"
 
+    cluster.create_topic("unreported", 1)
+    producer = cluster.spawn(cluster.command("produce", "unreported", "--transactional-id=mute", "-ojson"), **PIPES)
+    producer.stdout.close()
+    producer.stdin.write(b"kept\n")
+    producer.stdin.close()
+    assert producer.wait(timeout=120) == 0 and b"warning: standard output" in producer.stderr.read()
+    assert committed(cluster, "unreported") == b"kept\n"
+
 
 def copying_once(cluster):
     """The input ends with a marker, and has aborted records."""
