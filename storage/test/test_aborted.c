@@ -398,6 +398,31 @@ static void a_read_needs_few_indexes(void **state)
     assert_int_equal(check_base_at(&c->w, 8, 0), MIDDLE);
 }
 
+static void a_cleaned_segment_is_not_replayed(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, SCRIPT " |");
+    c->w.open.config.segment_bytes = 1; /* merges nothing */
+    clean_configure(c);
+    world_stop(&c->w);
+    world_open(&c->w);
+    assert_ok(clean_run(c));
+    assert_true(stele_log_cut_count(c->w.log) > 1);
+    for (int at = 0; at < 3; at++) {
+        const int64_t base_offset = stele_log_segment(c->w.log, at)->base_offset;
+        struct stele_txn_check *check = stele_txn_check_new(c->w.log, base_offset, 1);
+        int jobs = 0;
+        for (; stele_txn_check_step(c->w.log, check); jobs++)
+            (void)stele_txn_check_work(check);
+        assert_ok(stele_txn_check_end(check));
+        assert_int_equal(jobs, 1); /* which reads the index */
+    }
+    clean_check(c);
+    evict_all(&c->w);
+    world_delete(&c->w, world_file(MIDDLE, ".txnindex"));
+    clean_check(c);
+}
+
 static void loaded_indexes_stay_within_their_budget(void **state)
 {
     struct log_world *w = &((struct clean_world *)*state)->w;
@@ -447,6 +472,7 @@ int main(int argc, char **argv)
         CASE(an_empty_batch_opens_no_transaction),
         CASE(a_log_without_transactions_is_never_checked),
         CASE(a_read_needs_few_indexes),
+        CASE(a_cleaned_segment_is_not_replayed),
         CASE(loaded_indexes_stay_within_their_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
