@@ -2,7 +2,7 @@
 
 #include "node/partition/partition_struct.h"
 
-enum { STEP_BYTES = 8 << 20, WAIT_US = 1000 * 1000 };
+enum { STEP_BYTES = 4 << 20, WAIT_US = 1000 * 1000 };
 
 static bool may_check(const struct stele_partition *partition)
 {
@@ -54,7 +54,7 @@ static void end(struct stele_partition *partition)
 
 static void work(struct stele_job *job)
 {
-    (void)stele_txn_check_work(STELE_CONTAINER_OF(job, struct stele_txn_checking, job)->check);
+    (void)stele_txn_check_work(STELE_CONTAINER_OF(job, struct stele_txn_checking, cold.job)->check);
 }
 
 static void done(struct stele_job *job);
@@ -66,14 +66,16 @@ static void go_on(struct stele_partition *partition)
         end(partition);
         return;
     }
-    checking->job = (struct stele_job){.work = work, .done = done};
-    stele_partition__run(partition, &checking->job);
+    checking->cold = (struct stele_cold){.job = {.work = work, .done = done},
+                                         .bytes = stele_min_i64(STEP_BYTES, stele_log_bytes(partition->log))};
+    stele_partition__run_cold(partition, &checking->cold);
     stele_partition__check_log(partition);
 }
 
 static void done(struct stele_job *job)
 {
-    struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, txn_checking.job);
+    struct stele_partition *partition = STELE_CONTAINER_OF(job, struct stele_partition, txn_checking.cold.job);
+    stele_partition__cold_ended(&partition->txn_checking.cold);
     go_on(partition);
     dismiss(partition, stele_env_mono_us(partition->shard->env) - WAIT_US, STELE_OK);
     stele_partition__job_done(partition);

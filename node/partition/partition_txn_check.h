@@ -9,9 +9,9 @@
 
 struct stele_txn_checking {
     struct stele_txn_check *check; /* NULL: none is under way */
-    struct stele_job job;
-    struct stele_list reads; /* by op.link, oldest first */
-    bool has_dismissed;      /* a read was finished without records */
+    struct stele_cold cold;        /* each job counts as a cold read, so a shard runs only a few at once */
+    struct stele_list reads;       /* by op.link, oldest first */
+    bool has_dismissed;            /* a read was finished without records */
 };
 
 /** Takes a read that holds no slice. Calls `again` when a check has ended, or finishes the read without records. */

@@ -1042,6 +1042,7 @@ static void test_a_node_stops_during_a_check(void **state)
         has_ended = has_begun && partition()->txn_checking.check == NULL;
         has_begun = has_begun || partition()->txn_checking.check != NULL;
         assert_true(steps < 100);
+        assert_true(partition()->txn_checking.check == NULL || shard()->cold_bytes > 0); /* it is under the budget */
         assert_ok(node_world_stop(the.world));
         node_world_free(the.world);
     }
