@@ -31,7 +31,7 @@ struct stele_transactions;
 enum {
     STELE_TXN_ID_BYTES_MAX = INT16_MAX, /* as in Kafka */
     STELE_TXN_PARTITIONS_MAX = 50000,   /* the highest value of transaction.max.partitions */
-    STELE_TXN_SMALL_PARTITIONS = 16,    /* the budget never refuses a transaction of so many */
+    STELE_TXN_SMALL_PARTITIONS = 16,    /* a transaction of so many may overdraw the budget */
 };
 
 struct stele_txn_member {
@@ -175,13 +175,14 @@ STELE_MUST_CHECK enum stele_err stele_transactions_init(struct stele_transaction
                                                         struct stele_init_transactions_response *out_response);
 /** With a group id, the owner must have __consumer_offsets created; until then the response is
  * COORDINATOR_LOAD_IN_PROGRESS. Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS,
- * TRANSACTION_ABORTABLE (a limit), OPERATION_NOT_ATTEMPTED with results that are that, UNKNOWN_TOPIC_OR_PARTITION or
- * TOPIC_AUTHORIZATION_FAILED (an internal topic). */
+ * COORDINATOR_LOAD_IN_PROGRESS (no room to begin), TRANSACTION_ABORTABLE (a limit), OPERATION_NOT_ATTEMPTED with
+ * results that are that, UNKNOWN_TOPIC_OR_PARTITION or TOPIC_AUTHORIZATION_FAILED (an internal topic). */
 STELE_MUST_CHECK enum stele_err stele_transactions_add(struct stele_transactions *txns, struct stele_txn_step *step,
                                                        const struct stele_add_partitions_to_txn_request *request,
                                                        struct stele_add_partitions_to_txn_response *out_response);
-/** Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, TRANSACTION_ABORTABLE (not added, or
- * a limit), UNKNOWN_TOPIC_OR_PARTITION (the step's topics lack it; a retry may cure that). */
+/** A request of the first protocol never waits. Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED,
+ * CONCURRENT_TRANSACTIONS, TRANSACTION_ABORTABLE (not added, or a limit), COORDINATOR_LOAD_IN_PROGRESS (no room to
+ * begin), UNKNOWN_TOPIC_OR_PARTITION (the step's topics lack it; a retry may cure that). */
 STELE_MUST_CHECK enum stele_err stele_transactions_admit(struct stele_transactions *txns, struct stele_txn_step *step,
                                                          const struct stele_txn_admit_request *request,
                                                          struct stele_txn_admit_response *out_response);

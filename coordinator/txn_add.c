@@ -6,14 +6,19 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/** The id, if the producer may write to its transaction now. */
-static struct txn_id *find_writable(struct stele_transactions *txns, const char *name, struct txn_producer producer)
+/** The id, if the producer may write to its transaction now. A verification does not wait for the markers, after which
+ * it could succeed for the next transaction. */
+static struct txn_id *find_writable(struct stele_transactions *txns, const char *name, struct txn_producer producer,
+                                    bool is_verification)
 {
     struct txn_id *id = stele_txn__require(txns, name);
     if (id == NULL)
         return NULL;
     if (!txn_is_current(id, producer) && STELE_GUARD(209))
         stele_txn__refuse_producer(txns, id, producer);
+    else if (txn_is_finishing(id) && is_verification)
+        stele_error_set(&txns->error, STELE_CONCURRENT_TRANSACTIONS,
+                        "the transaction has ended; send AddPartitionsToTxn to begin the next one, then retry");
     else if (txn_is_finishing(id))
         stele_txn__hold(txns, id);
     return txns->error.err == STELE_OK ? id : NULL;
@@ -74,8 +79,7 @@ static bool extend(struct stele_transactions *txns, struct txn_id *id, struct st
     if (all == NULL)
         return false;
     merge(all, id->open != NULL ? id->open->partitions : NULL, old_count, added, added_count);
-    if (count > STELE_TXN_SMALL_PARTITIONS &&
-        !stele_txn__make_room(txns, id, stele_txn__id_bytes(id->name) + stele_txn__partition_bytes(all, count)))
+    if (!stele_txn__make_room_for_partitions(txns, id, all, count))
         return false;
     if ((id->open == NULL && !begin_transaction(txns, id)) || !stele_txn__set_partitions(txns, id->open, all, count))
         return false;
@@ -179,7 +183,7 @@ static void add(struct stele_transactions *txns, const struct stele_add_partitio
         }
     }
     struct txn_id *id = find_writable(txns, request->transactional_id,
-                                      (struct txn_producer){request->producer_id, request->producer_epoch});
+                                      (struct txn_producer){request->producer_id, request->producer_epoch}, false);
     struct stele_txn_member *added = id != NULL ? scratch_partitions(txns, request->partition_count + 1) : NULL;
     if (added == NULL)
         return;
@@ -237,8 +241,9 @@ static const struct txn_id *admit(struct stele_transactions *txns, const struct 
     }
     if (is_oversized(txns, request->partition_count))
         return NULL;
-    struct txn_id *id = find_writable(txns, request->transactional_id,
-                                      (struct txn_producer){request->producer_id, request->producer_epoch});
+    struct txn_id *id =
+        find_writable(txns, request->transactional_id,
+                      (struct txn_producer){request->producer_id, request->producer_epoch}, request->is_txn_v1);
     struct stele_txn_member *added = id != NULL ? scratch_partitions(txns, request->partition_count) : NULL;
     if (added == NULL)
         return NULL;

@@ -8,8 +8,9 @@ enum {
     /* The wall clock, its trust and the settings change without notice. */
     UNTRUSTED_CHECK_MS = 10000,
     TRUSTED_CHECK_MS = 60000,
-    EVICTION_VISITS_MAX = 64, /* for one request */
-    EVICTIONS_MIN = 8,        /* before a request is accepted above the budget, so that the use falls */
+    EVICTION_VISITS_MAX = 1024, /* for one request */
+    EVICTIONS_MAX = 64,         /* likewise */
+    EVICTIONS_MIN = 8,          /* before a request is accepted above the budget, so that the use falls */
 };
 
 static void expire(struct stele_transactions *txns, struct txn_id *id)
@@ -102,22 +103,39 @@ static bool has_room(const struct stele_transactions *txns, const struct txn_id 
     return stele_budget_has_room(txns->mem, STELE_BUDGET_TRANSACTIONS, next.bytes - account.bytes + headroom);
 }
 
-/** A Flink job that restarts within its transaction timeout repeats its last commits, and needs their ids. */
+/** A Flink job that restarts within its transaction timeout repeats its last commits, and needs their ids. An id
+ * without a payer was loaded, and may belong to a client that holds little. */
 static bool may_evict(const struct stele_txn_step *step, const struct txn_id *id)
 {
-    return step->is_wall_trusted && (txn_age_ms(step, id->update_ms) >= id->timeout_ms || !STELE_GUARD(219));
+    const int64_t min_age_ms = stele_max_i64(id->timeout_ms, id->payer.client == 0 ? step->limits.timeout_max_ms : 0);
+    return step->is_wall_trusted && (txn_age_ms(step, id->update_ms) >= min_age_ms || !STELE_GUARD(219));
+}
+
+/** Its expiry is fatal for an id's producer, so a client that holds little never pays for another. */
+static bool is_spared(const struct stele_transactions *txns, const struct txn_id *id)
+{
+    return id->payer.client != 0 && id->payer.client != txns->step->payer.client &&
+           !stele_ledger_is_over_share(txns->ledger, stele_budget_limit(txns->mem, STELE_BUDGET_TRANSACTIONS),
+                                       id->payer);
 }
 
 bool stele_txn__make_room(struct stele_transactions *txns, const struct txn_id *id, size_t bytes)
 {
     int64_t growth = (int64_t)bytes - (id != NULL ? id->charged_bytes : 0);
     int evictions = 0;
-    struct stele_list *at = txns->idle.next;
-    for (int visits = 0; visits < EVICTION_VISITS_MAX && at != &txns->idle; visits++) {
+    if (txns->last_spared->next == &txns->idle)
+        txns->last_spared = &txns->idle;
+    struct stele_list *at = txns->last_spared->next;
+    for (int visits = 0; visits < EVICTION_VISITS_MAX && evictions < EVICTIONS_MAX && at != &txns->idle; visits++) {
         if (has_room(txns, id, bytes) || (growth <= 0 && evictions >= EVICTIONS_MIN))
             return true;
         struct txn_id *idle = txn_id_of(at);
         at = at->next;
+        if (is_spared(txns, idle)) {
+            if (idle->link.prev == txns->last_spared)
+                txns->last_spared = &idle->link;
+            continue;
+        }
         if (idle == id || !may_evict(txns->step, idle))
             continue;
         growth -= idle->charged_bytes;
@@ -133,5 +151,30 @@ bool stele_txn__make_room(struct stele_transactions *txns, const struct txn_id *
                     id != NULL ? "no room for more partitions in this transaction, so abort it"
                                : "no room for a new transactional id until an idle one is older than its timeout",
                     stele_budget_error(txns->mem, STELE_BUDGET_TRANSACTIONS, text));
+    return false;
+}
+
+/** A quarter of the budget to begin a transaction, and another for those that have begun. Idle ids that a load has
+ * brought, however many, do not use it up. */
+static bool may_overdraw(const struct stele_transactions *txns, const struct txn_id *id, size_t bytes)
+{
+    const int64_t limit_bytes = stele_budget_limit(txns->mem, STELE_BUDGET_TRANSACTIONS);
+    const int64_t left_bytes = limit_bytes / (id->open == NULL ? 4 : 2) - ((int64_t)bytes - id->charged_bytes);
+    return txns->ledger == NULL || limit_bytes == 0 || txns->ledger->open_bytes <= left_bytes ||
+           stele_budget_used(txns->mem, STELE_BUDGET_TRANSACTIONS) - limit_bytes <= left_bytes;
+}
+
+bool stele_txn__make_room_for_partitions(struct stele_transactions *txns, const struct txn_id *id,
+                                         const struct stele_txn_member *partitions, size_t count)
+{
+    const size_t bytes = stele_txn__id_bytes(id->name) + stele_txn__partition_bytes(partitions, count);
+    const bool is_small = count <= STELE_TXN_SMALL_PARTITIONS;
+    if ((is_small && may_overdraw(txns, id, bytes)) || stele_txn__make_room(txns, id, bytes))
+        return true;
+    char text[STELE_BUDGET_ERROR_BYTES];
+    if (is_small && id->open == NULL)
+        stele_error_set(&txns->error, STELE_COORDINATOR_LOAD_IN_PROGRESS,
+                        "no room to begin a transaction until others have ended, so retry: %s",
+                        stele_budget_error(txns->mem, STELE_BUDGET_TRANSACTIONS, text));
     return false;
 }

@@ -102,10 +102,24 @@ static void charge(struct stele_transactions *txns, struct txn_id *id, struct st
     id->payer = next.payer;
 }
 
+static void unlink_id(struct stele_transactions *txns, struct txn_id *id)
+{
+    if (txns->last_spared == &id->link)
+        txns->last_spared = id->link.prev;
+    stele_list_remove(&id->link);
+}
+
+static void set_partition_bytes(struct stele_transactions *txns, struct txn_open *open, size_t bytes)
+{
+    if (txns->ledger != NULL)
+        txns->ledger->open_bytes += (int64_t)bytes - (int64_t)open->partition_bytes;
+    open->partition_bytes = bytes;
+}
+
 void stele_txn__file(struct stele_transactions *txns, struct txn_id *id, struct stele_payer payer)
 {
     struct stele_list *idle = (id->flags & STELE_TXN_FLAG_UPDATE_UNTRUSTED) != 0 ? &txns->undated : &txns->idle;
-    stele_list_remove(&id->link);
+    unlink_id(txns, id);
     stele_list_push(id->open != NULL ? &txns->open : idle, &id->link);
     size_t bytes = stele_txn__id_bytes(id->name) + (id->open != NULL ? id->open->partition_bytes : 0);
     charge(txns, id, (struct stele_account){(int64_t)bytes, payer.client != 0 ? payer : id->payer});
@@ -118,7 +132,7 @@ void stele_txn__remove(struct stele_transactions *txns, struct txn_id *id)
         at = &(*at)->next;
     *at = id->next;
     stele_txn__close(txns, id);
-    stele_list_remove(&id->link);
+    unlink_id(txns, id);
     charge(txns, id, (struct stele_account){0});
     txns->counts.ids--;
     stele_mem_free(txns->mem, id);
@@ -155,6 +169,7 @@ void stele_txn__close(struct stele_transactions *txns, struct txn_id *id)
     while (!stele_list_is_empty(&open->waiters))
         stele_list_remove(open->waiters.next);
     stele_list_remove(&open->link);
+    set_partition_bytes(txns, open, 0);
     stele_mem_free(txns->mem, open->partitions);
     stele_mem_free(txns->mem, open);
     id->open = NULL;
@@ -194,7 +209,7 @@ bool stele_txn__set_partitions(struct stele_transactions *txns, struct txn_open 
     stele_mem_free(txns->mem, open->partitions);
     open->partitions = copy;
     open->partition_count = count;
-    open->partition_bytes = stele_txn__partition_bytes(copy, count);
+    set_partition_bytes(txns, open, stele_txn__partition_bytes(copy, count));
     return true;
 }
 
@@ -229,6 +244,7 @@ struct stele_transactions *stele_transactions_new(struct stele_mem *mem, struct 
     stele_arena_init(&txns->scratch, mem, STELE_MEM_COORDINATOR, 0);
     stele_list_init(&txns->open);
     stele_list_init(&txns->idle);
+    txns->last_spared = &txns->idle;
     stele_list_init(&txns->undated);
     stele_list_init(&txns->timed_out);
     stele_list_init(&txns->undelivered);

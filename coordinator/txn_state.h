@@ -80,6 +80,7 @@ struct stele_transactions {
     struct stele_transactions_counts counts;
     /* Of ids, the longest unchanged first. Those in `undated` are idle since a time that is not trusted. */
     struct stele_list open, idle, undated;
+    struct stele_list *last_spared; /* `idle` or a link in it: the search for ids to expire early goes on after it */
     struct stele_list timed_out, undelivered; /* of transactions; the latter in the order of their decisions */
     struct stele_timing_wheel *wheel;         /* NULL until it is needed */
     int64_t expiry_due_ms;                    /* monotonic */
@@ -200,6 +201,9 @@ void stele_txn__complete(struct stele_transactions *txns, struct txn_id *id);
 /** Whether the budget lets an id, or a new one if it is NULL, take `bytes` in all. It may expire other ids. Otherwise
  * it refuses the request. */
 bool stele_txn__make_room(struct stele_transactions *txns, const struct txn_id *id, size_t bytes);
+/** The same for an id whose transaction is to have these partitions. A small one may overdraw the budget. */
+bool stele_txn__make_room_for_partitions(struct stele_transactions *txns, const struct txn_id *id,
+                                         const struct stele_txn_member *partitions, size_t count);
 /** Sets `expiry_due_ms`. */
 void stele_txn__schedule_expiry(struct stele_transactions *txns);
 

@@ -64,7 +64,7 @@ static const struct row {
     {ADMIT, false, 0, {"0 O+0", "0", "held", "held", "0 O+0", "0 O+0"}},
     {ADMIT, false, -1, {"90", "90", "90", "90", "90", "90"}},
     {ADMIT, false, 1, {"90", "90", "90", "90", "90", "90"}},
-    {VERIFY, true, 0, {"120", "0", "held", "held", "120", "120"}},
+    {VERIFY, true, 0, {"120", "0", "51", "51", "120", "120"}},
     {VERIFY, true, -1, {"90", "90", "90", "90", "90", "90"}},
     {COMMIT_V1, true, 0, {"48", "0 PC+0", "0", "48", "0", "48"}},
     {ABORT_V1, true, 0, {"48", "0 PA+0", "48", "0", "48", "0"}},
@@ -123,7 +123,8 @@ static void check_cell(const struct row *row, int state, bool is_reloaded)
     if (rig->step.next != STELE_TXN_RUN_AGAIN)
         length = (size_t)snprintf(cell, sizeof cell, "%d", err);
     /* Only the leader can commit a new record, so no refusal and no outcome comes from a deposed coordinator. */
-    if (rig->step.next == STELE_TXN_RESPOND && (err != STELE_OK || row->verb >= COMMIT_V1))
+    if (rig->step.next == STELE_TXN_RESPOND && err != STELE_CONCURRENT_TRANSACTIONS &&
+        (err != STELE_OK || row->verb >= COMMIT_V1))
         assert_true(rig->step.wait_offset > end_offset);
     struct stele_describe_transaction_response after = rig_describe(rig, "t");
     if ((int)after.state != state || after.producer_epoch != before.epoch)
@@ -642,9 +643,12 @@ static void test_the_budget(void **state)
 
     /* Far above the budget, a load accepts everything, and new ids replace more than they add. */
     int64_t ids = id_count(rig);
-    stele_budget_set(&rig->memory.mem, STELE_BUDGET_TRANSACTIONS, 1000, 0);
+    stele_budget_set(&rig->memory.mem, STELE_BUDGET_TRANSACTIONS, BUDGET_BYTES / 5, 0);
     assert_ok(rig_load(rig));
     assert_int_equal(id_count(rig), ids);
+    rig->step.limits.timeout_max_ms = 3 * RIG_TIMEOUT_MS; /* nobody is known to pay for them */
+    assert_err(init_numbered(rig, count + 1), THROTTLING_QUOTA_EXCEEDED);
+    rig_advance(rig, 2 * (int64_t)RIG_TIMEOUT_MS);
     assert_ok(init_numbered(rig, count + 1));
     assert_true(id_count(rig) < ids);
     rig->step.is_wall_trusted = false;
@@ -654,6 +658,55 @@ static void test_the_budget(void **state)
     assert_non_null(strstr(rig->message, "memory.budget.transactions"));
     assert_ok(end(rig, producer, V1, COMMIT));
     assert_ok(rig_end(rig, "busy", &busy, V1, COMMIT));
+}
+
+/* There are more of them than one request visits. */
+static void test_the_budget_spares_the_ids_of_modest_clients(void **state)
+{
+    enum { MODEST = 1500 };
+    struct txn_rig *rig = *state;
+    rig->skips_checks = true;
+    int count = 0;
+    for (; count < MODEST; count++) {
+        rig->step.payer = (struct stele_payer){(uint16_t)(2 + count % 100), (uint16_t)(2 + count % 100)};
+        assert_ok(init_numbered(rig, count));
+    }
+    stele_budget_set(&rig->memory.mem, STELE_BUDGET_TRANSACTIONS, used_bytes(rig) * 8 / 5, 0);
+    rig->step.payer = (struct stele_payer){1, 1};
+    while (init_numbered(rig, count) == STELE_OK)
+        assert_true(++count < 2 * MODEST);
+    rig_advance(rig, RIG_TIMEOUT_MS);
+    for (int i = 0; i < 10; i++)
+        assert_ok(init_numbered(rig, count + i));
+    assert_true(rig->actions[STELE_BUDGET_EVICTED] > 0);
+    assert_ok(rig_describe(rig, "a-flink-job-with-a-long-prefix-0-0000000").err);
+    assert_err(rig_describe(rig, "a-flink-job-with-a-long-prefix-0-0001500").err, TRANSACTIONAL_ID_NOT_FOUND);
+}
+
+static void test_small_transactions_have_a_limited_overdraft(void **state)
+{
+    enum { IDS = 60, BUDGET_BYTES = 12000 };
+    struct txn_rig *rig = *state;
+    struct txn_producer producers[IDS];
+    char names[IDS][16];
+    for (int i = 0; i < IDS; i++) {
+        snprintf(names[i], sizeof names[i], "%d", i);
+        producers[i] = rig_start(rig, names[i]);
+    }
+    stele_budget_set(&rig->memory.mem, STELE_BUDGET_TRANSACTIONS, BUDGET_BYTES, 0);
+    int count = 0;
+    while (rig_add(rig, names[count], producers[count], RIG_TOPIC_A, 0) == STELE_OK)
+        assert_true(++count < IDS);
+    assert_err(rig_add(rig, names[count], producers[count], RIG_TOPIC_A, 0), COORDINATOR_LOAD_IN_PROGRESS);
+    assert_in_range(used_bytes(rig), BUDGET_BYTES, BUDGET_BYTES * 13 / 10);
+    assert_ok(rig_add(rig, names[0], producers[0], RIG_TOPIC_A, 1));
+    for (int i = 0; i < count * STELE_TXN_SMALL_PARTITIONS; i++)
+        (void)rig_add(rig, names[i % count], producers[i % count], RIG_TOPIC_A, i / count);
+    assert_true(used_bytes(rig) <= BUDGET_BYTES * 16 / 10);
+    for (int i = 0; i < count; i++)
+        assert_ok(rig_end(rig, names[i], &producers[i], V1, COMMIT));
+    rig_settle(rig);
+    assert_ok(rig_add(rig, names[count], producers[count], RIG_TOPIC_A, 0));
 }
 
 static void test_many_ids_are_small_and_expire_in_portions(void **state)
@@ -721,6 +774,8 @@ int main(int argc, char **argv)
         TEST(test_a_topic_is_created_again),
         TEST(test_list_filters),
         TEST(test_the_budget),
+        TEST(test_the_budget_spares_the_ids_of_modest_clients),
+        TEST(test_small_transactions_have_a_limited_overdraft),
         TEST(test_many_ids_are_small_and_expire_in_portions),
         TEST(test_every_allocation_can_fail),
         cmocka_unit_test(test_txn_model),
