@@ -35,7 +35,8 @@ struct job {
     int64_t began_ms;
     int64_t view_offset;          /* of the metadata that it has seen */
     struct stele_backoff backoff; /* `at_ms` is INT64_MAX while no copy has failed */
-    bool is_logged;
+    bool is_logged, has_failed;
+    bool is_queued; /* some targets are due, and wait for room in its pool */
     struct target targets[];
 };
 
@@ -43,8 +44,9 @@ struct job {
 struct copy {
     struct stele_list link, job_link;
     struct stele_marker_sender *sender;
-    struct job *job;         /* NULL: it is gone */
-    struct stele_link *peer; /* NULL: this node */
+    struct job *job;                /* NULL: it is gone */
+    struct stele_link *peer;        /* NULL: this node */
+    struct stele_marker_pool *pool; /* NULL: another node */
     struct stele_call call;
     struct stele_marker_delivery delivery;
     size_t count;
@@ -77,6 +79,8 @@ static void copy_free(struct copy *copy)
 {
     stele_list_remove(&copy->link);
     stele_list_remove(&copy->job_link);
+    if (copy->pool != NULL)
+        copy->pool->partition_count -= copy->count;
     stele_marker_delivery_drop(&copy->delivery);
     stele_mem_free(copy->sender->shard->env->mem, copy);
 }
@@ -115,6 +119,7 @@ static void target_failed(struct job *job, struct target *target, enum stele_err
 {
     target->copy = NULL;
     target->err = err;
+    job->has_failed = true;
     if (job->backoff.at_ms == INT64_MAX)
         stele_backoff_next(&job->backoff, env_of(job), POLL_MS, RETRY_MS_MAX);
 }
@@ -207,13 +212,35 @@ static bool is_due_at(const struct target *target, int32_t leader_id)
     return target->is_due && target->leader_id == leader_id;
 }
 
+static struct stele_marker_pool *pool_of(const struct job *job)
+{
+    const bool is_small = job->decision->partition_count <= STELE_TXN_SMALL_PARTITIONS;
+    return &job->sender->pools[job->has_failed ? STELE_MARKER_POOL_FAILED
+                               : is_small      ? STELE_MARKER_POOL_SMALL
+                                               : STELE_MARKER_POOL_WIDE];
+}
+
+/* For how many partitions the job's pool has room. Without any, the job is queued. */
+static size_t seek_room(struct job *job)
+{
+    struct stele_marker_pool *pool = pool_of(job);
+    const size_t room = pool->has_queue ? 0 : STELE_MARKER_POOL_PARTITIONS - pool->partition_count;
+    if (room == 0)
+        job->is_queued = pool->has_queue = true;
+    return room;
+}
+
 /* Sends the target at `first`, and with it the later ones that are due at the same leader. */
 static void send_from(struct job *job, size_t first)
 {
     const struct stele_txn_decision *decision = job->decision;
     const int32_t leader_id = job->targets[first].leader_id;
+    const bool is_direct = leader_id == job->sender->shard->node->node_id;
+    const size_t room = is_direct ? seek_room(job) : STELE_MARKER_PARTITIONS_MAX;
+    if (room == 0)
+        return;
     size_t count = 0;
-    for (size_t i = first; i < decision->partition_count && count < STELE_MARKER_PARTITIONS_MAX; i++)
+    for (size_t i = first; i < decision->partition_count && count < room && count < STELE_MARKER_PARTITIONS_MAX; i++)
         count += is_due_at(&job->targets[i], leader_id);
     struct copy *copy = stele_mem_alloc(
         env_of(job)->mem, STELE_MEM_COORDINATOR,
@@ -241,6 +268,12 @@ static void send_from(struct job *job, size_t first)
     }
     stele_list_push(&job->sender->copies, &copy->link);
     stele_list_push(&job->copies, &copy->job_link);
+    if (is_direct) {
+        copy->pool = pool_of(job);
+        copy->pool->partition_count += count;
+        stele_list_remove(&job->link); /* it has had its turn */
+        stele_list_push(&job->sender->sending, &job->link);
+    }
     send_copy(copy, leader_id);
 }
 
@@ -268,7 +301,7 @@ static void locate(struct job *job, size_t index, const struct stele_metadata_vi
     const bool has_moved = partition->leader_id != target->leader_id || partition->leader_epoch != target->leader_epoch;
     if (target->copy != NULL && !has_moved)
         return;
-    if (target->leader_id != STELE_NO_NODE)
+    if (target->leader_id != STELE_NO_NODE && !target->is_due)
         STELE_METRIC_ADD(env_of(job)->metrics, txn_marker_retries, 1);
     if (has_moved)
         job->backoff.attempts = 0;
@@ -284,6 +317,7 @@ static void send_due(struct job *job)
     const size_t count = job->decision->partition_count;
     job->view_offset = view->offset;
     job->backoff.at_ms = INT64_MAX;
+    job->is_queued = false;
     for (size_t i = 0; i < count; i++) {
         if (!job->targets[i].is_done)
             locate(job, i, view);
@@ -321,14 +355,16 @@ static void timer_fired(struct stele_timer *timer)
     struct stele_marker_sender *sender = STELE_CONTAINER_OF(timer, struct stele_marker_sender, timer);
     const int64_t now_ms = stele_env_mono_ms(sender->shard->env);
     const int64_t view_offset = stele_shard_view(sender->shard)->offset;
+    for (size_t i = 0; i < STELE_MARKER_POOLS; i++)
+        sender->pools[i].has_queue = false;
     for (struct stele_list *at = sender->sending.next; at != &sender->sending;) {
         struct job *job = job_at(at);
-        at = at->next; /* only this job can leave the list */
+        at = at->next; /* only this job can leave the list, or move to its end */
         if (!stele_coordinator_is_active(job->coordinator))
             continue;
         if (!job->is_logged && now_ms - job->began_ms >= DELAY_LOG_MS && now_ms >= sender->quiet_until_ms)
             log_delay(job, now_ms);
-        if (job->view_offset != view_offset || now_ms >= job->backoff.at_ms)
+        if (job->view_offset != view_offset || now_ms >= job->backoff.at_ms || (job->is_queued && seek_room(job) > 0))
             send_due(job);
     }
     poll_soon(sender);

@@ -4,12 +4,22 @@
  * Invariants
  *  1. A marker is sent again until its partition has committed it or its topic is known to be deleted.
  *  2. Each copy names the leader epoch, and only the response to the newest copy counts. So once a decision is
- * finished, no copy is under way to a later leader, which would not know the tickets that make a late copy harmless. */
+ * finished, no copy is under way to a later leader, which would not know the tickets that make a late copy harmless.
+ *  3. Direct deliveries take memory for each partition, so each pool has at most STELE_MARKER_POOL_PARTITIONS under
+ * way. The decisions of a pool take turns, and neither wide nor failing ones delay the others. */
 #ifndef STELE_NODE_COORDINATOR_TXN_MARKER_SENDER_H
 #define STELE_NODE_COORDINATOR_TXN_MARKER_SENDER_H
 
 #include "coordinator/transactions.h"
 #include "node/coordinator/runtime.h"
+
+enum { STELE_MARKER_POOL_PARTITIONS = 2000 };
+enum { STELE_MARKER_POOL_SMALL, STELE_MARKER_POOL_WIDE, STELE_MARKER_POOL_FAILED, STELE_MARKER_POOLS };
+
+struct stele_marker_pool {
+    size_t partition_count;
+    bool has_queue; /* a decision waits for room */
+};
 
 struct stele_marker_sender {
     struct stele_shard *shard;
@@ -18,6 +28,7 @@ struct stele_marker_sender {
 
     struct stele_list sending, written; /* one job for each decision */
     struct stele_list copies;           /* requests and deliveries that are under way */
+    struct stele_marker_pool pools[STELE_MARKER_POOLS];
     struct stele_timer timer;
     struct stele_task task;
     bool is_posted;
