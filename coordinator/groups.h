@@ -58,6 +58,7 @@ struct stele_group_admission {
 
 /** Shared by the machines of a node. All zeros at first. */
 struct stele_group_ledgers {
+    _Atomic int64_t pending_bytes; /* about what the offsets of open transactions take */
     struct stele_ledger groups, offsets;
 };
 
@@ -197,12 +198,15 @@ STELE_MUST_CHECK enum stele_err stele_groups_commit(struct stele_groups *groups,
                                                     struct stele_offset_commit_response *out_response);
 /** Commits offsets in a transaction (coordinator/pending.h). `stored` is what the log has about the producer now. An
  * open transaction of a lower epoch is aborted first, even if the commit is then refused. More errors of the response:
- * INVALID_PRODUCER_EPOCH; COORDINATOR_LOAD_IN_PROGRESS (the admission may be outdated, so request another). */
+ * INVALID_PRODUCER_EPOCH; COORDINATOR_LOAD_IN_PROGRESS (the admission may be outdated, or the pending offsets of other
+ * producers leave no room; the commit may have been made in part). */
 STELE_MUST_CHECK enum stele_err stele_groups_commit_pending(struct stele_groups *groups, struct stele_group_step *step,
                                                             const struct stele_group_admission *admission,
                                                             struct stele_group_producer stored,
                                                             const struct stele_offset_commit_request *request,
                                                             struct stele_offset_commit_response *out_response);
+/** The ticket of the producer's last marker. All zeros: there was none, or it is forgotten. */
+struct stele_txn_ticket stele_groups_last_marker(const struct stele_groups *groups, int64_t producer_id);
 /** Ends a transaction. A repeated or late marker emits nothing and succeeds. `arena` is not used.
  * `out_err`: TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE (forced). */
 STELE_MUST_CHECK enum stele_err stele_groups_mark(struct stele_groups *groups, struct stele_group_step *step,

@@ -194,6 +194,12 @@ enum stele_err stele_groups_commit_pending(struct stele_groups *groups, struct s
 
 /* Markers. */
 
+struct stele_txn_ticket stele_groups_last_marker(const struct stele_groups *groups, int64_t producer_id)
+{
+    const struct coord_producer *producer = find(groups, producer_id);
+    return producer != NULL ? producer->marked : (struct stele_txn_ticket){0};
+}
+
 static enum stele_err force_abort(struct stele_groups *groups, const struct stele_group_producer *state,
                                   const struct stele_txn_marker *marker)
 {

@@ -396,10 +396,12 @@ int64_t stele_coord_commit(struct stele_groups *groups, const struct stele_offse
         for (size_t i = 0; i < request->partition_count && !coord_has_failed(groups); i++) {
             const struct stele_commit_partition *commit = &request->partitions[i];
             commit_partition(groups, &group, is_new_group, request->group_id, admission, commit, &error);
+            if (error.err == STELE_COORDINATOR_LOAD_IN_PROGRESS) /* clients retry only a whole request */
+                break;
             set_result(groups, &results[i], commit->topic, commit->partition, &error);
         }
         out_response->results = results;
-        out_response->result_count = request->partition_count;
+        out_response->result_count = error.err == STELE_OK ? request->partition_count : 0;
     }
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
     coord_check(groups, group);

@@ -74,9 +74,19 @@ static struct coord_unstable *add_unstable(struct stele_groups *groups, struct c
     return NULL;
 }
 
+/** `sign` is 1 or -1. */
+static void count_pending(struct stele_groups *groups, const struct coord_pending *pending, int sign)
+{
+    const int64_t bytes = sign * (int64_t)(pending_bytes(pending->metadata) + sizeof(struct coord_unstable));
+    pending->producer->pending_bytes += bytes;
+    if (groups->config.ledgers != NULL)
+        groups->config.ledgers->pending_bytes += bytes;
+}
+
 static void free_pending(struct stele_groups *groups, struct coord_pending *pending)
 {
     stele_coord_charge_offsets(groups, pending->unstable->group, -(int64_t)pending_bytes(pending->metadata));
+    count_pending(groups, pending, -1);
     stele_list_remove(&pending->link);
     stele_list_remove(&pending->producer_link);
     stele_mem_free(groups->mem, pending);
@@ -132,6 +142,17 @@ static struct coord_pending *find_pending(struct coord_unstable *unstable, int64
     return own;
 }
 
+/** Whether the pending offsets of other producers are why `bytes` more would take the budget's use above `max_bytes`.
+ */
+static bool is_crowded_out(const struct stele_groups *groups, int64_t producer_id, int64_t bytes, int64_t max_bytes)
+{
+    const struct coord_producer *producer;
+    HASH_FIND(hh, groups->producers, &producer_id, sizeof producer_id, producer);
+    const int64_t excess_bytes = stele_budget_used(groups->mem, STELE_BUDGET_OFFSETS) + bytes - max_bytes;
+    return excess_bytes > 0 &&
+           excess_bytes <= groups->config.ledgers->pending_bytes - (producer != NULL ? producer->pending_bytes : 0);
+}
+
 enum stele_err stele_coord_admit_pending(struct stele_groups *groups, struct coord_group *group, bool is_new_group,
                                          int64_t producer_id, const struct stele_commit_partition *commit,
                                          struct stele_error *error)
@@ -141,7 +162,7 @@ enum stele_err stele_coord_admit_pending(struct stele_groups *groups, struct coo
     size_t other_count;
     const struct coord_pending *own = find_pending(unstable, producer_id, &other_count);
     if (own == NULL && other_count >= STELE_GROUP_PENDING_MAX)
-        return stele_error_set(error, STELE_INVALID_COMMIT_OFFSET_SIZE,
+        return stele_error_set(error, STELE_COORDINATOR_LOAD_IN_PROGRESS,
                                "%d open transactions, which is the limit, have committed an offset for %s-%d; end some "
                                "of them. `stele txn list` shows them",
                                STELE_GROUP_PENDING_MAX, commit->topic, commit->partition);
@@ -151,12 +172,17 @@ enum stele_err stele_coord_admit_pending(struct stele_groups *groups, struct coo
     else if (unstable == NULL)
         bytes += unstable_bytes(group != NULL ? HASH_COUNT(group->unstable) : 0);
     /* An application that only advances its offsets keeps running when others have used up the budget. */
-    const int64_t overdraft_bytes = stele_budget_limit(groups->mem, STELE_BUDGET_OFFSETS) / 4;
-    if (other_count == 0 && strlen(coord_text(commit->metadata)) <= COORD_FREE_METADATA_BYTES &&
-        stele_coord_offset_find(groups, group, commit->topic, commit->partition) != NULL &&
-        stele_budget_used(groups->mem, STELE_BUDGET_OFFSETS) + bytes <= 5 * overdraft_bytes)
+    const int64_t limit_bytes = stele_budget_limit(groups->mem, STELE_BUDGET_OFFSETS);
+    const bool is_advance = strlen(coord_text(commit->metadata)) <= COORD_FREE_METADATA_BYTES &&
+                            stele_coord_offset_find(groups, group, commit->topic, commit->partition) != NULL;
+    const int64_t max_bytes = is_advance ? limit_bytes / 4 * 5 : limit_bytes / 100 * STELE_LEDGER_COMMON_PERCENT;
+    if (is_advance && other_count == 0 && stele_budget_used(groups->mem, STELE_BUDGET_OFFSETS) + bytes <= max_bytes)
         return STELE_OK;
-    return stele_coord_admit_offset(groups, group, is_new_group, bytes, error);
+    if (stele_coord_admit_offset(groups, group, is_new_group, bytes, error) == STELE_OK)
+        return STELE_OK;
+    if ((is_advance && other_count > 0) || is_crowded_out(groups, producer_id, bytes, max_bytes))
+        error->err = STELE_COORDINATOR_LOAD_IN_PROGRESS;
+    return error->err;
 }
 
 void stele_coord_pending_put(struct stele_groups *groups, struct coord_group *group, struct coord_producer *producer,
@@ -184,6 +210,7 @@ void stele_coord_pending_put(struct stele_groups *groups, struct coord_group *gr
     pending->value.metadata = memcpy(pending->metadata, record->offset.metadata, bytes - sizeof *pending);
     stele_list_push(&unstable->pending, &pending->link);
     stele_list_push(&producer->pending, &pending->producer_link);
+    count_pending(groups, pending, 1);
     stele_coord_charge_offsets(groups, group, (int64_t)bytes);
 }
 

@@ -20,6 +20,7 @@ struct coord_producer {
     struct stele_group_producer state;
     struct stele_txn_ticket admitted, marked; /* the highest of each kind */
     struct stele_list pending;
+    int64_t pending_bytes; /* its part of stele_group_ledgers.pending_bytes */
 
     /* Without an open transaction. */
     struct stele_list idle_link;

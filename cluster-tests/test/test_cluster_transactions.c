@@ -2,6 +2,7 @@
 #include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
+#include "node/coordinator/txn_marker_delivery.h"
 #include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
 #include "node/test/node_world.h"
@@ -841,6 +842,89 @@ static void test_a_group_marker_has_the_timeout_of_its_request(void **state)
     end();
 }
 
+static void test_a_verification_does_not_wait_for_the_next_transaction(void **state)
+{
+    (void)state;
+    begin_cluster(22, 3);
+    struct producer producer = producer_of("a", true);
+    write_to(&producer, 1);
+    delay_next(STELE_API_TXN_MARKERS, false, 100);
+    assert_ok(end_txn(&producer, false));
+    struct cluster_ask *late = send_record(&producer, 2);
+    assert_ok(add_named(&producer, "t", 2, NULL));
+    assert_int_equal(take_record(&producer, late), STELE_NOT_ENOUGH_REPLICAS);
+    write_to(&producer, 2);
+    assert_ok(end_txn(&producer, true));
+    expect_log(2, 2, 0);
+    end();
+}
+
+static void lower_level(struct sim_server *server)
+{
+    server->node->context.feature_level = STELE_FEATURE_TRANSACTIONS - 1;
+}
+
+static void test_a_node_below_the_level_sends_no_fatal_error(void **state)
+{
+    static const char advice[] = "stele cluster level 6";
+    (void)state;
+    begin_cluster(23, 3);
+    struct producer producer = producer_of("a", false);
+    coordinator = leader_of("t", 1);
+    cluster.nodes[coordinator - 1].stepped = lower_level;
+    assert_int_equal(take_record(&producer, send_record(&producer, 1)), STELE_NOT_ENOUGH_REPLICAS);
+    assert_non_null(strstr(last_ask->response.body.produce.results[0].message, advice));
+    const struct stele_request commit = {.header.api = STELE_API_TXN_OFFSET_COMMIT,
+                                         .body.txn_offset_commit = {.transactional_id = "a", .group_id = "g"}};
+    assert_int_equal(call(coordinator, &commit)->body.txn_offset_commit.err, STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_non_null(strstr(last_ask->response.body.txn_offset_commit.message, advice));
+    assert_int_equal(end_txn(&producer, false), STELE_NOT_COORDINATOR);
+    assert_int_equal(init_with(&producer, 60000), STELE_NOT_COORDINATOR);
+    assert_non_null(strstr(last_ask->response.body.init_transactions.message, advice));
+    assert_int_equal(describe("a")->err, STELE_UNSUPPORTED_VERSION);
+    const struct stele_request abort = {.header.api = STELE_API_ABORT_HANGING_TXN,
+                                        .body.abort_hanging_txn.topic_id = topic_id};
+    assert_int_equal(call(coordinator, &abort)->body.abort_hanging_txn.err, STELE_UNSUPPORTED_VERSION);
+    cluster.nodes[coordinator - 1].stepped = NULL;
+    end();
+}
+
+/* The wide decisions name one partition many times. */
+static void test_wide_decisions_take_limited_memory_and_delay_no_small_one(void **state)
+{
+    enum { WIDE = 3000, DECISIONS = 4 };
+    static struct stele_txn_member members[WIDE];
+    struct stele_txn_decision decisions[DECISIONS];
+    struct stele_marker_sender sender;
+    (void)state;
+    begin_cluster(24, 3);
+    struct stele_shard *shard = coordinator_shard();
+    const _Atomic int64_t *bytes = &shard->env->mem->tag_bytes[STELE_MEM_REQUEST];
+    const int64_t before_bytes = *bytes;
+    for (size_t i = 0; i < WIDE; i++)
+        members[i] = (struct stele_txn_member){.topic_id = topic_id, .topic = "t"};
+    finished_count = 0;
+    cluster.world.running = &cluster.nodes[coordinator - 1].envs[shard->index];
+    stele_marker_sender_init(&sender, shard, count_finished);
+    for (int i = 0; i < DECISIONS; i++) {
+        decisions[i] = (struct stele_txn_decision){.transactional_id = "a",
+                                                   .marker.producer_id = i,
+                                                   .partitions = members,
+                                                   .partition_count = i < DECISIONS - 1 ? WIDE : 1};
+        assert_ok(stele_marker_sender_add(&sender, shard->transactions->coordinators.table, &decisions[i]));
+    }
+    cluster.world.running = NULL;
+    assert_true(*bytes - before_bytes < (int64_t)stele_marker_delivery_bytes(WIDE));
+    for (int i = 0; i < 10000 && finished_count == 0; i++)
+        cluster_nodes_run(&cluster, 100);
+    assert_int_equal(finished_count, 1);
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_int_equal(finished_count, DECISIONS);
+    assert_int_equal(metric(coordinator, "stele_transaction_marker_retries_total"), 0);
+    stele_marker_sender_deinit(&sender);
+    end();
+}
+
 /* One node, whose tasks run one at a time. */
 
 /* False: `steps` have run out before the response came. */
@@ -1049,6 +1133,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_only_a_complete_record_waits_for_others),
         cmocka_unit_test(test_a_woken_request_runs_before_a_new_one),
         cmocka_unit_test(test_a_group_marker_has_the_timeout_of_its_request),
+        cmocka_unit_test(test_a_verification_does_not_wait_for_the_next_transaction),
+        cmocka_unit_test(test_a_node_below_the_level_sends_no_fatal_error),
+        cmocka_unit_test(test_wide_decisions_take_limited_memory_and_delay_no_small_one),
         cmocka_unit_test(test_one_node_ends_at_any_step),
         cmocka_unit_test(test_a_repaired_replica_hides_the_same_records),
         cmocka_unit_test(test_a_replica_begins_inside_a_transaction),

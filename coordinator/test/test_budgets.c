@@ -551,12 +551,13 @@ static void test_pending_offsets_count_and_their_markers_are_never_refused(void 
     while (count < WIDE && pend(machine, 1, "greedy", count) == STELE_OK)
         count++;
     assert_in_range(used(machine, STELE_BUDGET_OFFSETS), BUDGET / 2, BUDGET);
+    assert_int_equal(pend(machine, 1, "greedy", count), STELE_INVALID_COMMIT_OFFSET_SIZE); /* its own are the cause */
 
     /* Beyond the budget, only an offset that exists advances, and only up to a quarter more. */
     set_budgets(machine, used(machine, STELE_BUDGET_OFFSETS) * 9 / 10);
-    assert_int_equal(pend(machine, 2, "greedy", count), STELE_INVALID_COMMIT_OFFSET_SIZE);
+    assert_int_equal(pend(machine, 2, "greedy", count), STELE_COORDINATOR_LOAD_IN_PROGRESS);
     assert_ok(pend(machine, 2, "steady", 0));
-    assert_int_equal(pend(machine, 3, "steady", 0), STELE_INVALID_COMMIT_OFFSET_SIZE);
+    assert_int_equal(pend(machine, 3, "steady", 0), STELE_COORDINATOR_LOAD_IN_PROGRESS);
     set_budgets(machine, 1024);
     for (int64_t id = 1; id <= 2; id++)
         assert_ok(machine_mark(machine, (struct stele_txn_marker){id, 0, true, .ticket = {1, 2}}));

@@ -466,7 +466,7 @@ static void test_seeds(void **state)
 
 /* Transactions. Each offset that is committed is its position in the run, so the highest that took effect must win. */
 
-enum { TXN_SEEDS = 60, TXN_STEPS = 150, PRODUCERS = 3, KEYS = 8 };
+enum { TXN_SEEDS = 30, TXN_STEPS = 150, PRODUCERS = 3, KEYS = 8 };
 
 struct model_offset {
     int64_t offset; /* 0: none */

@@ -669,7 +669,7 @@ static void test_pending_offsets_have_limits(void **state)
     machine_set_topic(machine, "t", STELE_GROUP_OFFSETS_MAX + 1);
     for (int64_t id = 0; id < STELE_GROUP_PENDING_MAX; id++)
         assert_ok(pend(machine, id, 0, 1, 5));
-    assert_int_equal(pend(machine, STELE_GROUP_PENDING_MAX, 0, 1, 5), STELE_INVALID_COMMIT_OFFSET_SIZE);
+    assert_int_equal(pend(machine, STELE_GROUP_PENDING_MAX, 0, 1, 5), STELE_COORDINATOR_LOAD_IN_PROGRESS);
     assert_ok(pend(machine, 1, 0, 1, 6));
     for (int32_t i = 1; i < STELE_GROUP_OFFSETS_MAX; i++)
         assert_ok(commit_admitted(machine, admission_of(machine, 1, 0, 1), at("t", i, 7)));

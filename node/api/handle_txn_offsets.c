@@ -1,16 +1,18 @@
 /* TxnOffsetCommit: the transaction's coordinator admits the group's partition, and then the group's coordinator runs
- * one step. */
+ * one step. In the first protocol, an admission that comes after a marker may be for the next transaction, which has
+ * the same epoch. So a step before the admission notes the last marker, and a later one refuses the request. */
 #include "node/api/group_call.h"
 #include "node/api/services.h"
 #include "node/core/txn_admission.h"
 
-enum { ADMISSIONS_MAX = 3 }; /* for one request, if the group's coordinator finds them outdated */
+enum { ADMISSIONS_MAX = 3 }; /* for a request of the second protocol, if the group's coordinator finds them outdated */
 
 struct txn_offsets_call {
     struct stele_group_request group;
     struct stele_server_call *call;
     struct stele_coordinator_request addressed; /* each attempt starts from it */
     struct stele_txn_admission admission;
+    struct stele_txn_ticket marker; /* in the first protocol, the last one before the admission */
     int64_t requested_ms;
     int admission_count;
     struct stele_offset_commit_response response;
@@ -33,6 +35,13 @@ static enum stele_err run(struct stele_coordinator_request *request, struct stel
 {
     struct txn_offsets_call *txn = call_of(request);
     const struct stele_txn_offset_commit_request *asked = &txn->call->request.body.txn_offset_commit;
+    if (asked->is_txn_v1 &&
+        stele_txn_ticket_is_below(txn->marker, stele_groups_last_marker(coordinator->machine, asked->producer_id))) {
+        txn->response = (struct stele_offset_commit_response){
+            .err = STELE_COORDINATOR_LOAD_IN_PROGRESS,
+            .message = "a transaction of the producer ended while its coordinator was asked; retry"};
+        return STELE_OK;
+    }
     const struct stele_group_admission admission = {.producer_id = txn->admission.producer_id,
                                                     .producer_epoch = txn->admission.producer_epoch,
                                                     .ticket = txn->admission.ticket,
@@ -87,7 +96,8 @@ static void stepped(struct stele_coordinator_request *request)
     const struct stele_offset_commit_response *response = &txn->response;
     if (request->error.err != STELE_OK) {
         refuse(txn->call, &request->error);
-    } else if (response->err == STELE_COORDINATOR_LOAD_IN_PROGRESS && txn->admission_count < ADMISSIONS_MAX) {
+    } else if (response->err == STELE_COORDINATOR_LOAD_IN_PROGRESS && !txn->admission.is_txn_v1 &&
+               txn->admission_count < ADMISSIONS_MAX) {
         request_admission(txn);
     } else {
         txn->call->response.body.txn_offset_commit =
@@ -99,11 +109,26 @@ static void stepped(struct stele_coordinator_request *request)
     }
 }
 
+static enum stele_err note_marker(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
+{
+    struct txn_offsets_call *txn = call_of(request);
+    txn->marker = stele_groups_last_marker(coordinator->machine, txn->call->request.body.txn_offset_commit.producer_id);
+    return STELE_OK;
+}
+
+static void marker_noted(struct stele_coordinator_request *request)
+{
+    if (request->error.err != STELE_OK)
+        refuse(call_of(request)->call, &request->error);
+    else
+        request_admission(call_of(request));
+}
+
 static enum stele_err check_producer(const struct stele_shard *shard,
                                      const struct stele_txn_offset_commit_request *asked, struct stele_error *error)
 {
-    if (shard->node->feature_level < STELE_FEATURE_TRANSACTIONS)
-        return stele_error_set(error, STELE_UNSUPPORTED_VERSION,
+    if (shard->node->feature_level < STELE_FEATURE_TRANSACTIONS) /* this node's metadata may be behind */
+        return stele_error_set(error, STELE_COORDINATOR_LOAD_IN_PROGRESS,
                                "transactions need feature level %d and the cluster is at level %d: upgrade every node, "
                                "then run: stele cluster level %d",
                                STELE_FEATURE_TRANSACTIONS, (int)shard->node->feature_level, STELE_FEATURE_TRANSACTIONS);
@@ -140,5 +165,12 @@ void stele_handle_txn_offset_commit(struct stele_server_call *call)
         (struct stele_coordinator_request){.writes = true, .subject = asked->group_id, .run = run, .done = stepped};
     stele_group_request_address(&txn->addressed, call->shard, topic,
                                 stele_group_partition(asked->group_id, (int32_t)topic->partition_count));
-    request_admission(txn);
+    if (!asked->is_txn_v1) {
+        request_admission(txn);
+        return;
+    }
+    txn->group.request = txn->addressed;
+    txn->group.request.run = note_marker;
+    txn->group.request.done = marker_noted;
+    stele_coordinator_submit(&txn->group.request);
 }

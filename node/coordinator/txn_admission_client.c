@@ -48,7 +48,8 @@ static enum stele_err producer_error(enum stele_err err)
         return STELE_INVALID_PRODUCER_ID_MAPPING;
     if (err == STELE_TRANSACTION_ABORTABLE || err == STELE_INVALID_TXN_STATE || err == STELE_POLICY_VIOLATION)
         return STELE_TRANSACTION_ABORTABLE;
-    return err == STELE_OK || err == STELE_UNSUPPORTED_VERSION ? err : STELE_NOT_ENOUGH_REPLICAS;
+    /* Also UNSUPPORTED_VERSION: a node's metadata may not have reached the cluster's feature level yet. */
+    return err == STELE_OK ? err : STELE_NOT_ENOUGH_REPLICAS;
 }
 
 static void end_admissions(struct stele_list *admissions, enum stele_err err, const char *why,
@@ -94,7 +95,9 @@ static void attempt_ended(struct query *query, enum stele_err err, const char *w
 {
     struct stele_shard *shard = query->client->shard;
     query->state = QUERY_WAITING;
-    if (producer_error(err) == STELE_NOT_ENOUGH_REPLICAS && !query->client->is_stopped &&
+    /* A later verification could succeed for the next transaction. */
+    const bool has_ended = err == STELE_CONCURRENT_TRANSACTIONS && query->request.body.txn_admit.is_txn_v1;
+    if (producer_error(err) == STELE_NOT_ENOUGH_REPLICAS && !has_ended && !query->client->is_stopped &&
         stele_env_mono_ms(shard->env) < query->deadline_ms) {
         poll_soon(query);
         return;

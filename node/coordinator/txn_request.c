@@ -136,6 +136,9 @@ void stele_txn_request_submit(struct stele_txn_request *txn, struct stele_shard 
     const struct stele_metadata_topic *topic = NULL;
     if (stele_txn_id_check(transactional_id, &request->error) != STELE_OK ||
         stele_txn_topic(home, &topic, &request->error) != STELE_OK) {
+        /* This node's metadata may be behind. If the level is really too low, FindCoordinator says so. */
+        if (request->error.err == STELE_UNSUPPORTED_VERSION && txn->in->header.api != STELE_API_DESCRIBE_TRANSACTION)
+            request->error.err = STELE_NOT_COORDINATOR;
         finish(request);
         return;
     }

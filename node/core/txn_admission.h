@@ -21,8 +21,8 @@ struct stele_txn_admission {
     void (*done)(struct stele_txn_admission *admission);
 
     /* The error for the producer: INVALID_PRODUCER_EPOCH (it is fenced), INVALID_PRODUCER_ID_MAPPING,
-     * TRANSACTION_ABORTABLE (the partition was not added, or a limit refuses it), UNSUPPORTED_VERSION (the feature
-     * level is too low), or NOT_ENOUGH_REPLICAS for everything that a retry may cure. */
+     * TRANSACTION_ABORTABLE (the partition was not added, or a limit refuses it), or
+     * NOT_ENOUGH_REPLICAS for everything that a retry may cure. */
     struct stele_error error;
     struct stele_txn_ticket ticket; /* of a committed record in which the open transaction has the partition */
 

@@ -194,6 +194,8 @@ static int16_t commit_error(const struct kafka_call *kafka, enum stele_err err)
 {
     if (err == STELE_TRANSACTION_ABORTABLE && kafka->header.version < ABORTABLE_VERSION)
         return STELE_INVALID_TXN_STATE;
+    if (err == STELE_INVALID_COMMIT_OFFSET_SIZE && kafka->header.version >= ABORTABLE_VERSION) /* fatal in Java */
+        return STELE_TRANSACTION_ABORTABLE;
     if (err == STELE_COORDINATOR_LOAD_IN_PROGRESS && kafka->header.version < COMMIT_LOADING_VERSION)
         return STELE_COORDINATOR_NOT_AVAILABLE;
     return coordinator_error(err);

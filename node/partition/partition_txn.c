@@ -5,7 +5,7 @@
 #include "node/core/txn_admission.h"
 #include "node/partition/partition_struct.h"
 
-enum { REQUESTS_MAX = 3 }; /* for one batch; then its producer must retry */
+enum { REQUESTS_MAX = 3 }; /* for one batch of the second protocol; then its producer must retry */
 
 /* An admission under way. It borrows the transactional id of its first batch. */
 struct waiting {
@@ -137,12 +137,15 @@ static void request(struct waiting *waiting)
     partition->shard->admit_transaction(&waiting->admission);
 }
 
-/* The transaction that it admits to may have ended since. */
+/* The batch's transaction may have ended since it arrived. In the first protocol, the next one has the same epoch, so
+ * after a marker not even a higher ticket is known to be for this batch. */
 static bool is_outdated(const struct waiting *waiting)
 {
     const struct stele_txn_ticket ticket = waiting->admission.ticket;
     const struct stele_partition *partition = waiting->partition;
-    return (STELE_GUARD(245) && !stele_txn_ticket_is_below(waiting->marker, ticket)) ||
+    const bool has_ended = waiting->admission.is_txn_v1 ? waiting->marker.coordinator_epoch >= 0
+                                                        : !stele_txn_ticket_is_below(waiting->marker, ticket);
+    return (STELE_GUARD(245) && has_ended) ||
            (STELE_GUARD(246) &&
             ticket.coordinator_epoch < entry_of(partition, waiting->admission.producer_id).coordinator_epoch) ||
            (STELE_GUARD(247) && waiting->leader_epoch != partition->replica.leader_epoch);
@@ -189,12 +192,12 @@ static void admission_done(struct stele_txn_admission *admission)
         (void)stele_error_set(&admission->error, STELE_NOT_LEADER_OR_FOLLOWER, "this node no longer leads %s",
                               partition->name);
     } else if (admission->error.err == STELE_OK && is_outdated(waiting)) {
-        if (waiting->request_count < REQUESTS_MAX) {
+        if (!admission->is_txn_v1 && waiting->request_count < REQUESTS_MAX) {
             request(waiting);
             return;
         }
         (void)stele_error_set(&admission->error, STELE_NOT_ENOUGH_REPLICAS,
-                              "%s knows a later state of the transaction than its coordinator; retry", partition->name);
+                              "the transaction may have ended while %s asked its coordinator; retry", partition->name);
     }
     first->is_admitted = admission->error.err == STELE_OK;
     first->ticket = admission->ticket;

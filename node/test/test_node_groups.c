@@ -673,6 +673,8 @@ static struct {
     enum stele_err err;
     int64_t ticket_offset;
     int count;
+    bool is_v1; /* of the next request only */
+    bool is_held;
 } admitter;
 
 static struct stele_group_marker marker;
@@ -691,7 +693,8 @@ static void admit(struct stele_txn_admission *admission)
     admitter.admission = admission;
     admitter.count++;
     admitter.task.run = admission_done;
-    admission->shard->env->ops->post(admission->shard->env, &admitter.task);
+    if (!admitter.is_held)
+        admission->shard->env->ops->post(admission->shard->env, &admitter.task);
 }
 
 static void send_pending(int16_t epoch, int64_t ticket_offset, int64_t offset)
@@ -701,6 +704,7 @@ static void send_pending(int16_t epoch, int64_t ticket_offset, int64_t offset)
                                     .body.txn_offset_commit = {.transactional_id = "x",
                                                                .producer_id = 7,
                                                                .producer_epoch = epoch,
+                                                               .is_txn_v1 = admitter.is_v1,
                                                                .group_id = "g",
                                                                .member_epoch = -1,
                                                                .partitions = &partition,
@@ -708,6 +712,7 @@ static void send_pending(int16_t epoch, int64_t ticket_offset, int64_t offset)
     world->node->context.shards[conn->shard].admit_transaction = admit;
     admitter.ticket_offset = ticket_offset;
     admitter.count = 0;
+    admitter.is_v1 = false;
     (void)node_conn_send(conn, &request, NULL, 0);
 }
 
@@ -745,6 +750,29 @@ static enum stele_err mark(int16_t epoch, int64_t ticket_offset, bool is_commit)
     node_world_run(world);
     assert_true(marker.done == NULL);
     return marker.err;
+}
+
+/* The admission has a ticket of the next transaction, which has the same epoch. */
+static void test_offsets_of_an_aborted_transaction_do_not_join_the_next(void **state)
+{
+    (void)state;
+    begin(24);
+    assert_ok(commit("g", 1));
+    admitter.is_v1 = admitter.is_held = true;
+    prepare_marker(0, 2, false);
+    send_pending(0, 3, 5);
+    node_world_run(world);
+    submit_marker();
+    node_world_run(world);
+    assert_true(marker.done == NULL && marker.err == STELE_OK);
+    admitter.is_held = false;
+    admitter.admission->shard->env->ops->post(admitter.admission->shard->env, &admitter.task);
+    assert_int_equal(take(conn).body.txn_offset_commit.err, STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_ok(mark(0, 4, true));
+    assert_int_equal(committed("g"), 1);
+    admitter.is_v1 = true;
+    assert_ok(pend(0, 5, 6)); /* in the same millisecond as the marker before it */
+    end();
 }
 
 static struct node_conn *send_stable_fetch(int shard)
@@ -966,6 +994,7 @@ int main(void)
         cmocka_unit_test(test_offsets_beyond_the_memory_limit_are_loaded_listed_and_deleted),
         cmocka_unit_test(test_many_groups_are_listed_in_slices),
         cmocka_unit_test(test_lag_is_described_and_exported),
+        cmocka_unit_test(test_offsets_of_an_aborted_transaction_do_not_join_the_next),
         cmocka_unit_test(test_a_stable_fetch_waits_for_the_committed_marker),
         cmocka_unit_test(test_transactions_are_loaded_with_their_outcome_and_epochs),
         cmocka_unit_test(test_the_cleaner_does_not_change_the_outcome_of_transactions),

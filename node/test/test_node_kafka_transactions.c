@@ -228,6 +228,19 @@ static void test_an_operator_finds_and_aborts_a_transaction(void **state)
     assert_int_equal(last_stable_offset(), 2);
 }
 
+static void test_a_full_offsets_budget_is_abortable(void **state)
+{
+    (void)state;
+    const struct stele_altered_setting setting = {"memory.budget.offsets", "1"};
+    const struct stele_request request = {
+        .header.api = STELE_API_ALTER_SETTINGS,
+        .body.alter_settings = {.kind = STELE_SUBJECT_CLUSTER, .settings = &setting, .setting_count = 1}};
+    assert_ok(access_ask(admin, request).body.alter_settings.err);
+    assert_ok(add_offsets(0, 0));
+    assert_int_equal(commit_offset(3, 0, -1), STELE_INVALID_COMMIT_OFFSET_SIZE);
+    assert_int_equal(commit_offset(4, 0, -1), STELE_TRANSACTION_ABORTABLE);
+}
+
 static struct kafka_api_versions_response features(void)
 {
     return CALL(api_versions, API_VERSIONS, 4, "test", "1");
@@ -275,6 +288,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_the_second_protocol_adds_implicitly_and_raises_its_epoch, begin, end),
         cmocka_unit_test_setup_teardown(test_a_fenced_producer_gets_the_code_of_its_version, begin, end),
         cmocka_unit_test_setup_teardown(test_an_operator_finds_and_aborts_a_transaction, begin, end),
+        cmocka_unit_test_setup_teardown(test_a_full_offsets_budget_is_abortable, begin, end),
         cmocka_unit_test(test_the_feature_follows_the_level_and_the_setting),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -363,16 +363,28 @@ static void test_late_admission(void **state)
     assert_ok(mark(abort_of(PID, 0, 5)));
     put(the.conn, (struct batch){.pid = PID, .is_v1 = true});
     assert_ok(mark(abort_of(PID, 0, 11))); /* appends nothing, but counts */
+    admit(1, 12);                          /* the next transaction has the partition too */
+    assert_int_equal(result_of(the.conn).err, STELE_NOT_ENOUGH_REPLICAS);
+
+    put(the.conn, (struct batch){.pid = PID, .is_v1 = true});
+    set_state(true, 2, false);
+    admit(1, 12);
+    assert_int_equal(the.asked_count, 0);
+    assert_int_equal(result_of(the.conn).err, STELE_NOT_ENOUGH_REPLICAS);
+
+    /* In the second protocol, the leader asks again. */
+    put(the.conn, (struct batch){.pid = PID});
+    assert_ok(mark(abort_of(PID, 0, 11)));
     admit(1, 10);
     refuse(STELE_TRANSACTION_ABORTABLE);
     assert_int_equal(result_of(the.conn).err, STELE_TRANSACTION_ABORTABLE);
 
-    put(the.conn, (struct batch){.pid = PID, .is_v1 = true});
+    put(the.conn, (struct batch){.pid = PID});
     for (int i = 0; i < 3; i++)
         admit(0, 100); /* a deposed coordinator */
     assert_int_equal(result_of(the.conn).err, STELE_NOT_ENOUGH_REPLICAS);
 
-    put(the.conn, (struct batch){.pid = PID, .is_v1 = true});
+    put(the.conn, (struct batch){.pid = PID});
     set_state(true, 2, false); /* another leader may have had the marker */
     admit(1, 12);
     assert_log(1, 1);
