@@ -522,8 +522,8 @@ static void act(struct cluster_client *self)
     const struct cluster_frame *frame = &self->run->plan.frame;
     bool is_send = frame->sends_percent > 0 && chance(self, (uint64_t)frame->sends_percent, 100);
     int64_t what = is_send ? 0 : draw(self, 0, 99);
-    if (self->run->txns != NULL && !is_send && what < 55 && chance(self, 1, 2)) /* the transactions work instead */
-        what = 99;
+    if (self->run->txns != NULL && !is_send) /* the transactions work instead */
+        sim_client_pause(&self->sim, draw(self, 1, 700000));
     if (self->run->wants_election) {
         self->run->wants_election = false;
         force_elections(self);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 enum { ATTEMPTS_MAX = 10, PRODUCE_TIMEOUT_MS = 3000 };
+enum { BATCH_BYTES = 2000 }; /* with one more record, it fits into the smallest segment */
 
 /** What a request and its retries came to. */
 struct reply {
@@ -166,7 +167,7 @@ static enum cluster_txn_status add_partition(struct cluster_transactor *self, in
     return add(self, KAFKA_ADD_PARTITIONS_TO_TXN, &request);
 }
 
-/* The caller owns the reference. */
+/* Of at most `count` records. The caller owns the reference. */
 static struct stele_buf *build_batch(struct cluster_transactor *self, int topic, int32_t partition, int64_t count,
                                      struct stele_uuid topic_id)
 {
@@ -179,7 +180,7 @@ static struct stele_buf *build_batch(struct cluster_transactor *self, int topic,
     struct stele_batch_builder *builder = stele_batch_builder_new(&peer->sim.process.mem, &options);
     struct stele_buf *batch = NULL;
     STELE_ASSERT(builder != NULL);
-    for (int64_t i = 0; i < count; i++) {
+    for (int64_t i = 0; i < count && stele_batch_builder_bytes(builder) < BATCH_BYTES; i++) {
         struct cluster_draft draft;
         cluster_transactor_draft(self, self->producer, topic, partition, &draft);
         const struct stele_header_in header = {"tag", &draft.tag, 3, sizeof(draft.tag)};
@@ -192,10 +193,10 @@ static struct stele_buf *build_batch(struct cluster_transactor *self, int topic,
                                                .header_count = (int32_t)draft.message.header_count};
         STELE_ASSERT(stele_batch_builder_add(builder, &record) == STELE_OK);
         cluster_draft_sent(peer->run, &draft, topic_id);
+        self->sequences[topic][partition]++;
     }
     STELE_ASSERT(stele_batch_builder_finish(builder, &batch) == STELE_OK);
     stele_batch_builder_free(builder);
-    self->sequences[topic][partition] += (int32_t)count;
     return batch;
 }
 
@@ -228,21 +229,23 @@ static enum stele_err produce(struct cluster_transactor *self, int topic, int32_
                               &response)) {
             err = (enum stele_err)response.produce.responses[0].partition_responses[0].error_code;
             *out_offset = response.produce.responses[0].partition_responses[0].base_offset;
+        } else if (cluster_peer_misbehaves(peer, 2)) {
+            break; /* it aborts, and the batch may arrive after the marker */
         }
     }
     return err;
 }
 
-static enum cluster_txn_status send_records(struct cluster_transactor *self, int topic, int32_t partition,
-                                            int64_t count)
+/* Subtracts the batch's records from *inout_left. */
+static enum cluster_txn_status send_batch(struct cluster_transactor *self, int topic, int32_t partition,
+                                          int64_t *inout_left)
 {
     struct cluster *run = self->peer.run;
-    const enum cluster_txn_status added = add_partition(self, topic, partition);
-    if (added != CLUSTER_TXN_DONE)
-        return added;
     const int64_t first_tag = run->book.record_count;
     const struct cluster_topic *life = cluster_book_last(run, topic);
-    struct stele_buf *batch = build_batch(self, topic, partition, count, life->id);
+    struct stele_buf *batch = build_batch(self, topic, partition, *inout_left, life->id);
+    const int64_t count = run->book.record_count - first_tag;
+    *inout_left -= count;
     int64_t offset = -1;
     const enum stele_err err = produce(self, topic, partition, batch, &offset);
     stele_buf_unref(batch);
@@ -261,6 +264,15 @@ static enum cluster_txn_status send_records(struct cluster_transactor *self, int
     const bool is_abortable = may_retry_produce(err) || err == STELE_INVALID_TXN_STATE ||
                               err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER || err == STELE_UNKNOWN_PRODUCER_ID;
     return status_of(self, is_abortable ? STELE_TRANSACTION_ABORTABLE : err);
+}
+
+static enum cluster_txn_status send_records(struct cluster_transactor *self, int topic, int32_t partition,
+                                            int64_t count)
+{
+    enum cluster_txn_status status = add_partition(self, topic, partition);
+    while (status == CLUSTER_TXN_DONE && count > 0)
+        status = send_batch(self, topic, partition, &count);
+    return status;
 }
 
 static enum cluster_txn_status send_offset(struct cluster_transactor *self, const struct stele_topic_offset *offset)

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { STREAM_PEERS = 810, REQUEST_TIMEOUT_MS = 4000, LATE_US_MAX = 3000000 };
+enum { STREAM_PEERS = 810, REQUEST_TIMEOUT_MS = 4000, IMPATIENT_MS = 300, LATE_US_MAX = 3000000 };
 
 void cluster_peer_start(struct cluster_peer *peer, struct cluster *run, int number)
 {
@@ -45,6 +45,8 @@ bool cluster_peer_call(struct cluster_peer *peer, int node, int16_t api_key, int
         cluster_reach(peer->run, CLUSTER_POINT_TXN_HELD);
         timeout_ms = 10;
     }
+    if (may_be_late && cluster_peer_misbehaves(peer, 3))
+        timeout_ms = stele_min_i64(timeout_ms, IMPATIENT_MS);
     stele_arena_reset(&peer->arena);
     return cluster_kafka_call(kafka, &peer->arena, api_key, version, request, timeout_ms, out_response);
 }
