@@ -157,6 +157,7 @@ static void end_step(struct stele_job *job)
             stele_txn_check_step(partition->log, scrubber->check)) {
             scrubber->job = (struct stele_job){.work = check_work, .done = end_step};
             scrubber->shard->env->ops->job(scrubber->shard->env, &scrubber->job);
+            stele_partition__check_log(partition); /* the step may have met damage */
             return;
         }
         STELE_METRIC_ADD(scrubber->shard->env->metrics, scrub_errors, stele_txn_check_has_rebuilt(scrubber->check));
