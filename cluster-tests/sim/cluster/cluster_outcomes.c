@@ -195,7 +195,10 @@ void cluster_outcomes_appended(struct cluster_outcomes *outcomes, int txn, int f
 {
     if (outcomes->txns[txn].is_of_zombie)
         violate(outcomes, "ST7", txn, "was begun by a fenced producer, and has appended a batch");
-    if (is_marked)
+    /* In the first protocol a late add opens the next transaction, which takes a late batch and must be aborted too. */
+    const bool may_be_reopened = outcomes->txns[txn].outcome == CLUSTER_ABORTED &&
+                                 outcomes->stray_until_us[id_of(outcomes, txn)] > outcomes->txns[txn].began_us;
+    if (is_marked && !may_be_reopened)
         violate(outcomes, "ST5", txn, "has appended a batch after its marker");
     if (follows != 0 && follows != txn && !cluster_outcomes_is_excused(outcomes, txn))
         violate(outcomes, "ST5", follows, "has no marker, and the next transaction has appended a batch");

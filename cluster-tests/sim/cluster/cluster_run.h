@@ -554,6 +554,8 @@ int cluster_txns_draw_node(const struct cluster *run, struct cluster_setting *ou
 void cluster_txns_start(struct cluster *run);
 /** A node has applied metadata. An unclean election may cost an internal topic its tail. */
 void cluster_txns_note_elections(struct cluster *run, const struct stele_image *image);
+/** A node has loaded a partition of __transaction_state. */
+void cluster_txns_note_load(struct cluster *run);
 /** After is_over: NULL, or what the producers or the auditor still have to do. */
 const char *cluster_txns_step(const struct cluster *run);
 void cluster_txns_free(struct cluster *run);

@@ -93,8 +93,7 @@ static void note_error(struct cluster_transactor *self, enum stele_err err)
 {
     struct cluster *run = self->peer.run;
     if (is_fencing(err)) {
-        cluster_reach(run, CLUSTER_POINT_TXN_FENCED);
-        cluster_outcomes_fenced(run->outcomes, self->session, stele_err_text(err));
+        cluster_transactor_fenced(self, stele_err_text(err));
     } else if (err != STELE_CLOSED) {
         cluster_outcomes_fatal(run->outcomes, self->session, stele_err_text(err));
     }

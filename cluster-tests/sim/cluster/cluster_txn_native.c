@@ -28,8 +28,7 @@ static enum cluster_txn_status status_of(struct cluster_transactor *self, const 
     if (result->outcome == STELE_TXN_MUST_ABORT)
         return CLUSTER_TXN_MUST_ABORT;
     if (result->outcome == STELE_TXN_FENCED || result->outcome == STELE_TXN_UNKNOWN_FENCED) {
-        cluster_reach(run, CLUSTER_POINT_TXN_FENCED);
-        cluster_outcomes_fenced(run->outcomes, self->session, result->text);
+        cluster_transactor_fenced(self, result->text);
     } else if (!is_pending(result)) {
         cluster_outcomes_fatal(run->outcomes, self->session, result->text);
     }

@@ -27,6 +27,15 @@ bool cluster_transactor_gives_up(struct cluster_transactor *self)
     return misbehaves(self, 25) || (self->is_twin && self->peer.run->is_calm);
 }
 
+void cluster_transactor_fenced(struct cluster_transactor *self, const char *error)
+{
+    struct cluster *run = self->peer.run;
+    cluster_reach(run, CLUSTER_POINT_TXN_FENCED);
+    /* A new coordinator compares its wall clock with its predecessor's, and trusts both if they differ by minutes. */
+    if (run->faults[CLUSTER_CLASS_CLOCK] == 0 || run->txns->loaded_us < self->began_us)
+        cluster_outcomes_fenced(run->outcomes, self->session, error);
+}
+
 void cluster_transactor_draft(struct cluster_transactor *self, int producer, int topic, int32_t partition,
                               struct cluster_draft *out_draft)
 {
@@ -262,6 +271,7 @@ static bool transact(struct cluster_transactor *self)
     }
     if (self->identity.producer_id != producer_id)
         cluster_reach(run, CLUSTER_POINT_TXN_NEW_ID);
+    self->began_us = run->world.now_us;
     self->txn = cluster_outcomes_begin(run->outcomes, self->session, self->identity.producer_id);
     sim_world_log(&run->world, "%s begins transaction %d as producer id %lld, epoch %d", self->peer.sim.process.name,
                   self->txn, (long long)self->identity.producer_id, (int)self->identity.producer_epoch);
@@ -364,6 +374,12 @@ void cluster_txns_note_elections(struct cluster *run, const struct stele_image *
             cluster_outcomes_excuse_producers(run->outcomes);
         }
     }
+}
+
+void cluster_txns_note_load(struct cluster *run)
+{
+    if (run->txns != NULL)
+        run->txns->loaded_us = run->world.now_us;
 }
 
 const char *cluster_txns_step(const struct cluster *run)

@@ -65,7 +65,8 @@ struct cluster_transactor {
     /* Its session. */
     const struct cluster_txn_protocol *protocol; /* NULL: it has none */
     int id, session, txn;
-    char name[16]; /* the transactional id */
+    int64_t began_us; /* its transaction */
+    char name[16];    /* the transactional id */
     int32_t timeout_ms;
     struct stele_txn_identity identity;
 
@@ -98,6 +99,7 @@ struct cluster_txns {
     struct cluster_transactor transactors[CLUSTER_TXN_IDS + 1]; /* the twin comes last */
     int id_count;
     struct cluster_auditor auditor;
+    int64_t loaded_us; /* when a transaction coordinator was last loaded */
     int32_t unclean_epochs[CLUSTER_TARGETS][CLUSTER_PARTITIONS_MAX]; /* of the internal topics */
 };
 
@@ -105,6 +107,8 @@ struct cluster_txns {
 
 /** Whether the producer stops retrying, as if it crashed. */
 bool cluster_transactor_gives_up(struct cluster_transactor *self);
+/** It is told that it is fenced, or that its transaction has timed out (ST10). */
+void cluster_transactor_fenced(struct cluster_transactor *self, const char *error);
 /** A record of the open transaction. */
 void cluster_transactor_draft(struct cluster_transactor *self, int producer, int topic, int32_t partition,
                               struct cluster_draft *out_draft);

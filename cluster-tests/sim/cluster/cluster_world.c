@@ -218,6 +218,8 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
         cluster_reach(node->run, CLUSTER_POINT_REFILLED);
         node->refills++;
     }
+    if (event->kind == STELE_TRACE_COORDINATOR_LOADED && strcmp(event->subject, STELE_TXN_TOPIC_NAME) == 0)
+        cluster_txns_note_load(node->run);
     if (event->kind == STELE_TRACE_TXN_TIMED_OUT)
         cluster_reach(node->run, CLUSTER_POINT_TXN_TIMED_OUT);
     if (event->kind == STELE_TRACE_MOVE_ENDED)

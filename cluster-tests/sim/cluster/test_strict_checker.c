@@ -179,6 +179,8 @@ static void test_one_outcome(void **state)
     TXN_HISTORY("ST6", open_txn(1), settle(CLUSTER_COMMITTED));
     TXN_HISTORY("", open_txn(1), cluster_outcomes_appended(it->outcomes, 1, 1, false));
     TXN_HISTORY("after its marker", open_txn(1), cluster_outcomes_appended(it->outcomes, 1, 0, true));
+    TXN_HISTORY("", open_txn(1), settle(CLUSTER_ABORTED), cluster_outcomes_stray(it->outcomes, 1),
+                cluster_outcomes_appended(it->outcomes, 1, 0, true));
     TXN_HISTORY("has no marker", open_txn(1), open_txn(1), cluster_outcomes_appended(it->outcomes, 2, 1, false));
 }
 
