@@ -1047,7 +1047,8 @@ static void test_a_repaired_replica_hides_the_same_records(void **state)
         elect(victim);
         expect_log(1, 4, 1);
         const struct stele_fetch_result result = read_committed(1);
-        assert_true(result.aborted[0].producer_id == producer.producer_id && result.aborted[0].first_offset == 0);
+        assert_true(result.aborted != NULL && result.aborted[0].producer_id == producer.producer_id &&
+                    result.aborted[0].first_offset == 0);
         end();
     }
 }
