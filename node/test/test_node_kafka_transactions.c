@@ -72,16 +72,21 @@ static int16_t add_offsets(int version, int16_t epoch)
     return CALL(add_offsets_to_txn, ADD_OFFSETS_TO_TXN, version, "x", producer_id, epoch, "g").error_code;
 }
 
-static int16_t produce(int version, int16_t epoch)
+static int16_t produce_as(const char *id, int64_t as_id, int version, int16_t epoch)
 {
     struct stele_buf *batch = node_world_batch(world, &(struct node_shape){.count = 1, .value_bytes = 16}, 7);
-    node_batch_join_transaction(batch, producer_id, epoch, 0);
+    node_batch_join_transaction(batch, as_id, epoch, 0);
     struct kafka_produce_request_partition_data partition = {.records = {batch->bytes, batch->count, NULL}};
     struct kafka_produce_request_topic_data topic = {"t", &partition, 1};
     const int16_t code =
-        CALL(produce, PRODUCE, version, "x", -1, 1000, &topic, 1).responses->partition_responses->error_code;
+        CALL(produce, PRODUCE, version, id, -1, 1000, &topic, 1).responses->partition_responses->error_code;
     stele_buf_unref(batch);
     return code;
+}
+
+static int16_t produce(int version, int16_t epoch)
+{
+    return produce_as("x", producer_id, version, epoch);
 }
 
 static int16_t commit_offset(int version, int16_t epoch, int32_t generation)
@@ -149,6 +154,28 @@ static void test_adding_offsets_creates_the_offsets_topic(void **state)
     assert_ok(commit_offset(0, 0, -1));
     assert_ok(end_txn(V1, 0, true).error_code);
     assert_int_equal(fetch_offset(true).committed_offset, 42);
+}
+
+static void test_a_fetch_lists_aborted_transactions_by_first_offset(void **state)
+{
+    (void)state;
+    const int64_t inner_id = CALL(init_producer_id, INIT_PRODUCER_ID, 5, "y", 60000, -1, -1).producer_id;
+    assert_ok(produce(PRODUCE_V2, 0));
+    assert_ok(produce_as("y", inner_id, PRODUCE_V2, 0));
+    assert_ok(CALL(end_txn, END_TXN, V2, "y", inner_id, 0, false).error_code);
+    node_world_pass(world, 100);
+    assert_ok(end_txn(V2, 0, false).error_code);
+    node_world_pass(world, 100);
+    struct kafka_fetch_request_partitions partition = {
+        .partition_max_bytes = 10000, .current_leader_epoch = -1, .last_fetched_epoch = -1};
+    struct kafka_fetch_request_topics topic = {.topic = "t", .partitions = &partition, .partitions_count = 1};
+    const struct kafka_fetch_response_partitions *fetched =
+        CALL(fetch, FETCH, 4, .replica_id = -1, .max_bytes = 10000, .isolation_level = 1, .topics = &topic,
+             .topics_count = 1)
+            .responses->partitions;
+    assert_int_equal(fetched->aborted_transactions_count, 2);
+    assert_int_equal(fetched->aborted_transactions[0].producer_id, producer_id);
+    assert_int_equal(fetched->aborted_transactions[1].producer_id, inner_id);
 }
 
 static void test_the_second_protocol_adds_implicitly_and_raises_its_epoch(void **state)
@@ -285,6 +312,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_first_protocol_adds_explicitly_and_keeps_its_epoch, begin, end),
         cmocka_unit_test_setup_teardown(test_adding_offsets_creates_the_offsets_topic, begin_without_groups, end),
+        cmocka_unit_test_setup_teardown(test_a_fetch_lists_aborted_transactions_by_first_offset, begin, end),
         cmocka_unit_test_setup_teardown(test_the_second_protocol_adds_implicitly_and_raises_its_epoch, begin, end),
         cmocka_unit_test_setup_teardown(test_a_fenced_producer_gets_the_code_of_its_version, begin, end),
         cmocka_unit_test_setup_teardown(test_an_operator_finds_and_aborts_a_transaction, begin, end),
