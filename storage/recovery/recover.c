@@ -129,6 +129,23 @@ static bool are_neighbours_right(const struct stele_log *log, int64_t offset)
            !stele_epoch_cache_contradicts(&log->epochs, other.base_offset, other.partition_leader_epoch);
 }
 
+/* A file that was restored from a backup together with its checksum lacks the later epochs. Then the last batch below
+ * `end` has such an epoch, and an adjacent batch confirms it. */
+static bool are_epochs_outdated(const struct stele_log *log, int64_t end)
+{
+    const int at = stele_log__floor(log, end - 1);
+    const int32_t latest = stele_epoch_cache_latest(&log->epochs);
+    struct stele_batch_header header, other;
+    int64_t pos = 0;
+    if (stele_segment_find(log->segments[at], end - 1, &pos, &header) != STELE_OK ||
+        header.partition_leader_epoch <= latest)
+        return false;
+    return (stele_log__header_before(log, at, pos, header.base_offset, &other) &&
+            other.partition_leader_epoch > latest) ||
+           (stele_log__header_after(log, at, pos + STELE_BATCH_PREFIX_BYTES + header.length, &other) &&
+            other.partition_leader_epoch == header.partition_leader_epoch);
+}
+
 /* Compares the epochs with the batches on both sides of each entry, and with the first and the last batch below `end`.
  * The first entry starts where the log began when the file was written, which the checkpoint may not have recorded. */
 static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, bool *out_are_wrong)
@@ -136,6 +153,8 @@ static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, 
     struct stele_epoch_cache *epochs = &rec->log->epochs;
     enum stele_err err = STELE_OK;
     *out_are_wrong = false;
+    if (rec->epochs.count > 0 && rec->open->is_replicated && end > rec->start && are_epochs_outdated(rec->log, end))
+        stele_epoch_cache_clear(&rec->epochs);
     if (rec->epochs.count > 0 && epochs->count > 0 && epochs->entries[0].start_offset <= rec->start)
         return STELE_OK; /* a batch that contradicts a file with the right checksum is corrupt itself */
     if (rec->epochs.count > 0 && epochs->count > 0 && !rec->open->is_replicated && end > rec->start) {

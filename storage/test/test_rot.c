@@ -818,6 +818,28 @@ static void test_outdated_epochs_are_no_damage(void **state)
     world_check_readable(w, 0, RECORDS);
 }
 
+static void test_restored_epochs_are_no_damage(void **state)
+{
+    static const char *const names[] = {"leader-epoch-checkpoint", STELE_LOG_STATE_FILE};
+    struct log_world *w = *state;
+    w->open.is_replicated = true;
+    world_open(w);
+    world_append(w, 10, 1);
+    assert_ok(stele_log_flush(w->log));
+    world_copy(w, world_path(names[0]), world_path("0.saved"), 0);
+    world_copy(w, world_path(names[1]), world_path("1.saved"), 0);
+    world_append(w, RECORDS - 10, 3);
+    assert_ok(stele_log_flush(w->log));
+    world_drop(w);
+    for (int i = 0; i < 2; i++) {
+        world_resize(w, world_path(names[i]), 0);
+        world_copy(w, world_path(i == 0 ? "0.saved" : "1.saved"), world_path(names[i]), 0);
+    }
+    world_reopen(w, RECORDS, RECORDS);
+    assert_int_equal(doubt(w, 12), STELE_OK);
+    world_check_readable(w, 0, RECORDS);
+}
+
 static void check_whole(struct log_world *w, bool is_scrubbed_first)
 {
     if (is_scrubbed_first)
@@ -1189,6 +1211,7 @@ int main(int argc, char **argv)
         CASE(test_checkpoint_from_before_an_unclean_election),
         CASE(test_corrupt_epoch_is_not_adopted),
         CASE(test_outdated_epochs_are_no_damage),
+        CASE(test_restored_epochs_are_no_damage),
         cmocka_unit_test(test_epochs_that_go_down),
         CASE(test_segments_copied_into_a_closed_log),
         CASE(test_a_replica_tolerates_no_other_epochs),
