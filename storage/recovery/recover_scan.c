@@ -146,8 +146,8 @@ static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele
         return contradicts_file;
     if (!rec->open->is_replicated || committed->epoch < 0 || header->base_offset > last || !STELE_GUARD(134))
         return false;
-    if (rec->open->unclean_epoch > committed->epoch && epoch >= rec->open->unclean_epoch && STELE_GUARD(136))
-        return false; /* that election may have given the offsets to other records */
+    if (rec->open->unclean_epoch > committed->epoch && epoch > committed->epoch && STELE_GUARD(136))
+        return false; /* that election, or one before it, may have given the offsets to other records */
     return epoch > committed->epoch || (epoch < committed->epoch && stele_batch_last_offset(header) >= last) ||
            (contradicts_file && stele_epoch_cache_epoch_at(&rec->epochs, last) == committed->epoch);
 }

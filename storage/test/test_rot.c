@@ -770,9 +770,10 @@ static void test_checkpoint_from_before_an_unclean_election(void **state)
     world_append(w, 10, 1);
     world_append(w, RECORDS - 10, 3);
     w->open.expected = (struct stele_log_extent){.is_known = true, .high_watermark = 20, .end_offset = 20, .epoch = 1};
-    w->open.unclean_epoch = 3;
-    world_reopen(w, 0, 0);
-    assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+    for (w->open.unclean_epoch = 3; w->open.unclean_epoch < 6; w->open.unclean_epoch += 2) { /* then a second one */
+        world_reopen(w, 0, 0);
+        assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+    }
 }
 
 /* Above the recovery point, every bit of the epoch of the batches that bound an epoch. */
