@@ -58,6 +58,10 @@ void cluster_back_up(struct cluster_node *node)
         sim_disk_free(node->backup);
     node->backup = sim_disk_copy(node->server.disk);
     node->may_backup_be_torn = node->server.state != SIM_SERVER_SERVING;
+    for (int i = 0; i < CLUSTER_LIVES_MAX; i++) {
+        for (int k = 0; k < CLUSTER_PARTITIONS_MAX; k++)
+            node->pasts[i][k].backup_rot = node->pasts[i][k].rot;
+    }
 }
 
 /* The first offset from `offset` on that the files do not hold. */
@@ -233,6 +237,10 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
         /* So is the torn tail of a crash, once it is restored below the recovery point. */
         if (loss >= SIM_LOSS_OLDER_COPY && node->may_backup_be_torn)
             cluster_note_rot(node, owner, number, anywhere);
+        /* A backup brings back the rot that it was taken with. */
+        if (loss >= SIM_LOSS_OLDER_COPY && !cluster_target_is_internal(topic) &&
+            cluster_past_of(node, owner, number)->backup_rot.to > 0)
+            cluster_note_rot(node, owner, number, cluster_past_of(node, owner, number)->backup_rot);
         remember_disk(node, before);
         cluster_budget_note_damage(node, topic, number, is_hidden);
         if (!cluster_target_is_internal(topic)) {

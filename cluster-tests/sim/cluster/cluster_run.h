@@ -184,9 +184,10 @@ struct cluster_rot {
 /** What happened to a replica, in any life of its node. */
 struct cluster_past {
     struct cluster_rot rot;
-    int64_t sent_at_loss;    /* the number of records sent before its files were last lost or corrupted */
-    int64_t sent_as_replica; /* and before the node last was a replica; INT64_MAX: it is one */
-    int64_t rejoined_after;  /* the partition's loss_count when it last was in the ISR of the current history */
+    struct cluster_rot backup_rot; /* the same when the backup was taken */
+    int64_t sent_at_loss;          /* the number of records sent before its files were last lost or corrupted */
+    int64_t sent_as_replica;       /* and before the node last was a replica; INT64_MAX: it is one */
+    int64_t rejoined_after;        /* the partition's loss_count when it last was in the ISR of the current history */
 };
 
 struct cluster_known {
