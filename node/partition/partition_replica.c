@@ -51,6 +51,7 @@ void stele_replica__take_state(struct stele_partition *partition)
     replica->leader_epoch = state->leader_epoch;
     replica->partition_epoch = state->partition_epoch;
     replica->replica_count = state->replicas.count;
+    stele_log_set_following(partition->log, state->leader_id != partition->shard->node->node_id);
     if (state->leader_id != partition->shard->node->node_id) {
         if (replica->role == STELE_REPLICA_LEADER)
             stele_replica__resign(partition);

@@ -79,6 +79,10 @@ int64_t stele_log_start_offset(const struct stele_log *log);
 int64_t stele_log_end_offset(const struct stele_log *log);
 int64_t stele_log_high_watermark(const struct stele_log *log);
 int64_t stele_log_last_stable_offset(const struct stele_log *log);
+/** On a follower, an open transaction whose records were all deleted does not hold the last stable offset. If its
+ * marker was lost, a leader that began after those records does not know it, so nobody could abort it. False at first.
+ */
+void stele_log_set_following(struct stele_log *log, bool is_following);
 /** All below it is synced, but for what lies below the log's start: what a producer may be told. It may itself lie
  * below the start, since a deletion syncs nothing. */
 int64_t stele_log_recovery_point(const struct stele_log *log);

@@ -32,7 +32,8 @@ struct stele_log {
     int64_t opened_point;     /* what the checkpoint said when the log was opened */
     int64_t last_snapshot;    /* offset of the newest producer snapshot; -1 none */
     bool is_failed, is_closed;
-    bool is_replicated;        /* when it was opened */
+    bool is_replicated; /* when it was opened */
+    bool is_following;
     void (*failed)(void *arg); /* may be NULL */
     void *failed_arg;
     bool has_lost_file; /* it failed because a file was missing or too short */

@@ -404,7 +404,17 @@ void stele_producers_set_map_end(struct stele_producers *producers, int64_t offs
 
 int64_t stele_producers_first_unstable(const struct stele_producers *producers)
 {
-    int64_t first = first_open(producers);
+    return stele_producers_first_unstable_from(producers, 0);
+}
+
+int64_t stele_producers_first_unstable_from(const struct stele_producers *producers, int64_t offset)
+{
+    int64_t first = INT64_MAX;
+    for (struct stele_list *at = producers->open.next; at != &producers->open && first == INT64_MAX; at = at->next) {
+        const struct stele_known_producer *producer = of_open(at);
+        if (producer->batch_count == 0 || producer->batches[producer->batch_count - 1].last_offset >= offset)
+            first = producer->txn_first_offset;
+    }
     for (int i = 0; i < producers->done_count; i++)
         first = stele_min_i64(first, producers->done[i].first_offset);
     return first == INT64_MAX ? -1 : first;

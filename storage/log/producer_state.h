@@ -68,6 +68,8 @@ int64_t stele_producers_map_end(const struct stele_producers *producers);
 void stele_producers_set_map_end(struct stele_producers *producers, int64_t offset);
 /** -1 when nothing is unstable. */
 int64_t stele_producers_first_unstable(const struct stele_producers *producers);
+/** The same without the open transactions whose records are all below `offset`. */
+int64_t stele_producers_first_unstable_from(const struct stele_producers *producers, int64_t offset);
 /** Forgets completed transactions whose marker is below the new high watermark. */
 void stele_producers_on_high_watermark(struct stele_producers *producers, int64_t high_watermark);
 void stele_producers_on_log_start(struct stele_producers *producers, int64_t log_start_offset);

@@ -277,6 +277,20 @@ static void a_deleted_transaction_stays_aborted_when_the_start_falls_back(void *
     assert_true(is_aborted(&c->w, 0, 3));
 }
 
+static void a_deleted_transaction_does_not_block_a_follower(void **state)
+{
+    struct clean_world *c = *state;
+    clean_write(c, "3:a 4:b 3:c x x");
+    stele_log_set_high_watermark(c->w.log, 5);
+    stele_log_set_following(c->w.log, true);
+    assert_ok(stele_log_set_start_offset(c->w.log, 2));
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 2);
+    assert_ok(stele_log_set_start_offset(c->w.log, 3));
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 5);
+    stele_log_set_following(c->w.log, false);
+    assert_int_equal(stele_log_last_stable_offset(c->w.log), 3);
+}
+
 static void a_start_remembers_the_producers_of_deleted_records(void **state)
 {
     struct clean_world *c = *state;
@@ -465,6 +479,7 @@ int main(int argc, char **argv)
         CASE(a_start_does_not_replay_past_corruption_unnoticed),
         CASE(a_truncation_does_not_replay_past_corruption_unnoticed),
         CASE(a_deleted_transaction_stays_aborted_when_the_start_falls_back),
+        CASE(a_deleted_transaction_does_not_block_a_follower),
         CASE(a_start_remembers_the_producers_of_deleted_records),
         CASE(a_corrupt_marker_among_deleted_records_blocks_nobody),
         CASE(a_replica_begins_inside_a_transaction),
