@@ -107,6 +107,8 @@ def rights_are_granted_and_revoked(cluster):
     assert "Topic authorization failed" in run(*kcat, "payroll", check=False).stderr
     check_console(cluster[1])
 
+    alice.denied("needs Describe on transactional id app-1", "produce", "shop.orders", "--transactional-id", "app-1")
+
     change(cluster, "add", "--deny", "User:*", "--host", "127.0.0.1", "--operation", "Write", "--topic", "shop.orders")
     alice.denied("User:alice needs Write on the topic", "produce", "shop.orders")
     assert explain(cluster, "write", "shop.orders")["acls"][0]["pattern_type"] == "prefixed"
