@@ -182,7 +182,7 @@ static void check_partition(struct search *search, struct stele_txn_blocker *blo
         stele_txn_description_free(search->described);
         search->described = NULL;
         search->described_id = transactional_id;
-        search->described_result = stele_txn_describe(search->client, transactional_id, &search->described);
+        search->described_result = stele_client__describe_txn(search->client, transactional_id, &search->described);
     }
     if (search->described == NULL)
         set_status(search, blocker, STELE_BLOCKER_UNVERIFIED, search->described_result.text);

@@ -41,5 +41,8 @@ struct stele_result stele_client__list(struct stele_client *client, const struct
 /** Lists the ids that have one of these producer ids, in any state (admin_txn.c). */
 struct stele_result stele_client__list_producers(struct stele_client *client, const int64_t *producer_ids, size_t count,
                                                  struct listing *out_listing);
+/** stele_txn_describe for an id that was listed. It would create __transaction_state if that were absent. */
+struct stele_result stele_client__describe_txn(struct stele_client *client, const char *transactional_id,
+                                               struct stele_txn_description **out_transaction);
 
 #endif

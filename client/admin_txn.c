@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+enum { ATTEMPT_MS = 2000 };
+
 static const char *state_name(enum stele_txn_state state)
 {
     static const char *const names[] = {"Empty",        "Ongoing",        "PrepareCommit",
@@ -149,8 +151,14 @@ static void take_description(struct stele_waited *waited, const struct stele_res
     take_partitions(from, to);
 }
 
-struct stele_result stele_txn_describe(struct stele_client *client, const char *transactional_id,
-                                       struct stele_txn_description **out_transaction)
+static struct stele_result no_such_id(const char *transactional_id)
+{
+    return stele_client__failure(STELE_TRANSACTIONAL_ID_NOT_FOUND,
+                                 "there is no transactional id '%.200s'; see stele txn list --all", transactional_id);
+}
+
+struct stele_result stele_client__describe_txn(struct stele_client *client, const char *transactional_id,
+                                               struct stele_txn_description **out_transaction)
 {
     struct stele_error error = {.text = ""};
     struct stele_request request = {.header.api = STELE_API_DESCRIBE_TRANSACTION,
@@ -163,13 +171,52 @@ struct stele_result stele_txn_describe(struct stele_client *client, const char *
                              : stele_client__wait_at_txn_coordinator(client, transactional_id, &waited, &request);
     if (err == STELE_OK)
         description->transactional_id = stele_answer_text(stele_answer_of(description), transactional_id);
-    if (err == STELE_TRANSACTIONAL_ID_NOT_FOUND)
-        (void)stele_error_set(&error, err, "there is no transactional id '%.200s'; see stele txn list --all",
-                              transactional_id);
     struct stele_result result = stele_answer_finish(err, &error, description, &made);
     if (result.code == 0)
         *out_transaction = made;
-    return result;
+    return err == STELE_TRANSACTIONAL_ID_NOT_FOUND ? no_such_id(transactional_id) : result;
+}
+
+static void take_absence(struct stele_waited *waited, const struct stele_response *response)
+{
+    const struct stele_list_transactions_response *listed = &response->body.list_transactions;
+    stele_waited_end(waited, listed->err, listed->message);
+    *(bool *)waited->arg = listed->total_partitions <= 0;
+}
+
+/* True only if it is certain. A listing tells whether __transaction_state exists, and unlike metadata needs no right on
+ * that topic. One node's metadata may be behind, so the others confirm it. */
+static bool has_no_ids(struct stele_client *client)
+{
+    static const int64_t no_producer = -1;
+    struct stele_error error = {.text = ""};
+    struct stele_request request = {
+        .header.api = STELE_API_LIST_TRANSACTIONS,
+        .body.list_transactions = {
+            .producer_ids = &no_producer, .producer_id_count = 1, .min_duration_ms = -1, .pattern = ""}};
+    bool is_absent = false;
+    struct stele_waited waited = {.take = take_absence, .error = &error, .arg = &is_absent};
+    struct listing listing = {.object = NULL};
+    const int64_t until = stele_min_i64(stele_client__until_ms(client), stele_client__now_ms(client) + ATTEMPT_MS);
+    if (stele_client__wait_once(client, &waited, &request, until) != STELE_OK || !is_absent ||
+        stele_client__list_producers(client, NULL, 0, &listing).code != 0)
+        return false;
+    stele_answer_free(listing.object);
+    return listing.count == 0 && !listing.has_hidden;
+}
+
+/* Finding a coordinator creates __transaction_state, which a call that only reads must not do. */
+struct stele_result stele_txn_describe(struct stele_client *client, const char *transactional_id,
+                                       struct stele_txn_description **out_transaction)
+{
+    struct stele_error error = {.text = ""};
+    if (transactional_id == NULL || transactional_id[0] == 0)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the transactional id is empty");
+    const enum stele_err err = stele_client__learn_nodes(client, &error);
+    if (err != STELE_OK)
+        return stele_client__result(err, error.text);
+    return has_no_ids(client) ? no_such_id(transactional_id)
+                              : stele_client__describe_txn(client, transactional_id, out_transaction);
 }
 
 void stele_txn_description_free(struct stele_txn_description *transaction)
