@@ -60,7 +60,10 @@ static void view_list(const struct stele_cli *cli, const cJSON *root)
                                                        {"transactional_id", "TRANSACTIONAL ID", STELE_VIEW_TEXT},
                                                        {"reason", "REASON", STELE_VIEW_TEXT},
                                                        {NULL, NULL, STELE_VIEW_TEXT}};
-    stele_view_table(stdout, cJSON_GetObjectItemCaseSensitive(root, "transactions"), columns, cli->is_exact);
+    const cJSON *transactions = cJSON_GetObjectItemCaseSensitive(root, "transactions");
+    if (cJSON_GetArraySize(transactions) == 0)
+        puts("no open transactions at the coordinators");
+    stele_view_table(stdout, transactions, columns, cli->is_exact);
     view_section(cli, root, "hanging",
                  "Hanging; abort each with: stele txn abort --topic TOPIC --partition PARTITION --start-offset OFFSET",
                  blocked);
@@ -174,6 +177,37 @@ const struct stele_cli_command stele_cmd_txn_describe = {
 
 /* abort */
 
+/* Fencing a producer does not end a transaction that its coordinator has finished. */
+static int report_hanging(const struct stele_cli *cli, struct stele_client *client, int64_t producer_id)
+{
+    struct stele_txn_blockers *blockers = find_blockers(cli, client, NULL);
+    int status = STELE_CLI_DONE;
+    for (size_t i = 0; blockers != NULL && i < blockers->blocker_count; i++) {
+        const struct stele_txn_blocker *blocker = blockers->blockers[i];
+        if (blocker->producer_id == producer_id && blocker->status == STELE_BLOCKER_HANGING)
+            status = stele_cli_fail(cli, STELE_CLI_FAILED,
+                                    "the producer is fenced, but a transaction of it still hangs in %s-%d; abort that "
+                                    "with: stele txn abort --topic=%s --partition=%d --start-offset=%lld",
+                                    blocker->topic, blocker->partition, blocker->topic, blocker->partition,
+                                    (long long)blocker->start_offset);
+    }
+    stele_txn_blockers_free(blockers);
+    return status;
+}
+
+static int terminate(const struct stele_cli *cli, struct stele_client *client,
+                     const struct stele_txn_description *transaction)
+{
+    if (strcmp(transaction->state, "PrepareCommit") == 0)
+        return stele_cli_fail(
+            cli, STELE_CLI_FAILED,
+            "the commit is decided and cannot be aborted, and the producer was not fenced; the commit "
+            "completes when the partitions that stele txn describe shows have its marker");
+    const struct stele_result result = stele_txn_terminate(client, transaction->transactional_id);
+    return result.code == 0 ? report_hanging(cli, client, transaction->producer_id)
+                            : stele_cli_report_coded(cli, &result);
+}
+
 static int abort_by_id(const struct stele_cli *cli, struct stele_client *client, const struct txn_line *options,
                        struct stele_document *document)
 {
@@ -186,14 +220,13 @@ static int abort_by_id(const struct stele_cli *cli, struct stele_client *client,
     }
     if (status != STELE_CLI_DONE)
         return status;
-    struct stele_result result = stele_txn_describe(client, id, &transaction);
-    if (result.code == 0)
-        result = stele_txn_terminate(client, id);
+    const struct stele_result result = stele_txn_describe(client, id, &transaction);
+    status = transaction != NULL ? terminate(cli, client, transaction) : stele_cli_report_coded(cli, &result);
     stele_document_text(document, document->root, "transactional_id", id);
     stele_document_text(document, document->root, "state_before", transaction != NULL ? transaction->state : NULL);
     stele_document_flag(document, document->root, "fenced", true);
     stele_txn_description_free(transaction);
-    return stele_cli_report_coded(cli, &result);
+    return status;
 }
 
 /* Refuses a transaction that is known not to hang. */
@@ -315,7 +348,8 @@ const struct stele_cli_command stele_cmd_txn_abort = {
     .words_max = 1,
     .summary = "abort a transaction and fence its producer, or abort a hanging one",
     .details = "With a transactional id, the open transaction is aborted in all its partitions, and the producer fails "
-               "until it initializes again. A commit that is already decided completes.\n\n"
+               "until it initializes again. The command fails if a commit is already decided, or if a transaction of "
+               "the id still hangs.\n\n"
                "With --topic, --partition and --start-offset, a hanging transaction is aborted in that partition. The "
                "command refuses one that its coordinator will still end.",
     .options = abort_options,

@@ -86,6 +86,7 @@ static struct stele_result check_from(const struct reader *reader)
 {
     struct stele_consume probe = *reader->consume;
     probe.from = (struct stele_cli_place){.value = STELE_OFFSET_LATEST};
+    probe.to.is_there = false;
     struct stele_result result = stele_consume_find_spans(&probe, reader->topic, reader->partitions, reader->spans);
     for (int32_t p = 0; p < reader->partitions && result.code == 0; p++) {
         if (reader->spans[p].is_selected)

@@ -338,7 +338,8 @@ static void print_summary(struct stele_sender *sender, bool has_stopped)
     stele_document_text(&document, document.root, "topic", sender->topic);
     stele_document_number(&document, document.root, "sent", (int64_t)sender->sent);
     stele_document_number(&document, document.root, "acknowledged", (int64_t)sender->outcomes.stored);
-    stele_document_number(&document, document.root, "failed", (int64_t)sender->outcomes.failed);
+    stele_document_number(&document, document.root, "failed",
+                          sender->status == STELE_CLI_UNKNOWN ? 0 : (int64_t)sender->outcomes.failed);
     if (sender->transactor != NULL)
         stele_document_text(&document, document.root, "transaction",
                             stele_sender_is_running(sender)       ? "committed"

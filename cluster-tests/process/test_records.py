@@ -5,6 +5,7 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import subprocess
 import time
@@ -15,7 +16,8 @@ import confluent_kafka as kafka
 from harness import Cluster, run_test, wait_for
 from harness.common import require_programs
 
-FAILED, USAGE, MISSING = 1, 2, 3
+FAILED, USAGE, MISSING, UNKNOWN = 1, 2, 3, 8
+STATE_TOPIC = "__transaction_state"
 PIPES = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
 
 
@@ -178,6 +180,39 @@ def open_transaction(cluster, transactional_id, *options):
     return producer
 
 
+def reading_creates_no_topic(cluster):
+    assert run(cluster, "txn", "list").stdout.startswith(b"no open transactions")
+    run(cluster, "txn", "describe", "typo", code=MISSING)
+    run(cluster, "txn", "abort", "typo", "--yes", code=MISSING)
+    run(cluster, "topic", "describe", STATE_TOPIC, code=MISSING)
+
+
+def unknown_and_hanging(cluster):
+    node, long_id = cluster[1], "x" * 300
+    run(cluster, "produce", "atomic/0", "--transactional-id", long_id, stdin=b"a\n")
+    rows = run(cluster, "txn", "list", "--all").stdout.splitlines()
+    assert [long_id.encode() in row for row in rows if len(row) > 200] == [True]
+
+    producer = open_transaction(cluster, "lost", "-Xrequest.timeout.ms=2000")
+    node.pause()
+    summary = json.loads(producer.communicate(timeout=120)[0])
+    node.resume()
+    assert producer.returncode == UNKNOWN
+    assert (summary["sent"], summary["acknowledged"], summary["failed"], summary["unknown"]) == (1, 0, 0, [[1, 1]])
+
+    # A copy of a segment holds a transaction that its coordinator ends only in the original.
+    cluster.create_topic("hung", 1)
+    producer = open_transaction(cluster, "lost")
+    producer.kill()
+    node.stop()
+    shutil.copy(node.data / "atomic-0" / f"{0:020}.log", node.data / "hung-0")
+    node.start()
+    said = run(cluster, "txn", "abort", "lost", "--yes", code=FAILED).stderr.decode()
+    assert "hangs in hung-0" in said, said
+    run(cluster, *said.split("with: stele ")[1].split(), "--yes")
+    run(cluster, "txn", "abort", "lost", "--yes")
+
+
 def all_or_nothing(cluster):
     cluster.create_topic("atomic", 2)
     produce = ["produce", "atomic/0", "--transactional-id", "load", "--input=json", "-Xbatch.size=1"]
@@ -187,7 +222,10 @@ def all_or_nothing(cluster):
     run(cluster, *produce, "--acks=1", code=USAGE)
 
     producer = open_transaction(cluster, "odd\x1b[2J")
-    assert committed(cluster, "atomic") == b"a\n"
+    for words in ["atomic"], ["atomic/0", "--from=0"]:
+        done = run(cluster, "consume", *words, "-e", "--isolation-level=read_committed")
+        assert done.stdout == b"a\n" and len(re.findall(rb"atomic/0 stops .* stele txn list", done.stderr)) == 1
+    assert run(cluster, "consume", "atomic/1", "-e", "--isolation-level=read_committed").stderr == b""
     listed = run(cluster, "txn", "list").stdout
     assert b"odd\\x1b[2J" in listed and b"Ongoing" in listed and b"Hanging" not in listed
     (block,) = cluster.json("txn", "describe", "odd\x1b[2J")["blocks"]
@@ -392,8 +430,10 @@ def one_node(cluster: Cluster) -> None:
     stops_at_a_refused_line(cluster)
     refusal_with_requests_in_flight(cluster)
     signal_reports_the_lines(cluster)
+    reading_creates_no_topic(cluster)
     all_or_nothing(cluster)
     copying_once(cluster)
+    unknown_and_hanging(cluster)
     choosing_records(cluster)
     start_positions(cluster)
     group_of_a_profile(cluster)
@@ -424,11 +464,20 @@ def three_nodes(cluster: Cluster) -> None:
     cluster.create_topic("triple", 3)
     run(cluster, "topic", "create", "single", "-p3", "-r1")
     cluster.wait_healthy()
+    lost = next(partition for partition in range(3) if cluster.leader("single", partition) is cluster[3])
+    producer = cluster.spawn(cluster.command("produce", f"single/{lost}", "--transactional-id=decided"), **PIPES)
+    producer.stdin.write(b"open\n")
+    producer.stdin.flush()
+    wait_for("the record", lambda: read(cluster, f"single/{lost}") == b"open\n")
     cluster[3].stop()
     wait_for("an offline partition", lambda: described("--unavailable") == {"single": 1})
-    wait_for("smaller ISRs", lambda: described("--under-replicated") == {"single": 1, "triple": 3})
+    wait_for("smaller ISRs", lambda: described("--under-replicated") == {"single": 1, "triple": 3, STATE_TOPIC: 1})
+
+    producer.stdin.close()
+    wait_for("the decision", lambda: cluster.json("txn", "describe", "decided")["state"] == "PrepareCommit")
+    assert b"the commit is decided" in run(cluster, "txn", "abort", "decided", "--yes", code=FAILED).stderr
 
 
 SETTINGS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1, "group.lag.interval.ms": 100}
 run_test(one_node, size=1, settings=SETTINGS)
-run_test(three_nodes)
+run_test(three_nodes, settings={"transaction.state.log.num.partitions": 1})
