@@ -16,8 +16,8 @@ struct stele_consume {
     const char *group, *instance_id, *assignor;     /* NULL: not given */
     int64_t session_timeout_ms, commit_interval_ms; /* -1: not given */
 
-    const struct stele_cli *cli; /* own_cli */
-    struct stele_cli own_cli; /* with --isolation-level among its properties */
+    const struct stele_cli *cli;                /* own_cli */
+    struct stele_cli own_cli;                   /* with --isolation-level among its properties */
     const char *topics[STELE_CLI_LIST_MAX + 1]; /* each once; NULL ends them */
     size_t topic_count;
     const char *word_partitions[STELE_CLI_LIST_MAX]; /* what followed each word's slash, or NULL */
