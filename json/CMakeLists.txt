@@ -7,6 +7,5 @@ stele_module(json
         record.c
         settings.c
         topics.c
-        transactions.c
         tree.c
     DEPS stele::client PkgConfig::CJSON)

@@ -20,7 +20,6 @@ from harness.greedy import KINDS, Greedy
 from workload import EVENTS, STATE, Workload
 
 DAY = 86400
-TXN_TOPIC = "__transaction_state"
 DISK_FAILED = 4  # the exit code of steled
 
 
@@ -102,7 +101,7 @@ def pause(scene: Scene) -> Steps:
 
 @fault()
 def kill_consumers(scene: Scene) -> Steps:
-    scene.target = "a member of each group, and the copiers"
+    scene.target = "a member of each group"
     with scene.workload.without_one_consumer_per_group(scene.rng):
         yield
 
@@ -278,7 +277,6 @@ def corrupted_segment(scene: Scene) -> Steps:
 def removed_partition(scene: Scene) -> Steps:
     directory = scene.node.data / scene.rng.choice(
         [f"{EVENTS.name}-{scene.partition}", f"{STATE.name}-0", "__consumer_offsets-0"]
-        + [f"{topic}-{scene.partition}" for name in scene.workload.copiers.names for topic in (name, TXN_TOPIC)]
     )
     scene.detail = directory.name
     scene.node.stop()
