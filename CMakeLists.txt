@@ -6,6 +6,7 @@ option(STELE_BUILD_TESTS "Define the tests, simulators and benchmarks; needs cmo
 option(STELE_WERROR "Warnings are errors" OFF)
 option(STELE_DCHECKS "Costly assertions" OFF)
 option(STELE_FUZZ "Build the libFuzzer harnesses (clang)" OFF)
+option(STELE_FUZZ_TRACING "Trace comparisons for libFuzzer, which slows every other test of the build" ON)
 set(STELE_SANITIZE "" CACHE STRING "Sanitizers, for instance address,undefined")
 
 set(CMAKE_C_STANDARD 11)
@@ -58,11 +59,14 @@ if(STELE_SANITIZE)
     add_link_options(-fsanitize=${STELE_SANITIZE})
     target_compile_definitions(stele_flags INTERFACE STELE_SANITIZED)
     # Instrumented expressions lose what gcc knows of their ranges; the other builds keep these warnings.
-    target_compile_options(stele_flags INTERFACE -Wno-sign-conversion
-        "$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-format-overflow;-Wno-maybe-uninitialized>")
+    target_compile_options(stele_flags INTERFACE
+        "$<$<C_COMPILER_ID:GNU>:-Wno-sign-conversion;-Wno-format-truncation;-Wno-format-overflow;-Wno-maybe-uninitialized>")
 endif()
 if(STELE_FUZZ)
     add_compile_options(-fsanitize=fuzzer-no-link)
+    if(NOT STELE_FUZZ_TRACING)
+        add_compile_options(-fno-sanitize-coverage=trace-cmp,indirect-calls,stack-depth)
+    endif()
 endif()
 
 # stele_module(name SOURCES ... DEPS ...): a folder is one static library that links only what its floor allows.
@@ -142,8 +146,11 @@ if(STELE_BUILD_TESTS)
     pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
     enable_testing()
     include(CheckLinkerFlag)
-    if(NOT STELE_FUZZ)
+    if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
         check_linker_flag(C -fuse-ld=gold STELE_HAS_GOLD)
+    else() # gold warns about the sanitizers of clang
+        check_linker_flag(C -fuse-ld=lld STELE_HAS_LLD)
+        add_link_options($<$<BOOL:${STELE_HAS_LLD}>:-fuse-ld=lld>)
     endif()
     add_custom_target(header_probes)
     add_custom_target(fuzzers)

@@ -8,7 +8,7 @@ help:
 	@echo "make build           build/bin/steled, build/bin/stele and libstele"
 	@echo "make install         programs, library, header, manual pages and completion under PREFIX (/usr/local)"
 	@echo "make package         Debian packages of the programs and the library, in build/package"
-	@echo "make demo            kill nodes during a load, kill consumers of a group, compact a topic; check every record"
+	@echo "make demo            kill nodes during a load, kill consumers of a group, compact a topic, copy one exactly once; check every record"
 	@echo "make sim             the simulator, build/bin/stele-sim"
 	@echo "make check           unit tests and lint for what changed, and a few seeds: about a minute"
 	@echo "make test            all unit tests and the main process tests: under 10 minutes"
@@ -24,9 +24,9 @@ help:
 build:
 	@tools/deps.sh build
 	@cmake --preset release >/dev/null
-	@cmake --build build/release --target stele_product
+	@cmake --build build/release --target stele_product copy_once
 	@mkdir -p build/bin
-	@cp -f build/release/bin/steled build/release/bin/stele build/bin/
+	@cp -f build/release/bin/steled build/release/bin/stele build/release/bin/copy_once build/bin/
 
 # PREFIX=... chooses where; DESTDIR=... puts all under a directory first, as packages want it.
 PREFIX ?= /usr/local

@@ -10,6 +10,7 @@ stele_module(cli
         admin/cmd_offsets.c
         admin/cmd_quota.c
         admin/cmd_topic.c
+        admin/cmd_txn.c
         admin/cmd_user.c
         admin/rates.c
         admin/setting_risks.c
@@ -70,6 +71,7 @@ stele_module(cli
         records/record_parser.c
         records/sender.c
         records/topic_limits.c
+        records/transaction.c
     DEPS stele::host stele::doctor stele::json)
 
 add_executable(stele stele.c)

@@ -85,6 +85,22 @@ static void offer_groups(const struct stele_cli *cli, const char *begun)
     stele_client_free(client);
 }
 
+/* Only ids with an open transaction: a cluster can have millions of others. */
+static void offer_transactions(const struct stele_cli *cli, const char *begun)
+{
+    struct stele_client *client = client_of(cli);
+    struct stele_txn_listings *listings = NULL;
+    if (client != NULL)
+        (void)stele_txn_list(client, 0, &listings);
+    for (size_t i = 0; listings != NULL && i < listings->transaction_count; i++) {
+        const char *id = listings->transactions[i]->transactional_id;
+        if (strncmp(id, begun, strlen(begun)) == 0 && is_plain_word(id))
+            printf("%s\ttransaction\n", id);
+    }
+    stele_txn_listings_free(listings);
+    stele_client_free(client);
+}
+
 static void offer_settings(const char *begun, bool is_of_node)
 {
     int count = 0;
@@ -123,13 +139,15 @@ void stele_complete(int count, char **words)
             cli.property_texts.items[cli.property_texts.count++] = words[i];
     }
     stele_help_complete(stdout, count, words, &completion);
-    if ((completion.wants_topic || completion.wants_group || completion.wants_node) &&
+    if ((completion.wants_topic || completion.wants_group || completion.wants_node || completion.wants_transaction) &&
         stele_cli_take_properties(&cli) != STELE_CLI_DONE)
         return;
     if (completion.wants_topic)
         offer_topics(&cli, begun, completion.wants_partition);
     if (completion.wants_group)
         offer_groups(&cli, begun);
+    if (completion.wants_transaction)
+        offer_transactions(&cli, begun);
     if (completion.wants_node)
         offer_nodes(&cli, begun);
     if (completion.wants_setting)

@@ -253,8 +253,11 @@ int stele_cli_parse_common(struct stele_cli *cli, int argc, char **argv)
 /* kcat and Kafka's tools name by an option what is an argument here, so --topic TOPIC is accepted for TOPIC. */
 static bool take_argument_or_option(struct reader *reader)
 {
-    static const char *const spellings[][2] = {
-        {"-t", "TOPIC"}, {"--topic", "TOPIC"}, {"--group", "GROUP"}, {"--node", "NODE"}};
+    static const char *const spellings[][2] = {{"-t", "TOPIC"},
+                                               {"--topic", "TOPIC"},
+                                               {"--group", "GROUP"},
+                                               {"--node", "NODE"},
+                                               {"--transactional-id", "TRANSACTIONAL_ID"}};
     const struct stele_cli_command *command = reader->cli->command;
     struct stele_cli_words *words = reader->line;
     char *word = reader->argv[reader->at];

@@ -2,10 +2,12 @@ stele_module(client
     SOURCES
         admin.c
         admin_acls.c
+        admin_blockers.c
         admin_cluster.c
         admin_config.c
         admin_group_list.c
         admin_groups.c
+        admin_listing.c
         admin_logs.c
         admin_moves.c
         admin_node.c
@@ -14,6 +16,7 @@ stele_module(client
         admin_quorum.c
         admin_quotas.c
         admin_topics.c
+        admin_txn.c
         admin_users.c
         client.c
         client_sasl.c
@@ -38,7 +41,17 @@ stele_module(client
         producer_split.c
         records.c
         refresh.c
+        transactor.c
+        transactor_offsets.c
+        transactor_steps.c
     DEPS stele::proto)
+
+# The exactly-once copier, which tests and the demo run. It is installed only as a source file.
+if(STELE_BUILD_PROGRAMS)
+    add_executable(copy_once examples/copy_once.c)
+    target_include_directories(copy_once PRIVATE .)
+    target_link_libraries(copy_once PRIVATE stele_flags stele::host)
+endif()
 
 if(NOT STELE_BUILD_TESTS)
     return()
@@ -68,3 +81,8 @@ stele_test(test/test_partitioner.c DEPS stele::client)
 stele_test(test/test_producer.c DEPS stele_client_peer)
 stele_test(test/test_producer_abort.c DEPS stele_client_peer)
 stele_test(test/test_producer_once.c DEPS stele_client_peer)
+
+# This test has its own copies of the files with guards, which its argument can switch off.
+stele_test(test/test_transactor.c DEPS stele_client_peer)
+target_sources(client_transactor PRIVATE admin_blockers.c group_requests.c transactor_offsets.c transactor_steps.c)
+target_compile_definitions(client_transactor PRIVATE STELE_MUTATIONS)

@@ -1,4 +1,4 @@
-/* Admin calls that go to the coordinator of one group. */
+/* Admin calls that go to the coordinator of one group, and finding a coordinator. */
 #include "client/admin_internal.h"
 #include "client/coordinator_link.h"
 
@@ -61,14 +61,23 @@ bool stele_client__wait_for_groups(struct stele_client *client, struct stele_bac
     return true;
 }
 
-enum stele_err stele_client__explain_groups(struct stele_client *client, struct stele_waited *waited)
+enum stele_err stele_client__explain_missing(struct stele_client *client, struct stele_waited *waited,
+                                             const char *missing_text)
 {
     if (waited->err == STELE_UNSUPPORTED_VERSION && waited->error->text[0] == 0)
-        return stele_error_set(waited->error, waited->err, STELE_NO_GROUPS_TEXT);
+        return stele_error_set(waited->error, waited->err, "%s", missing_text);
     return stele_client__explain(client, waited);
 }
 
+bool stele_client__lacks_transactions(const struct stele_client *client, const struct stele_waited *waited)
+{
+    const struct stele_client_node *node = waited->node != NULL ? waited->node : &client->any;
+    return node->links[waited->purpose].is_unserved[STELE_API_INDEX_END_TXN];
+}
+
 struct search {
+    bool is_for_transactions;
+    int32_t node_id;
     struct stele_client *client;
     struct stele_client_node *coordinator;
 };
@@ -78,6 +87,11 @@ static void take_coordinator(struct stele_waited *waited, const struct stele_res
     const struct stele_find_coordinator_response *found = &response->body.find_coordinator;
     struct search *search = waited->arg;
     struct stele_client *client = search->client;
+    if (search->is_for_transactions && stele_client__lacks_transactions(client, waited)) {
+        stele_waited_end(waited, STELE_UNSUPPORTED_VERSION, STELE_NO_TRANSACTIONS_TEXT);
+        return;
+    }
+    search->node_id = found->node_id;
     struct stele_metadata_node node = {.node_id = found->node_id, .host = found->host, .port = found->port};
     enum stele_err err = found->err == STELE_OK ? stele_client__take_nodes(client, &node, 1) : found->err;
     search->coordinator = client->is_cluster ? stele_client__node(client, found->node_id) : &client->any;
@@ -87,36 +101,34 @@ static void take_coordinator(struct stele_waited *waited, const struct stele_res
 }
 
 /* One attempt. After a failure the nodes are asked in turn, since the one asked last may be cut off. */
-static enum stele_err find_coordinator(struct stele_client *client, const char *group_id, bool is_retry, int64_t until,
-                                       struct stele_waited *waited)
+static enum stele_err find_coordinator(struct stele_client *client, const struct stele_find_coordinator_request *key,
+                                       bool is_retry, int64_t until, struct stele_waited *waited)
 {
-    struct search search = {.client = client};
+    struct search search = {.is_for_transactions = key->transactional_id != NULL, .client = client};
     struct stele_waited finding = {.node = is_retry && client->is_cluster ? stele_client__next_node(client) : NULL,
                                    .take = take_coordinator,
                                    .error = waited->error,
                                    .arg = &search};
-    struct stele_request request = {.header.api = STELE_API_FIND_COORDINATOR,
-                                    .body.find_coordinator.group_id = group_id};
+    struct stele_request request = {.header.api = STELE_API_FIND_COORDINATOR, .body.find_coordinator = *key};
     waited->err = stele_client__wait_once(client, &finding, &request,
                                           stele_min_i64(until, stele_client__now_ms(client) + FIND_ATTEMPT_MS));
     waited->node = waited->err == STELE_OK ? search.coordinator : finding.node;
+    waited->coordinator_id = search.node_id;
     return waited->err;
 }
 
-static enum stele_err wait_at_coordinator(struct stele_client *client, const char *group_id,
-                                          struct stele_waited *waited, struct stele_request *request)
+static enum stele_err wait_at(struct stele_client *client, const struct stele_find_coordinator_request *key,
+                              struct stele_waited *waited, struct stele_request *request)
 {
     int64_t until = stele_client__until_ms(client);
     struct stele_backoff backoff = {0};
     struct stele_error told = {.text = ""};
     bool is_in_doubt = false;
-    if (group_id == NULL || group_id[0] == 0)
-        return stele_error_set(waited->error, STELE_INVALID_GROUP_ID, "the group id is empty");
     enum stele_err err = client->node_count == 0 ? stele_client__learn_nodes(client, waited->error) : STELE_OK;
     if (err != STELE_OK)
         return err;
     do {
-        err = find_coordinator(client, group_id, backoff.attempts > 0, until, waited);
+        err = find_coordinator(client, key, backoff.attempts > 0, until, waited);
         if (err == STELE_OK) {
             err = stele_client__wait_once(client, waited, request,
                                           stele_min_i64(until, stele_client__now_ms(client) + ATTEMPT_MS));
@@ -129,9 +141,28 @@ static enum stele_err wait_at_coordinator(struct stele_client *client, const cha
             told = *waited->error;
     } while (stele_client__wait_for_groups(client, &backoff, err, until));
     if (told.text[0] == 0)
-        return stele_client__explain_groups(client, waited);
+        return stele_client__explain_missing(
+            client, waited, key->transactional_id != NULL ? STELE_NO_TRANSACTIONS_TEXT : STELE_NO_GROUPS_TEXT);
     return stele_error_set(waited->error, told.err, "%.400s%s", told.text,
                            is_in_doubt && waited->is_change ? "; an earlier attempt may have succeeded" : "");
+}
+
+static enum stele_err wait_at_coordinator(struct stele_client *client, const char *group_id,
+                                          struct stele_waited *waited, struct stele_request *request)
+{
+    const struct stele_find_coordinator_request key = {.group_id = group_id};
+    if (group_id == NULL || group_id[0] == 0)
+        return stele_error_set(waited->error, STELE_INVALID_GROUP_ID, "the group id is empty");
+    return wait_at(client, &key, waited, request);
+}
+
+enum stele_err stele_client__wait_at_txn_coordinator(struct stele_client *client, const char *transactional_id,
+                                                     struct stele_waited *waited, struct stele_request *request)
+{
+    const struct stele_find_coordinator_request key = {.group_id = "", .transactional_id = transactional_id};
+    if (transactional_id == NULL || transactional_id[0] == 0)
+        return stele_error_set(waited->error, STELE_INVALID_ARGUMENT, "the transactional id is empty");
+    return wait_at(client, &key, waited, request);
 }
 
 /* Runs a request whose response becomes an object of `bytes`; `take` finds it in waited->arg. */

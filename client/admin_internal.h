@@ -9,6 +9,7 @@ struct stele_waited {
     struct stele_client_node *node; /* that is asked; NULL: whichever */
     enum stele_purpose purpose;     /* CONTROL, unless it says something else */
     struct stele_client *client;    /* set by wait_once */
+    int32_t coordinator_id;         /* set by calls that find a coordinator */
     struct stele_call call;
     bool is_done;
     bool is_final;     /* the answer tells all: no retry whatever the error's class */
@@ -67,8 +68,16 @@ STELE_MUST_CHECK enum stele_err stele_client__learn_nodes(struct stele_client *c
 /** Like wait_to_retry, with pauses that suit a coordinator's failover. A fenced request is not retried. */
 bool stele_client__wait_for_groups(struct stele_client *client, struct stele_backoff *backoff, enum stele_err err,
                                    int64_t until);
-/** Like explain, and tells how to enable groups if the node lacks them. */
-enum stele_err stele_client__explain_groups(struct stele_client *client, struct stele_waited *waited);
+/** Like explain, with `missing_text` if the node lacks the API. */
+enum stele_err stele_client__explain_missing(struct stele_client *client, struct stele_waited *waited,
+                                             const char *missing_text);
+/** Whether the node that `waited` went to runs a release without transactions. */
+bool stele_client__lacks_transactions(const struct stele_client *client, const struct stele_waited *waited);
+/** Like wait_for, at the coordinator of a transactional id. */
+STELE_MUST_CHECK enum stele_err stele_client__wait_at_txn_coordinator(struct stele_client *client,
+                                                                      const char *transactional_id,
+                                                                      struct stele_waited *waited,
+                                                                      struct stele_request *request);
 const char *stele_client__group_state(enum stele_group_state state);
 
 /** An object that the caller frees at once. Functions that take memory from it give NULL when there is none, and

@@ -1,4 +1,5 @@
 /* Admin calls that find offsets. */
+#include "client/admin_offsets.h"
 #include "client/admin_internal.h"
 
 static void take_offset(struct stele_waited *waited, const struct stele_response *response)
@@ -13,6 +14,13 @@ static void take_offset(struct stele_waited *waited, const struct stele_response
 struct stele_result stele_offset_at(struct stele_client *client, const char *topic, int32_t partition, int64_t time_ms,
                                     int64_t *out_offset)
 {
+    return stele_client__offset_at(client, topic, partition, time_ms, stele_client__isolation(client->settings),
+                                   out_offset);
+}
+
+struct stele_result stele_client__offset_at(struct stele_client *client, const char *topic, int32_t partition,
+                                            int64_t time_ms, enum stele_isolation isolation, int64_t *out_offset)
+{
     struct stele_error error = {.text = ""};
     struct stele_list_offsets_partition wanted = {
         .partition = partition, .current_leader_epoch = -1, .timestamp = time_ms};
@@ -24,7 +32,7 @@ struct stele_result stele_offset_at(struct stele_client *client, const char *top
     struct stele_waited waited = {.take = take_offset, .error = &error, .arg = &offset};
     struct stele_request request = {
         .header.api = STELE_API_LIST_OFFSETS,
-        .body.list_offsets = {.replica_id = -1, .partitions = &wanted, .partition_count = 1}};
+        .body.list_offsets = {.replica_id = -1, .isolation = isolation, .partitions = &wanted, .partition_count = 1}};
     enum stele_err err = stele_client__wait_at_leader(client, &waited, &request, &place);
     if (err == STELE_OK)
         *out_offset = offset;
@@ -48,6 +56,7 @@ struct search {
     struct stele_error *error;
     const char *topic;
     int64_t time_ms, until;
+    enum stele_isolation isolation;
     struct stele_backoff backoff;
     struct stele_leaders leaders;
     struct stele_offsets *offsets;
@@ -88,8 +97,9 @@ static void take_offsets(struct stele_waited *waited, const struct stele_respons
 static enum stele_err ask_node(struct search *search, struct stele_client_node *node)
 {
     struct stele_waited waited = {.node = node, .take = take_offsets, .error = search->error, .arg = search};
-    struct stele_request request = {.header.api = STELE_API_LIST_OFFSETS,
-                                    .body.list_offsets = {.replica_id = -1, .partitions = search->wanted}};
+    struct stele_request request = {
+        .header.api = STELE_API_LIST_OFFSETS,
+        .body.list_offsets = {.replica_id = -1, .isolation = search->isolation, .partitions = search->wanted}};
     size_t *count = &request.body.list_offsets.partition_count;
     for (int32_t i = 0; i < search->leaders.count && (size_t)i < search->offsets->partition_count; i++) {
         if (search->found[i] == NULL && stele_leaders__route(&search->leaders, i) == node)
@@ -179,14 +189,15 @@ static enum stele_err run_search(struct search *search)
     return err;
 }
 
-struct stele_result stele_topic_offsets(struct stele_client *client, const char *topic, int64_t time_ms,
-                                        struct stele_offsets **out_offsets)
+static struct stele_result find_offsets(struct stele_client *client, const char *topic, int64_t time_ms,
+                                        enum stele_isolation isolation, struct stele_offsets **out_offsets)
 {
     struct stele_error error = {.text = ""};
     struct search search = {.client = client,
                             .error = &error,
                             .topic = topic,
                             .time_ms = time_ms,
+                            .isolation = isolation,
                             .leaders = {.client = client},
                             .err = STELE_UNKNOWN_SERVER_ERROR};
     void *made = NULL;
@@ -201,6 +212,18 @@ struct stele_result stele_topic_offsets(struct stele_client *client, const char 
     if (result.code == STELE_OK)
         *out_offsets = made;
     return result;
+}
+
+struct stele_result stele_topic_offsets(struct stele_client *client, const char *topic, int64_t time_ms,
+                                        struct stele_offsets **out_offsets)
+{
+    return find_offsets(client, topic, time_ms, stele_client__isolation(client->settings), out_offsets);
+}
+
+struct stele_result stele_client__high_watermarks(struct stele_client *client, const char *topic,
+                                                  struct stele_offsets **out_offsets)
+{
+    return find_offsets(client, topic, STELE_OFFSET_LATEST, STELE_READ_UNCOMMITTED, out_offsets);
 }
 
 void stele_offsets_free(struct stele_offsets *offsets)

@@ -74,8 +74,9 @@ struct stele_client {
     uint32_t node_turn;
     bool was_bootstrap_turn;
     bool is_cluster;                        /* more than one was, or is among the bootstrap addresses */
-    struct stele_list producers, consumers; /* of struct stele_client_part */
+    struct stele_list producers, consumers; /* of struct stele_client_part; transactors are among the consumers */
     struct group_members *members;          /* NULL until a consumer subscribes */
+    uint64_t order; /* grows with each begin of a transaction and each loss of partitions, to order them */
     int callbacks;
     bool is_polling;
     bool has_news; /* for the caller of this poll, which therefore does not wait */
@@ -152,6 +153,12 @@ bool stele_client__retry(struct stele_client *client, struct stele_backoff *back
 void stele_client__wait_before_retry(struct stele_client *client, struct stele_backoff *backoff);
 /** The code for `err` and a formatted text. */
 struct stele_result stele_client__failure(enum stele_err err, const char *format, ...) STELE_PRINTF(2, 3);
+
+/** The isolation.level of `settings`. */
+enum stele_isolation stele_client__isolation(const struct stele_settings *settings);
+/** stele_offset_at with this isolation level (admin_offsets.c). */
+struct stele_result stele_client__offset_at(struct stele_client *client, const char *topic, int32_t partition,
+                                            int64_t time_ms, enum stele_isolation isolation, int64_t *out_offset);
 
 /** Checks offsets that are to be committed (admin_groups.c). Errors: INVALID_ARGUMENT. */
 struct stele_result stele_client__check_offsets(const struct stele_topic_offset *offsets, size_t count);

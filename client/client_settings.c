@@ -80,6 +80,8 @@ static const struct stele_setting_row rows[] = {
     INT_ROW("delivery.timeout.ms", "120000", 1, INT32_MAX, MS,
             "The limit from sending a record to its acknowledgement."),
     INT_ROW("buffer.memory", "33554432", 1024, INT64_MAX, BYTES, "The memory for unacknowledged records."),
+    INT_ROW("transaction.timeout.ms", "60000", 1, INT32_MAX, MS,
+            "The time after which an open transaction is aborted."),
     STRING_ROW("auto.offset.reset", "latest", "earliest, latest, none or by_duration:DURATION."),
     INT_ROW("fetch.min.bytes", "1", 0, INT32_MAX, BYTES, "The bytes that a fetch waits for."),
     INT_ROW("fetch.max.wait.ms", "500", 0, INT32_MAX, MS, "The time that a fetch waits for fetch.min.bytes."),
@@ -108,6 +110,12 @@ const struct stele_setting_row *stele_client__setting_rows(int *out_count)
 {
     *out_count = (int)STELE_ARRAY_LEN(rows);
     return rows;
+}
+
+enum stele_isolation stele_client__isolation(const struct stele_settings *settings)
+{
+    const bool is_committed = strcmp(stele_settings_text(settings, "isolation.level"), "read_committed") == 0;
+    return is_committed ? STELE_READ_COMMITTED : STELE_READ_UNCOMMITTED;
 }
 
 struct stele_settings *stele_client__settings_new(struct stele_mem *mem)

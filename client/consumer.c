@@ -110,8 +110,7 @@ static enum stele_err topic_changed(struct stele_refresh *refresh, const struct 
 
 static enum stele_err set_up(struct stele_consumer *consumer)
 {
-    const char *isolation = stele_settings_text(consumer->settings, "isolation.level");
-    consumer->isolation = strcmp(isolation, "read_committed") == 0 ? STELE_READ_COMMITTED : STELE_READ_UNCOMMITTED;
+    consumer->isolation = stele_client__isolation(consumer->settings);
     consumer->check_crcs = stele_settings_bool(consumer->settings, "check.crcs");
     stele_refresh__init(&consumer->refresh, &consumer->leaders, consumer->settings, consumer->topic);
     consumer->refresh.changed = topic_changed;
@@ -289,9 +288,11 @@ void stele_consumer_unassign(struct stele_consumer *consumer, int32_t partition)
 struct stele_result stele_consumer_assign_at(struct stele_consumer *consumer, int32_t partition, int64_t time_ms)
 {
     int64_t offset = -1;
-    struct stele_result result = stele_offset_at(consumer->client, consumer->topic, partition, time_ms, &offset);
+    struct stele_result result =
+        stele_client__offset_at(consumer->client, consumer->topic, partition, time_ms, consumer->isolation, &offset);
     if (result.code == STELE_OK && offset < 0) /* no record is as young */
-        result = stele_offset_at(consumer->client, consumer->topic, partition, STELE_OFFSET_LATEST, &offset);
+        result = stele_client__offset_at(consumer->client, consumer->topic, partition, STELE_OFFSET_LATEST,
+                                         consumer->isolation, &offset);
     return result.code == STELE_OK ? stele_consumer_assign(consumer, partition, offset) : result;
 }
 

@@ -10,6 +10,8 @@
  * round over thousands of them does not repeat them all in every request. */
 #include "client/consumer_internal.h"
 
+#include "base/sort.h"
+
 #include "base/check.h"
 
 #include <stdio.h>
@@ -178,10 +180,16 @@ static void take_nothing(struct stele_consumer *consumer, struct assigned *assig
     take_refusal(consumer, assigned, STELE_CORRUPT_MESSAGE, 0);
 }
 
+static int compare_aborted(const void *a, const void *b)
+{
+    const struct stele_aborted_transaction *left = a, *right = b;
+    return (left->first_offset > right->first_offset) - (left->first_offset < right->first_offset);
+}
+
 static void take_records(struct stele_consumer *consumer, struct assigned *assigned,
                          const struct stele_fetch_result *result, const struct stele_answer *answer, const uint8_t *at)
 {
-    size_t aborted_bytes = result->aborted_count * sizeof(struct aborted);
+    size_t aborted_bytes = result->aborted_count * sizeof(result->aborted[0]);
     struct ready *ready = stele_mem_alloc(consumer->client->env->mem, STELE_MEM_CLIENT, sizeof(*ready) + aborted_bytes);
     if (ready == NULL) {
         (void)stele_client__retry(consumer->client, &assigned->backoff, STELE_NO_MEMORY);
@@ -201,7 +209,8 @@ static void take_records(struct stele_consumer *consumer, struct assigned *assig
                             .end = end,
                             .aborted_count = result->aborted_count};
     for (size_t i = 0; i < result->aborted_count; i++)
-        ready->aborted[i] = (struct aborted){.transaction = result->aborted[i]};
+        ready->aborted[i] = result->aborted[i];
+    stele_sort(ready->aborted, ready->aborted_count, sizeof(ready->aborted[0]), compare_aborted);
     stele_list_init(&ready->link);
     stele_list_push(&consumer->ready, &ready->link);
     assigned->backoff.at_ms = 0;

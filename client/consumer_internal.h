@@ -54,12 +54,6 @@ enum { STELE_DAMAGE_TRIES = 3, STELE_DAMAGE_TRIES_CLUSTER = 12 };
 
 enum reset_to { RESET_TO_LATEST, RESET_TO_EARLIEST, RESET_NEVER, RESET_BY_AGE };
 
-/* An aborted transaction on the way through a range: before its first batch, inside, behind its marker. */
-struct aborted {
-    struct stele_aborted_transaction transaction;
-    enum { ABORTED_AHEAD, ABORTED_INSIDE, ABORTED_BEHIND } state;
-};
-
 /* An answer's bytes of one partition that are not read yet: whole batches. */
 struct ready {
     struct stele_list link;
@@ -67,8 +61,10 @@ struct ready {
     struct assigned *assigned;
     uint32_t generation;
     const uint8_t *at, *end;
-    size_t aborted_count;
-    struct aborted aborted[];
+    /* The first `inside_count` aborted transactions are open at `at`. Those from `ahead` on start later, and are sorted
+     * by first offset. So a batch costs as much as there are concurrent transactions, however many the range has. */
+    size_t inside_count, ahead, aborted_count;
+    struct stele_aborted_transaction aborted[];
 };
 
 struct stele_consumer {

@@ -78,8 +78,9 @@ static void link_changed(struct stele_link *link, enum stele_err err)
     if (coordinator->is_closing)
         return;
     if (coordinator->trouble.err == STELE_OK || coordinator->trouble.err == STELE_REQUEST_TIMED_OUT)
-        (void)stele_error_set(&coordinator->trouble, STELE_REQUEST_TIMED_OUT,
-                              "cannot reach the group coordinator (%.300s)", coordinator->group.trouble);
+        (void)stele_error_set(
+            &coordinator->trouble, STELE_REQUEST_TIMED_OUT, "cannot reach the %s coordinator (%.300s)",
+            coordinator->transactional_id != NULL ? "transaction" : "group", coordinator->group.trouble);
     if (!coordinator->has_served || err == STELE_REQUEST_TIMED_OUT)
         stele_coordinator__forget(coordinator);
     coordinator->has_served = false;
@@ -106,6 +107,7 @@ void stele_coordinator__failed(struct coordinator_link *coordinator, enum stele_
     if (message != NULL)
         note_trouble(coordinator, err, message);
     if (err == STELE_COORDINATOR_LOAD_IN_PROGRESS || err == STELE_THROTTLING_QUOTA_EXCEEDED || err == STELE_NO_MEMORY ||
+        err == STELE_CONCURRENT_TRANSACTIONS || err == STELE_UNSTABLE_OFFSET_COMMIT ||
         stele_err_class(err) == STELE_CLASS_FENCED)
         back_off(coordinator);
     else
@@ -198,6 +200,9 @@ static void find_done(struct stele_call *call, enum stele_err err, const struct 
     const struct stele_find_coordinator_response *found = NULL;
     if (coordinator->state != COORDINATOR_FINDING)
         return;
+    if (err == STELE_OK && coordinator->transactional_id != NULL &&
+        coordinator->link.is_unserved[STELE_API_INDEX_END_TXN])
+        err = STELE_UNSUPPORTED_VERSION;
     if (err == STELE_OK) {
         found = &answer->response->body.find_coordinator;
         err = found->err;
@@ -208,8 +213,11 @@ static void find_done(struct stele_call *call, enum stele_err err, const struct 
     }
     if (found == NULL && (stele_sasl_is_refusal(err) || err == STELE_TLS_FAILED))
         note_trouble(coordinator, err, coordinator->group.trouble);
-    else if (found != NULL || err == STELE_UNSUPPORTED_VERSION)
-        note_trouble(coordinator, err, found != NULL ? found->message : STELE_NO_GROUPS_TEXT);
+    else if (found != NULL)
+        note_trouble(coordinator, err, found->message);
+    else if (err == STELE_UNSUPPORTED_VERSION)
+        note_trouble(coordinator, err,
+                     coordinator->transactional_id != NULL ? STELE_NO_TRANSACTIONS_TEXT : STELE_NO_GROUPS_TEXT);
     coordinator->is_refused = !stele_coordinator__is_transient(coordinator, err);
     stele_coordinator__forget(coordinator);
 }
@@ -218,7 +226,8 @@ static void find_done(struct stele_call *call, enum stele_err err, const struct 
 static void find(struct coordinator_link *coordinator)
 {
     struct stele_request request = {.header.api = STELE_API_FIND_COORDINATOR,
-                                    .body.find_coordinator.group_id = coordinator->group_id};
+                                    .body.find_coordinator = {.group_id = coordinator->group_id,
+                                                              .transactional_id = coordinator->transactional_id}};
     coordinator->state = COORDINATOR_FINDING;
     if (!stele_coordinator__poke(coordinator) ||
         send_request(coordinator, &coordinator->find_call, &request, find_done) != STELE_OK)
@@ -270,6 +279,12 @@ void stele_coordinator__tick(struct coordinator_link *coordinator, int64_t now_m
         stele_link_tick(&coordinator->link, now_ms);
     if (coordinator->must_close)
         stele_coordinator__close(coordinator);
+}
+
+void stele_coordinator__tell_queued(struct coordinator_link *coordinator, struct stele_client *client)
+{
+    client->group.has_queued = client->group.has_queued || coordinator->group.has_queued;
+    coordinator->group.has_queued = false;
 }
 
 int64_t stele_coordinator__deadline(const struct coordinator_link *coordinator)

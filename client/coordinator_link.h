@@ -1,5 +1,6 @@
-/* A connection to the coordinator of one group. It finds the coordinator through any node, and finds it again quickly
- * after a failure. It shares nothing that changes with its client, so it can run on the heartbeat thread. */
+/* A connection to the coordinator of one group or transactional id. It finds the coordinator through any node, and
+ * finds it again quickly after a failure. It shares nothing that changes with its client, so it can run on the
+ * heartbeat thread. */
 #ifndef STELE_CLIENT_COORDINATOR_LINK_H
 #define STELE_CLIENT_COORDINATOR_LINK_H
 
@@ -14,6 +15,7 @@ struct coordinator_link {
     struct stele_link_group group;
     struct stele_link link; /* the owner sends its requests here when stele_coordinator__is_ready says so */
     const char *group_id, *bootstrap;
+    const char *transactional_id; /* set by the owner after init, to find its coordinator instead; borrowed */
     enum { COORDINATOR_UNKNOWN, COORDINATOR_FINDING, COORDINATOR_KNOWN } state;
     int32_t node_id;                   /* of the last coordinator found; -1: none yet */
     char address[STELE_ADDRESS_BYTES]; /* its address; after a failure, the address that failed */
@@ -53,6 +55,8 @@ bool stele_coordinator__poke(struct coordinator_link *coordinator);
 /** Moves all timeouts `ms` later, for time in which the connection was not polled. */
 void stele_coordinator__postpone(struct coordinator_link *coordinator, int64_t ms);
 void stele_coordinator__tick(struct coordinator_link *coordinator, int64_t now_ms);
+/** Tells the client, on its own thread, that requests wait to be written. */
+void stele_coordinator__tell_queued(struct coordinator_link *coordinator, struct stele_client *client);
 /** When tick has something to do; INT64_MAX: never. */
 int64_t stele_coordinator__deadline(const struct coordinator_link *coordinator);
 /** When stele_coordinator__is_ready should be called again; INT64_MAX: after the next response. */
@@ -61,5 +65,8 @@ int64_t stele_coordinator__retry_ms(const struct coordinator_link *coordinator);
 /** The text for a node that lacks the group APIs. */
 #define STELE_NO_GROUPS_TEXT                                                                                           \
     "the node runs a release without consumer groups; upgrade every node, then run: stele cluster level 4"
+/** The same for transactions. Such a node also takes a FindCoordinator for a transactional id as one for a group. */
+#define STELE_NO_TRANSACTIONS_TEXT                                                                                     \
+    "the node runs a release without transactions; upgrade every node, then run: stele cluster level 6"
 
 #endif

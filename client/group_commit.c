@@ -20,11 +20,12 @@ static int32_t epoch_before(const struct assigned *assigned, int64_t offset)
     return assigned->is_assigned && is_known ? assigned->position_epoch : -1;
 }
 
-static void fill_partition(struct stele_group_consumer *consumer, const struct stele_topic_offset *offset,
-                           struct stele_commit_partition *out_partition)
+void stele_group__fill_partition(struct stele_group_consumer *consumer, const struct stele_topic_offset *offset,
+                                 struct stele_commit_partition *out_partition)
 {
     struct group_topic *topic = NULL;
-    struct group_slot *slot = stele_group__slot(consumer, offset->topic, offset->partition, &topic);
+    struct group_slot *slot =
+        consumer == NULL ? NULL : stele_group__slot(consumer, offset->topic, offset->partition, &topic);
     *out_partition = (struct stele_commit_partition){.topic = offset->topic,
                                                      .partition = offset->partition,
                                                      .offset = offset->offset,
@@ -64,15 +65,14 @@ static enum stele_err queue_commit(struct stele_group_consumer *consumer, const 
         *offset = offsets[i];
         offset->topic = copy_text(&text, offset->topic);
         offset->metadata = offset->metadata != NULL ? copy_text(&text, offset->metadata) : NULL;
-        fill_partition(consumer, offset, &request->partitions[i]);
+        stele_group__fill_partition(consumer, offset, &request->partitions[i]);
     }
     stele_group__enqueue(consumer, request);
     return STELE_OK;
 }
 
-/* An automatic commit skips positions that are already committed, and includes partitions that are being revoked. */
-static size_t list_positions(const struct stele_group_consumer *consumer, bool is_automatic,
-                             struct stele_topic_offset *out_offsets)
+size_t stele_group__list_positions(const struct stele_group_consumer *consumer, bool is_automatic,
+                                   struct stele_topic_offset *out_offsets)
 {
     size_t count = 0;
     for (size_t i = 0; i < consumer->topic_count; i++) {
@@ -103,7 +103,7 @@ static enum stele_err commit_positions(struct stele_group_consumer *consumer, gr
     struct stele_topic_offset *offsets = stele_mem_array(mem, STELE_MEM_CLIENT, consumer->slot_total, sizeof(*offsets));
     if (offsets == NULL)
         return STELE_NO_MEMORY;
-    size_t count = list_positions(consumer, is_automatic, offsets);
+    size_t count = stele_group__list_positions(consumer, is_automatic, offsets);
     enum stele_err err = is_automatic && count == 0 ? STELE_OK : queue_commit(consumer, offsets, count, done, arg);
     consumer->auto_commit_count += is_automatic && count > 0 && err == STELE_OK;
     stele_mem_free(mem, offsets);

@@ -31,6 +31,9 @@ struct group_slot {
     uint64_t since;    /* requests with this serial number or a later one were made during this ownership */
     int64_t committed; /* -1: none, or not known */
     int32_t committed_epoch;
+    /* Not 0: it is ACTIVE without a position, and waits for an offset fetch whose serial number is at least this
+     * minus 1. */
+    uint64_t rewound;
 };
 
 struct group_topic {
@@ -91,6 +94,7 @@ struct stele_group_consumer {
     const struct partition_set *target;
     bool may_have_target, is_first_target;
     uint64_t drain_serial;
+    uint64_t given_up_order; /* the client's `order` when partitions were last revoked or lost */
 
     struct coordinator_link coordinator;
     struct stele_list requests; /* in the order of their serial numbers */
@@ -100,6 +104,8 @@ struct stele_group_consumer {
     int32_t in_flight, member_coordinator_id;
     bool is_rewinding; /* a request has failed; it and those behind it are sent again when none is in flight */
     bool is_fetch_queued;
+    bool has_rewound;            /* some slot may wait after a rewind */
+    struct stele_error unstable; /* why the last offset fetch left out a partition; err OK: it did not */
     int64_t ticked_ms;
 
     bool auto_commits;
@@ -128,6 +134,11 @@ void stele_group__keep_only(struct stele_group_consumer *consumer, const struct 
 size_t stele_group__list(const struct stele_group_consumer *consumer, enum slot_state state,
                          const struct partition_set *set);
 size_t stele_group__count(const struct stele_group_consumer *consumer, enum slot_state state);
+/** Whether an offset fetch is to ask for the partition: it is FETCHING, or was rewound. */
+bool stele_group__needs_offset(const struct group_slot *slot);
+size_t stele_group__count_needing_offsets(const struct stele_group_consumer *consumer);
+/** Starts reading at the slot's committed offset. */
+void stele_group__start_at_committed(struct group_topic *topic, int32_t partition);
 /** Starts reading the FETCHED partitions. */
 void stele_group__start_fetched(struct stele_group_consumer *consumer);
 /** The next record that has been fetched, taking the topics in turn. Errors: NO_MEMORY. */
@@ -146,7 +157,7 @@ void stele_group__revoke_all(struct stele_group_consumer *consumer);
 
 /** Takes ownership of a request whose other fields are filled in. */
 void stele_group__enqueue(struct stele_group_consumer *consumer, struct group_request *request);
-/** Fetches the committed offsets of the FETCHING partitions. A failure becomes the notice. Errors: NO_MEMORY. */
+/** Fetches the committed offsets of the partitions that need them. A failure becomes the notice. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_group__fetch_offsets(struct stele_group_consumer *consumer);
 /** Whether a request with a serial number below `serial` is pending. */
 bool stele_group__has_request_before(const struct stele_group_consumer *consumer, uint64_t serial);
@@ -159,6 +170,13 @@ void stele_group__free_requests(struct stele_group_consumer *consumer);
 
 /* group_commit.c */
 
+/** Writes at most slot_total positions and returns their number. An automatic commit skips positions that are already
+ * committed, and includes partitions that are being revoked. */
+size_t stele_group__list_positions(const struct stele_group_consumer *consumer, bool is_automatic,
+                                   struct stele_topic_offset *out_offsets);
+/** Borrows the texts of `offset`. `consumer` may be NULL. */
+void stele_group__fill_partition(struct stele_group_consumer *consumer, const struct stele_topic_offset *offset,
+                                 struct stele_commit_partition *out_partition);
 /** With enable.auto.commit, commits the positions that have changed. Errors: NO_MEMORY. */
 STELE_MUST_CHECK enum stele_err stele_group__auto_commit(struct stele_group_consumer *consumer);
 /** Errors: INVALID_ARGUMENT, if called from a callback that must not poll. */

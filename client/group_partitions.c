@@ -182,13 +182,39 @@ size_t stele_group__count(const struct stele_group_consumer *consumer, enum slot
     return count;
 }
 
+bool stele_group__needs_offset(const struct group_slot *slot)
+{
+    return slot->state == SLOT_FETCHING || (slot->state == SLOT_ACTIVE && slot->rewound != 0);
+}
+
+size_t stele_group__count_needing_offsets(const struct stele_group_consumer *consumer)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < consumer->topic_count; i++) {
+        for (int32_t p = 0; p < consumer->topics[i].slot_count; p++)
+            count += stele_group__needs_offset(&consumer->topics[i].slots[p]);
+    }
+    return count;
+}
+
 /* Positions */
 
 static void activate(struct group_topic *topic, int32_t partition)
 {
     topic->slots[partition].state = SLOT_ACTIVE;
+    topic->slots[partition].rewound = 0;
     if (topic->slots[partition].is_paused)
         stele_consumer_pause(topic->reader, partition);
+}
+
+void stele_group__start_at_committed(struct group_topic *topic, int32_t partition)
+{
+    const struct group_slot *slot = &topic->slots[partition];
+    if (slot->committed >= 0)
+        stele_consumer__start(topic->reader, partition, slot->committed, slot->committed_epoch);
+    else
+        stele_consumer__start_by_policy(topic->reader, partition);
+    activate(topic, partition);
 }
 
 void stele_group__start_fetched(struct stele_group_consumer *consumer)
@@ -199,14 +225,25 @@ void stele_group__start_fetched(struct stele_group_consumer *consumer)
             struct group_slot *slot = &topic->slots[p];
             if (slot->state != SLOT_FETCHED)
                 continue;
-            if (slot->committed >= 0)
-                stele_consumer__start(topic->reader, p, slot->committed, slot->committed_epoch);
-            else
-                stele_consumer__start_by_policy(topic->reader, p);
             slot->since = consumer->next_serial;
-            activate(topic, p);
+            stele_group__start_at_committed(topic, p);
         }
     }
+}
+
+struct stele_result stele_group_consumer_rewind(struct stele_group_consumer *consumer)
+{
+    for (size_t i = 0; i < consumer->topic_count; i++) {
+        struct group_topic *topic = &consumer->topics[i];
+        for (int32_t p = 0; p < topic->slot_count; p++) {
+            if (topic->slots[p].state != SLOT_ACTIVE)
+                continue;
+            stele_consumer_unassign(topic->reader, p);
+            topic->slots[p].rewound = consumer->next_serial + 1;
+            consumer->has_rewound = true;
+        }
+    }
+    return stele_client__result(STELE_OK, "");
 }
 
 /* A member's partition is assigned between its ASSIGNED and REVOKED events. */
@@ -298,6 +335,8 @@ int64_t stele_group_consumer_position(const struct stele_group_consumer *consume
 struct stele_result stele_group_consumer_status(const struct stele_group_consumer *consumer)
 {
     struct stele_result status = stele_client__result(STELE_OK, "");
+    if (consumer->unstable.err != STELE_OK && stele_group__count_needing_offsets(consumer) > 0)
+        return stele_client__result(consumer->unstable.err, consumer->unstable.text);
     for (size_t i = 0; i < consumer->topic_count && status.code == 0; i++)
         status = stele_consumer_status(consumer->topics[i].reader);
     return status;

@@ -8,11 +8,16 @@ static void tell(struct stele_group_consumer *consumer, int kind, size_t count, 
 {
     struct stele_rebalance event = {
         .kind = kind, .reason = reason, .partition_count = count, .partitions = consumer->scratch};
-    if (consumer->on_rebalance == NULL)
-        return;
+    /* A transaction that ends or begins inside the callback is not affected by the loss. */
+    const uint64_t order = ++consumer->client->order;
     consumer->is_in_callback = true;
-    consumer->on_rebalance(consumer->rebalance_arg, &event);
+    if (consumer->on_rebalance != NULL)
+        consumer->on_rebalance(consumer->rebalance_arg, &event);
     consumer->is_in_callback = false;
+    if (kind == STELE_REBALANCE_ASSIGNED)
+        consumer->is_first_target = false;
+    else
+        consumer->given_up_order = order;
 }
 
 static void take_news(struct stele_group_consumer *consumer)
@@ -58,23 +63,31 @@ void stele_group__revoke_all(struct stele_group_consumer *consumer)
 static void begin(struct stele_group_consumer *consumer)
 {
     consumer->may_have_target = false;
-    consumer->target = stele_member__take_target(consumer->member, &consumer->is_first_target);
+    bool is_first = false;
+    consumer->target = stele_member__take_target(consumer->member, &is_first);
     if (consumer->target == NULL)
         return;
+    consumer->is_first_target = consumer->is_first_target || is_first;
     consumer->drain_serial = 0;
     consumer->step = revoke(consumer, consumer->target) > 0 ? STEP_COMMITTING : STEP_DRAINING;
 }
 
+/* An offset can be unstable until a transaction times out. That holds up neither other partitions nor the next
+ * assignment. Its partition gets an event of its own later, because the event has to tell the committed offset. */
 static enum stele_err fetch_or_start(struct stele_group_consumer *consumer)
 {
-    if (stele_group__count(consumer, SLOT_FETCHING) > 0)
+    const bool is_waiting = stele_group__count(consumer, SLOT_FETCHING) > 0;
+    if (is_waiting && consumer->unstable.err == STELE_OK)
         return stele_group__fetch_offsets(consumer);
     size_t count = stele_group__list(consumer, SLOT_FETCHED, NULL);
     stele_group__start_fetched(consumer);
-    consumer->step = STEP_IDLE;
-    if (consumer->is_subscribed && (count > 0 || consumer->is_first_target))
+    consumer->step = is_waiting ? STEP_FETCHING : STEP_IDLE;
+    if (consumer->is_subscribed && (count > 0 || (consumer->is_first_target && !is_waiting)))
         tell(consumer, STELE_REBALANCE_ASSIGNED, count, "");
-    return STELE_OK;
+    if (is_waiting && consumer->is_subscribed && consumer->may_have_target)
+        begin(consumer);
+    return consumer->step == STEP_FETCHING && !consumer->is_fetch_queued ? stele_group__fetch_offsets(consumer)
+                                                                         : STELE_OK;
 }
 
 static enum stele_err make_step(struct stele_group_consumer *consumer)
@@ -110,9 +123,20 @@ static bool has_news(const struct stele_group_consumer *consumer)
     return consumer->is_subscribed && stele_member__has_news(consumer->member);
 }
 
+static bool is_rewind_due(const struct stele_group_consumer *consumer)
+{
+    return consumer->has_rewound && !consumer->is_fetch_queued;
+}
+
+static enum stele_err fetch_for_rewind(struct stele_group_consumer *consumer)
+{
+    consumer->has_rewound = stele_group__count_needing_offsets(consumer) > 0;
+    return consumer->has_rewound ? stele_group__fetch_offsets(consumer) : STELE_OK;
+}
+
 bool stele_group__is_rebalance_due(const struct stele_group_consumer *consumer)
 {
-    if (has_news(consumer))
+    if (has_news(consumer) || is_rewind_due(consumer))
         return true;
     if (consumer->step == STEP_IDLE)
         return consumer->is_subscribed && consumer->may_have_target;
@@ -127,6 +151,8 @@ enum stele_err stele_group__rebalance(struct stele_group_consumer *consumer)
     while (err == STELE_OK && stele_group__is_rebalance_due(consumer)) {
         if (has_news(consumer))
             take_news(consumer);
+        else if (is_rewind_due(consumer))
+            err = fetch_for_rewind(consumer);
         else
             err = make_step(consumer);
     }

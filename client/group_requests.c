@@ -7,6 +7,8 @@
  *     made. */
 #include "client/group_internal.h"
 
+#include "base/guard.h"
+
 enum {
     ATTEMPT_MS = 6000, /* longer than a coordinator waits for replication */
     /* With requests pending, a poll ticks at least every TICK_MS. A gap above AWAY_MS is the application's time, and
@@ -73,8 +75,11 @@ static void take_commit(struct group_request *request, const struct stele_offset
     }
 }
 
+/* A partition whose offset is unstable still needs one, so the rebalance fetches it again. */
 static void take_offsets(struct group_request *request, const struct stele_offset_fetch_response *response)
 {
+    struct stele_error *unstable = &request->consumer->unstable;
+    unstable->err = STELE_OK;
     for (size_t i = 0; i < response->offset_count; i++) {
         const struct stele_group_offset *offset = &response->offsets[i];
         struct group_topic *topic = NULL;
@@ -84,14 +89,25 @@ static void take_offsets(struct group_request *request, const struct stele_offse
             return;
         }
         struct group_slot *slot = slot_of(request, offset->topic, offset->partition, &topic);
-        if (slot == NULL || slot->state != SLOT_FETCHING)
+        if (slot == NULL || !stele_group__needs_offset(slot) || slot->rewound > request->serial + 1)
             continue;
+        if (STELE_GUARD(278) && offset->is_unstable) {
+            (void)stele_error_set(unstable, STELE_UNSTABLE_OFFSET_COMMIT,
+                                  "%.250s-%d waits for a transaction that commits its offset; see stele txn list",
+                                  offset->topic, offset->partition);
+            continue;
+        }
         bool is_of_deleted_topic =
             !stele_uuid_is_zero(&offset->topic_id) && !stele_uuid_equal(&offset->topic_id, &topic->reader->topic_id);
-        slot->state = SLOT_FETCHED;
         slot->committed = is_of_deleted_topic || offset->offset < 0 ? -1 : offset->offset;
         slot->committed_epoch = offset->leader_epoch;
+        if (slot->state == SLOT_FETCHING)
+            slot->state = SLOT_FETCHED;
+        else
+            stele_group__start_at_committed(topic, offset->partition);
     }
+    if (unstable->err != STELE_OK)
+        stele_coordinator__failed(&request->consumer->coordinator, unstable->err, NULL);
     if (response->offset_count == 0)
         fail(request, STELE_MALFORMED, "the coordinator's response has no offsets");
 }
@@ -189,7 +205,7 @@ static enum stele_err send_fetch(struct group_request *request, int32_t epoch, s
     for (size_t i = 0; i < consumer->topic_count; i++) {
         const struct group_topic *topic = &consumer->topics[i];
         for (int32_t p = 0; p < topic->slot_count; p++) {
-            if (topic->slots[p].state == SLOT_FETCHING)
+            if (stele_group__needs_offset(&topic->slots[p]))
                 partitions[used++] = (struct stele_group_partition){topic->reader->topic, p};
         }
     }
@@ -198,7 +214,8 @@ static enum stele_err send_fetch(struct group_request *request, int32_t epoch, s
                                                           .member_id = request->is_member ? consumer->member_id : "",
                                                           .member_epoch = epoch,
                                                           .partitions = partitions,
-                                                          .partition_count = used}};
+                                                          .partition_count = used,
+                                                          .require_stable = true}};
     enum stele_err err = call(request, &message);
     stele_mem_free(mem, partitions);
     return err;
@@ -221,7 +238,7 @@ static bool try_to_send(struct group_request *request, int64_t now_ms)
     int32_t epoch = request->is_member ? stele_member__identity(consumer->member).epoch : -1;
     if (epoch == 0 && request->count > 0)
         fail(request, STELE_FENCED_MEMBER_EPOCH, "cannot commit: the consumer is not a member of the group now");
-    size_t count = request->is_commit ? choose_partitions(request) : stele_group__count(consumer, SLOT_FETCHING);
+    size_t count = request->is_commit ? choose_partitions(request) : stele_group__count_needing_offsets(consumer);
     request->is_done = count == 0 || epoch == 0;
     if (!request->is_done && now_ms >= request->deadline_ms)
         time_out(request);
@@ -262,9 +279,7 @@ static void send_requests(struct stele_group_consumer *consumer, int64_t now_ms)
            (request_of(consumer->unsent)->is_done || try_to_send(request_of(consumer->unsent), now_ms)))
         consumer->unsent = consumer->unsent->next;
     consumer->coordinator.is_refused = false;
-    if (consumer->coordinator.group.has_queued)
-        consumer->client->group.has_queued = true;
-    consumer->coordinator.group.has_queued = false;
+    stele_coordinator__tell_queued(&consumer->coordinator, consumer->client);
 }
 
 /* The queue */
@@ -319,7 +334,7 @@ static void report(struct stele_group_consumer *consumer, const struct group_req
 {
     if (!request->is_commit) {
         consumer->is_fetch_queued = false;
-        if (request->error.err != STELE_OK && stele_group__count(consumer, SLOT_FETCHING) > 0)
+        if (request->error.err != STELE_OK && stele_group__count_needing_offsets(consumer) > 0)
             (void)stele_error_set(&consumer->notice,
                                   request->error.err == STELE_REQUEST_TIMED_OUT ? STELE_COORDINATOR_NOT_AVAILABLE
                                                                                 : request->error.err,

@@ -2,6 +2,9 @@
  * (producer_send.c). */
 #include "client/admin_internal.h"
 #include "client/producer_internal.h"
+#include "client/transactor_internal.h"
+
+#include "base/check.h"
 
 #include <string.h>
 
@@ -38,6 +41,9 @@ static enum stele_err settle_idempotence(struct stele_producer *producer, struct
     if (is_asked && stele_settings_bool(settings, "enable.idempotence") && conflict != NULL)
         return stele_error_set(error, STELE_INVALID_CONFIG,
                                "enable.idempotence=true needs %s: set that, or enable.idempotence=false", conflict);
+    if (producer->transactor != NULL && !producer->is_idempotent)
+        return stele_error_set(error, STELE_INVALID_CONFIG, "a transactional producer needs %s",
+                               conflict != NULL ? conflict : "enable.idempotence=true");
     return STELE_OK;
 }
 
@@ -62,6 +68,7 @@ static enum stele_err read_settings(struct stele_producer *producer, struct stel
         .producer_id = STELE_NO_PRODUCER_ID,
         .producer_epoch = -1,
         .base_sequence = STELE_NO_SEQUENCE,
+        .attributes = producer->transactor != NULL ? STELE_BATCH_TRANSACTIONAL : 0,
     };
     if (stele_settings_int(settings, "compression.gzip.level") == 0)
         return stele_error_set(error, STELE_INVALID_CONFIG, "compression.gzip.level=0: the value must be -1 or 1 to 9");
@@ -202,10 +209,16 @@ static enum stele_err set_up(struct stele_producer *producer)
     return make_queues(producer, producer->partitions);
 }
 
-struct stele_producer *stele_producer_new(struct stele_client *client, const char *topic,
-                                          const struct stele_setting *settings,
-                                          void (*delivered)(void *arg, const struct stele_delivery *delivery),
-                                          void *arg, struct stele_result *result)
+static struct identity transactor_identity(const struct stele_transactor *transactor)
+{
+    return (struct identity){transactor->identity.producer_id, (int16_t)transactor->identity.producer_epoch};
+}
+
+/* `transactor` may be NULL. */
+static struct stele_producer *new_producer(struct stele_client *client, struct stele_transactor *transactor,
+                                           const char *topic, const struct stele_setting *settings,
+                                           void (*delivered)(void *arg, const struct stele_delivery *delivery),
+                                           void *arg, struct stele_result *result)
 {
     struct stele_error error = {.text = ""};
     struct stele_producer *producer = stele_mem_alloc(client->env->mem, STELE_MEM_CLIENT, sizeof(*producer));
@@ -214,6 +227,8 @@ struct stele_producer *stele_producer_new(struct stele_client *client, const cha
         producer->client = producer->leaders.client = client;
         producer->delivered = delivered;
         producer->arg = arg;
+        producer->transactor = transactor;
+        stele_list_init(&producer->transactor_link);
         producer->part = (struct stele_client_part){
             .tick = stele_producer__tick, .deadline = stele_producer__deadline, .cut_off = cut_off};
         stele_list_init(&producer->part.link);
@@ -224,9 +239,13 @@ struct stele_producer *stele_producer_new(struct stele_client *client, const cha
     }
     if (err == STELE_OK)
         err = read_settings(producer, &error);
+    if (err == STELE_OK && transactor != NULL)
+        err = stele_transactor__claim(transactor, topic, &producer->claim, &error);
     if (err == STELE_OK)
         err = stele_client__topic_to_use(client, topic, &producer->leaders, &error);
-    if (err == STELE_OK && producer->is_idempotent)
+    if (err == STELE_OK && transactor != NULL)
+        producer->identity = transactor_identity(transactor);
+    else if (err == STELE_OK && producer->is_idempotent)
         err = first_identity(producer, &error);
     if (err == STELE_OK)
         err = set_up(producer);
@@ -237,7 +256,43 @@ struct stele_producer *stele_producer_new(struct stele_client *client, const cha
         return NULL;
     }
     stele_list_push(&client->producers, &producer->part.link);
+    if (transactor != NULL)
+        stele_list_push(&transactor->producers, &producer->transactor_link);
     return producer;
+}
+
+struct stele_producer *stele_producer_new(struct stele_client *client, const char *topic,
+                                          const struct stele_setting *settings,
+                                          void (*delivered)(void *arg, const struct stele_delivery *delivery),
+                                          void *arg, struct stele_result *result)
+{
+    return new_producer(client, NULL, topic, settings, delivered, arg, result);
+}
+
+struct stele_producer *stele_transactor_producer_new(
+    struct stele_transactor *transactor, const char *topic, const struct stele_setting *settings,
+    void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg, struct stele_result *result)
+{
+    return new_producer(transactor->client, transactor, topic, settings, delivered, arg, result);
+}
+
+/* A log that knows the producer id demands sequence 0 in a new epoch, so the queues keep their footing. */
+void stele_producer__begin(struct stele_producer *producer)
+{
+    const struct identity identity = transactor_identity(producer->transactor);
+    STELE_ASSERT(producer->pending == 0);
+    producer->is_aborted = producer->is_aborted && !producer->is_dropping;
+    producer->is_dropping = false;
+    if (identity.producer_id == producer->identity.producer_id && identity.epoch == producer->identity.epoch)
+        return;
+    producer->identity = identity;
+    for (int32_t i = 0; i < producer->queue_count; i++) {
+        struct part_queue *queue = producer->queues[i];
+        queue->has_footing = queue->has_footing && queue->identity.producer_id == identity.producer_id;
+        queue->identity = identity;
+        queue->next_sequence = 0;
+        queue->is_broken = false;
+    }
 }
 
 static enum stele_err reserve_tag(struct part_queue *queue)
@@ -283,8 +338,8 @@ static bool is_full(const struct part_queue *queue, size_t last_bytes)
     return used >= queue->producer->batch_bytes || used + next > queue->producer->batch_bytes;
 }
 
-struct stele_result stele_producer__send_record(struct stele_producer *producer, int32_t partition,
-                                                const struct stele_record_in *record, uint64_t tag)
+static struct stele_result add_record(struct stele_producer *producer, int32_t partition,
+                                      const struct stele_record_in *record, uint64_t tag)
 {
     if (producer->is_aborted) {
         struct stele_result result = stele_client__result(STELE_CANCELLED, "the producer was aborted");
@@ -328,6 +383,43 @@ struct stele_result stele_producer__send_record(struct stele_producer *producer,
     return stele_client__result(STELE_OK, "");
 }
 
+static struct stele_result check_transaction(const struct stele_transactor *transactor)
+{
+    if (transactor->state == TRANSACTOR_OPEN && transactor->failure.err == STELE_OK)
+        return stele_client__result(STELE_OK, "");
+    const struct stele_txn_result refusal = stele_transactor__check_open(transactor);
+    enum stele_err err = transactor->state == TRANSACTOR_FENCED ? STELE_PRODUCER_FENCED : STELE_INVALID_TXN_STATE;
+    struct stele_result result =
+        stele_client__result(refusal.outcome == STELE_TXN_MUST_ABORT ? STELE_TRANSACTION_ABORTABLE : err, refusal.text);
+    result.is_retriable = false;
+    return result;
+}
+
+/* A record that is refused for good fails its transaction, like one that fails later. */
+static void tell_transactor(struct stele_transactor *transactor, const struct stele_result *result)
+{
+    if (transactor == NULL || transactor->state != TRANSACTOR_OPEN)
+        return;
+    if (result->code == STELE_OK)
+        stele_transactor__note_work(transactor);
+    else if (!result->is_retriable)
+        stele_transactor__fail(transactor, (enum stele_err)result->code, result->text);
+}
+
+struct stele_result stele_producer__send_record(struct stele_producer *producer, int32_t partition,
+                                                const struct stele_record_in *record, uint64_t tag)
+{
+    if (producer->transactor == NULL)
+        return add_record(producer, partition, record, tag);
+    struct stele_result result = check_transaction(producer->transactor);
+    if (result.code == STELE_OK)
+        result = add_record(producer, partition, record, tag);
+    if (result.code == STELE_OK)
+        producer->claim->has_sent = true;
+    tell_transactor(producer->transactor, &result);
+    return result;
+}
+
 struct stele_result stele_producer_send(struct stele_producer *producer, const struct stele_message *message,
                                         uint64_t tag)
 {
@@ -342,11 +434,15 @@ struct stele_result stele_producer_send(struct stele_producer *producer, const s
                                               .value = message->headers[i].value,
                                               .value_bytes = (int32_t)message->headers[i].value_bytes};
     }
-    if (is_too_large)
-        return stele_client__failure(STELE_TOO_LARGE,
-                                     "a record of topic '%.200s' has more than %d headers, or a key or value of more "
-                                     "than %d bytes",
-                                     producer->topic, (int)HEADERS_MAX, (int)RECORD_BYTES_MAX);
+    if (is_too_large) {
+        const struct stele_result result =
+            stele_client__failure(STELE_TOO_LARGE,
+                                  "a record of topic '%.200s' has more than %d headers, or a key or value of more "
+                                  "than %d bytes",
+                                  producer->topic, (int)HEADERS_MAX, (int)RECORD_BYTES_MAX);
+        tell_transactor(producer->transactor, &result);
+        return result;
+    }
     const struct stele_record_in record = {
         .timestamp = message->timestamp == -1 ? stele_env_wall_ms(producer->client->env) : message->timestamp,
         .key = message->key,
@@ -358,12 +454,20 @@ struct stele_result stele_producer_send(struct stele_producer *producer, const s
     return stele_producer__send_record(producer, message->partition, &record, tag);
 }
 
+void stele_producer__stop_lingering(struct stele_producer *producer)
+{
+    for (int32_t i = 0; i < producer->queue_count; i++) {
+        struct part_queue *queue = producer->queues[i];
+        queue->linger_ms = 0;
+        if (stele_batch_builder_count(queue->builder) > 0)
+            stele_producer__touch(queue);
+    }
+}
+
 struct stele_result stele_producer_flush(struct stele_producer *producer, int wait_ms)
 {
     int64_t until = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(producer->client) + wait_ms;
-    for (int32_t i = 0; i < producer->queue_count; i++)
-        producer->queues[i]->linger_ms = 0;
-    producer->scan_ms = 0;
+    stele_producer__stop_lingering(producer);
     while (producer->pending > 0) {
         int64_t left = until - stele_client__now_ms(producer->client);
         if (left <= 0)
@@ -386,6 +490,10 @@ void stele_producer_free(struct stele_producer *producer)
     stele_client__begin_free(producer->client);
     stele_list_remove(&producer->part.link);
     producer->is_ending = true;
+    stele_list_remove(&producer->transactor_link);
+    stele_transactor__release(producer->transactor, producer->claim);
+    if (producer->transactor != NULL && producer->pending > 0)
+        stele_transactor__fail(producer->transactor, STELE_CANCELLED, "a producer was freed with pending records");
     if (producer->is_asking)
         stele_client__cancel(&producer->client->any, STELE_FOR_CONTROL, &producer->identity_call);
     stele_refresh__stop(&producer->refresh);

@@ -75,8 +75,9 @@ struct stele_producer {
     size_t batch_bytes, record_bytes_max;
     size_t pending;
     struct stele_settings *settings;
-    bool is_aborted; /* nothing is sent any more, and every batch has passed its deadline */
-    bool is_ending;  /* nothing is told or sent any more */
+    bool is_aborted;  /* nothing is sent any more, and every batch has passed its deadline */
+    bool is_dropping; /* it is aborted only until its transactor's next transaction */
+    bool is_ending;   /* nothing is told or sent any more */
 
     bool is_idempotent;
     struct identity identity; /* the newest */
@@ -84,6 +85,10 @@ struct stele_producer {
     struct stele_call identity_call;
     bool is_asking;
     struct stele_backoff identity_backoff;
+
+    struct stele_transactor *transactor; /* NULL: none. Otherwise it gives the identity, which no queue changes */
+    struct stele_list transactor_link;
+    struct topic_claim *claim; /* the transactor's */
 };
 
 /** Like stele_producer_send, for any record that a log can hold: header keys may contain NUL, the number of headers is
@@ -92,6 +97,12 @@ struct stele_result stele_producer__send_record(struct stele_producer *producer,
                                                 const struct stele_record_in *record, uint64_t tag);
 /** The last error of some partition that is being retried, or NULL. Borrowed until the next poll. */
 const char *stele_producer__last_error(const struct stele_producer *producer);
+/** Has every batch that is being built sealed and sent as soon as possible. */
+void stele_producer__stop_lingering(struct stele_producer *producer);
+/** Takes its transactor's epoch and restarts the sequences. Nothing may be pending. */
+void stele_producer__begin(struct stele_producer *producer);
+/** Like stele_producer_abort, until the next begin. */
+void stele_producer__drop(struct stele_producer *producer);
 struct sealed *stele_producer__first(const struct part_queue *queue);
 void stele_producer__free_sealed(struct sealed *sealed);
 /** Ends the batch being built. Errors: NO_MEMORY. */

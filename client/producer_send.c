@@ -17,8 +17,10 @@
  *     log takes any sequence, so that a batch could overtake one that was refused. It is known by an answer of the
  *     connection of now: a node that is started anew forgets whom it holds no record of.
  *  7. The batches of a queue that are under way went to one node: where another one leads, nothing goes to it before
- *     they have ended. */
+ *     they have ended.
+ *  8. A transactional producer never changes its epoch by itself: a batch that fails, fails the transaction. */
 #include "client/producer_internal.h"
+#include "client/transactor_internal.h"
 
 #include "base/check.h"
 
@@ -104,13 +106,16 @@ static void settle(struct part_queue *queue, enum stele_err err, const char *tex
         set_last_error(queue, NULL);
     take_out(sealed);
     queue->backoff = (struct stele_backoff){0};
+    if (err != STELE_OK && producer->transactor != NULL)
+        stele_transactor__fail(producer->transactor, err, delivery.result.text);
     for (int32_t i = 0; i < sealed->count; i++) {
         delivery.tag = sealed->tags[i];
         if (has_offset)
             delivery.offset = sealed->acked_offset + i;
         producer->pending--;
         producer->client->callbacks++;
-        producer->delivered(producer->arg, &delivery);
+        if (producer->delivered != NULL)
+            producer->delivered(producer->arg, &delivery);
     }
     stele_producer__free_sealed(sealed);
 }
@@ -143,6 +148,11 @@ static bool is_refusal(enum stele_err err)
                                               STELE_OUT_OF_ORDER_SEQUENCE_NUMBER,
                                               STELE_UNKNOWN_PRODUCER_ID,
                                               STELE_INVALID_PRODUCER_EPOCH,
+                                              STELE_INVALID_PRODUCER_ID_MAPPING,
+                                              STELE_PRODUCER_FENCED,
+                                              STELE_INVALID_TXN_STATE,
+                                              STELE_TRANSACTION_ABORTABLE,
+                                              STELE_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
                                               STELE_THROTTLING_QUOTA_EXCEEDED};
     for (size_t i = 0; i < STELE_ARRAY_LEN(refusals); i++) {
         if (refusals[i] == err)
@@ -160,7 +170,8 @@ static bool is_too_large(enum stele_err err)
 static bool is_identity_error(enum stele_err err)
 {
     return err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER || err == STELE_UNKNOWN_PRODUCER_ID ||
-           err == STELE_INVALID_PRODUCER_EPOCH;
+           err == STELE_INVALID_PRODUCER_EPOCH || err == STELE_INVALID_PRODUCER_ID_MAPPING ||
+           err == STELE_PRODUCER_FENCED;
 }
 
 /* Those that certainly were not written get new sequences when they are sent (invariant 5). */
@@ -180,7 +191,8 @@ static void unstamp(struct part_queue *queue)
 static bool mend_identity(struct sealed *sealed, enum stele_err err)
 {
     struct part_queue *queue = sealed->queue;
-    if (!queue->producer->is_idempotent || !is_identity_error(err) || sealed->is_doubtful)
+    if (!queue->producer->is_idempotent || queue->producer->transactor != NULL || !is_identity_error(err) ||
+        sealed->is_doubtful)
         return false;
     queue->is_broken = true;
     queue->needs_identity = queue->needs_identity || err == STELE_INVALID_PRODUCER_EPOCH;
@@ -206,7 +218,7 @@ static void fail_first(struct sealed *sealed, enum stele_err err, const char *te
         stele_client__wait_before_retry(client, &queue->backoff);
         return;
     }
-    if (is_identity_error(err) && sealed->is_doubtful)
+    if (is_identity_error(err) && sealed->is_doubtful && queue->producer->transactor == NULL)
         text = "an earlier request got no response, and the log can no longer tell whether it stored the record; read "
                "the end of the partition before you send it again";
     settle(queue, err, text);
@@ -449,6 +461,8 @@ static enum stele_err start_call(struct sealed *sealed)
                                                      .timeout_ms = producer->request_timeout_ms,
                                                      .partitions = &partition,
                                                      .partition_count = 1}};
+    if (producer->transactor != NULL)
+        request.body.produce.transactional_id = producer->transactor->id;
     sealed->call = (struct stele_call){.done = produce_done, .is_oneway = producer->acks == 0, .may_queue = true};
     stele_list_init(&sealed->call.link);
     sealed->is_calling = true;
@@ -551,7 +565,9 @@ static void expire(struct part_queue *queue, int64_t now_ms)
     struct sealed *first = stele_producer__first(queue);
     for (; first != NULL && !first->is_calling && now_ms >= first->deadline_ms; first = stele_producer__first(queue)) {
         if (queue->producer->is_aborted)
-            settle(queue, STELE_CANCELLED, "the producer was aborted");
+            settle(queue, STELE_CANCELLED,
+                   queue->producer->is_dropping ? "the transaction was aborted or has failed"
+                                                : "the producer was aborted");
         else
             settle_expired(queue);
         settle_acked(queue);
@@ -562,6 +578,7 @@ void stele_producer_abort(struct stele_producer *producer, int wait_ms)
 {
     int64_t until_ms = wait_ms < 0 ? INT64_MAX : stele_client__now_ms(producer->client) + wait_ms;
     producer->is_aborted = true;
+    producer->is_dropping = false;
     producer->scan_ms = 0;
     for (int32_t i = 0; i < producer->queue_count; i++) {
         struct part_queue *queue = producer->queues[i];
@@ -574,6 +591,14 @@ void stele_producer_abort(struct stele_producer *producer, int wait_ms)
                 stele_client__give_up_at(queue->node, STELE_FOR_PRODUCE, &sealed->call, until_ms);
         }
     }
+}
+
+/* The new epoch fences a batch that is in flight, so its response is not worth a long wait. */
+void stele_producer__drop(struct stele_producer *producer)
+{
+    const bool is_for_good = producer->is_aborted && !producer->is_dropping;
+    stele_producer_abort(producer, (int)stele_settings_int(producer->client->settings, "retry.backoff.max.ms"));
+    producer->is_dropping = !is_for_good;
 }
 
 static int64_t queue_deadline(const struct part_queue *queue)

@@ -16,13 +16,11 @@ static enum stele_err begin_walk(const struct stele_consumer *consumer, struct s
 static bool pass_aborted(struct ready *ready, const struct stele_batch_header *header)
 {
     bool is_in = false;
-    for (size_t i = 0; i < ready->aborted_count; i++) {
-        struct aborted *aborted = &ready->aborted[i];
-        if (aborted->state == ABORTED_AHEAD && aborted->transaction.first_offset <= stele_batch_last_offset(header))
-            aborted->state = ABORTED_INSIDE;
-        if (aborted->state == ABORTED_INSIDE && aborted->transaction.producer_id == header->producer_id)
-            is_in = true;
-    }
+    while (ready->ahead < ready->aborted_count &&
+           ready->aborted[ready->ahead].first_offset <= stele_batch_last_offset(header))
+        ready->aborted[ready->inside_count++] = ready->aborted[ready->ahead++];
+    for (size_t i = 0; i < ready->inside_count && !is_in; i++)
+        is_in = ready->aborted[i].producer_id == header->producer_id;
     return is_in && (header->attributes & STELE_BATCH_TRANSACTIONAL) != 0;
 }
 
@@ -32,7 +30,7 @@ static enum stele_err pass_control(struct stele_consumer *consumer, struct ready
     struct stele_record_walker walker;
     struct stele_record record;
     struct stele_control control;
-    if (ready->aborted_count == 0)
+    if (ready->inside_count == 0)
         return STELE_OK;
     enum stele_err err = begin_walk(consumer, &walker, ready->at, bytes);
     if (err != STELE_OK)
@@ -40,10 +38,9 @@ static enum stele_err pass_control(struct stele_consumer *consumer, struct ready
     err = stele_record_next(&walker, &record);
     if (err == STELE_OK)
         err = stele_control_read(&record, &control);
-    for (size_t i = 0; err == STELE_OK && control.type == STELE_CONTROL_ABORT && i < ready->aborted_count; i++) {
-        struct aborted *aborted = &ready->aborted[i];
-        if (aborted->state == ABORTED_INSIDE && aborted->transaction.producer_id == walker.header.producer_id)
-            aborted->state = ABORTED_BEHIND;
+    for (size_t i = ready->inside_count; err == STELE_OK && control.type == STELE_CONTROL_ABORT && i-- > 0;) {
+        if (ready->aborted[i].producer_id == walker.header.producer_id)
+            ready->aborted[i] = ready->aborted[--ready->inside_count];
     }
     stele_record_walker_deinit(&walker);
     return err == STELE_END ? STELE_OK : err;

@@ -45,7 +45,7 @@ struct stele_setting {
  * may be NULL). */
 STELE_EXPORT struct stele_client *stele_client_new(const char *bootstrap, const struct stele_setting *settings,
                                                    struct stele_result *result);
-/** Frees the client; its producers and consumers must be freed before. NULL is fine. */
+/** Frees the client; its producers, consumers and transactors must be freed before. NULL is fine. */
 STELE_EXPORT void stele_client_free(struct stele_client *client);
 /** Does what is to do; waits up to wait_ms for something to happen. A negative wait_ms does not wait, like 0. A signal
  * handler that runs on this thread ends the wait. Returns the number of callbacks made. */
@@ -158,7 +158,8 @@ struct stele_offsets {
     const struct stele_offset_found *const *partitions; /* by number */
 };
 
-/** In every partition the first record at or after a time, or one of STELE_OFFSET_. */
+/** In every partition the first record at or after a time, or one of STELE_OFFSET_. If the client has
+ * isolation.level=read_committed, a partition ends at its last stable offset. */
 STELE_EXPORT struct stele_result stele_topic_offsets(struct stele_client *client, const char *topic, int64_t time_ms,
                                                      struct stele_offsets **out_offsets);
 STELE_EXPORT void stele_offsets_free(struct stele_offsets *offsets);
@@ -891,7 +892,8 @@ STELE_EXPORT struct stele_result stele_group_consumer_resume(struct stele_group_
 /** As stele_consumer_position. -1: not assigned, or not known yet. */
 STELE_EXPORT int64_t stele_group_consumer_position(const struct stele_group_consumer *consumer, const char *topic,
                                                    int32_t partition);
-/** As stele_consumer_status, for the first topic that has assigned partitions which cannot be read. */
+/** As stele_consumer_status, for the first topic that has assigned partitions which cannot be read. Code 88: a
+ * partition waits for a transaction that commits its offset. */
 STELE_EXPORT struct stele_result stele_group_consumer_status(const struct stele_group_consumer *consumer);
 
 /** How a commit ended. A partition whose commit timed out may have been committed. */
@@ -1032,6 +1034,211 @@ STELE_EXPORT struct stele_result stele_group_offsets_delete(struct stele_client 
                                                             const struct stele_partition_choice *partitions,
                                                             size_t count,
                                                             struct stele_partition_results **out_outcomes);
+
+/* Transactions. They need feature level 6; below it, calls fail with code 35.
+ *
+ * A transactor owns a transactional id. Records of its producers, and the offsets that it sends, are committed together
+ * or not at all:
+ *
+ *     init, then repeatedly: begin, stele_producer_send ..., send_offsets, commit (or abort)
+ *
+ * A call with `wait_ms` polls for at most that long (-1: request.timeout.ms). Its work continues in later polls, and
+ * the same call made again reports how it ended. With wait_ms 0 it does not poll: in a loop of your own, repeat it
+ * after each stele_client_poll while it returns STELE_TXN_RETRY or STELE_TXN_UNKNOWN. */
+
+struct stele_transactor;
+
+enum {
+    STELE_TXN_DONE = 0,
+    /* It has not finished. Make the same call again. Abort can replace a commit until the commit has been sent. */
+    STELE_TXN_RETRY = 1,
+    /* The transaction is not committed and cannot be: a record or an offset failed, or it timed out (code 120). Call
+     * abort; the transactor can then begin another. */
+    STELE_TXN_MUST_ABORT = 2,
+    /* Another producer has the id. The transaction is not committed, and the transactor can only be freed. */
+    STELE_TXN_FENCED = 3,
+    /* Only from commit: it may have taken effect. Call commit again to find out; other calls are refused until then. */
+    STELE_TXN_UNKNOWN = 4,
+    /* From commit, or abort after resume: a commit may have taken effect, and the coordinator can no longer tell,
+     * because another producer has taken the id or the id has expired. The transactor can only be freed. */
+    STELE_TXN_UNKNOWN_FENCED = 5,
+    /* The call changed nothing, and repeating it does not help by itself: it is out of order or has an invalid argument
+     * (code 1005), is denied (53), has too long a timeout (50), or the cluster has no transactions (35). */
+    STELE_TXN_REFUSED = 6
+};
+
+struct stele_txn_result {
+    int outcome;     /* STELE_TXN_ */
+    int code;        /* as in stele_result; 0 exactly with STELE_TXN_DONE */
+    bool is_visible; /* after a commit: read_committed consumers can read all of the transaction */
+    char text[512];
+};
+
+/** `transactional_id` has 1 to 32767 bytes. Settings: transaction.timeout.ms (60000), counted from a transaction's
+ * first record or offset, and request.timeout.ms. Sends nothing yet. NULL on failure, with *result set (it may be
+ * NULL). */
+STELE_EXPORT struct stele_transactor *stele_transactor_new(struct stele_client *client, const char *transactional_id,
+                                                           const struct stele_setting *settings,
+                                                           struct stele_result *result);
+/** Free its producers first. An open transaction stays open until its timeout, or the next init with its id. NULL is
+ * fine. */
+STELE_EXPORT void stele_transactor_free(struct stele_transactor *transactor);
+/** Like stele_producer_new, for a producer whose records belong to the transactor's transactions. It needs idempotence.
+ * `delivered` may be NULL; a delivered record is not committed yet. Send fails with code 48 outside a transaction and
+ * once commit or prepare was called, with 120 if the transaction must be aborted, and with 90 if the transactor is
+ * fenced. A record that send refuses for good fails the transaction, and so does freeing the producer while it has
+ * pending records. Polls.
+ *
+ * A transactor has one producer for each topic. Another is refused while the first exists, and after that until the end
+ * of the transaction in which the first has sent. */
+STELE_EXPORT struct stele_producer *stele_transactor_producer_new(
+    struct stele_transactor *transactor, const char *topic, const struct stele_setting *settings,
+    void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg, struct stele_result *result);
+/** Fences earlier producers with this id, and aborts their open transaction. Call it once, before the first begin. */
+STELE_EXPORT struct stele_txn_result stele_transactor_init(struct stele_transactor *transactor, int wait_ms);
+/** Sends nothing and does not poll. */
+STELE_EXPORT struct stele_txn_result stele_transactor_begin(struct stele_transactor *transactor);
+/** Adds offsets of the consumer's group to the transaction: `offsets`, or with NULL the positions of all assigned
+ * partitions. Copies them and does not poll; commit waits for them, and fails if the group refuses them. The consumer
+ * must belong to the same client and have enable.auto.commit=false.
+ *
+ * The group checks a subscribed consumer's membership. If the consumer has given up partitions since begin, the
+ * transaction must be aborted, because another member reads their records again. To avoid that, send the offsets and
+ * commit in the callback for STELE_REBALANCE_REVOKED. */
+STELE_EXPORT struct stele_txn_result stele_transactor_send_offsets(struct stele_transactor *transactor,
+                                                                   struct stele_group_consumer *consumer,
+                                                                   const struct stele_topic_offset *offsets,
+                                                                   size_t count);
+/** The same for any group, without a check of membership. */
+STELE_EXPORT struct stele_txn_result stele_transactor_send_group_offsets(struct stele_transactor *transactor,
+                                                                         const char *group_id,
+                                                                         const struct stele_topic_offset *offsets,
+                                                                         size_t count);
+
+/** Also wait, for at most 5 seconds, until the transaction is visible. It is committed whatever is_visible says. */
+enum { STELE_COMMIT_UNTIL_VISIBLE = 1 };
+
+/** Flushes all records and offsets, and commits if none of them has failed. `flags`: STELE_COMMIT_ values added up. A
+ * transaction without records and offsets needs no request. */
+STELE_EXPORT struct stele_txn_result stele_transactor_commit(struct stele_transactor *transactor, unsigned flags,
+                                                             int wait_ms);
+/** Records that are not in flight fail with code 1012, and no record can enter a later transaction. It does not
+ * move a consumer: see stele_group_consumer_rewind. */
+STELE_EXPORT struct stele_txn_result stele_transactor_abort(struct stele_transactor *transactor, int wait_ms);
+
+/** Names one transaction of a transactional id: the epoch changes after each. */
+struct stele_txn_identity {
+    int64_t producer_id; /* -1: none */
+    int32_t producer_epoch;
+};
+
+/** The pair of the open transaction, or of the next one. */
+STELE_EXPORT struct stele_txn_identity stele_transactor_identity(const struct stele_transactor *transactor);
+/** Flushes like commit, and leaves the transaction open for commit or abort only. With STELE_TXN_DONE, *out_identity
+ * can be saved for resume; its producer_id is -1 if the transaction is empty. The timeout still applies. */
+STELE_EXPORT struct stele_txn_result stele_transactor_prepare(struct stele_transactor *transactor, int wait_ms,
+                                                              struct stele_txn_identity *out_identity);
+/** In place of init: takes over a prepared transaction, for example after a restart, to commit or abort it. Commit also
+ * succeeds if it is committed already and the id has not been used since. Afterwards call init before begin. Sends
+ * nothing and does not poll. */
+STELE_EXPORT struct stele_txn_result stele_transactor_resume(struct stele_transactor *transactor,
+                                                             struct stele_txn_identity identity);
+/** Continues every assigned partition at its committed offset, or where auto.offset.reset says if it has none. Call it
+ * after an abort. Does not poll. */
+STELE_EXPORT struct stele_result stele_group_consumer_rewind(struct stele_group_consumer *consumer);
+
+/* Transaction administration. These follow the rules of the other admin calls. The state of a transactional id is
+ * "Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit" or "CompleteAbort". */
+
+struct stele_txn_description {
+    const char *transactional_id;
+    const char *state;
+    int64_t producer_id;
+    int32_t producer_epoch;
+    int32_t coordinator_id;
+    int32_t timeout_ms;
+    int64_t open_ms;        /* for how long its transaction has been open or finishing; -1: it is neither */
+    size_t partition_count; /* that still need a marker */
+    /* Set by stele_txn_describe; otherwise NULL and -1. */
+    const struct stele_partition_choice *const *partitions; /* sorted */
+    int64_t start_time_ms;
+};
+
+struct stele_txn_listings {
+    size_t transaction_count;
+    const struct stele_txn_description *const *transactions; /* sorted by id */
+};
+
+enum { STELE_TXN_WITH_IDLE = 1 };
+
+/** The open and finishing transactions; with STELE_TXN_WITH_IDLE every transactional id. The list is never partial:
+ * code 15 if some coordinator is not available in time. */
+STELE_EXPORT struct stele_result stele_txn_list(struct stele_client *client, unsigned with,
+                                                struct stele_txn_listings **out_transactions);
+STELE_EXPORT void stele_txn_listings_free(struct stele_txn_listings *transactions);
+/** Code 105: there is no such id. */
+STELE_EXPORT struct stele_result stele_txn_describe(struct stele_client *client, const char *transactional_id,
+                                                    struct stele_txn_description **out_transaction);
+STELE_EXPORT void stele_txn_description_free(struct stele_txn_description *transaction);
+/** Fences the id's producer and aborts its open transaction. A commit that is already decided completes. Code 105:
+ * there is no such id. */
+STELE_EXPORT struct stele_result stele_txn_terminate(struct stele_client *client, const char *transactional_id);
+
+struct stele_producer_description {
+    int64_t producer_id;
+    int32_t producer_epoch;
+    int32_t last_sequence;
+    int64_t last_timestamp_ms;
+    int32_t coordinator_epoch; /* of its last marker */
+    int64_t txn_start_offset;  /* of its open transaction; -1: it has none */
+};
+
+struct stele_producer_descriptions {
+    size_t producer_count;
+    const struct stele_producer_description *const *producers; /* sorted by producer id */
+};
+
+/** The idempotent and transactional producers that the leader of a partition knows. */
+STELE_EXPORT struct stele_result stele_producers_describe(struct stele_client *client, const char *topic,
+                                                          int32_t partition,
+                                                          struct stele_producer_descriptions **out_producers);
+STELE_EXPORT void stele_producer_descriptions_free(struct stele_producer_descriptions *producers);
+
+enum {
+    STELE_BLOCKER_LIVE = 1,      /* its coordinator will end it */
+    STELE_BLOCKER_HANGING = 2,   /* no coordinator will: see stele_txn_abort_hanging */
+    STELE_BLOCKER_UNVERIFIED = 3 /* its coordinator could not be asked, or the user may not describe its id */
+};
+
+/** The oldest open transaction of a partition. read_committed consumers cannot pass its start offset. */
+struct stele_txn_blocker {
+    const char *topic;
+    int32_t partition;
+    int64_t start_offset;
+    int64_t blocked_ms; /* for how long it has been open */
+    int64_t producer_id;
+    int32_t producer_epoch;
+    const char *transactional_id; /* NULL: not known */
+    int status;                   /* STELE_BLOCKER_ */
+    const char *reason;           /* why it is hanging or unverified; otherwise "" */
+};
+
+struct stele_txn_blockers {
+    size_t blocker_count;
+    const struct stele_txn_blocker *const *blockers; /* by topic and partition */
+    size_t unchecked_count;                          /* nodes that could not be asked, */
+    const char *unchecked_reason;                    /* and why, for one of them; otherwise "" */
+};
+
+/** The blockers in the partitions of `topics`, which ends with NULL; NULL itself: every topic. A transaction
+ * that ends normally during the call is never reported as hanging. It needs Describe on the cluster. */
+STELE_EXPORT struct stele_result stele_txn_find_blockers(struct stele_client *client, const char *const *topics,
+                                                         struct stele_txn_blockers **out_blockers);
+STELE_EXPORT void stele_txn_blockers_free(struct stele_txn_blockers *blockers);
+/** Aborts the transaction that starts at `start_offset`, in this partition only. Use it only for a hanging one: it
+ * would tear a live one apart. Code 1003: no open transaction starts there. */
+STELE_EXPORT struct stele_result stele_txn_abort_hanging(struct stele_client *client, const char *topic,
+                                                         int32_t partition, int64_t start_offset);
 
 /* SASL users. Changes need feature level 5 (otherwise code 35). The library computes a salted hash of the password and
  * sends only that. A connection of a user is closed at its next request after its password is replaced or deleted. */

@@ -38,12 +38,16 @@ target_link_libraries(sim_log_crash PRIVATE stele_flags stele_keyed_model stele:
 add_test(NAME sim_log_crash COMMAND sim_log_crash)
 set_tests_properties(sim_log_crash PROPERTIES LABELS sim TIMEOUT 600)
 
-add_library(sim_strict_checker STATIC sim/cluster/cluster_strict.c sim/cluster/cluster_strict_end.c)
+add_library(sim_strict_checker STATIC
+    sim/cluster/cluster_outcomes.c
+    sim/cluster/cluster_strict.c
+    sim/cluster/cluster_strict_end.c)
 target_link_libraries(sim_strict_checker PRIVATE stele_flags PUBLIC stele::sim_world)
 stele_test(sim/cluster/test_strict_checker.c DEPS sim_strict_checker)
 
 add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_book.c
+    sim/cluster/cluster_book_txn.c
     sim/cluster/cluster_budget.c
     sim/cluster/cluster_classic.c
     sim/cluster/cluster_classic_check.c
@@ -67,6 +71,11 @@ add_library(sim_cluster_objects OBJECT
     sim/cluster/cluster_script.c
     sim/cluster/cluster_states.c
     sim/cluster/cluster_try.c
+    sim/cluster/cluster_txn_audit.c
+    sim/cluster/cluster_txn_kafka.c
+    sim/cluster/cluster_txn_native.c
+    sim/cluster/cluster_txn_peer.c
+    sim/cluster/cluster_txns.c
     sim/cluster/cluster_watch.c
     sim/cluster/cluster_world.c
     sim/node/node_admin.c
@@ -165,6 +174,9 @@ foreach(scenario
     "s59-none-intact 0 -"
     "s60-lost-everywhere 0 -"
     "s61-cleaned-and-forced 0 -"
+    "s62-late-marker 251 ST5|ST6 1"
+    "s63-late-admission 245 ST5|ST9 1"
+    "s64-lost-decision 201 ST5 1"
     "b07-read-in-the-rack 0 -"
     "b22-lost-answer 11 D2")
     string(REPLACE " " ";" scenario ${scenario})
@@ -210,6 +222,12 @@ if(TARGET stele_guarded)
     target_link_libraries(disks_guarded PRIVATE stele_flags stele_guarded stele_one_partition)
 endif()
 stele_test(test/test_cluster_coordinator.c DEPS stele_one_partition)
+stele_test(test/test_cluster_transactions.c DEPS stele_one_partition stele_node_world)
+if(TARGET stele_guarded)
+    add_executable(txn_service_guarded test/test_cluster_transactions.c)
+    target_compile_definitions(txn_service_guarded PRIVATE STELE_MUTATIONS)
+    target_link_libraries(txn_service_guarded PRIVATE stele_flags stele_guarded stele_one_partition stele_node_world)
+endif()
 stele_test(test/test_cluster_request_time.c DEPS stele_one_partition)
 stele_test(test/test_cluster_compacted_repair.c DEPS stele_one_partition)
 if(TARGET stele_guarded)

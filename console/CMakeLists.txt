@@ -15,6 +15,7 @@ stele_module(console
         api_search.c
         api_topic_list.c
         api_topics.c
+        api_transactions.c
         host_check.c
         query.c
         record_list.c

@@ -1,4 +1,5 @@
-/* A page of a partition's records: from an offset or a time on, or the last ones before an offset or the end. */
+/* A page of a partition's records: from an offset or a time on, or the last ones before an offset or the end.
+ * It reads as a read_committed consumer does, unless the request has uncommitted=1. */
 #include "client/consumer_internal.h"
 #include "console/call.h"
 #include "console/record_list.h"
@@ -13,7 +14,8 @@ struct reader {
     struct stele_console_call *call;
     struct stele_consumer *consumer;
     int32_t partition;
-    int64_t log_start, high_watermark;
+    int64_t log_start, last_stable, high_watermark;
+    int64_t end;                /* of what the request may read */
     struct stele_result result; /* the first failure */
 };
 
@@ -86,38 +88,46 @@ static void add_records(struct reader *reader, int64_t start, int64_t end)
     stele_document_number(document, document->root, "next_offset", next_offset);
     stele_document_number(document, document->root, "log_start_offset", reader->log_start);
     stele_document_number(document, document->root, "high_watermark", reader->high_watermark);
+    stele_document_number(document, document->root, "last_stable_offset", reader->last_stable);
 }
 
-static int64_t offset_at(struct reader *reader, int64_t time_ms)
+static int64_t offset_at(struct reader *reader, int64_t time_ms, enum stele_isolation isolation)
 {
     int64_t offset = -1;
     if (reader->result.code == 0)
         reader->result = stele_console_need_time(reader->call);
     if (reader->result.code == 0)
-        reader->result =
-            stele_offset_at(reader->call->client, reader->call->query->topic, reader->partition, time_ms, &offset);
+        reader->result = stele_client__offset_at(reader->call->client, reader->call->query->topic, reader->partition,
+                                                 time_ms, isolation, &offset);
     return offset;
 }
 
 /* A negative offset stands for the end. */
 static int64_t clamp(const struct reader *reader, int64_t offset)
 {
-    return offset < 0 ? reader->high_watermark
-                      : stele_min_i64(stele_max_i64(offset, reader->log_start), reader->high_watermark);
+    return offset < 0 ? reader->end : stele_min_i64(stele_max_i64(offset, reader->log_start), reader->end);
 }
 
 struct stele_result stele_console_records(struct stele_console_call *call)
 {
-    static const struct stele_setting settings[] = {
-        {"auto.offset.reset", "earliest"}, {"max.partition.fetch.bytes", "262144"}, {NULL, NULL}};
     const struct stele_console_query *query = call->query;
+    const struct stele_setting settings[] = {
+        {"auto.offset.reset", "earliest"},
+        {"max.partition.fetch.bytes", "262144"},
+        {"isolation.level", query->uncommitted == 1 ? "read_uncommitted" : "read_committed"},
+        {NULL, NULL}};
     struct reader reader = {
         .call = call, .partition = (int32_t)query->partition, .result = stele_console_need_partition(call)};
     if ((query->offset >= 0) + (query->time >= 0) + (query->before >= 0) > 1)
         return stele_client__failure(STELE_INVALID_ARGUMENT, "give only one of offset, time and before");
-    reader.log_start = offset_at(&reader, STELE_OFFSET_EARLIEST);
-    reader.high_watermark = offset_at(&reader, STELE_OFFSET_LATEST);
-    int64_t start = clamp(&reader, query->time >= 0 ? offset_at(&reader, query->time) : query->offset);
+    reader.log_start = offset_at(&reader, STELE_OFFSET_EARLIEST, STELE_READ_UNCOMMITTED);
+    reader.high_watermark = offset_at(&reader, STELE_OFFSET_LATEST, STELE_READ_UNCOMMITTED);
+    /* It is read last, so only an open transaction, and no append meanwhile, leaves it below the high watermark. */
+    const int64_t last_stable = offset_at(&reader, STELE_OFFSET_LATEST, STELE_READ_COMMITTED);
+    reader.last_stable = stele_min_i64(stele_max_i64(last_stable, reader.log_start), reader.high_watermark);
+    reader.end = query->uncommitted == 1 ? reader.high_watermark : reader.last_stable;
+    int64_t start =
+        clamp(&reader, query->time >= 0 ? offset_at(&reader, query->time, STELE_READ_UNCOMMITTED) : query->offset);
     int64_t end = clamp(&reader, query->before);
     if (reader.result.code == 0)
         reader.consumer = stele_console_consumer(call, settings, &reader.result);

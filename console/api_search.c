@@ -20,7 +20,7 @@ static void add_range(struct stele_document *document, cJSON *list, const struct
                       const struct stele_offset_found *found)
 {
     const char *error = log->code != 0 ? log->text : found != NULL && found->code != 0 ? found->text : NULL;
-    const int64_t end = log->high_watermark;
+    const int64_t end = stele_max_i64(log->last_stable_offset, log->log_start_offset);
     const int64_t start = found == NULL ? log->log_start_offset : found->offset < 0 ? end : found->offset;
     cJSON *row = stele_document_row(document, list);
     stele_document_number(document, row, "partition", log->partition);
@@ -79,7 +79,7 @@ static void advance(struct step *step, size_t index, int64_t offset)
     }
 }
 
-/* Follows the consumer over compacted gaps, transaction markers and deleted records. */
+/* Follows the consumer over compacted gaps, markers, and aborted and deleted records. */
 static void advance_all(struct step *step)
 {
     const struct stele_console_query *query = step->call->query;
@@ -170,6 +170,7 @@ struct stele_result stele_console_search(struct stele_console_call *call)
     static const struct stele_setting settings[] = {{"auto.offset.reset", "earliest"},
                                                     {"max.partition.fetch.bytes", "262144"},
                                                     {"fetch.max.bytes", "2097152"},
+                                                    {"isolation.level", "read_committed"},
                                                     {NULL, NULL}};
     const struct stele_console_query *query = call->query;
     struct step step = {

@@ -22,6 +22,7 @@ struct stele_console_query {
     char key[STELE_CONSOLE_TEXT_BYTES], text[STELE_CONSOLE_TEXT_BYTES], header[STELE_CONSOLE_TEXT_BYTES];
     int64_t partition, node;      /* at most INT32_MAX */
     int64_t internal;             /* 1: include internal topics */
+    int64_t uncommitted;          /* 1: include the records of aborted and open transactions */
     int64_t first, limit;         /* the page of a list; limit is 1 to STELE_CONSOLE_LIMIT_MAX */
     int64_t offset, before, time; /* where to read records */
     int64_t until;                /* the latest timestamp that a search accepts */

@@ -65,7 +65,7 @@ static void on_reservation_expired(struct stele_groups *groups, struct coord_tim
     struct coord_group *group = STELE_CONTAINER_OF(timer, struct coord_group, reservation_timer);
     const bool was_under_pressure = is_under_pressure(groups);
     groups->step_work += 1 + stele_coord_member_count(group);
-    if (was_under_pressure && !group->type->is_in_use(group) && group->offsets == NULL) {
+    if (was_under_pressure && !group->type->is_in_use(group) && !coord_has_offsets(group)) {
         stele_coord_note_pressure(groups, group, STELE_BUDGET_GROUPS, STELE_BUDGET_EVICTED);
         stele_coord_group_delete(groups, group);
         return;

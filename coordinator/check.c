@@ -1,6 +1,7 @@
 /* The invariants of a group (coordinator/state.h, coordinator/classic_state.h), as assertions. */
 #include "base/check.h"
 #include "coordinator/classic_state.h"
+#include "coordinator/pending.h"
 
 /** What the members add up to, for comparison with the group's counters. */
 struct totals {
@@ -107,6 +108,8 @@ void stele_coord_group_check(const struct coord_group *group)
     size_t supporters = 0;
     STELE_ASSERT(group->type == (group->classic != NULL ? stele_classic_group_type() : stele_consumer_group_type()));
     STELE_ASSERT(group->membership_end_offset <= group->end_offset);
+    STELE_ASSERT(group->only_pending_count <= HASH_COUNT(group->unstable));
+    STELE_ASSERT(group->unstable != NULL || stele_list_is_empty(&group->fetch_waiters));
     if (group->classic != NULL)
         check_classic(group, &totals);
     else

@@ -1,7 +1,8 @@
 /* The steps that only read: fetching offsets, and describing and listing groups. */
+#include "base/guard.h"
 #include "base/sort.h"
 #include "base/utf8.h"
-#include "coordinator/state.h"
+#include "coordinator/pending.h"
 
 static void *response_array(struct stele_groups *groups, size_t count, size_t bytes)
 {
@@ -123,20 +124,49 @@ static size_t list_described(const struct stele_groups *groups, const struct coo
     return count;
 }
 
+static bool is_unstable(const struct stele_groups *groups, const struct coord_group *group, const char *topic,
+                        int32_t partition)
+{
+    return group != NULL && group->unstable != NULL &&
+           stele_coord_is_unstable(
+               groups, stele_coord_unstable_find(group, stele_coord_topic_find(groups, coord_text(topic)), partition));
+}
+
+/** Counts the group's unstable partitions, and stores them if `entries` is not NULL. */
+static size_t list_unstable(const struct stele_groups *groups, const struct coord_group *group,
+                            struct stele_group_offset *entries)
+{
+    size_t count = 0;
+    for (const struct coord_unstable *unstable = group->unstable; unstable != NULL; unstable = unstable->hh.next) {
+        if (!stele_coord_is_unstable(groups, unstable))
+            continue;
+        if (entries != NULL) {
+            entries[count] = no_offset(unstable->topic->name, (int32_t)unstable->key.partition);
+            entries[count].topic_id = unstable->topic->id;
+            entries[count].is_unstable = true;
+        }
+        count++;
+    }
+    return count;
+}
+
 /** With `described`, the assigned partitions are listed too. */
 static const struct stele_group_offset *list_offsets(struct stele_groups *groups, const struct coord_group *group,
                                                      const struct stele_describe_group_response *described,
-                                                     size_t *out_count)
+                                                     bool requires_stable, size_t *out_count)
 {
     bool with_assigned = described != NULL;
     size_t count = 0, capacity = HASH_COUNT(group->offsets) + (with_assigned ? HASH_COUNT(group->slots) : 0) +
-                                 list_described(groups, group, described, NULL);
+                                 list_described(groups, group, described, NULL) +
+                                 (requires_stable ? group->only_pending_count : 0);
     struct stele_group_offset *entries = response_array(groups, capacity, sizeof *entries);
     if (entries == NULL)
         return NULL;
     for (const struct coord_offset *offset = group->offsets; offset != NULL; offset = offset->hh.next)
-        if (!stele_coord_offset_is_orphan(groups, offset))
+        if (!stele_coord_offset_is_orphan(groups, offset) &&
+            !(requires_stable && is_unstable(groups, group, offset->topic->name, (int32_t)offset->key.partition)))
             entries[count++] = stele_coord_offset_entry(offset);
+    count += requires_stable ? list_unstable(groups, group, entries + count) : 0;
     for (const struct coord_slot *slot = group->slots; with_assigned && slot != NULL; slot = slot->hh.next) {
         const struct coord_topic *topic = stele_coord_topic_by_id(groups, &slot->key.topic_id);
         if (topic == NULL || find_live(groups, group, topic->name, slot->key.partition) != NULL)
@@ -164,12 +194,15 @@ static void fetch_named(struct stele_groups *groups, const struct coord_group *g
     for (size_t i = 0; i < request->partition_count; i++) {
         const char *name = coord_text(request->partitions[i].topic);
         const struct coord_offset *offset = find_live(groups, group, name, request->partitions[i].partition);
-        if (offset != NULL) {
+        const bool is_withheld =
+            request->require_stable && is_unstable(groups, group, name, request->partitions[i].partition);
+        if (offset != NULL && !is_withheld) {
             entries[i] = stele_coord_offset_entry(offset);
             continue;
         }
         const struct stele_metadata_topic *topic = topics->find(topics->arg, name);
         entries[i] = no_offset(name, request->partitions[i].partition);
+        entries[i].is_unstable = is_withheld;
         if (topic != NULL)
             entries[i].topic_id = topic->topic_id;
     }
@@ -241,6 +274,44 @@ static enum stele_err check_fetch_size(const struct stele_groups *groups, const 
                            RESPONSE_BYTES_MAX);
 }
 
+static bool has_unstable(const struct stele_groups *groups, const struct coord_group *group,
+                         const struct stele_offset_fetch_request *request)
+{
+    if (request->all_partitions)
+        return list_unstable(groups, group, NULL) > 0;
+    for (size_t i = 0; i < request->partition_count; i++)
+        if (is_unstable(groups, group, request->partitions[i].topic, request->partitions[i].partition))
+            return true;
+    return false;
+}
+
+/** A deposed coordinator lacks the latest commits, and an exactly-once consumer would process their input again. So in
+ * a cluster that uses transactions, a stable offset waits for a new record, which only the leader can commit. */
+static bool must_confirm_leadership(const struct stele_groups *groups, const struct stele_offset_fetch_request *request)
+{
+    const struct stele_group_topics *topics = &groups->step->topics;
+    return request->require_stable && topics->find(topics->arg, STELE_TXN_TOPIC_NAME) != NULL &&
+           (!groups->step->is_read_only || groups->producers != NULL) && STELE_GUARD(229);
+}
+
+/** Emits a tombstone for a key that no group has. Returns the offset to wait for. */
+static int64_t confirm_leadership(struct stele_groups *groups, struct stele_error *error)
+{
+    const struct stele_group_record record = {
+        .type = STELE_GROUP_RECORD_OFFSET, .group_id = "", .topic = "", .is_tombstone = true};
+    uint8_t key[16];
+    struct stele_writer writer = stele_writer_of(key, sizeof key);
+    if (groups->step->is_read_only) {
+        stele_error_set(error, STELE_COORDINATOR_NOT_AVAILABLE,
+                        "the coordinator cannot write to " STELE_OFFSETS_TOPIC_NAME
+                        ", so it cannot confirm that its offsets are the latest; retry, and if this lasts, run: "
+                        "stele doctor");
+        return 0;
+    }
+    groups->failure = groups->sink.emit(groups->sink.arg, key, stele_group_record_write(&record, &writer), NULL, 0);
+    return ++groups->end_offset;
+}
+
 enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct stele_group_step *step,
                                           const struct stele_offset_fetch_request *request,
                                           struct stele_offset_fetch_response *out_response)
@@ -249,7 +320,8 @@ enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct st
     if (!stele_coord_begin(groups, step))
         return stele_coord_end(groups, 0);
     struct stele_error error = {0};
-    const struct coord_group *group = stele_coord_group_find(groups, request->group_id);
+    struct coord_group *group = stele_coord_group_find(groups, request->group_id);
+    int64_t wait_offset = 0;
     bool has_member = request->member_epoch >= 0 || coord_text(request->member_id)[0] != 0;
     if (step->is_kafka && (group == NULL || group->type->protocol_type(group) != NULL))
         has_member = false; /* Kafka checks only the members of KIP-848 groups */
@@ -257,13 +329,19 @@ enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct st
         check_fetch_size(groups, group, request, &error) == STELE_OK &&
         (!has_member || stele_coord_check_member(group, request->group_id, request->member_id, NULL,
                                                  request->member_epoch, &error) == STELE_OK)) {
-        if (!request->all_partitions)
-            fetch_named(groups, group, request, out_response);
-        else if (group != NULL)
-            out_response->offsets = list_offsets(groups, group, NULL, &out_response->offset_count);
+        if (request->require_stable && step->waiter != NULL && group != NULL && has_unstable(groups, group, request)) {
+            stele_list_push(&group->fetch_waiters, &step->waiter->link);
+        } else {
+            wait_offset = must_confirm_leadership(groups, request) ? confirm_leadership(groups, &error) : 0;
+            if (error.err == STELE_OK && !request->all_partitions)
+                fetch_named(groups, group, request, out_response);
+            else if (error.err == STELE_OK && group != NULL)
+                out_response->offsets =
+                    list_offsets(groups, group, NULL, request->require_stable, &out_response->offset_count);
+        }
     }
     stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
-    return stele_coord_end(groups, stele_coord_group_end(groups, group));
+    return stele_coord_end(groups, stele_max_i64(wait_offset, stele_coord_group_end(groups, group)));
 }
 
 static int compare_members(const void *a, const void *b)
@@ -281,7 +359,7 @@ static void describe_group(struct stele_groups *groups, const struct coord_group
     group->type->describe(groups, group, members, response);
     stele_sort(members, response->member_count, sizeof *members, compare_members);
     response->members = members;
-    response->offsets = list_offsets(groups, group, response, &response->offset_count);
+    response->offsets = list_offsets(groups, group, response, false, &response->offset_count);
 
     struct stele_group_rebalance *history = response_array(groups, group->history_count, sizeof *history);
     for (struct stele_list *link = group->history.next; history != NULL && link != &group->history; link = link->next) {

@@ -6,10 +6,9 @@
 
 enum {
     TEXT_BYTES = 80,
-    TABLE_BYTES = sizeof(UT_hash_table) + HASH_INITIAL_NUM_BUCKETS * sizeof(UT_hash_bucket),
     GROUP_BYTES = sizeof(struct coord_group) + TEXT_BYTES,
     HISTORY_BYTES = 3 * (sizeof(struct coord_rebalance) + TEXT_BYTES + TEXT_BYTES),
-    IN_USE_BYTES = 3 * TABLE_BYTES,
+    IN_USE_BYTES = 3 * COORD_TABLE_BYTES,
     MEMBER_BYTES = sizeof(struct coord_member) + sizeof(struct coord_connection) + (size_t)3 * TEXT_BYTES,
     /* In a target, an assignment and a report. */
     PARTITION_BYTES = sizeof(struct coord_slot) + 3 * sizeof(struct stele_set_item),

@@ -1,7 +1,7 @@
 /* The machine, its table of groups, and its periodic work. */
 #include "base/utf8.h"
 #include "coordinator/admission.h"
-#include "coordinator/state.h"
+#include "coordinator/pending.h"
 
 enum { TICK_WORK_MAX = 256 << 10, GROUP_VISIT_WORK = 16 };
 
@@ -52,6 +52,7 @@ struct stele_groups *stele_groups_new(struct stele_mem *mem, const struct stele_
     stele_arena_init(&groups->scratch, mem, STELE_MEM_COORDINATOR, 0);
     stele_arena_init(&groups->lost, mem, STELE_MEM_COORDINATOR, 0);
     stele_list_init(&groups->topics_by_age);
+    stele_list_init(&groups->idle_producers);
     stele_list_init(&groups->due);
     stele_list_init(&groups->sweeps);
     return groups;
@@ -63,6 +64,7 @@ void stele_groups_free(struct stele_groups *groups)
         return;
     while (groups->groups != NULL)
         stele_coord_group_free(groups, groups->groups);
+    stele_coord_producers_free(groups);
     stele_timing_wheel_free(groups->wheel);
     stele_arena_deinit(&groups->scratch);
     stele_mem_free(groups->mem, groups);
@@ -70,7 +72,8 @@ void stele_groups_free(struct stele_groups *groups)
 
 struct stele_groups_counts stele_groups_count(const struct stele_groups *groups)
 {
-    return (struct stele_groups_counts){HASH_COUNT(groups->groups), groups->member_count, groups->offset_count};
+    return (struct stele_groups_counts){HASH_COUNT(groups->groups), groups->member_count, groups->offset_count,
+                                        HASH_COUNT(groups->producers)};
 }
 
 struct coord_group *stele_coord_group_find(const struct stele_groups *groups, const char *id)
@@ -129,6 +132,7 @@ struct coord_group *stele_coord_group_add(struct stele_groups *groups, const cha
     group->end_offset = group->membership_end_offset = groups->removal_end_offset;
     stele_coord_timer_init(groups, group, &group->assignment_timer, on_assignment_due);
     stele_coord_accounts_open(groups, group);
+    stele_list_init(&group->fetch_waiters);
     stele_list_init(&group->history);
     stele_list_init(&group->sweep_link);
     return group;
@@ -138,8 +142,12 @@ void stele_coord_group_free(struct stele_groups *groups, struct coord_group *gro
 {
     for (size_t i = 0; i < COORD_GROUP_TYPES; i++)
         stele_coord_group_type(i)->clear(groups, group);
+    while (!stele_list_is_empty(&group->fetch_waiters))
+        stele_list_remove(group->fetch_waiters.next);
+    while (group->unstable != NULL)
+        stele_coord_unstable_free(groups, group->unstable);
     while (group->offsets != NULL)
-        stele_coord_offset_free(groups, group, group->offsets);
+        stele_coord_offsets_free(groups, group, group->offsets->topic, (int32_t)group->offsets->key.partition);
     stele_coord_history_trim(groups, group, 0);
     stele_coord_timer_set(&group->assignment_timer, INT64_MAX);
     stele_coord_accounts_close(groups, group);
@@ -150,10 +158,18 @@ void stele_coord_group_free(struct stele_groups *groups, struct coord_group *gro
     stele_mem_free(groups->mem, group);
 }
 
+void stele_coord_group_free_if_unstored(struct stele_groups *groups, struct coord_group *group)
+{
+    if (group->records == 0 && group->members == NULL && !coord_has_offsets(group))
+        stele_coord_group_free(groups, group);
+}
+
 void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group)
 {
     while (group->offsets != NULL)
-        stele_coord_offset_delete(groups, group, group->offsets);
+        stele_coord_offsets_delete(groups, group, group->offsets->topic, (int32_t)group->offsets->key.partition);
+    while (group->unstable != NULL)
+        stele_coord_offsets_delete(groups, group, group->unstable->topic, (int32_t)group->unstable->key.partition);
     group->type->erase(groups, group);
     groups->removal_end_offset = groups->end_offset;
     stele_coord_group_free(groups, group);
@@ -192,22 +208,27 @@ enum stele_err stele_groups_delete(struct stele_groups *groups, struct stele_gro
     return stele_coord_end(groups, stele_coord_group_end(groups, group));
 }
 
+void stele_coord_schedule_group_sweep(struct stele_groups *groups, struct coord_group *group, bool with_offsets)
+{
+    group->needs_offset_sweep |= with_offsets;
+    if ((with_offsets || group->members != NULL) && stele_list_is_empty(&group->sweep_link))
+        stele_list_push(&groups->sweeps, &group->sweep_link);
+}
+
 void stele_coord_schedule_sweep(struct stele_groups *groups, bool with_offsets)
 {
-    for (struct coord_group *group = groups->groups; group != NULL; group = group->hh.next) {
-        group->needs_offset_sweep |= with_offsets;
-        if ((with_offsets || group->members != NULL) && stele_list_is_empty(&group->sweep_link))
-            stele_list_push(&groups->sweeps, &group->sweep_link);
-    }
+    for (struct coord_group *group = groups->groups; group != NULL; group = group->hh.next)
+        stele_coord_schedule_group_sweep(groups, group, with_offsets);
 }
 
 int64_t stele_groups_deadline(const struct stele_groups *groups)
 {
+    const int64_t producers_ms = stele_coord_producers_deadline(groups);
     if (!groups->is_loaded || groups->groups == NULL)
-        return INT64_MAX;
+        return producers_ms;
     if (!stele_list_is_empty(&groups->due) || !stele_list_is_empty(&groups->sweeps))
         return groups->now_ms;
-    return stele_min_i64(groups->next_expiry_ms,
+    return stele_min_i64(stele_min_i64(groups->next_expiry_ms, producers_ms),
                          groups->wheel != NULL ? stele_timing_wheel_next(groups->wheel) : INT64_MAX);
 }
 
@@ -226,6 +247,7 @@ enum stele_err stele_groups_tick(struct stele_groups *groups, struct stele_group
 {
     if (!stele_coord_begin(groups, step))
         return stele_coord_end(groups, 0);
+    stele_coord_producers_expire(groups);
     if (step->now_ms >= groups->next_expiry_ms) {
         groups->next_expiry_ms = step->now_ms + groups->config.retention_check_ms;
         stele_coord_schedule_sweep(groups, true);

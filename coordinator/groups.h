@@ -4,7 +4,8 @@
  *
  * Invariants
  *  1. A step changes the state at once and emits the records that describe the change. The owner appends the records
- *     of one step in one batch, and all records in order. They get consecutive offsets.
+ *     of one step in one batch, and all records in order. They get consecutive offsets. A marker is a batch of its own,
+ *     and the log is valid whether or not the rest of its step follows.
  *  2. The owner sends a step's response only when the high watermark has reached the step's `wait_offset`.
  *  3. Nothing is rolled back. If an append fails or a step returns an error, the owner frees the machine and loads a
  *     new one from the log.
@@ -17,6 +18,7 @@
 #include "coordinator/ledger.h"
 #include "coordinator/pacer.h"
 #include "proto/api.h"
+#include "proto/txn_marker.h"
 
 struct stele_groups;
 
@@ -31,8 +33,32 @@ enum {
 /** How long a group keeps the memory of members that have left. */
 enum { STELE_GROUP_RESERVATION_MS = 60000 };
 
+enum {
+    STELE_GROUP_PENDING_MAX = 1000, /* open transactions with an offset of one group for one partition */
+    /* Producers without an open transaction whose tickets a machine remembers, and for how long. */
+    STELE_GROUP_IDLE_PRODUCERS_MAX = 256,
+    STELE_GROUP_PRODUCER_IDLE_MS = 30000,
+};
+
+/** What a log's producer state has about one producer. */
+struct stele_group_producer {
+    int16_t epoch;
+    int32_t coordinator_epoch; /* of its last marker */
+    int64_t txn_first_offset;  /* -1: it has no open transaction */
+};
+#define STELE_GROUP_NO_PRODUCER ((struct stele_group_producer){-1, -1, -1})
+
+/** A transaction coordinator's word that the producer's open transaction includes this partition. */
+struct stele_group_admission {
+    int64_t producer_id;
+    int16_t producer_epoch;
+    struct stele_txn_ticket ticket;
+    int64_t requested_ms; /* monotonic; before the coordinator was asked */
+};
+
 /** Shared by the machines of a node. All zeros at first. */
 struct stele_group_ledgers {
+    _Atomic int64_t pending_bytes; /* about what the offsets of open transactions take */
     struct stele_ledger groups, offsets;
 };
 
@@ -70,8 +96,16 @@ struct stele_group_waiter {
 struct stele_groups_sink {
     /** A record to append. `value` is NULL for a tombstone. The bytes are borrowed. An error fails the step. */
     enum stele_err (*emit)(void *arg, const uint8_t *key, size_t key_bytes, const uint8_t *value, size_t value_bytes);
+    /** The same for a transactional batch of that producer. */
+    enum stele_err (*emit_pending)(void *arg, int64_t producer_id, int16_t producer_epoch, const uint8_t *key,
+                                   size_t key_bytes, const uint8_t *value, size_t value_bytes);
+    /** The same for a marker, which takes one offset. */
+    enum stele_err (*emit_marker)(void *arg, int64_t producer_id, int16_t producer_epoch, int32_t coordinator_epoch,
+                                  bool is_commit);
+    /** A transaction was aborted without a marker from its coordinator. For logs and metrics; may be NULL. */
+    void (*hanging_aborted)(void *arg, int64_t producer_id, int64_t first_offset, const char *why);
     /** The response is ready. After a heartbeat, the member has something new or is gone, and should send the next one
-     * now. `link` is unlinked. The waiter may be that of the current step. */
+     * now. A fetch of offsets should run again. `link` is unlinked. The waiter may be that of the current step. */
     void (*wake)(void *arg, struct stele_group_waiter *waiter);
     /** The arena of the step, or of a waiter that is about to be woken, is full. The step goes on, but that response
      * is invalid and must not be read or sent. NULL: the step fails instead. */
@@ -99,11 +133,12 @@ struct stele_group_topics {
 
 /** What every step is given, and what it returns besides a response. */
 struct stele_group_step {
-    int64_t now_ms;       /* monotonic */
-    int64_t wall_ms;      /* Unix time */
-    bool is_wall_trusted; /* false: no offset expires */
-    bool has_old_nodes;   /* below feature level 6: release 0.4 may load the records, so they must suit it */
-    bool is_read_only;    /* records cannot be committed now, so work that can wait is put off */
+    int64_t now_ms;           /* monotonic */
+    int64_t wall_ms;          /* Unix time */
+    bool is_wall_trusted;     /* false: no offset expires */
+    bool has_old_nodes;       /* below feature level 6: release 0.4 may load the records, so they must suit it */
+    bool is_read_only;        /* records cannot be committed now, so work that can wait is put off */
+    int64_t committed_offset; /* the records below it are committed */
     struct stele_group_topics topics;
     struct stele_arena *arena; /* everything that the response points to is copied here */
     bool is_kafka;             /* the request came in Kafka's protocol, so Kafka's rules apply where they differ */
@@ -141,6 +176,13 @@ void stele_groups_free(struct stele_groups *groups);
 STELE_MUST_CHECK enum stele_err stele_groups_replay(struct stele_groups *groups, int64_t timestamp_ms,
                                                     const uint8_t *key, size_t key_bytes, const uint8_t *value,
                                                     size_t value_bytes);
+/** The same for the record at `offset` in a transactional batch of that producer. */
+STELE_MUST_CHECK enum stele_err stele_groups_replay_pending(struct stele_groups *groups, int64_t producer_id,
+                                                            int16_t producer_epoch, int64_t offset, const uint8_t *key,
+                                                            size_t key_bytes, const uint8_t *value, size_t value_bytes);
+/** The same for a marker. Errors: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_groups_replay_marker(struct stele_groups *groups, int64_t producer_id,
+                                                           bool is_commit);
 
 /* Steps. A refused request is reported in its response and changes nothing. The return value is the machine's own
  * failure: NO_MEMORY, or an error of `emit`. */
@@ -154,6 +196,23 @@ STELE_MUST_CHECK enum stele_err stele_groups_heartbeat(struct stele_groups *grou
 STELE_MUST_CHECK enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_group_step *step,
                                                     const struct stele_offset_commit_request *request,
                                                     struct stele_offset_commit_response *out_response);
+/** Commits offsets in a transaction (coordinator/pending.h). `stored` is what the log has about the producer now. An
+ * open transaction of a lower epoch is aborted first, even if the commit is then refused. More errors of the response:
+ * INVALID_PRODUCER_EPOCH; COORDINATOR_LOAD_IN_PROGRESS (the admission may be outdated, or the pending offsets of other
+ * producers leave no room; the commit may have been made in part). */
+STELE_MUST_CHECK enum stele_err stele_groups_commit_pending(struct stele_groups *groups, struct stele_group_step *step,
+                                                            const struct stele_group_admission *admission,
+                                                            struct stele_group_producer stored,
+                                                            const struct stele_offset_commit_request *request,
+                                                            struct stele_offset_commit_response *out_response);
+/** The ticket of the producer's last marker. All zeros: there was none, or it is forgotten. */
+struct stele_txn_ticket stele_groups_last_marker(const struct stele_groups *groups, int64_t producer_id);
+/** Ends a transaction. A repeated or late marker emits nothing and succeeds. `arena` is not used.
+ * `out_err`: TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE (forced). */
+STELE_MUST_CHECK enum stele_err stele_groups_mark(struct stele_groups *groups, struct stele_group_step *step,
+                                                  const struct stele_txn_marker *marker,
+                                                  struct stele_group_producer stored, enum stele_err *out_err);
+/** If the response would have an unstable offset and the step has a `waiter`, it links that and lists no offsets. */
 STELE_MUST_CHECK enum stele_err stele_groups_fetch_offsets(struct stele_groups *groups, struct stele_group_step *step,
                                                            const struct stele_offset_fetch_request *request,
                                                            struct stele_offset_fetch_response *out_response);
@@ -187,6 +246,7 @@ STELE_MUST_CHECK enum stele_err stele_groups_tick(struct stele_groups *groups, s
 
 struct stele_groups_counts {
     int64_t groups, members, offsets;
+    int64_t producers; /* with an open transaction, or idle */
 };
 /** Takes constant time. */
 struct stele_groups_counts stele_groups_count(const struct stele_groups *groups);

@@ -40,6 +40,12 @@ int64_t stele_ledger_attributed_bytes(const struct stele_ledger *ledger)
     return ledger->total_bytes - ledger->client_bytes[0];
 }
 
+bool stele_ledger_is_over_share(const struct stele_ledger *ledger, int64_t limit_bytes, struct stele_payer payer)
+{
+    const int64_t share = limit_bytes / SHARES;
+    return ledger->client_bytes[payer.client] > share || ledger->host_bytes[payer.host] > share;
+}
+
 int64_t stele_ledger_headroom(const struct stele_ledger *ledger, int64_t limit_bytes,
                               const struct stele_account *account, struct stele_account next, bool group_exists)
 {

@@ -27,6 +27,7 @@ struct stele_account {
 /** The accounts of one budget. All zeros is an empty one. */
 struct stele_ledger {
     _Atomic int64_t total_bytes;
+    _Atomic int64_t open_bytes; /* of transactional ids only: the part that their open transactions take */
     _Atomic int64_t client_bytes[STELE_LEDGER_BUCKETS + 1], host_bytes[STELE_LEDGER_BUCKETS + 1];
 };
 
@@ -38,6 +39,9 @@ void stele_ledger_set(struct stele_ledger *ledger, struct stele_account *account
 
 /** The sum of the accounts whose payer is known. */
 int64_t stele_ledger_attributed_bytes(const struct stele_ledger *ledger);
+
+/** Whether the client, or its principal and host, hold more than little. */
+bool stele_ledger_is_over_share(const struct stele_ledger *ledger, int64_t limit_bytes, struct stele_payer payer);
 
 /** The part of a budget of `limit_bytes` that must stay free if `account` is to become `next`. */
 int64_t stele_ledger_headroom(const struct stele_ledger *ledger, int64_t limit_bytes,

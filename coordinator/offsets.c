@@ -1,16 +1,12 @@
 /* Committed offsets: storing, committing, deleting and expiring them. */
 #include "base/guard.h"
 #include "coordinator/admission.h"
-#include "coordinator/state.h"
+#include "coordinator/pending.h"
 
 #include <inttypes.h>
 
 /** At least what a commit's record takes in a batch, besides its strings. */
 enum { RECORD_OVERHEAD_BYTES = 96, COMMIT_BYTES_MAX = 30 << 20 };
-
-/** Metadata up to this size, such as the timestamp of Kafka Streams, is accepted for an existing offset at any time. */
-enum { FREE_METADATA_BYTES = 32 };
-enum { TABLE_BYTES = sizeof(UT_hash_table) + HASH_INITIAL_NUM_BUCKETS * sizeof(UT_hash_bucket) };
 
 #undef uthash_malloc
 #define uthash_malloc(bytes) stele_mem_raw(groups->mem, STELE_MEM_OFFSETS, (bytes))
@@ -18,7 +14,7 @@ enum { TABLE_BYTES = sizeof(UT_hash_table) + HASH_INITIAL_NUM_BUCKETS * sizeof(U
 /** What an offset is charged besides its metadata. `other_count`: the other offsets of its group. */
 static int64_t entry_bytes(size_t other_count)
 {
-    return (int64_t)sizeof(struct coord_offset) + (other_count == 0 ? TABLE_BYTES : 0);
+    return (int64_t)sizeof(struct coord_offset) + (other_count == 0 ? COORD_TABLE_BYTES : 0);
 }
 
 static int64_t metadata_bytes(const char *metadata)
@@ -59,6 +55,7 @@ static struct coord_offset *add_offset(struct stele_groups *groups, struct coord
         HASH_ADD(hh, group->offsets, key, sizeof offset->key, offset);
         if (offset->hh.tbl != NULL) {
             groups->offset_count++;
+            group->only_pending_count -= stele_coord_unstable_find(group, topic, partition) != NULL;
             stele_coord_charge_offsets(groups, group, entry_bytes(HASH_COUNT(group->offsets) - 1));
             return offset;
         }
@@ -95,8 +92,13 @@ void stele_coord_offset_put(struct stele_groups *groups, struct coord_group *gro
     offset->value.metadata = coord_text(offset->metadata);
 }
 
-void stele_coord_offset_free(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset)
+void stele_coord_offsets_free(struct stele_groups *groups, struct coord_group *group, const struct coord_topic *topic,
+                              int32_t partition)
 {
+    struct coord_offset *offset = find_offset(group, topic, partition);
+    stele_coord_unstable_free(groups, stele_coord_unstable_find(group, topic, partition));
+    if (offset == NULL)
+        return;
     HASH_DELETE(hh, group->offsets, offset);
     groups->offset_count--;
     stele_coord_charge_offsets(groups, group,
@@ -106,23 +108,27 @@ void stele_coord_offset_free(struct stele_groups *groups, struct coord_group *gr
     stele_mem_free(groups->mem, offset);
 }
 
-void stele_coord_offset_delete(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset)
+void stele_coord_offsets_delete(struct stele_groups *groups, struct coord_group *group, const struct coord_topic *topic,
+                                int32_t partition)
 {
-    stele_coord_emit(groups, group,
-                     &(struct stele_group_record){.type = STELE_GROUP_RECORD_OFFSET,
-                                                  .topic = offset->topic->name,
-                                                  .partition = (int32_t)offset->key.partition,
-                                                  .is_tombstone = true});
-    stele_coord_offset_free(groups, group, offset);
+    stele_coord_emit(
+        groups, group,
+        &(struct stele_group_record){
+            .type = STELE_GROUP_RECORD_OFFSET, .topic = topic->name, .partition = partition, .is_tombstone = true});
+    stele_coord_offsets_free(groups, group, topic, partition);
+}
+
+bool stele_coord_value_is_orphan(const struct stele_groups *groups, const struct coord_topic *topic,
+                                 const struct stele_offset_value *value)
+{
+    if (groups->topics_version < value->topics_version && STELE_GUARD(59))
+        return false; /* this node may not have learned of the topic yet */
+    return !topic->exists || (!stele_uuid_is_zero(&value->topic_id) && !stele_uuid_equal(&value->topic_id, &topic->id));
 }
 
 bool stele_coord_offset_is_orphan(const struct stele_groups *groups, const struct coord_offset *offset)
 {
-    const struct stele_offset_value *value = &offset->value;
-    if (groups->topics_version < value->topics_version && STELE_GUARD(59))
-        return false; /* this node may not have learned of the topic yet */
-    return !offset->topic->exists ||
-           (!stele_uuid_is_zero(&value->topic_id) && !stele_uuid_equal(&value->topic_id, &offset->topic->id));
+    return stele_coord_value_is_orphan(groups, offset->topic, &offset->value);
 }
 
 struct stele_group_offset stele_coord_offset_entry(const struct coord_offset *offset)
@@ -241,6 +247,34 @@ static enum stele_err admit_commit(struct stele_groups *groups, const struct coo
                            group->id, stele_coord_member_count(group));
 }
 
+/** A producer that names no member is not checked, as before KIP-447. One that does cannot take part in a rebalance or
+ * send a heartbeat, so it gets only errors after which clients abort. */
+static enum stele_err admit_txn_commit(struct stele_groups *groups, const struct coord_group *group,
+                                       const struct stele_offset_commit_request *request, struct stele_error *error)
+{
+    if (stele_group_id_check(request->group_id, error) != STELE_OK ||
+        check_commit_size(groups, request, error) != STELE_OK)
+        return error->err;
+    if (group == NULL && request->member_epoch >= 0)
+        return stele_error_set(error, STELE_ILLEGAL_GENERATION,
+                               "group %s does not exist; abort the transaction and rejoin the group",
+                               request->group_id);
+    if (group == NULL)
+        return stele_coord_check_room(groups, request->group_id, error);
+    const bool is_anonymous = coord_text(request->member_id)[0] == 0 && request->instance_id == NULL;
+    if ((request->member_epoch < 0 && (is_anonymous || stele_coord_member_count(group) == 0)) || !STELE_GUARD(243))
+        return STELE_OK;
+    const enum stele_err err = group->type->admit_commit(groups, group, request, error);
+    if (err == STELE_REBALANCE_IN_PROGRESS) /* it has passed the other checks */
+        return error->err = STELE_OK;
+    if (err == STELE_STALE_MEMBER_EPOCH)
+        return stele_error_set(
+            error, STELE_ILLEGAL_GENERATION,
+            "member %s of group %s has not owned every partition of the commit since epoch %d; abort the transaction",
+            request->member_id, group->id, request->member_epoch);
+    return err;
+}
+
 /** Returns NULL and sets `error` if there is no such partition. */
 static const struct stele_metadata_topic *require_partition(const struct stele_groups *groups, const char *name,
                                                             int32_t partition, struct stele_error *error)
@@ -260,26 +294,48 @@ static const struct stele_metadata_topic *require_partition(const struct stele_g
 
 /** `group` is NULL if the offset would be its first. */
 static enum stele_err check_room(struct stele_groups *groups, struct coord_group *group, bool is_new_group,
+                                 const struct stele_group_admission *admission,
                                  const struct stele_commit_partition *commit, struct stele_error *error)
 {
     const struct coord_offset *old = stele_coord_offset_find(groups, group, commit->topic, commit->partition);
     size_t count = group != NULL ? HASH_COUNT(group->offsets) : 0;
     int64_t bytes = metadata_bytes(commit->metadata);
-    if (old == NULL && count >= STELE_GROUP_OFFSETS_MAX)
+    if (old == NULL && group != NULL && count + group->only_pending_count >= STELE_GROUP_OFFSETS_MAX &&
+        stele_coord_unstable_find(group, stele_coord_topic_find(groups, commit->topic), commit->partition) == NULL)
         return stele_error_set(error, STELE_INVALID_COMMIT_OFFSET_SIZE,
                                "group %s has reached the limit of %d committed offsets; delete unused offsets or use "
                                "several groups",
                                group->id, STELE_GROUP_OFFSETS_MAX);
-    if (old != NULL && bytes <= FREE_METADATA_BYTES)
+    if (admission != NULL)
+        return stele_coord_admit_pending(groups, group, is_new_group, admission->producer_id, commit, error);
+    if (old != NULL && bytes <= COORD_FREE_METADATA_BYTES)
         return STELE_OK;
     return stele_coord_admit_offset(groups, group, is_new_group,
                                     bytes + (old != NULL ? -metadata_bytes(old->metadata) : entry_bytes(count)), error);
 }
 
+static void store(struct stele_groups *groups, struct coord_group *group, const struct stele_group_admission *admission,
+                  struct stele_group_record *record)
+{
+    if (admission == NULL) {
+        if (group->unstable != NULL)
+            stele_coord_supersede(
+                stele_coord_unstable_find(group, stele_coord_topic_find(groups, record->topic), record->partition));
+        stele_coord_offset_put(groups, group, record->topic, record->partition, &record->offset);
+    } else {
+        struct coord_producer *producer = stele_coord_producer_write(
+            groups, admission->producer_id, admission->producer_epoch, admission->ticket, groups->end_offset);
+        record->ticket = admission->ticket;
+        if (producer != NULL)
+            stele_coord_pending_put(groups, group, producer, record);
+    }
+    stele_coord_emit_in(groups, group, record, admission);
+}
+
 /** Creates the group with its first offset. */
 static enum stele_err commit_partition(struct stele_groups *groups, struct coord_group **inout_group, bool is_new_group,
-                                       const char *group_id, const struct stele_commit_partition *commit,
-                                       struct stele_error *error)
+                                       const char *group_id, const struct stele_group_admission *admission,
+                                       const struct stele_commit_partition *commit, struct stele_error *error)
 {
     const char *name = coord_text(commit->topic), *metadata = coord_text(commit->metadata);
     const struct stele_metadata_topic *topic = require_partition(groups, name, commit->partition, error);
@@ -299,11 +355,10 @@ static enum stele_err commit_partition(struct stele_groups *groups, struct coord
                                "the metadata for %s-%d has %zu bytes and the limit is %d; shorten it or raise "
                                "offset.metadata.max.bytes",
                                name, commit->partition, bytes, bytes_max);
-    if (check_room(groups, *inout_group, is_new_group, commit, error) != STELE_OK)
+    if (check_room(groups, *inout_group, is_new_group, admission, commit, error) != STELE_OK)
         return error->err;
     if (*inout_group == NULL && (*inout_group = stele_coord_group_add(groups, group_id)) == NULL)
         return STELE_OK;
-    struct coord_group *group = *inout_group;
     struct stele_group_record record = {.type = STELE_GROUP_RECORD_OFFSET,
                                         .topic = name,
                                         .partition = commit->partition,
@@ -314,8 +369,7 @@ static enum stele_err commit_partition(struct stele_groups *groups, struct coord
                                                    .topic_id = topic->topic_id,
                                                    .topics_version = groups->topics_version,
                                                    .is_time_untrusted = !groups->step->is_wall_trusted}};
-    stele_coord_offset_put(groups, group, name, commit->partition, &record.offset);
-    stele_coord_emit(groups, group, &record);
+    store(groups, *inout_group, admission, &record);
     return STELE_OK;
 }
 
@@ -328,6 +382,32 @@ static void set_result(struct stele_groups *groups, struct stele_group_partition
     error->err = STELE_OK;
 }
 
+int64_t stele_coord_commit(struct stele_groups *groups, const struct stele_offset_commit_request *request,
+                           const struct stele_group_admission *admission,
+                           struct stele_offset_commit_response *out_response)
+{
+    struct stele_error error = {0};
+    struct coord_group *group = stele_coord_group_find(groups, request->group_id);
+    const bool is_new_group = group == NULL;
+    groups->has_refused_offset = false;
+    if ((admission != NULL ? admit_txn_commit : admit_commit)(groups, group, request, &error) == STELE_OK) {
+        struct stele_group_partition_result *results =
+            stele_coord_arena_alloc(groups, groups->step->arena, request->partition_count, sizeof *results);
+        for (size_t i = 0; i < request->partition_count && !coord_has_failed(groups); i++) {
+            const struct stele_commit_partition *commit = &request->partitions[i];
+            commit_partition(groups, &group, is_new_group, request->group_id, admission, commit, &error);
+            if (error.err == STELE_COORDINATOR_LOAD_IN_PROGRESS) /* clients retry only a whole request */
+                break;
+            set_result(groups, &results[i], commit->topic, commit->partition, &error);
+        }
+        out_response->results = results;
+        out_response->result_count = error.err == STELE_OK ? request->partition_count : 0;
+    }
+    stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
+    coord_check(groups, group);
+    return STELE_GUARD(55) ? stele_coord_group_end(groups, group) : 0;
+}
+
 enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_group_step *step,
                                    const struct stele_offset_commit_request *request,
                                    struct stele_offset_commit_response *out_response)
@@ -335,24 +415,7 @@ enum stele_err stele_groups_commit(struct stele_groups *groups, struct stele_gro
     *out_response = (struct stele_offset_commit_response){.message = ""};
     if (!stele_coord_begin(groups, step))
         return stele_coord_end(groups, 0);
-    struct stele_error error = {0};
-    struct coord_group *group = stele_coord_group_find(groups, request->group_id);
-    const bool is_new_group = group == NULL;
-    groups->has_refused_offset = false;
-    if (admit_commit(groups, group, request, &error) == STELE_OK) {
-        struct stele_group_partition_result *results =
-            stele_coord_arena_alloc(groups, step->arena, request->partition_count, sizeof *results);
-        for (size_t i = 0; i < request->partition_count && !coord_has_failed(groups); i++) {
-            const struct stele_commit_partition *commit = &request->partitions[i];
-            commit_partition(groups, &group, is_new_group, request->group_id, commit, &error);
-            set_result(groups, &results[i], commit->topic, commit->partition, &error);
-        }
-        out_response->results = results;
-        out_response->result_count = request->partition_count;
-    }
-    stele_coord_respond(groups, &error, &out_response->err, &out_response->message);
-    coord_check(groups, group);
-    return stele_coord_end(groups, STELE_GUARD(55) ? stele_coord_group_end(groups, group) : 0);
+    return stele_coord_end(groups, stele_coord_commit(groups, request, NULL, out_response));
 }
 
 static void delete_partition(struct stele_groups *groups, struct coord_group *group,
@@ -360,12 +423,12 @@ static void delete_partition(struct stele_groups *groups, struct coord_group *gr
 {
     const char *name = coord_text(partition->topic);
     const struct coord_topic *topic = stele_coord_topic_find(groups, name);
-    struct coord_offset *offset = find_offset(group, topic, partition->partition);
     if (topic != NULL && topic->stamp == groups->stamp)
         stele_error_set(error, STELE_GROUP_SUBSCRIBED_TO_TOPIC,
                         "group %s is subscribed to topic %s; stop the consumers of that topic first", group->id, name);
-    else if (offset != NULL)
-        stele_coord_offset_delete(groups, group, offset);
+    else if (find_offset(group, topic, partition->partition) != NULL ||
+             stele_coord_unstable_find(group, topic, partition->partition) != NULL)
+        stele_coord_offsets_delete(groups, group, topic, partition->partition);
     else
         require_partition(groups, name, partition->partition, error);
 }
@@ -411,7 +474,7 @@ enum stele_err stele_groups_delete_offsets(struct stele_groups *groups, struct s
     struct coord_group *group = stele_coord_group_require(groups, request->group_id, &error);
     if (group != NULL && check_partition_count(request->partition_count, STELE_INVALID_REQUEST, &error) == STELE_OK) {
         delete_partitions(groups, group, request, out_response, &error);
-        if (group->offsets == NULL && group->records == 0) { /* no record of it is left */
+        if (!coord_has_offsets(group) && group->records == 0) { /* no record of it is left */
             stele_coord_group_delete(groups, group);
             group = NULL;
         }
@@ -445,10 +508,13 @@ void stele_coord_sweep_offsets(struct stele_groups *groups, struct coord_group *
         if (can_expire)
             correct_time(&value->commit_time_ms, &value->is_time_untrusted, step->wall_ms);
         bool has_expired = can_expire && stele_max_i64(group->idle_since_ms, value->commit_time_ms) <= cutoff_ms;
-        if (has_expired || stele_coord_offset_is_orphan(groups, offset))
-            stele_coord_offset_delete(groups, group, offset);
+        const int32_t partition = (int32_t)offset->key.partition;
+        /* A tombstone would also drop the pending offsets. */
+        if ((has_expired || stele_coord_offset_is_orphan(groups, offset)) &&
+            (stele_coord_unstable_find(group, offset->topic, partition) == NULL || !STELE_GUARD(244)))
+            stele_coord_offsets_delete(groups, group, offset->topic, partition);
     }
-    if (is_in_use || group->offsets != NULL)
+    if (is_in_use || coord_has_offsets(group))
         return;
     /* A group without offsets stays for one check interval, so that its history can be read. */
     int64_t grace_ms = stele_min_i64(groups->config.retention_ms, groups->config.retention_check_ms);

@@ -18,6 +18,8 @@ enum {
     TAG_SESSION_TIMEOUT,
     TAG_TIME_UNTRUSTED,
     TAG_UNASSIGNED,
+    TAG_TICKET_EPOCH,
+    TAG_TICKET_OFFSET,
 };
 
 /** A tagged field that a struct may have. It is of exactly one kind. Zero and NULL values are not written. */
@@ -177,10 +179,11 @@ static void write_set(struct stele_writer *writer, const struct stele_partition_
     }
 }
 
-#define OFFSET_TAGS(value, untrusted)                                                                                  \
+#define OFFSET_TAGS(value, untrusted, ticket_epoch, ticket_offset)                                                     \
     {                                                                                                                  \
         {TAG_TOPIC_ID, .uuid = &(value)->topic_id}, {TAG_TOPICS_VERSION, .integer = &(value)->topics_version},         \
-            {TAG_TIME_UNTRUSTED, .integer = (untrusted)},                                                              \
+            {TAG_TIME_UNTRUSTED, .integer = (untrusted)}, {TAG_TICKET_EPOCH, .integer = (ticket_epoch)},               \
+            {TAG_TICKET_OFFSET, .integer = (ticket_offset)},                                                           \
     }
 #define EPOCH_TAGS(value, members, untrusted)                                                                          \
     {                                                                                                                  \
@@ -252,10 +255,10 @@ static void write_classic(struct stele_writer *writer, int16_t version, const st
         write_classic_tags(writer, *value);
 }
 
-static void write_offset(struct stele_writer *writer, struct stele_offset_value value)
+static void write_offset(struct stele_writer *writer, struct stele_offset_value value, struct stele_txn_ticket ticket)
 {
-    int64_t untrusted = value.is_time_untrusted;
-    const struct tag tags[] = OFFSET_TAGS(&value, &untrusted);
+    int64_t untrusted = value.is_time_untrusted, ticket_epoch = ticket.coordinator_epoch;
+    const struct tag tags[] = OFFSET_TAGS(&value, &untrusted, &ticket_epoch, &ticket.offset);
     stele_write_i64(writer, value.offset);
     stele_write_i32(writer, value.leader_epoch);
     write_metadata(writer, value.metadata);
@@ -312,7 +315,7 @@ size_t stele_group_record_write(const struct stele_group_record *record, struct 
     stele_write_i16(writer, version);
     switch (record->type) {
     case STELE_GROUP_RECORD_OFFSET:
-        write_offset(writer, record->offset);
+        write_offset(writer, record->offset, record->ticket);
         break;
     case STELE_GROUP_RECORD_CLASSIC:
         write_classic(writer, version, &record->classic);
@@ -510,11 +513,12 @@ static const char *read_metadata(struct decoder *decoder, int16_t version)
     return text != NULL ? text : "";
 }
 
-static void read_offset(struct decoder *decoder, int16_t version, struct stele_offset_value *value)
+static void read_offset(struct decoder *decoder, int16_t version, struct stele_offset_value *value,
+                        struct stele_txn_ticket *ticket)
 {
     struct stele_reader *reader = &decoder->reader;
-    int64_t untrusted = 0;
-    const struct tag tags[] = OFFSET_TAGS(value, &untrusted);
+    int64_t untrusted = 0, ticket_epoch = 0;
+    const struct tag tags[] = OFFSET_TAGS(value, &untrusted, &ticket_epoch, &ticket->offset);
     value->offset = stele_read_i64(reader);
     value->leader_epoch = version >= 3 ? stele_read_i32(reader) : -1;
     value->metadata = read_metadata(decoder, version);
@@ -524,6 +528,7 @@ static void read_offset(struct decoder *decoder, int16_t version, struct stele_o
     if (version >= 4)
         read_tags(decoder, tags, STELE_ARRAY_LEN(tags));
     value->is_time_untrusted = untrusted != 0;
+    ticket->coordinator_epoch = (int32_t)ticket_epoch;
 }
 
 static const char *read_classic_string(struct decoder *decoder, int16_t version, bool is_nullable)
@@ -660,7 +665,7 @@ static void read_value(struct decoder *decoder, struct stele_group_record *recor
     require(decoder, version >= 0 && version <= latest_version(record->type));
     switch (record->type) {
     case STELE_GROUP_RECORD_OFFSET:
-        read_offset(decoder, version, &record->offset);
+        read_offset(decoder, version, &record->offset, &record->ticket);
         break;
     case STELE_GROUP_RECORD_CLASSIC:
         read_classic(decoder, version, &record->classic);

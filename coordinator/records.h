@@ -28,6 +28,7 @@
  *
  * type  tag
  *   1   10000  the metadata version in which the coordinator saw the topic id
+ *   1   10008  in a transaction: the coordinator epoch of its admission's ticket; 10009 the ticket's offset
  *   2   10001  Unix time at which the rebalance began; 10002 cause; 10003 detail
  *   2   10007  1: the leader has not sent the generation's assignment yet
  *   3   10001  Unix time; 10002 cause; 10003 detail; 10004 member count
@@ -40,6 +41,7 @@
 #include "base/cursor.h"
 #include "coordinator/partition_set.h"
 #include "proto/kafka/kafka_codec.h"
+#include "proto/txn_marker.h"
 
 enum stele_group_record_type {
     STELE_GROUP_RECORD_UNKNOWN = -1,
@@ -120,6 +122,7 @@ struct stele_group_record {
     const char *topic;     /* OFFSET */
     int32_t partition;     /* OFFSET */
     bool is_tombstone;
+    struct stele_txn_ticket ticket; /* OFFSET; zero: not recorded */
     union {
         struct stele_offset_value offset;
         struct stele_classic_value classic; /* also of a note */

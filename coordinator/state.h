@@ -145,6 +145,10 @@ struct coord_slot {
     struct coord_member *owner, *heir;
 };
 
+/** Metadata up to this size, such as the timestamp of Kafka Streams, is accepted for an existing offset at any time. */
+enum { COORD_FREE_METADATA_BYTES = 32 };
+enum { COORD_TABLE_BYTES = sizeof(UT_hash_table) + HASH_INITIAL_NUM_BUCKETS * sizeof(UT_hash_bucket) };
+
 struct coord_offset_key {
     uint64_t topic_serial;
     int64_t partition;
@@ -187,6 +191,9 @@ struct coord_group {
     size_t classic_count, classic_bytes; /* of the members that have choices */
     struct coord_slot *slots;
     struct coord_offset *offsets;
+    struct coord_unstable *unstable; /* coordinator/pending.h */
+    size_t only_pending_count;       /* unstable partitions without a committed offset */
+    struct stele_list fetch_waiters; /* for an unstable partition to become stable */
     size_t unsettled_count;
     uint64_t topics_hash, recorded_hash; /* the sum of the members', now and in the latest epoch record */
     uint64_t seen_seq;
@@ -230,6 +237,11 @@ struct stele_groups {
     int64_t member_count, offset_count;
     struct coord_connection *connections;
 
+    struct coord_producer *producers; /* coordinator/pending.h explains these */
+    struct stele_list idle_producers; /* the longest idle first */
+    size_t idle_producer_count;
+    int64_t forgotten_ms;
+
     struct coord_topic *topics, *topics_by_id;
     struct stele_list topics_by_age;
     struct coord_subscription *subscriptions;
@@ -272,6 +284,12 @@ static inline bool coord_set_number(int32_t *inout_number, int32_t number)
 static inline bool coord_has_failed(const struct stele_groups *groups)
 {
     return groups->failure != STELE_OK;
+}
+
+/** Committed or pending ones. */
+static inline bool coord_has_offsets(const struct coord_group *group)
+{
+    return group->offsets != NULL || group->unstable != NULL;
 }
 
 static inline size_t stele_coord_member_count(const struct coord_group *group)
@@ -319,6 +337,9 @@ void stele_coord_respond(struct stele_groups *groups, const struct stele_error *
                          const char **out_message);
 /** Sets the record's group id. */
 void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record);
+/** The same in the transaction of `admission`, unless that is NULL. */
+void stele_coord_emit_in(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
+                         const struct stele_group_admission *admission);
 /** False: the step has failed. */
 bool stele_coord_begin(struct stele_groups *groups, struct stele_group_step *step);
 enum stele_err stele_coord_end(struct stele_groups *groups, int64_t wait_offset);
@@ -367,12 +388,15 @@ struct coord_group *stele_coord_group_require(const struct stele_groups *groups,
                                               struct stele_error *error);
 /** Emits nothing. */
 void stele_coord_group_free(struct stele_groups *groups, struct coord_group *group);
+/** During a replay: frees the group if none of its records is in effect. */
+void stele_coord_group_free_if_unstored(struct stele_groups *groups, struct coord_group *group);
 /** Emits the tombstones of a group without members, and frees it. */
 void stele_coord_group_delete(struct stele_groups *groups, struct coord_group *group);
 /** What a response about the group has to wait for. `group` is NULL if there is no such group. */
 int64_t stele_coord_group_end(const struct stele_groups *groups, const struct coord_group *group);
 /** The same for a response that does not depend on offsets. */
 int64_t stele_coord_membership_end(const struct stele_groups *groups, const struct coord_group *group);
+void stele_coord_schedule_group_sweep(struct stele_groups *groups, struct coord_group *group, bool with_offsets);
 void stele_coord_schedule_sweep(struct stele_groups *groups, bool with_offsets);
 
 /* members.c */
@@ -467,10 +491,19 @@ struct coord_offset *stele_coord_offset_find(const struct stele_groups *groups, 
 /** Emits nothing. */
 void stele_coord_offset_put(struct stele_groups *groups, struct coord_group *group, const char *topic,
                             int32_t partition, const struct stele_offset_value *value);
-void stele_coord_offset_free(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset);
-/** Emits its tombstone and frees it. */
-void stele_coord_offset_delete(struct stele_groups *groups, struct coord_group *group, struct coord_offset *offset);
+/** Frees the committed and the pending offsets of a partition. Emits nothing. `topic` may be NULL. */
+void stele_coord_offsets_free(struct stele_groups *groups, struct coord_group *group, const struct coord_topic *topic,
+                              int32_t partition);
+/** Emits the partition's tombstone, and frees them. */
+void stele_coord_offsets_delete(struct stele_groups *groups, struct coord_group *group, const struct coord_topic *topic,
+                                int32_t partition);
+/** The body of a step that commits. `admission` is NULL outside a transaction. Returns the step's `wait_offset`. */
+int64_t stele_coord_commit(struct stele_groups *groups, const struct stele_offset_commit_request *request,
+                           const struct stele_group_admission *admission,
+                           struct stele_offset_commit_response *out_response);
 /** Whether its topic is known to have been deleted. */
+bool stele_coord_value_is_orphan(const struct stele_groups *groups, const struct coord_topic *topic,
+                                 const struct stele_offset_value *value);
 bool stele_coord_offset_is_orphan(const struct stele_groups *groups, const struct coord_offset *offset);
 /** Checks that a request comes from a member, with its current epoch. `group` and `instance_id` may be NULL. */
 enum stele_err stele_coord_check_member(const struct coord_group *group, const char *group_id, const char *member_id,

@@ -114,6 +114,13 @@ void stele_coord_respond(struct stele_groups *groups, const struct stele_error *
 
 void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record)
 {
+    stele_coord_emit_in(groups, group, record, NULL);
+}
+
+void stele_coord_emit_in(struct stele_groups *groups, struct coord_group *group, struct stele_group_record *record,
+                         const struct stele_group_admission *admission)
+{
+    const struct stele_groups_sink *sink = &groups->sink;
     uint8_t small[1024], *large = NULL;
     size_t capacity = sizeof small;
     record->group_id = group->id;
@@ -123,8 +130,12 @@ void stele_coord_emit(struct stele_groups *groups, struct coord_group *group, st
         size_t key_bytes = stele_group_record_write(record, &writer);
         if (!writer.failed) {
             size_t total = stele_writer_pos(&writer);
-            groups->failure = groups->sink.emit(groups->sink.arg, bytes, key_bytes,
-                                                record->is_tombstone ? NULL : bytes + key_bytes, total - key_bytes);
+            const uint8_t *value = record->is_tombstone ? NULL : bytes + key_bytes;
+            if (admission == NULL)
+                groups->failure = sink->emit(sink->arg, bytes, key_bytes, value, total - key_bytes);
+            else
+                groups->failure = sink->emit_pending(sink->arg, admission->producer_id, admission->producer_epoch,
+                                                     bytes, key_bytes, value, total - key_bytes);
             groups->step_work += total;
             break;
         }

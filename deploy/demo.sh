@@ -3,7 +3,7 @@
 # as keyed records, with acks=all and an idempotent producer, while the leader is killed twice and then all three at once, with SIGKILL. It comes out
 # again byte for byte, and so it lies in every replica.
 # Then a group of three consumers reads the list while consumers and the coordinator's node are killed, and a compacted topic reduces it, after updates
-# and deletions, to the latest value of each key.
+# and deletions, to the latest value of each key. Last, a copier with transactions copies records exactly once while it and a node are killed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 bin=${1:-$PWD/build/bin}
@@ -228,7 +228,30 @@ for k in 1 2 3; do await "node $k to compact" is_compacted $k; done
 echo "   $(wc -l <"$work/changes") records became $live on all replicas in $(seconds "$from") s"
 "$bin/stele" consume latest --to end -Z -f '%k\t%s\n' | cmp - "$work/live" || die "the compacted topic is not the latest value of each key"
 
-echo "7. Each replica, as it lies on its disk"
+echo "7. An exactly-once copy of 2,000 records, with every fifth transaction aborted at random"
+for topic in orders copies; do "$bin/stele" topic create $topic >/dev/null; done
+start_copier() { "$bin/copy_once" "$STELE_BOOTSTRAP" orders copies copiers copier --records 50 --abort-percent 20 -X fetch.max.wait.ms=10 "$@" >/dev/null 2>>"$work/consume.log" & consumers[1]=$!; }
+copies() { "$bin/stele" consume copies --to end -f '%k\t%s\n' --isolation-level "$1"; }
+has_copies() { [ "$(copies "$1" | wc -l)" -gt "$2" ]; }
+is_copied() { copies read_committed | cmp -s "$work/orders" -; }
+head -n 2000 "$work/in" >"$work/orders"
+head -n 1000 "$work/orders" | "$bin/stele" produce orders -K $'\t'
+start_copier
+await "the first copies" has_copies read_uncommitted 0
+coordinator=$("$bin/stele" txn list --all -o json | grep -oE '"coordinator":\s*[0-9]+' | tr -dc 0-9)
+kill -KILL "${nodes[coordinator]}"; wait "${nodes[coordinator]}" 2>/dev/null || true; nodes[coordinator]=0
+tail -n 1000 "$work/orders" | "$bin/stele" produce orders -K $'\t'
+await "the copier to go on" has_copies read_committed 1000
+kill -KILL "${consumers[1]}"; wait "${consumers[1]}" 2>/dev/null || true
+start_copier --stop-at-end
+wait "${consumers[1]}" || die "the copier failed"
+consumers[1]=0
+await "the output to equal the input" is_copied
+echo "   SIGKILL for node $coordinator, the transaction coordinator, and then for the copier; a new copier finished the job"
+echo "   $(copies read_uncommitted | wc -l) records were written, and a read_committed consumer gets exactly the 2000, in order"
+start "$coordinator"
+
+echo "8. Each replica, as it lies on its disk"
 for k in 1 2 3; do kill -TERM "${nodes[k]}"; done
 for k in 1 2 3; do wait "${nodes[k]}" || die "node $k does not stop cleanly"; nodes[k]=0; done
 check_replica() { # K

@@ -14,6 +14,7 @@ stele_module(doctor
         check_segments.c
         check_throttles.c
         check_tls.c
+        check_transactions.c
         facts.c
         finding.c
         gather.c

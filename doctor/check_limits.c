@@ -105,6 +105,7 @@ static void check_budget(struct stele_survey *survey, const struct stele_doctor_
         [STELE_BUDGET_GROUPS] = {"new groups and members are refused", true},
         [STELE_BUDGET_OFFSETS] = {"new committed offsets are refused", true},
         [STELE_BUDGET_METADATA] = {"new topics, partitions, ACLs, users and quotas are refused", true},
+        [STELE_BUDGET_TRANSACTIONS] = {"new transactional ids are refused, or idle ones expire early", true},
     };
     const int64_t used = budget_metric(survey, node, "used_bytes", kind),
                   budget = budget_metric(survey, node, "bytes", kind);

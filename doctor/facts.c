@@ -31,6 +31,21 @@ const struct stele_listener_address *stele_doctor_advertised(const struct stele_
     return NULL;
 }
 
+const struct stele_doctor_transaction *stele_doctor_transaction_of(const struct stele_doctor_facts *facts,
+                                                                   int64_t producer_id)
+{
+    for (size_t i = 0; i < facts->transaction_count; i++) {
+        if (facts->transactions[i].listed->producer_id == producer_id)
+            return &facts->transactions[i];
+    }
+    return NULL;
+}
+
+bool stele_doctor_is_blocked(const struct stele_replica_health *replica)
+{
+    return replica->blocker_count > 0 && replica->blocked_ms >= STELE_DOCTOR_BLOCKED_MS;
+}
+
 bool stele_doctor_serves(const struct stele_doctor_node *node, enum stele_api api)
 {
     for (size_t i = 0; i < node->hello->api_count; i++) {

@@ -6,6 +6,9 @@
 
 #include "proto/api.h"
 
+/** A transaction that has blocked a partition for less time is not examined. */
+enum { STELE_DOCTOR_BLOCKED_MS = 10000 };
+
 /** An address to which the doctor connected. */
 struct stele_doctor_endpoint {
     const char *address;
@@ -33,6 +36,15 @@ struct stele_doctor_node {
     const struct stele_node_status_response *status;
     const struct stele_replica_health_response *replicas; /* release 0.3 has none */
     const struct stele_list_groups_response *groups;
+    const struct stele_list_transactions_response *finishing; /* those that have waited for markers for a while */
+    const struct stele_list_transactions_response *blocking;  /* the ids of the producers that block a partition */
+    /* Of a node with blocked partitions, after all coordinators have responded. */
+    const struct stele_replica_health_response *replicas_again;
+};
+
+struct stele_doctor_transaction {
+    const struct stele_listed_transaction *listed;
+    const struct stele_describe_transaction_response *description;
 };
 
 struct stele_doctor_group {
@@ -43,11 +55,13 @@ struct stele_doctor_group {
 struct stele_doctor_facts {
     struct stele_doctor_endpoint *endpoints;
     struct stele_doctor_node *nodes;
-    struct stele_doctor_group *groups; /* those that have committed offsets */
-    size_t endpoint_count, node_count, group_count;
-    bool is_denied;         /* the user may not describe the cluster */
-    const char *cluster_id; /* of the first node that named one; NULL: none did */
-    const char *listener;   /* the name of the listener that the bootstrap addresses lead to; NULL: not known */
+    struct stele_doctor_group *groups;             /* those that have committed offsets */
+    struct stele_doctor_transaction *transactions; /* from the nodes' two lists; one for each producer id */
+    size_t endpoint_count, node_count, group_count, transaction_count;
+    bool has_unlisted_blockers; /* there were too many to look all up */
+    bool is_denied;             /* the user may not describe the cluster */
+    const char *cluster_id;     /* of the first node that named one; NULL: none did */
+    const char *listener;       /* the name of the listener that the bootstrap addresses lead to; NULL: not known */
     const struct stele_describe_quorum_response *quorum;   /* the leader's view; NULL: no leader was found */
     const struct stele_describe_cluster_response *cluster; /* the most recent of the nodes' views */
     const struct stele_describe_topic_response *topics;    /* from the same node */
@@ -61,6 +75,11 @@ const struct stele_doctor_endpoint *stele_doctor_endpoint_of(const struct stele_
 /** What `member` advertises on the facts' listener. NULL: it has no such listener, or the listener is not known. */
 const struct stele_listener_address *stele_doctor_advertised(const struct stele_doctor_facts *facts,
                                                              const struct stele_described_node *member);
+/** NULL: no coordinator listed that producer id. */
+const struct stele_doctor_transaction *stele_doctor_transaction_of(const struct stele_doctor_facts *facts,
+                                                                   int64_t producer_id);
+/** Whether the replica leads, and a transaction has blocked it for STELE_DOCTOR_BLOCKED_MS. */
+bool stele_doctor_is_blocked(const struct stele_replica_health *replica);
 bool stele_doctor_serves(const struct stele_doctor_node *node, enum stele_api api);
 
 #endif

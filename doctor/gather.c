@@ -9,11 +9,16 @@
 enum {
     LOOK_AGAIN_MS = 2000, /* the quorum's fetch timeout */
     RECENT_MS = 15 * 60 * 1000,
+    FINISHING_MS = 1000,
+    BLOCKERS_MAX = 1000, /* producer ids to look up */
+    TRANSACTIONS_MAX = 2 * BLOCKERS_MAX,
     GROUPS_IN_FLIGHT = 16,
     IN_FLIGHT_MAX = 32
 };
 
-enum phase { EXPLORING, WAITING, LOOKING_AGAIN, READING, DESCRIBING, ENDED };
+enum phase { EXPLORING, WAITING, LOOKING_AGAIN, READING, DESCRIBING, CONFIRMING, ENDED };
+
+enum txn_list { LIST_BLOCKING, LIST_FINISHING };
 
 /* The connection to one endpoint. It is not opened again after a failure. */
 struct probe {
@@ -31,7 +36,7 @@ struct query {
     struct stele_call call;
     struct stele_list link;
     struct probe *probe;
-    size_t group;
+    size_t index; /* into the facts' groups or transactions; for a list of transactions, an enum txn_list */
 };
 
 struct stele_doctor_gather {
@@ -67,13 +72,13 @@ static void *checked(struct stele_doctor_gather *gather, void *memory)
 
 /* Requests */
 
-static void send_for_group(struct probe *probe, struct stele_request request, size_t group)
+static void send_indexed(struct probe *probe, struct stele_request request, size_t index)
 {
     struct stele_doctor_gather *gather = gather_of(&probe->link);
     struct query *query = probe->is_failed ? NULL : checked(gather, stele_arena_alloc(&gather->arena, sizeof(*query)));
     if (query == NULL)
         return;
-    *query = (struct query){.call.done = query_done, .probe = probe, .group = group};
+    *query = (struct query){.call.done = query_done, .probe = probe, .index = index};
     stele_list_init(&query->call.link);
     if (stele_link_call(&probe->link, &query->call, &request, NULL) != STELE_OK) {
         gather->has_no_memory = true;
@@ -87,7 +92,7 @@ static void send_for_group(struct probe *probe, struct stele_request request, si
 
 static void send_request(struct probe *probe, struct stele_request request)
 {
-    send_for_group(probe, request, 0);
+    send_indexed(probe, request, 0);
 }
 
 static void request_quorum(struct probe *probe, bool is_local)
@@ -102,6 +107,12 @@ static void request_cluster(struct probe *probe)
                                                .body.describe_cluster.is_local = true});
 }
 
+static void request_replicas(struct probe *probe)
+{
+    send_request(probe, (struct stele_request){.header.api = STELE_API_REPLICA_HEALTH,
+                                               .body.replica_health.recent_ms = RECENT_MS});
+}
+
 /* Responses come in order, so those that need every data shard are last: one of the shards may hang. */
 static void request_details(struct probe *probe)
 {
@@ -112,8 +123,7 @@ static void request_details(struct probe *probe)
     send_request(probe,
                  (struct stele_request){.header.api = STELE_API_NODE_STATUS, .body.node_status.with_metrics = true});
     if (stele_doctor_serves(probe->node, STELE_API_REPLICA_HEALTH))
-        send_request(probe, (struct stele_request){.header.api = STELE_API_REPLICA_HEALTH,
-                                                   .body.replica_health.recent_ms = RECENT_MS});
+        request_replicas(probe);
 }
 
 static void request_next_group(struct probe *probe)
@@ -122,7 +132,7 @@ static void request_next_group(struct probe *probe)
     if (probe->next_group == probe->groups_end || now_ms(gather) >= gather->phase_end_ms)
         return;
     size_t at = probe->next_group++;
-    send_for_group(
+    send_indexed(
         probe,
         (struct stele_request){.header.api = STELE_API_DESCRIBE_GROUP,
                                .body.describe_group = {.group_id = gather->facts.groups[at].id, .with_lag = true}},
@@ -317,13 +327,17 @@ static void take(struct stele_doctor_gather *gather, const struct query *query, 
     else if (api == STELE_API_NODE_STATUS)
         probe->node->status = IF_OK(node_status);
     else if (api == STELE_API_REPLICA_HEALTH)
-        probe->node->replicas = IF_OK(replica_health);
+        *(gather->phase == CONFIRMING ? &probe->node->replicas_again : &probe->node->replicas) = IF_OK(replica_health);
+    else if (api == STELE_API_LIST_TRANSACTIONS)
+        *(query->index == LIST_BLOCKING ? &probe->node->blocking : &probe->node->finishing) = IF_OK(list_transactions);
+    else if (api == STELE_API_DESCRIBE_TRANSACTION)
+        gather->facts.transactions[query->index].description = IF_OK(describe_transaction);
     else if (api == STELE_API_LIST_GROUPS)
         probe->node->groups = IF_OK(list_groups);
     else if (api == STELE_API_DESCRIBE_TOPIC)
         gather->facts.topics = IF_OK(describe_topic);
     else if (api == STELE_API_DESCRIBE_GROUP) {
-        gather->facts.groups[query->group].description = IF_OK(describe_group);
+        gather->facts.groups[query->index].description = IF_OK(describe_group);
         request_next_group(probe);
     }
 #undef IF_OK
@@ -440,6 +454,98 @@ static void describe_groups(struct stele_doctor_gather *gather)
     }
 }
 
+/* Transactions */
+
+/* Returns how many of the node's partitions are blocked. With `out_ids`, it adds their producer ids to those. */
+static size_t find_blockers(const struct stele_doctor_node *node, int64_t *out_ids, size_t *inout_id_count)
+{
+    size_t count = 0;
+    for (size_t i = 0; node->replicas != NULL && i < node->replicas->replica_count; i++) {
+        const struct stele_replica_health *replica = &node->replicas->replicas[i];
+        if (!stele_doctor_is_blocked(replica))
+            continue;
+        count++;
+        if (out_ids == NULL || *inout_id_count > BLOCKERS_MAX)
+            continue;
+        size_t at = 0;
+        while (at < *inout_id_count && out_ids[at] != replica->blockers[0].producer_id)
+            at++;
+        out_ids[at] = replica->blockers[0].producer_id;
+        *inout_id_count += at == *inout_id_count;
+    }
+    return count;
+}
+
+static void list_transactions(struct stele_doctor_gather *gather)
+{
+    static const int32_t finishing[] = {STELE_TXN_PREPARE_COMMIT, STELE_TXN_PREPARE_ABORT};
+    int64_t ids[BLOCKERS_MAX + 1];
+    size_t id_count = 0;
+    for (size_t i = 0; i < gather->facts.node_count; i++)
+        (void)find_blockers(&gather->facts.nodes[i], ids, &id_count);
+    gather->facts.has_unlisted_blockers = id_count > BLOCKERS_MAX;
+    const struct stele_request by_state = {.header.api = STELE_API_LIST_TRANSACTIONS,
+                                           .body.list_transactions = {.states = finishing,
+                                                                      .state_count = STELE_ARRAY_LEN(finishing),
+                                                                      .min_duration_ms = FINISHING_MS,
+                                                                      .pattern = ""}};
+    const struct stele_request by_producer = {
+        .header.api = STELE_API_LIST_TRANSACTIONS,
+        .body.list_transactions = {
+            .producer_ids = ids, .producer_id_count = id_count, .min_duration_ms = -1, .pattern = ""}};
+    for (size_t i = 0; i < gather->facts.endpoint_count; i++) {
+        struct probe *probe = &gather->probes[i];
+        if (!is_usable(probe) || probe->node->cluster == NULL ||
+            !stele_doctor_serves(probe->node, STELE_API_LIST_TRANSACTIONS))
+            continue;
+        send_indexed(probe, by_state, LIST_FINISHING);
+        if (id_count > 0)
+            send_indexed(probe, by_producer, LIST_BLOCKING);
+    }
+}
+
+static void describe_listed(struct probe *probe, const struct stele_list_transactions_response *list)
+{
+    struct stele_doctor_gather *gather = gather_of(&probe->link);
+    struct stele_doctor_facts *facts = &gather->facts;
+    for (size_t i = 0; list != NULL && i < list->transaction_count && facts->transaction_count < TRANSACTIONS_MAX;
+         i++) {
+        const struct stele_listed_transaction *listed = &list->transactions[i];
+        if (facts->transactions == NULL)
+            facts->transactions =
+                checked(gather, stele_arena_array(&gather->arena, TRANSACTIONS_MAX, sizeof(*facts->transactions)));
+        if (facts->transactions == NULL || stele_doctor_transaction_of(facts, listed->producer_id) != NULL)
+            continue;
+        facts->transactions[facts->transaction_count].listed = listed;
+        send_indexed(probe,
+                     (struct stele_request){.header.api = STELE_API_DESCRIBE_TRANSACTION,
+                                            .body.describe_transaction.transactional_id = listed->transactional_id},
+                     facts->transaction_count++);
+    }
+}
+
+/* The blockers come first, so that none is missing for lack of room. */
+static void describe_transactions(struct stele_doctor_gather *gather)
+{
+    for (int which = LIST_BLOCKING; which <= LIST_FINISHING; which++) {
+        for (size_t i = 0; i < gather->facts.endpoint_count; i++) {
+            const struct stele_doctor_node *node = gather->probes[i].node;
+            if (node != NULL)
+                describe_listed(&gather->probes[i], which == LIST_BLOCKING ? node->blocking : node->finishing);
+        }
+    }
+}
+
+static void confirm_blockers(struct stele_doctor_gather *gather)
+{
+    const int64_t end_ms = gather->began_ms + 4 * gather->links.request_timeout_ms + LOOK_AGAIN_MS;
+    gather->phase_end_ms = stele_min_i64(gather->phase_end_ms, end_ms);
+    for (size_t i = 0; i < gather->facts.endpoint_count; i++) {
+        if (is_usable(&gather->probes[i]) && find_blockers(gather->probes[i].node, NULL, NULL) > 0)
+            request_replicas(&gather->probes[i]);
+    }
+}
+
 static void next_phase(struct stele_doctor_gather *gather)
 {
     if (gather->phase != READING) /* describing the groups gets the rest of its time */
@@ -453,9 +559,14 @@ static void next_phase(struct stele_doctor_gather *gather)
     } else if (gather->phase < READING) {
         gather->phase = READING;
         read_rest(gather);
+        list_transactions(gather);
     } else if (gather->phase == READING) {
         gather->phase = DESCRIBING;
+        describe_transactions(gather);
         describe_groups(gather);
+    } else if (gather->phase == DESCRIBING) {
+        gather->phase = CONFIRMING;
+        confirm_blockers(gather);
     } else {
         gather->phase = ENDED;
     }

@@ -7,5 +7,6 @@ stele_module(json
         record.c
         settings.c
         topics.c
+        transactions.c
         tree.c
     DEPS stele::client PkgConfig::CJSON)

@@ -14,6 +14,7 @@ stele_module(node
         api/handle_alter_partition.c
         api/handle_delete_records.c
         api/handle_describe_cluster.c
+        api/handle_describe_producers.c
         api/handle_describe_topic.c
         api/handle_elect_leaders.c
         api/handle_fetch.c
@@ -23,6 +24,7 @@ stele_module(node
         api/handle_hello.c
         api/handle_list_groups.c
         api/handle_list_offsets.c
+        api/handle_list_transactions.c
         api/handle_log.c
         api/handle_log_dirs.c
         api/handle_metadata.c
@@ -38,9 +40,13 @@ stele_module(node
         api/handle_sasl.c
         api/handle_settings.c
         api/handle_status.c
+        api/handle_transactions.c
+        api/handle_txn_markers.c
+        api/handle_txn_offsets.c
         api/handle_update_level.c
         api/handle_users.c
         api/handle_voters.c
+        api/listing.c
         api/turn_call.c
         broker/broker.c
         broker/broker_rounds.c
@@ -67,19 +73,29 @@ stele_module(node
         controller/cordon.c
         controller/log_inquiry.c
         controller/node_watch.c
+        controller/producer_ids.c
         controller/replica_list.c
         controller/topic_make.c
         controller/topic_place.c
         controller/topic_remove.c
         controller_life.c
+        coordinator/group_markers.c
         coordinator/group_service.c
+        coordinator/internal_topic.c
         coordinator/lag.c
         coordinator/lag_monitor.c
         coordinator/loader.c
         coordinator/offset_lookup.c
         coordinator/runtime.c
+        coordinator/txn_admission_client.c
+        coordinator/txn_marker_delivery.c
+        coordinator/txn_marker_sender.c
+        coordinator/txn_request.c
+        coordinator/txn_service.c
+        coordinator/txn_spare_ids.c
         core/context.c
         core/fixed_configs.c
+        core/internal_kinds.c
         core/listeners.c
         core/login_config.c
         core/nodes.c
@@ -118,6 +134,8 @@ stele_module(node
         kafka/kafka_refetch.c
         kafka/kafka_sasl.c
         kafka/kafka_topics.c
+        kafka/kafka_transaction_admin.c
+        kafka/kafka_transactions.c
         kafka/kafka_users.c
         metadata/authorizer.c
         metadata/metadata_image.c
@@ -161,6 +179,7 @@ stele_module(node
         partition/partition_lead.c
         partition/partition_life.c
         partition/partition_mailbox.c
+        partition/partition_marker.c
         partition/partition_marks.c
         partition/partition_move.c
         partition/partition_name.c
@@ -168,11 +187,14 @@ stele_module(node
         partition/partition_owner.c
         partition/partition_points.c
         partition/partition_produce.c
+        partition/partition_producers.c
         partition/partition_read.c
         partition/partition_replica.c
         partition/partition_retention.c
         partition/partition_trim.c
         partition/partition_truncate.c
+        partition/partition_txn.c
+        partition/partition_txn_check.c
         partition/partition_view.c
         partition/partition_waiters.c
         partition/partitions.c
@@ -228,9 +250,11 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
-    add_executable(node_node_guarded test/test_node.c)
-    target_compile_definitions(node_node_guarded PRIVATE STELE_MUTATIONS)
-    target_link_libraries(node_node_guarded PRIVATE stele_flags stele_guarded stele_node_world)
+    foreach(test node node_partition_txn)
+        add_executable(node_${test}_guarded test/test_${test}.c)
+        target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
+        target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)
+    endforeach()
 endif()
 
 stele_test(test/test_access_table.c DEPS stele_node_world)
@@ -259,9 +283,11 @@ stele_test(test/test_node_quotas.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_admin.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_groups.c DEPS stele_node_world)
 stele_test(test/test_node_kafka_memory.c DEPS stele_node_world)
+stele_test(test/test_node_kafka_transactions.c DEPS stele_node_world)
 stele_test(test/test_node_log.c DEPS stele_node_world)
 stele_test(test/test_node_login.c DEPS stele_node_world)
 stele_test(test/test_node_moves.c DEPS stele_node_world)
+stele_test(test/test_node_partition_txn.c DEPS stele_node_world)
 stele_test(test/test_node_produce.c DEPS stele_node_world)
 stele_test(test/test_node_request_memory.c DEPS stele_node_world)
 stele_test(test/test_node_budgets.c DEPS stele_node_world)

@@ -5,6 +5,7 @@
 #include "node/broker/setting_shadows.h"
 #include "node/controller.h"
 #include "node/coordinator/group_service.h"
+#include "node/coordinator/txn_service.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
 #include "node/quorum/quorum_recovery.h"
@@ -542,7 +543,8 @@ static void shard_stopped(struct stele_task *task)
 void stele_controller_check_shard_stopped(struct stele_shard *shard)
 {
     if (shard->session_count > 0 || !stele_list_is_empty(&shard->departures) ||
-        !stele_group_service_is_idle(shard->groups) || !stele_partitions_close(shard))
+        !stele_group_service_is_idle(shard->groups) || !stele_txn_service_is_idle(shard->transactions) ||
+        !stele_partitions_close(shard))
         return;
     shard->stop_task.run = shard_stopped;
     stele_shard_send(shard, &shard->node->shards[STELE_SHARD_CONTROL], &shard->stop_task);
@@ -553,6 +555,7 @@ static void stop_shard(struct stele_task *task)
 {
     struct stele_shard *shard = STELE_CONTAINER_OF(task, struct stele_shard, stop_task);
     stele_group_service_stop(shard->groups);
+    stele_txn_service_stop(shard->transactions);
     shard->is_stopping = true;
     stele_partitions_stop(shard);
     stele_peer_client_stop(shard);

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "node/coordinator/group_service.h"
+#include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
 #include "node/net/connection_budget.h"
 #include "node/net/login.h"
@@ -17,6 +18,23 @@ static const struct stele_root_hooks root_hooks = {.check_stopped = check_stoppe
                                                    .check_shard_stopped = stele_controller_check_shard_stopped,
                                                    .drop_session = stele_session_drop};
 
+static void leadership_changed(struct stele_shard *shard, const struct stele_partition_key *key)
+{
+    if (shard->node->is_freeing)
+        return;
+    stele_coordinators_leadership_changed(&shard->groups->coordinators, key);
+    stele_coordinators_leadership_changed(&shard->transactions->coordinators, key);
+}
+
+static enum stele_err create_coordinators(struct stele_node *node, struct stele_shard *shard)
+{
+    const struct stele_id_source source = {.forward = &node->control.forward,
+                                           .controller = &node->control.services.producer_ids};
+    shard->leadership_changed = leadership_changed;
+    enum stele_err err = stele_group_service_new(shard);
+    return err == STELE_OK ? stele_txn_service_new(shard, &node->txn_ledger, source) : err;
+}
+
 enum stele_err stele_node_new(const struct stele_node_options *options, struct stele_node **out_node)
 {
     STELE_ASSERT(options->shard_count >= 2);
@@ -30,7 +48,7 @@ enum stele_err stele_node_new(const struct stele_node_options *options, struct s
         stele_partitions_init(&node->context.shards[i]);
         err = stele_shard_init(&node->context.shards[i], &node->context, i);
         if (err == STELE_OK && i >= STELE_SHARD_DATA)
-            err = stele_group_service_new(&node->context.shards[i]);
+            err = create_coordinators(node, &node->context.shards[i]);
     }
     if (err == STELE_OK)
         err = stele_controller_init(&node->control, &node->context);
@@ -113,7 +131,10 @@ void stele_node_free(struct stele_node *node)
         node->context.shards[i].is_stopping = false; /* nothing below may go on with a stop */
         stele_peer_client_abandon(&node->context.shards[i]);
         stele_group_service_free(&node->context.shards[i]);
+        stele_txn_service_unload(&node->context.shards[i]);
     }
+    for (int i = 0; i < node->context.shard_count; i++)
+        stele_txn_service_free(&node->context.shards[i]);
     for (int i = 0; i < node->context.shard_count; i++)
         stele_departures_free(&node->context.shards[i]);
     for (int i = 0; i < node->context.shard_count; i++) {

@@ -2,12 +2,14 @@
 #ifndef STELE_NODE_NODE_STRUCT_H
 #define STELE_NODE_NODE_STRUCT_H
 
+#include "coordinator/ledger.h"
 #include "node/controller.h"
 #include "node/node.h"
 
 struct stele_node {
     struct stele_node_context context;
     struct stele_controller control;
+    struct stele_ledger txn_ledger;
     struct stele_list asks; /* observations for the host (node_status.c) */
 };
 

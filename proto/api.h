@@ -48,6 +48,7 @@ enum { STELE_REPAIRING_NODE = -2 };
     .preferred_read_replica = -1, .log_end_offset = -1
 
 #define STELE_OFFSETS_TOPIC_NAME "__consumer_offsets"
+#define STELE_TXN_TOPIC_NAME "__transaction_state"
 
 /** Special member epochs of a group heartbeat. */
 enum { STELE_EPOCH_JOIN = 0, STELE_EPOCH_LEAVE = -1, STELE_EPOCH_STATIC_LEAVE = -2 };

@@ -1,6 +1,6 @@
 /* States of a link: idle (conn NULL) -> connecting -> SASL, if any -> hello sent -> ready -> idle (closed; calls that
  * were sent fail with CLOSED, the others wait). Answers come in the order of the requests, so the first waiting call is
- * answered next. */
+ * answered next, unless the response is of an UNORDERED API. */
 #include "proto/link.h"
 
 #include "base/check.h"
@@ -373,6 +373,35 @@ static void on_space(void *arg, uint8_t **out_at, size_t *out_bytes)
     *out_bytes = link->incoming->capacity - link->incoming->count;
 }
 
+/* The flags of proto/api.def. Only one matters here. */
+enum { PEER_ONLY = 0, EARLY = 0, HAS_RECORDS = 0, CHANGES = 0, LEVEL_5 = 0, UNORDERED = 1 };
+#define UNLESS(field, flags) 0
+#define IF_METADATA_LOG(flags) 0
+
+static bool is_unordered(enum stele_api api)
+{
+    static const uint8_t flags[STELE_API_COUNT] = {
+#define STELE_API(key, name, stem, version_min, version_max, rule, route, errors, flag_bits) (flag_bits),
+#include "proto/api.def"
+#undef STELE_API
+    };
+    const int index = api_index((int32_t)api);
+    return index >= 0 && flags[index] == UNORDERED;
+}
+
+/* NULL: no call may get this response now. */
+static struct stele_call *call_of(const struct stele_link *link, const struct stele_response_header *header)
+{
+    for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
+        struct stele_call *call = STELE_CONTAINER_OF(at, struct stele_call, link);
+        if (call->correlation_id == header->correlation_id)
+            return call->is_sent && call->api == header->api ? call : NULL;
+        if (!is_unordered(header->api))
+            break;
+    }
+    return NULL;
+}
+
 static void take_frame(struct stele_link *link)
 {
     struct stele_link_group *group = link->group;
@@ -382,9 +411,8 @@ static void take_frame(struct stele_link *link)
     link->head_bytes = 0;
     enum stele_err err = stele_response_decode(&group->arena, frame->bytes, link->message_bytes, &response);
     finish_oneway(link);
-    struct stele_call *call = first_call(link);
-    if (err == STELE_OK && (call == NULL || !call->is_sent || call->correlation_id != response.header.correlation_id ||
-                            call->api != response.header.api))
+    struct stele_call *call = err == STELE_OK ? call_of(link, &response.header) : NULL;
+    if (err == STELE_OK && call == NULL)
         err = STELE_MALFORMED;
     if (err == STELE_OK) {
         /* The handler may start calls, which use the arena: the answer keeps its own. */

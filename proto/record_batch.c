@@ -301,3 +301,30 @@ enum stele_err stele_control_read(const struct stele_record *record, struct stel
     *out_control = control;
     return STELE_OK;
 }
+
+void stele_marker_encode(uint8_t out[STELE_MARKER_BYTES], int64_t producer_id, int16_t producer_epoch,
+                         const struct stele_control *control, int64_t timestamp_ms)
+{
+    enum { RECORD_BYTES = STELE_MARKER_BYTES - STELE_BATCH_HEADER_BYTES, KEY_AT = 5, VALUE_AT = 10 };
+    STELE_ASSERT(control->type == STELE_CONTROL_ABORT || control->type == STELE_CONTROL_COMMIT);
+    const struct stele_batch_header header = {.length = STELE_MARKER_BYTES - STELE_BATCH_PREFIX_BYTES,
+                                              .partition_leader_epoch = -1,
+                                              .magic = STELE_BATCH_MAGIC,
+                                              .attributes = STELE_BATCH_TRANSACTIONAL | STELE_BATCH_CONTROL,
+                                              .base_timestamp = timestamp_ms,
+                                              .max_timestamp = timestamp_ms,
+                                              .producer_id = producer_id,
+                                              .producer_epoch = producer_epoch,
+                                              .base_sequence = STELE_NO_SEQUENCE,
+                                              .record_count = 1};
+    stele_batch_header_write(&header, out);
+
+    /* The lengths are one-byte zigzag varints. The key and the value each begin with version 0. */
+    uint8_t *record = memset(out + STELE_BATCH_HEADER_BYTES, 0, RECORD_BYTES);
+    record[0] = 2 * (RECORD_BYTES - 1);
+    record[KEY_AT - 1] = 2 * 4;
+    stele_put_i16(record + KEY_AT + 2, (int16_t)control->type);
+    record[VALUE_AT - 1] = 2 * 6;
+    stele_put_i32(record + VALUE_AT + 2, control->coordinator_epoch);
+    stele_batch_restamp_time(out, STELE_MARKER_BYTES, header.attributes, timestamp_ms);
+}

@@ -244,4 +244,9 @@ struct stele_control {
 STELE_MUST_CHECK enum stele_err stele_control_read(const struct stele_record *record,
                                                    struct stele_control *out_control);
 
+enum { STELE_MARKER_BYTES = 78 };
+/** Writes the control batch of an ABORT or COMMIT marker, with base offset 0 and leader epoch -1. */
+void stele_marker_encode(uint8_t out[STELE_MARKER_BYTES], int64_t producer_id, int16_t producer_epoch,
+                         const struct stele_control *control, int64_t timestamp_ms);
+
 #endif

@@ -16,7 +16,10 @@ enum stele_refill_reason stele_compaction_must_refill(const struct stele_log_vie
         return STELE_REFILL_NONE;
     const bool may_lack_successors =
         kept_end < log->marks.gaps_below || stele_max_i64(kept_end, answer->epoch_end_offset) < leaders->gaps_below;
-    if (STELE_GUARD(46) && is_unclean && may_lack_successors)
+    const bool may_have_lost_marker =
+        log->open_count > 0 &&
+        log->end_offset - log->open_count < stele_max_i64(log->marks.gaps_below, leaders->gaps_below);
+    if (STELE_GUARD(46) && is_unclean && (may_lack_successors || may_have_lost_marker))
         return STELE_REFILL_UNCLEAN;
     if (STELE_GUARD(45) && stele_max_i64(kept_end, log->marks.tombstone_horizon) < leaders->tombstone_horizon)
         return STELE_REFILL_TOMBSTONES;

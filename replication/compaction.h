@@ -19,7 +19,9 @@
  *  6. An unclean election can lose the record in favour of which an older one was removed. A follower discards its
  *     log if it was compacted past the point up to which it agrees with the leader's. It also does if the leader's log
  *     was compacted past the end of the follower's last epoch: only then can an election since have chosen a log that
- *     ended below its own gaps_below. Otherwise it keeps its log, which may have the only intact copy of a batch. */
+ *     ended below its own gaps_below. And it does if either log was compacted past the start of a transaction that
+ *     is open in its own: the election may have lost the marker that compaction relied on. Otherwise it keeps its log,
+ *     which may have the only intact copy of a batch. */
 #ifndef STELE_REPLICATION_COMPACTION_H
 #define STELE_REPLICATION_COMPACTION_H
 

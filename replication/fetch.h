@@ -31,6 +31,7 @@ struct stele_log_view {
     int32_t last_epoch; /* the latest entry of the epoch index, -1: it is empty */
     struct stele_compaction_marks marks;
     int64_t cleaned_offset; /* at least marks.tombstone_horizon */
+    int64_t open_count;     /* offsets from the start of the oldest open transaction to the end; 0: none is open */
     bool is_disk_full;      /* nothing can be appended */
 };
 

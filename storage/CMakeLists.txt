@@ -36,6 +36,7 @@ stele_module(storage
         inspect/verify_state.c
         log/epoch_cache.c
         log/log.c
+        log/log_aborted.c
         log/log_append.c
         log/log_compaction.c
         log/log_copy.c
@@ -49,6 +50,7 @@ stele_module(storage
         log/log_scrub.c
         log/log_time.c
         log/log_trim.c
+        log/log_txn_check.c
         log/producer_pool.c
         log/producer_state.c
         log/retention.c
@@ -89,6 +91,7 @@ target_link_libraries(stele_keyed_model PRIVATE stele_flags PUBLIC stele_test_su
 add_library(stele_clean_world STATIC test/clean_world.c)
 target_link_libraries(stele_clean_world PRIVATE stele_flags PUBLIC stele_keyed_model stele_log_world)
 
+stele_test(test/test_aborted.c DEPS stele_clean_world)
 stele_test(test/test_checkpoint.c DEPS stele::storage stele_disk_files)
 stele_test(test/test_cleaner.c DEPS stele_clean_world)
 stele_test(test/test_cleaner_failures.c DEPS stele_clean_world)
@@ -121,15 +124,15 @@ target_sources(storage_salvage PRIVATE inspect/salvage_plan.c inspect/salvage_sc
 target_compile_definitions(storage_salvage PRIVATE STELE_MUTATIONS)
 stele_test(test/test_segment.c DEPS stele_storage_test_support)
 stele_test(test/test_set_aside.c DEPS stele_log_world)
-# Two tests with the guards of storage that can be switched off (base/guard.h), for cluster-tests/sim/test_mutations.sh.
+# Tests with the guards of storage that can be switched off (base/guard.h), for cluster-tests/sim/test_mutations.sh.
 if(STELE_DCHECKS AND NOT STELE_SANITIZE)
-    add_library(stele_storage_guarded OBJECT log/log.c log/log_doubt.c log/log_read.c log/log_trim.c recovery/recover.c
-        recovery/recover_missing.c recovery/recover_scan.c recovery/set_aside.c)
+    add_library(stele_storage_guarded OBJECT log/log.c log/log_aborted.c log/log_doubt.c log/log_read.c log/log_trim.c
+        log/log_txn_check.c recovery/recover.c recovery/recover_missing.c recovery/recover_scan.c recovery/set_aside.c)
     target_compile_definitions(stele_storage_guarded PUBLIC STELE_MUTATIONS)
     target_link_libraries(stele_storage_guarded PRIVATE stele_flags stele::storage)
-    foreach(name rot set_aside)
+    foreach(name aborted rot set_aside)
         add_executable(${name}_guarded test/test_${name}.c)
-        target_link_libraries(${name}_guarded PRIVATE stele_flags stele_storage_guarded stele_log_world)
+        target_link_libraries(${name}_guarded PRIVATE stele_flags stele_storage_guarded stele_clean_world)
     endforeach()
 endif()
 stele_test(test/test_swap.c DEPS stele_log_world)

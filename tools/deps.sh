@@ -27,7 +27,7 @@ lint=("${test[@]}" "${scripting[@]}" clang-format clang-tidy shellcheck)
 faults=(git iproute2 nftables e2fsprogs mount openssl python3-confluent-kafka)
 image=(busybox netcat-openbsd)
 browser=(chromium chromium-driver python3-selenium)
-full=("${lint[@]}" "${faults[@]}" "${browser[@]}" clang libclang-rt-dev debhelper)
+full=("${lint[@]}" "${faults[@]}" "${browser[@]}" clang libclang-rt-dev lld debhelper)
 
 case ${1:-build} in
 build) want=("${build[@]}") ;;

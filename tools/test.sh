@@ -47,11 +47,9 @@ check_unit-changed() {
 check_sim-build() { build dev; }
 check_seeds() { run_tests dev -R '^cluster_seeds$' -V; }
 check_sim() { run_tests dev -L sim -E '^cluster_seeds$'; }
-check_clang() { build clang; }
 check_asan-build() { build asan; }
-check_asan() { run_tests asan -LE 'sim|long'; }
-check_fuzz-build() { build fuzz; }
-check_fuzz() { run_tests fuzz; }
+check_asan() { run_tests asan -LE 'sim|long|fuzz'; }
+check_fuzz() { run_tests asan -L fuzz; }
 check_tsan() {
     local name status=0 host_tests
     mapfile -t host_tests < <(basename -s .c host/test/test_*.c | sed 's/^test_/host_/')
@@ -70,7 +68,7 @@ prerequisite() {
     release-tools | floors) echo release-build ;;
     lint* | unit* | few-seeds) echo dev-build ;;
     seeds | sim) echo sim-build ;;
-    asan | fuzz) echo "$1-build" ;;
+    asan | fuzz) echo asan-build ;;
     esac
 }
 
@@ -96,7 +94,7 @@ spare=() # checks that may start early, when the one in the background has ended
 case "$*" in
 '') names=(pipelines floors dev-build "${test_scripts[@]}" unit few-seeds "${docs_scripts[@]}") ;;
 --changed) names=(unit-changed few-seeds lint-changed) ;;
---full) names=(release-tools seeds "${full_scripts[@]}" sim lint clang asan tsan fuzz) spare=(lint clang asan-build fuzz-build) ;;
+--full) names=(release-tools seeds "${full_scripts[@]}" sim lint asan tsan fuzz) spare=(asan-build lint) ;;
 --compat) names=(cluster-tests/compat/test_*.sh) ;;
 *) names=("$@") ;;
 esac

@@ -157,7 +157,7 @@ static int run_explain(const struct stele_cli *cli, void *line)
     LIST("--topic", NULL, "NAME", topics, "a topic; '*' is every topic"),                                              \
         LIST("--group", NULL, "ID", groups, "a consumer group; '*' is every group"),                                   \
         FLAG("--cluster", is_cluster, "the cluster"),                                                                  \
-        LIST("--transactional-id", NULL, "ID", transactional_ids, "a transactional id; such ACLs are only stored")
+        LIST("--transactional-id", NULL, "ID", transactional_ids, "a transactional id")
 #define PRINCIPAL_OPTION LIST("--principal", NULL, "PRINCIPAL", principals, "a principal, such as User:alice or alice")
 #define OPERATION_OPTION                                                                                               \
     LIST("--operation", NULL, "OPERATION", operations, "an operation, such as Read or DescribeConfigs")

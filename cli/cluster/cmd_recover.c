@@ -197,24 +197,6 @@ static void view_plan(const struct stele_cli *cli, const cJSON *root)
                      (long long)not_named);
 }
 
-static int confirm(const struct command *command)
-{
-    char reply[32];
-    if (command->line->is_confirmed)
-        return STELE_CLI_DONE;
-    (void)fflush(stdout);
-    (void)fputs("\nType 'recover' to continue: ", stderr);
-    if (fgets(reply, sizeof(reply), stdin) == NULL)
-        reply[0] = 0;
-    if (!isatty(STDIN_FILENO) || reply[0] == 0)
-        (void)fputc('\n', stderr);
-    reply[strcspn(reply, "\r\n")] = 0;
-    return strcmp(reply, "recover") == 0
-               ? STELE_CLI_DONE
-               : stele_cli_fail(command->cli, STELE_CLI_FAILED,
-                                "not confirmed, so nothing was changed; a script can pass --yes");
-}
-
 static int plan(struct command *command)
 {
     const int status = check_quorum_is_lost(command);
@@ -225,7 +207,8 @@ static int plan(struct command *command)
         return stele_cli_fail(command->cli, STELE_CLI_FAILED, "out of memory");
     if (!stele_cli_is_json(command->cli))
         view_plan(command->cli, command->document.root);
-    return command->line->is_dry_run ? STELE_CLI_DONE : confirm(command);
+    return command->line->is_dry_run || command->line->is_confirmed ? STELE_CLI_DONE
+                                                                    : stele_cli_confirm(command->cli, "recover");
 }
 
 static void view_result(const struct command *command)

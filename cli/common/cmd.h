@@ -15,7 +15,8 @@ enum {
     STELE_CLI_EXISTS = 4,      /* what it should make is there already */
     STELE_CLI_UNREACHABLE = 5, /* no node answered in time */
     STELE_CLI_WARNINGS = 6,    /* of doctor, like the next */
-    STELE_CLI_CRITICAL = 7
+    STELE_CLI_CRITICAL = 7,
+    STELE_CLI_UNKNOWN = 8 /* a transaction may or may not be committed */
 };
 
 enum { STELE_CLI_LIST_MAX = 64 };
@@ -153,6 +154,9 @@ extern const struct stele_cli_command stele_cmd_topic_describe;
 extern const struct stele_cli_command stele_cmd_topic_list;
 extern const struct stele_cli_command stele_cmd_topic_offsets;
 extern const struct stele_cli_command stele_cmd_topic_trim;
+extern const struct stele_cli_command stele_cmd_txn_abort;
+extern const struct stele_cli_command stele_cmd_txn_describe;
+extern const struct stele_cli_command stele_cmd_txn_list;
 extern const struct stele_cli_command stele_cmd_user_create;
 extern const struct stele_cli_command stele_cmd_user_delete;
 extern const struct stele_cli_command stele_cmd_user_list;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 enum { CELL_BYTES = 1024, COLUMNS_MAX = 24, GAP = 2 };
+enum { ALIGNED_WIDTH_MAX = 100 }; /* a wider cell shifts the rest of its own row, and does not widen the column */
 
 bool stele_document_print(struct stele_document *document, const struct stele_cli *cli, int *inout_status)
 {
@@ -128,7 +129,7 @@ static void put_padding(FILE *out, size_t count)
 
 static void put_cell(FILE *out, const char *text, size_t width, bool is_to_the_right, bool is_last)
 {
-    size_t padding = width - width_of(text);
+    const size_t used = width_of(text), padding = used < width ? width - used : 0;
     if (is_to_the_right)
         put_padding(out, padding);
     (void)fputs(text, out);
@@ -168,6 +169,7 @@ void stele_view_table(FILE *out, const cJSON *list, const struct stele_view_colu
         {
             (void)stele_view_cell(row, &columns[count], is_exact, text, sizeof(text));
             size_t width = width_of(text);
+            width = width > ALIGNED_WIDTH_MAX ? 1 : width;
             widths[count] = width > widths[count] ? width : widths[count];
         }
         if (widths[count] == 0)

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 enum { MESSAGE_BYTES = 8192 };
 
@@ -54,6 +55,7 @@ int stele_cli_exit_of(int code)
     case STELE_UNKNOWN_TOPIC_ID:
     case STELE_NOT_FOUND:
     case STELE_GROUP_ID_NOT_FOUND:
+    case STELE_TRANSACTIONAL_ID_NOT_FOUND:
     case STELE_BROKER_ID_NOT_REGISTERED:
     case STELE_VOTER_NOT_FOUND:
     case STELE_RESOURCE_NOT_FOUND:
@@ -143,6 +145,21 @@ void stele_cli_warn_of_hidden_topics(const struct stele_cli *cli, const struct s
     if (topics->hidden_count > 0)
         (void)stele_cli_fail(cli, STELE_CLI_DONE, "warning: this leaves out topics that the user may not describe (%d)",
                              (int)topics->hidden_count);
+}
+
+int stele_cli_confirm(const struct stele_cli *cli, const char *word)
+{
+    char reply[32];
+    (void)fflush(stdout);
+    (void)fprintf(stderr, "\nType '%s' to continue: ", word);
+    if (fgets(reply, sizeof(reply), stdin) == NULL)
+        reply[0] = 0;
+    if (!isatty(STDIN_FILENO) || reply[0] == 0)
+        (void)fputc('\n', stderr);
+    reply[strcspn(reply, "\r\n")] = 0;
+    return strcmp(reply, word) == 0 ? STELE_CLI_DONE
+                                    : stele_cli_fail(cli, STELE_CLI_FAILED,
+                                                     "not confirmed, so nothing was changed; a script can pass --yes");
 }
 
 bool stele_cli_is_json(const struct stele_cli *cli)

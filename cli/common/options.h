@@ -29,6 +29,8 @@ __attribute__((format(printf, 3, 4))) int stele_cli_fail(const struct stele_cli 
                                                          ...);
 /** Warns on standard error if ACLs have left topics out of the list. */
 void stele_cli_warn_of_hidden_topics(const struct stele_cli *cli, const struct stele_topic_descriptions *topics);
+/** Has the user type `word`, of at most 30 bytes, on standard input. Returns the exit code. */
+int stele_cli_confirm(const struct stele_cli *cli, const char *word);
 bool stele_cli_is_json(const struct stele_cli *cli);
 
 /** A whole decimal number within bounds. */

@@ -82,6 +82,14 @@ static void view(const struct command *command, const struct stele_salvage_repor
     view_ranges(command->missing, "Missing (consumers will skip these offsets)");
     if (report->missing_offsets > 0 && report->is_compacted)
         puts("\nA key whose latest record or tombstone is missing has its previous value again, or none.");
+    if (report->aborted_txns > 0)
+        printf("\nTransactions that were open at missing offsets are aborted: %lld. They may have been committed.\n",
+               (long long)report->aborted_txns);
+    if (report->undecided_txns > 0)
+        printf("\nTransactions that were open at missing offsets and could not be aborted: %lld. Each ends with its "
+               "producer's next marker, so read_committed consumers may read aborted records. To prevent that, delete "
+               "the records before the gap with 'stele topic trim'.\n",
+               (long long)report->undecided_txns);
     if (report->high_watermark >= 0 && report->high_watermark < report->end_offset)
         puts("\nThe records from the high watermark on are kept, although they may never have been acknowledged.");
 }
@@ -114,6 +122,8 @@ static int salvage(struct command *command, struct stele_env *env)
     stele_document_number(document, document->root, "log_end_offset", report.end_offset);
     stele_document_known(document, document->root, "high_watermark", report.high_watermark);
     stele_document_number(document, document->root, "missing_offsets", report.missing_offsets);
+    stele_document_number(document, document->root, "aborted_transactions", report.aborted_txns);
+    stele_document_number(document, document->root, "undecided_transactions", report.undecided_txns);
     int status = report.missing_offsets > 0 ? STELE_CLI_WARNINGS : STELE_CLI_DONE;
     if (!stele_document_print(document, command->cli, &status))
         view(command, &report);

@@ -205,7 +205,13 @@ static const struct stele_consume initial = {.rack = "",
 static int run(const struct stele_cli *cli, void *line)
 {
     struct stele_consume *consume = line;
-    consume->cli = cli;
+    struct stele_cli *own = &consume->own_cli;
+    *own = *cli;
+    consume->cli = own;
+    if (consume->isolation != NULL && own->property_count == STELE_ARRAY_LEN(own->properties))
+        return stele_cli_fail(cli, STELE_CLI_USAGE, "there are too many client properties");
+    if (consume->isolation != NULL) /* as the last property, it overrides a profile */
+        own->properties[own->property_count++] = (struct stele_cli_property){"isolation.level", consume->isolation};
     bool is_valid = take_topics(consume) == STELE_CLI_DONE && take_places(consume) == STELE_CLI_DONE &&
                     take_group(consume) == STELE_CLI_DONE && take_properties(consume) == STELE_CLI_DONE &&
                     check_options(consume) == STELE_CLI_DONE;
@@ -278,6 +284,12 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_FLAG,
      .at = offsetof(struct stele_consume, shows_null),
      .help = "print a null key or value, such as a tombstone's, as NULL instead of nothing; JSON always has null"},
+    {.name = "--isolation-level",
+     .value = "read_uncommitted|read_committed",
+     .kind = STELE_CLI_CHOICE,
+     .at = offsetof(struct stele_consume, isolation),
+     .help =
+         "read_committed skips aborted transactions, and a partition ends at its first open one (read_uncommitted)"},
     {.name = "--rack",
      .value = "RACK",
      .kind = STELE_CLI_TEXT,

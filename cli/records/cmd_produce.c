@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { SEPARATOR_BYTES = 64 };
+enum { SEPARATOR_BYTES = 64, TRANSACTION_TIMEOUT_MS = 60000 };
 
 struct separator {
     const char *option; /* its text; NULL: not given */
@@ -247,6 +247,7 @@ static bool parse_time(struct produce *produce)
 /* Why the options do not go together, or NULL. */
 static const char *find_conflict(const struct produce *produce)
 {
+    const struct stele_sender *sender = &produce->sender;
     bool splits = produce->key_separator.option != NULL || produce->delimiter.option != NULL;
     if (produce->words.count > 1 && (splits || produce->is_json || produce->file != NULL))
         return "a FILE argument is sent whole, as one record; to read records from a file, use -l FILE";
@@ -254,6 +255,14 @@ static const char *find_conflict(const struct produce *produce)
         return "-K, -D and -Z cannot be used with --input json";
     if (produce->repartitions && !produce->is_json)
         return "--repartition needs --input json";
+    if (sender->transactional_id == NULL)
+        return sender->transaction_timeout_ms > 0 ? "--transaction-timeout needs --transactional-id" : NULL;
+    if (sender->transactional_id[0] == 0)
+        return "--transactional-id must not be empty";
+    if (strcmp(sender->acks, "0") == 0 || strcmp(sender->acks, "1") == 0)
+        return "--transactional-id needs --acks all";
+    if (sender->report_path != NULL)
+        return "--report cannot be used with --transactional-id, because an acknowledged record may still be aborted";
     return NULL;
 }
 
@@ -280,6 +289,8 @@ static int run(const struct stele_cli *cli, void *line)
                               "--timestamp %s: want milliseconds since 1970, now, -1h or 2024-05-01T12:00",
                               produce->time);
     parse_headers(produce);
+    if (produce->sender.transaction_timeout_ms == 0)
+        produce->sender.transaction_timeout_ms = TRANSACTION_TIMEOUT_MS;
     return send_all(produce);
 }
 
@@ -360,6 +371,18 @@ static const struct stele_cli_option options[] = {
      .kind = STELE_CLI_TEXT,
      .at = offsetof(struct produce, sender.report_path),
      .help = "write the line number, partition and offset of each record to FILE as soon as it is acknowledged"},
+    {.name = "--transactional-id",
+     .value = "ID",
+     .kind = STELE_CLI_TEXT,
+     .at = offsetof(struct produce, sender.transactional_id),
+     .help = "store the whole input or nothing, in one transaction; this fences other producers with the id"},
+    {.name = "--transaction-timeout",
+     .value = "MS",
+     .kind = STELE_CLI_NUMBER,
+     .at = offsetof(struct produce, sender.transaction_timeout_ms),
+     .min = 1,
+     .max = INT32_MAX,
+     .help = "the time from the first record after which the transaction is aborted (60000)"},
     {.name = NULL},
 };
 
@@ -376,7 +399,10 @@ const struct stele_cli_command stele_cmd_produce = {
         "As in kcat, each FILE argument is sent whole, as one record; - is standard input.\n\n"
         "With --input json each line is an object with a value and, optionally, a key, headers, a timestamp and a "
         "partition. A value that is a JSON object is sent as it is written. -p and --timestamp override the input.\n\n"
-        "At the first record that fails, and at SIGINT or SIGTERM, it stops and reports which lines were stored.",
+        "At the first record that fails, and at SIGINT or SIGTERM, it stops and reports which lines were stored.\n\n"
+        "With --transactional-id it commits at the end of the input, and otherwise aborts. Exit code 0 means that "
+        "everything is stored, 8 that the outcome is unknown, and any other that nothing is. If a signal kills it "
+        "during the commit, the outcome is unknown too. Only read_committed consumers skip aborted records.",
     .options = options,
     .line_bytes = sizeof(struct produce),
     .initial = &initial,

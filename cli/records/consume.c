@@ -3,6 +3,8 @@
 #include "base/err.h"
 #include "cli/common/options.h"
 #include "cli/common/places.h"
+#include "client/admin_offsets.h"
+#include "client/client_internal.h"
 #include "host/system/clock.h"
 
 #include <errno.h>
@@ -108,6 +110,50 @@ static struct stele_result find_place(const struct stele_consume *consume, const
     return result;
 }
 
+/* Like find_place. It fails as the lookup of the end would, so that an offline partition is waited for only once. */
+static struct stele_result find_high_watermarks(const struct stele_consume *consume, const char *topic, int32_t count,
+                                                const struct stele_consume_span *spans, int64_t *out_offsets)
+{
+    struct stele_result result = {.code = 0};
+    struct stele_offsets *offsets = NULL;
+    int32_t selected = 0;
+    for (int32_t p = 0; p < count; p++)
+        selected += spans[p].is_selected;
+    if (selected == count)
+        result = stele_client__high_watermarks(consume->client, topic, &offsets);
+    for (int32_t p = 0; p < count && result.code == 0; p++) {
+        if (offsets != NULL && (size_t)p < offsets->partition_count) {
+            const struct stele_offset_found *found = offsets->partitions[p];
+            out_offsets[p] = found->offset;
+            result.code = found->code;
+            if (result.code != 0)
+                (void)snprintf(result.text, sizeof(result.text), "%.250s/%d: %.230s", topic, p, found->text);
+        } else if (spans[p].is_selected) {
+            result = stele_consume_find_end(consume, topic, p, &out_offsets[p]);
+        }
+    }
+    stele_offsets_free(offsets);
+    return result;
+}
+
+/* The high watermarks were read first, so only an open transaction, and no append meanwhile, leaves a stop below one.
+ */
+static void note_open_transactions(const struct stele_consume *consume, const char *topic, int32_t count,
+                                   const int64_t *stops, const int64_t *high_watermarks)
+{
+    int32_t first = -1, blocked = 0;
+    for (int32_t p = 0; p < count; p++) {
+        if (stops[p] < high_watermarks[p] && blocked++ == 0)
+            first = p;
+    }
+    if (blocked > 0)
+        (void)stele_cli_fail(consume->cli, STELE_CLI_DONE,
+                             "note: reading %s/%d stops at offset %lld, where an open transaction begins%s; see stele "
+                             "txn list",
+                             topic, first, (long long)stops[first],
+                             blocked > 1 ? ", and other partitions are blocked too" : "");
+}
+
 /* With --from -N, the start is N before --to or the end, whichever comes first, but not before the log start. */
 struct stele_result stele_consume_find_spans(const struct stele_consume *consume, const char *topic, int32_t count,
                                              struct stele_consume_span *inout_spans)
@@ -115,14 +161,20 @@ struct stele_result stele_consume_find_spans(const struct stele_consume *consume
     static const struct stele_cli_place beginning = {.value = STELE_OFFSET_EARLIEST},
                                         end = {.value = STELE_OFFSET_LATEST};
     const struct stele_cli_place *from = &consume->from, *to = &consume->to;
-    int64_t *starts = calloc(3 * (size_t)count + 1, sizeof(*starts));
+    int64_t *starts = calloc(4 * (size_t)count + 1, sizeof(*starts));
     if (starts == NULL)
         return (struct stele_result){.code = STELE_NO_MEMORY, .text = "out of memory"};
-    int64_t *stops = starts + count, *ends = stops + count;
+    int64_t *stops = starts + count, *ends = stops + count, *high_watermarks = ends + count;
+    const bool stops_at_stable = to->is_there && !to->is_offset && to->value == STELE_OFFSET_LATEST &&
+                                 stele_client__isolation(consume->client->settings) == STELE_READ_COMMITTED;
     struct stele_result result =
         find_place(consume, topic, count, inout_spans, from->is_from_end ? &beginning : from, starts);
+    if (result.code == 0 && stops_at_stable)
+        result = find_high_watermarks(consume, topic, count, inout_spans, high_watermarks);
     if (result.code == 0 && to->is_there)
         result = find_place(consume, topic, count, inout_spans, to, stops);
+    if (result.code == 0 && stops_at_stable)
+        note_open_transactions(consume, topic, count, stops, high_watermarks);
     if (result.code == 0 && from->is_from_end)
         result = find_place(consume, topic, count, inout_spans, &end, ends);
     for (int32_t p = 0; p < count; p++) {
@@ -134,6 +186,13 @@ struct stele_result stele_consume_find_spans(const struct stele_consume *consume
     }
     free(starts);
     return result;
+}
+
+struct stele_result stele_consume_find_end(const struct stele_consume *consume, const char *topic, int32_t partition,
+                                           int64_t *out_end)
+{
+    return stele_client__offset_at(consume->client, topic, partition, STELE_OFFSET_LATEST, STELE_READ_UNCOMMITTED,
+                                   out_end);
 }
 
 struct stele_result stele_consume_check_from(const struct stele_consume *consume, const char *topic, int32_t partition,

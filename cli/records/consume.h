@@ -8,6 +8,7 @@
 struct stele_consume {
     struct stele_cli_words words; /* TOPIC[/PARTITIONS] */
     const char *format, *key_separator, *delimiter, *rack, *client_id;
+    const char *isolation;            /* NULL: not given */
     struct stele_cli_list partitions; /* of -p */
     int64_t limit, last;              /* of records; -1: none */
     struct stele_cli_place from, to;
@@ -15,7 +16,8 @@ struct stele_consume {
     const char *group, *instance_id, *assignor;     /* NULL: not given */
     int64_t session_timeout_ms, commit_interval_ms; /* -1: not given */
 
-    const struct stele_cli *cli;
+    const struct stele_cli *cli;                /* own_cli */
+    struct stele_cli own_cli;                   /* with --isolation-level among its properties */
     const char *topics[STELE_CLI_LIST_MAX + 1]; /* each once; NULL ends them */
     size_t topic_count;
     const char *word_partitions[STELE_CLI_LIST_MAX]; /* what followed each word's slash, or NULL */
@@ -62,6 +64,9 @@ struct stele_consume_span {
 /** Finds the offsets of the selected ones among a topic's `count` partitions. Polls. */
 struct stele_result stele_consume_find_spans(const struct stele_consume *consume, const char *topic, int32_t count,
                                              struct stele_consume_span *inout_spans);
+/** The high watermark of a partition, whatever the isolation level. Polls. */
+struct stele_result stele_consume_find_end(const struct stele_consume *consume, const char *topic, int32_t partition,
+                                           int64_t *out_end);
 /** Fails if --from is an offset beyond the partition's `end`, since reading would then start elsewhere. */
 struct stele_result stele_consume_check_from(const struct stele_consume *consume, const char *topic, int32_t partition,
                                              int64_t end);

@@ -71,15 +71,26 @@ static bool starts_lazily(const struct stele_consume *consume)
     return !consume->to.is_there && !consume->from.is_offset && !consume->from.is_from_end && consume->from.value < 0;
 }
 
+/* The span starts at the end that the consumer sees, which an open transaction can hold back. */
+static struct stele_result check_partition_from(const struct reader *reader, int32_t partition)
+{
+    struct stele_result result = {.code = 0};
+    int64_t end = reader->spans[partition].start;
+    if (reader->consume->from.value > end)
+        result = stele_consume_find_end(reader->consume, reader->topic, partition, &end);
+    return result.code != 0 ? result : stele_consume_check_from(reader->consume, reader->topic, partition, end);
+}
+
 /* An offset beyond the end is refused, unless --to leaves nothing to read. */
 static struct stele_result check_from(const struct reader *reader)
 {
     struct stele_consume probe = *reader->consume;
     probe.from = (struct stele_cli_place){.value = STELE_OFFSET_LATEST};
+    probe.to.is_there = false;
     struct stele_result result = stele_consume_find_spans(&probe, reader->topic, reader->partitions, reader->spans);
     for (int32_t p = 0; p < reader->partitions && result.code == 0; p++) {
         if (reader->spans[p].is_selected)
-            result = stele_consume_check_from(reader->consume, reader->topic, p, reader->spans[p].start);
+            result = check_partition_from(reader, p);
     }
     return result;
 }

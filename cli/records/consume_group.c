@@ -315,9 +315,8 @@ static bool check_from(struct member *member, const struct partition *partition)
     struct stele_consume *consume = member->consume;
     const char *name = partition->topic->name;
     int64_t end = 0;
-    return partition->has_from ||
-           (check(member, stele_offset_at(consume->client, name, partition->number, STELE_OFFSET_LATEST, &end)) &&
-            check(member, stele_consume_check_from(consume, name, partition->number, end)));
+    return partition->has_from || (check(member, stele_consume_find_end(consume, name, partition->number, &end)) &&
+                                   check(member, stele_consume_check_from(consume, name, partition->number, end)));
 }
 
 /* A deleted topic shows only as a revocation. */
@@ -340,8 +339,7 @@ static bool is_beyond_end(const struct member *member, const struct partition *p
     const struct stele_consume *consume = member->consume;
     int64_t end = 0;
     return committed > partition->stop && !consume->to.is_offset && consume->to.value == STELE_OFFSET_LATEST &&
-           stele_offset_at(consume->client, partition->topic->name, partition->number, STELE_OFFSET_LATEST, &end)
-                   .code == 0 &&
+           stele_consume_find_end(consume, partition->topic->name, partition->number, &end).code == 0 &&
            committed > end;
 }
 

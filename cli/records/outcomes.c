@@ -35,6 +35,15 @@ void stele_outcomes_fail(struct stele_outcomes *outcomes, uint64_t number, bool 
     outcomes->failures[outcomes->count++] = 2 * number + is_in_doubt;
 }
 
+/* See fate_of: failures that are not listed leave the lines up to last_sent in doubt. */
+void stele_outcomes_fail_all(struct stele_outcomes *outcomes, uint64_t count, bool is_in_doubt)
+{
+    outcomes->stored = outcomes->count = 0;
+    outcomes->failed = count;
+    if (!is_in_doubt)
+        outcomes->last_sent = 0;
+}
+
 static int compare(const void *left, const void *right)
 {
     uint64_t one = *(const uint64_t *)left, two = *(const uint64_t *)right;

@@ -19,6 +19,8 @@ struct stele_outcomes {
 void stele_outcomes_deinit(struct stele_outcomes *outcomes);
 /** Notes a line that failed, in any order and at most once. */
 void stele_outcomes_fail(struct stele_outcomes *outcomes, uint64_t number, bool is_in_doubt);
+/** Replaces what was noted: all `count` records have failed together. */
+void stele_outcomes_fail_all(struct stele_outcomes *outcomes, uint64_t count, bool is_in_doubt);
 /** Prints the stored, unknown and unstored lines on standard error, once no record is pending. Long lists go to a new
  * file in TMPDIR instead, which the message names. */
 void stele_outcomes_say(struct stele_outcomes *outcomes, const struct stele_cli *cli);

@@ -4,6 +4,7 @@
 #include "cli/common/format.h"
 #include "cli/common/options.h"
 #include "cli/common/time_mistakes.h"
+#include "cli/records/transaction.h"
 #include "client/producer_internal.h"
 #include "host/system/clock.h"
 
@@ -52,6 +53,13 @@ void stele_sender_fail(struct stele_sender *sender, const char *format, ...)
 static void say_failure(struct stele_sender *sender, uint64_t number, const struct stele_result *failure)
 {
     struct stele_result result = {.code = failure->code};
+    if (sender->transactor != NULL && sender->status != STELE_CLI_DONE)
+        return; /* the first failure has taken the other records with it */
+    if (sender->transactor != NULL && stele_cli_txn_is_lost(failure->code)) {
+        sender->is_transaction_lost = true;
+        sender->status = STELE_CLI_FAILED;
+        return;
+    }
     bool is_of_batch =
         !sender->is_alone && (failure->code == STELE_INVALID_RECORD || failure->code == STELE_INVALID_TIMESTAMP);
     (void)snprintf(result.text, sizeof(result.text), "%s%s %llu: %.380s%.60s",
@@ -239,19 +247,24 @@ void stele_sender_send(struct stele_sender *sender, uint64_t number, int32_t par
 /* Throughput counts here, not the latency of one record. The topic limits the size of a record. */
 static bool connect_producer(struct stele_sender *sender)
 {
-    const struct stele_setting defaults[] = {{"compression.type", sender->codec},
-                                             {"acks", sender->acks},
-                                             {"batch.size", "1000000"},
-                                             {"max.request.size", "1073741824"},
-                                             {NULL, NULL}};
+    char timeout_ms[24];
+    (void)snprintf(timeout_ms, sizeof(timeout_ms), "%lld", (long long)sender->transaction_timeout_ms);
+    const struct stele_setting defaults[] = {
+        {"compression.type", sender->codec}, {"transaction.timeout.ms", timeout_ms}, {"acks", sender->acks},
+        {"batch.size", "1000000"},           {"max.request.size", "1073741824"},     {NULL, NULL}};
     struct stele_cli_properties properties;
     struct stele_result result;
     sender->client = stele_cli_client(sender->cli, &sender->status);
     if (sender->client == NULL)
         return false;
-    sender->producer =
-        stele_producer_new(sender->client, sender->topic, stele_cli_properties(sender->cli, defaults, &properties),
-                           on_delivery, sender, &result);
+    const struct stele_setting *settings = stele_cli_properties(sender->cli, defaults, &properties);
+    if (sender->transactional_id == NULL)
+        sender->producer = stele_producer_new(sender->client, sender->topic, settings, on_delivery, sender, &result);
+    else
+        sender->transactor = stele_transactor_new(sender->client, sender->transactional_id, settings, &result);
+    if (sender->transactor != NULL)
+        sender->producer =
+            stele_transactor_producer_new(sender->transactor, sender->topic, settings, on_delivery, sender, &result);
     sender->status = stele_cli_report(sender->cli, &result);
     return sender->producer != NULL;
 }
@@ -265,6 +278,10 @@ bool stele_sender_open(struct stele_sender *sender)
     }
     if (!connect_producer(sender))
         return false;
+    if (sender->transactor != NULL) {
+        sender->status = stele_cli_txn_begin(sender->cli, sender->transactor);
+        sender->has_begun = sender->status == STELE_CLI_DONE;
+    }
     sender->outcomes.has_acks = sender->producer->acks != 0;
     sender->limits.is_compressed = sender->producer->options.codec != STELE_CODEC_NONE;
     stele_topic_limits_read(&sender->limits, sender->client, sender->topic);
@@ -272,7 +289,7 @@ bool stele_sender_open(struct stele_sender *sender)
         stele_progress_init(&sender->progress);
     catch_signal(SIGINT);
     catch_signal(SIGTERM);
-    return true;
+    return sender->status == STELE_CLI_DONE;
 }
 
 static void finish(struct stele_sender *sender)
@@ -285,6 +302,35 @@ static void finish(struct stele_sender *sender)
     (void)stele_producer_flush(sender->producer, -1);
 }
 
+/* Leaves `outcomes` with all lines stored, all unknown, or none stored. */
+static void finish_transaction(struct stele_sender *sender)
+{
+    struct stele_outcomes *outcomes = &sender->outcomes;
+    bool may_be_committed = false;
+    if (stele_sender_is_running(sender))
+        drain(sender);
+    stele_progress_wipe(&sender->progress);
+    sender->is_aborted = true;
+    if (stele_sender_is_running(sender)) {
+        (void)signal(SIGPIPE, SIG_IGN); /* an output that fails must not hide the outcome */
+        (void)signal(SIGXFSZ, SIG_IGN);
+        const int64_t wait_ms = stele_settings_int(sender->producer->settings, "request.timeout.ms");
+        sender->status = stele_cli_txn_commit(sender->cli, sender->transactor, wait_ms, &caught_signal);
+        may_be_committed = sender->status == STELE_CLI_DONE || sender->status == STELE_CLI_UNKNOWN;
+    }
+    if (may_be_committed) { /* a signal comes too late now, and must not hide the outcome */
+        (void)signal(SIGINT, SIG_IGN);
+        (void)signal(SIGTERM, SIG_IGN);
+        caught_signal = 0;
+    }
+    if (sender->is_transaction_lost)
+        stele_cli_txn_explain(sender->cli, sender->transactor);
+    if (!may_be_committed && sender->has_begun)
+        stele_cli_txn_abort(sender->cli, sender->transactor, caught_signal != 0 ? SIGNAL_WAIT_MS : -1);
+    if (!stele_sender_is_running(sender))
+        stele_outcomes_fail_all(outcomes, sender->sent, may_be_committed);
+}
+
 static void print_summary(struct stele_sender *sender, bool has_stopped)
 {
     struct stele_document document;
@@ -292,26 +338,42 @@ static void print_summary(struct stele_sender *sender, bool has_stopped)
     stele_document_text(&document, document.root, "topic", sender->topic);
     stele_document_number(&document, document.root, "sent", (int64_t)sender->sent);
     stele_document_number(&document, document.root, "acknowledged", (int64_t)sender->outcomes.stored);
-    stele_document_number(&document, document.root, "failed", (int64_t)sender->outcomes.failed);
+    stele_document_number(&document, document.root, "failed",
+                          sender->status == STELE_CLI_UNKNOWN ? 0 : (int64_t)sender->outcomes.failed);
+    if (sender->transactor != NULL)
+        stele_document_text(&document, document.root, "transaction",
+                            stele_sender_is_running(sender)       ? "committed"
+                            : sender->status == STELE_CLI_UNKNOWN ? "unknown"
+                                                                  : "aborted");
     if (has_stopped)
         stele_outcomes_add(&sender->outcomes, &document);
-    (void)stele_document_print(&document, sender->cli, &sender->status);
+    int status = sender->status;
+    (void)stele_document_print(&document, sender->cli, &status);
     stele_document_deinit(&document);
+    if (sender->transactor == NULL) {
+        sender->status = status;
+    } else if (fflush(stdout) != 0 || ferror(stdout)) { /* the exit code tells only what is stored */
+        (void)stele_cli_fail(sender->cli, STELE_CLI_DONE, "warning: standard output: %s", strerror(errno));
+        clearerr(stdout);
+    }
 }
 
 int stele_sender_close(struct stele_sender *sender)
 {
-    if (sender->producer != NULL)
+    if (sender->producer != NULL && sender->transactor != NULL)
+        finish_transaction(sender);
+    else if (sender->producer != NULL)
         finish(sender);
     stele_progress_end(&sender->progress);
     flush_report(sender, true);
     bool has_stopped = sender->producer != NULL && !stele_sender_is_running(sender);
     bool has_typed_all = sender->status == STELE_CLI_DONE && sender->outcomes.failed == 0 && sender->is_typed;
-    if (has_stopped && !has_typed_all)
+    if (has_stopped && !has_typed_all && sender->transactor == NULL)
         stele_outcomes_say(&sender->outcomes, sender->cli);
     if (stele_cli_is_json(sender->cli))
         print_summary(sender, has_stopped);
     stele_producer_free(sender->producer);
+    stele_transactor_free(sender->transactor);
     stele_client_free(sender->client);
     stele_outcomes_deinit(&sender->outcomes);
     if (caught_signal != 0) {

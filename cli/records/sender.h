@@ -2,7 +2,9 @@
  *
  * A record that the topic may refuse is sent alone, after all earlier ones are acknowledged. So if it is refused,
  * exactly the records before it are stored. Any other failure aborts the producer: requests that are already in flight
- * may still succeed, and `outcomes` says which did. */
+ * may still succeed, and `outcomes` says which did.
+ *
+ * With a transactional id, all records are one transaction, which is committed only if nothing stopped the sender. */
 #ifndef STELE_CLI_SENDER_H
 #define STELE_CLI_SENDER_H
 
@@ -15,7 +17,9 @@ struct stele_sender {
     const struct stele_cli *cli;
     const char *topic;
     const char *codec, *acks;
-    const char *report_path;         /* NULL: none */
+    const char *report_path;      /* NULL: none */
+    const char *transactional_id; /* NULL: none */
+    int64_t transaction_timeout_ms;
     const char *partition_hint;      /* follows the error for a partition that does not exist */
     bool is_typed;                   /* the input is a terminal: no progress is shown, and Ctrl-C is an ordinary end */
     struct stele_outcomes outcomes;  /* its `unit` */
@@ -28,6 +32,8 @@ struct stele_sender {
     /* Private; zero at first. */
     struct stele_client *client;
     struct stele_producer *producer;
+    struct stele_transactor *transactor;
+    bool has_begun, is_transaction_lost;
     struct stele_topic_limits limits;
     struct stele_progress progress;
     FILE *report;
@@ -49,7 +55,7 @@ void stele_sender_wait_for_input(struct stele_sender *sender, int fd);
 /** Stops for an error of the input, and prints it. The records before it are still delivered. */
 __attribute__((format(printf, 2, 3))) void stele_sender_fail(struct stele_sender *sender, const char *format, ...);
 /** Waits for the pending records, reports the outcome, frees everything and returns the exit code. After a signal it
- * waits at most two seconds, and then ends the process with that signal. */
+ * waits at most two seconds, and then ends the process with that signal, unless a transaction may be committed. */
 int stele_sender_close(struct stele_sender *sender);
 
 #endif

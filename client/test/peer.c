@@ -363,6 +363,8 @@ static void on_produce(struct stele_conn *conn, const struct stele_request *requ
     assert_true(partition->partition >= 0 && partition->partition < peer->partition_count);
     struct peer_log *log = &peer->logs[partition->partition];
     peer->produces++;
+    assert_int_equal(request->body.produce.transactional_id != NULL,
+                     (stele_get_i16(records + STELE_BATCH_POS_ATTRIBUTES) & STELE_BATCH_TRANSACTIONAL) != 0);
     peer->last_acks = request->body.produce.acks;
     if (peer->drops_before > 0) {
         peer->drops_before--;
@@ -619,7 +621,9 @@ static void on_list_offsets(struct stele_conn *conn, const struct stele_request 
         results[i] = (struct stele_list_offsets_result){
             .topic_id = peer->topic_id, .partition = asked->partition, .offset = peer->by_time, .timestamp = -1};
         if (asked->timestamp == STELE_TIME_LATEST)
-            results[i].offset = log->end_offset;
+            results[i].offset =
+                log->end_offset -
+                (request->body.list_offsets.isolation == STELE_READ_COMMITTED ? peer->unstable_count : 0);
         else if (asked->timestamp == STELE_TIME_EARLIEST)
             results[i].offset = log->start_offset;
         else
@@ -718,11 +722,23 @@ static void on_request(struct stele_conn *conn, const struct stele_request *requ
     case STELE_API_LIST_GROUPS:
     case STELE_API_DESCRIBE_GROUP:
     case STELE_API_DELETE_GROUP:
+    case STELE_API_INIT_TRANSACTIONS:
+    case STELE_API_END_TXN:
+    case STELE_API_TXN_OFFSET_COMMIT:
+    case STELE_API_LIST_TRANSACTIONS:
+    case STELE_API_DESCRIBE_TRANSACTION:
+    case STELE_API_DESCRIBE_PRODUCERS:
+    case STELE_API_ABORT_HANGING_TXN:
+    case STELE_API_REPLICA_HEALTH:
         if (peer->admin == NULL)
             fail_msg("the peer has no script for api %d", (int)request->header.api);
         peer->last_admin_node = conn->node == NULL ? -1 : conn->node->id;
         peer->admin(peer, request, &response);
-        answer(conn, request, &response, NULL);
+        if (peer->loses_response)
+            conn->is_ending = true;
+        else
+            answer(conn, request, &response, NULL);
+        peer->loses_response = false;
         break;
     }
 }

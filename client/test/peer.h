@@ -107,7 +107,9 @@ struct peer {
     size_t batch_bytes_max;           /* beyond: MESSAGE_TOO_LARGE; 0 none */
     enum stele_err list_errs[PEER_SCRIPT];
     int list_err_count;
-    int64_t by_time; /* the offset found for a time */
+    int64_t unstable_count; /* a read_committed ListOffsets finds the end so many offsets earlier */
+    bool loses_response;    /* set by `admin`: the connection ends instead of this response */
+    int64_t by_time;        /* the offset found for a time */
     /* The other apis: looks at the request and fills the answer. */
     void (*admin)(struct peer *peer, const struct stele_request *request, struct stele_response *response);
     void *admin_arg, *scratch;

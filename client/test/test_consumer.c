@@ -410,8 +410,10 @@ static void test_transactions(void **state)
     stele_consumer_free(consumer);
 
     const struct stele_setting settings[] = {{"isolation.level", "read_committed"}, {NULL, NULL}};
-    peer->aborted[0] = (struct stele_aborted_transaction){.producer_id = 7, .first_offset = 0};
-    peer->aborted_count = 1;
+    /* A node lists them in the order of their markers, not of their first offsets. */
+    peer->aborted[0] = (struct stele_aborted_transaction){.producer_id = 99, .first_offset = 11};
+    peer->aborted[1] = (struct stele_aborted_transaction){.producer_id = 7, .first_offset = 0};
+    peer->aborted_count = 2;
     consumer = new_consumer(client, settings);
     assert_int_equal(stele_consumer_assign(consumer, 0, 0).code, 0);
     for (size_t i = 0; i < STELE_ARRAY_LEN(committed); i++)

@@ -25,7 +25,7 @@ from harness.release import RELEASE_0_3, build_steled
 from harness.testing import SKIPPED
 from history import Event, Injection
 from runner import AUTHORIZER, SETTINGS, Runner
-from workload import Workload, find_library
+from workload import LIBRARIES, Workload, find_library
 
 UPGRADE = "upgrade"  # It happens once, before the other faults.
 ALL_FAULTS = [UPGRADE, *FAULTS]
@@ -41,6 +41,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--target", choices=schedule.ROLES, help="the role of the node that each fault hits (drawn)")
     add("--hold", type=float, nargs=2, default=[1, 7], metavar=("MIN", "MAX"), help="seconds that a fault lasts (1 7)")
     add("--rate", type=float, default=100, help="records a second from each of the four producers (100)")
+    add("--copiers", nargs="*", choices=LIBRARIES, default=LIBRARIES, help="the exactly-once copiers to run (both)")
     add("--programs", type=Path, default=ROOT / "build/bin", metavar="DIR", help="of steled and stele (build/bin)")
     add("--steled", type=Path, metavar="FILE", help="run this steled instead")
     add("--secure", action="store_true", help="with TLS, SCRAM, ACLs and a quota; the upgrade from 0.3.0 is left out")
@@ -110,7 +111,7 @@ def run(options: argparse.Namespace, out: Path) -> int:
     sandbox.exit_on_stop_signals()
 
     (out / "clients").mkdir(parents=True)
-    workload = Workload(cluster, out / "clients", options.seed, options.rate)
+    workload = Workload(cluster, out / "clients", options.seed, options.rate, sorted(set(options.copiers)))
     runner, events, now = Runner(cluster, workload, options.secure), workload.events, time.monotonic()
     events.append(history.Run(now, time.time(), options.seed, " ".join(sys.argv[1:]), options.faults))
     events += [Injection(now, now, None, name, "", "skipped", reason) for name, reason in skipped.items()]
@@ -152,6 +153,8 @@ def main() -> int:
     print(f"seed {options.seed}", flush=True)
     try:
         find_library(options.programs.resolve())
+        if "native" in options.copiers and not (options.programs / "copy_once").exists():
+            raise Failure(f"there is no copy_once in {options.programs}; run make build, or pass --copiers kafka")
         return run(
             options, (options.out or ROOT / f"build/chaos/{time.strftime('%Y%m%d-%H%M%S')}-{options.seed}").resolve()
         )

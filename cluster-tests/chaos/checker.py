@@ -4,6 +4,7 @@ Each client's events must be in the order in which it wrote them. The order amon
 """
 
 import bisect
+import itertools
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -16,6 +17,8 @@ from history import (
     Commit,
     CommitAck,
     Committed,
+    Copied,
+    Copy,
     EpochBump,
     Event,
     Problem,
@@ -50,6 +53,7 @@ def check(events: Iterable[Event]) -> list[Anomaly]:
         read_order,
         skipped_records,
         commits,
+        copies,
         replicas,
         idle,
     ]
@@ -60,7 +64,7 @@ def at(place: Place) -> str:
     return f"{place[0]}-{place[1]} offset {place[2]}"
 
 
-def place_of(event: Read | Stored) -> Place:
+def place_of(event: Read | Stored | Copied) -> Place:
     return event.topic, event.partition, event.offset
 
 
@@ -271,6 +275,28 @@ def commits(history: Index) -> Iterator[Anomaly]:
             yield anomaly
 
 
+def copies(history: Index) -> Iterator[Anomaly]:
+    """Each partition of a copier's output has the records of its input, in order. Reports the first difference."""
+
+    def partition_of(records: Iterable[Stored | Copied], topic: str, partition: int) -> list[Stored | Copied]:
+        chosen = (each for each in records if (each.topic, each.partition) == (topic, partition))
+        return sorted(chosen, key=lambda each: each.offset)
+
+    records: list[Stored | Copied] = [*history.all(Stored), *history.all(Copied)]
+    for copy in (copy for copy in history.all(Copy) if copy.source in history.read_to_end):
+        for number in sorted({each.partition for each in records}):
+            pairs = itertools.zip_longest(*(partition_of(records, name, number) for name in (copy.source, copy.topic)))
+            for due, got in pairs:
+                if due and got and (due.record, due.key, due.crc) == (got.record, got.key, got.crc):
+                    continue
+                expected = f"{due.record} of {at(place_of(due))}" if due else f"the end of {copy.source}-{number}"
+                if got:
+                    yield Anomaly("inexact copy", f"{at(place_of(got))} has {got.record} instead of {expected}")
+                elif copy.is_drained:
+                    yield Anomaly("inexact copy", f"{copy.topic}-{number} ends before {expected}")
+                break
+
+
 def replicas(history: Index) -> Iterator[Anomaly]:
     first: dict[tuple[str, int], Replica] = {}
     for replica in history.all(Replica):
@@ -293,6 +319,9 @@ def idle(history: Index) -> Iterator[Anomaly]:
         yield Anomaly("idle", "no commit was acknowledged and read back")
     for topic in sorted({send.topic for send in history.all(Send)} - history.read_to_end):
         yield Anomaly("unavailable", f"{topic} could not be read at the end, so it was not checked for lost records")
+    for copy in history.all(Copy):
+        if copy.is_drained and copy.aborted_records == 0:
+            yield Anomaly("idle", f"{copy.topic} has no aborted record")
     for topic in sorted(history.compacted):
         if all(place in history.stored for place in history.acked_places.values() if place[0] == topic):
             yield Anomaly("idle", f"compaction removed nothing from {topic}")

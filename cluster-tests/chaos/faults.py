@@ -20,6 +20,7 @@ from harness.greedy import KINDS, Greedy
 from workload import EVENTS, STATE, Workload
 
 DAY = 86400
+TXN_TOPIC = "__transaction_state"
 DISK_FAILED = 4  # the exit code of steled
 
 
@@ -101,7 +102,7 @@ def pause(scene: Scene) -> Steps:
 
 @fault()
 def kill_consumers(scene: Scene) -> Steps:
-    scene.target = "a member of each group"
+    scene.target = "a member of each group, and the copiers"
     with scene.workload.without_one_consumer_per_group(scene.rng):
         yield
 
@@ -277,6 +278,7 @@ def corrupted_segment(scene: Scene) -> Steps:
 def removed_partition(scene: Scene) -> Steps:
     directory = scene.node.data / scene.rng.choice(
         [f"{EVENTS.name}-{scene.partition}", f"{STATE.name}-0", "__consumer_offsets-0"]
+        + [f"{topic}-{scene.partition}" for name in scene.workload.copiers.names for topic in (name, TXN_TOPIC)]
     )
     scene.detail = directory.name
     scene.node.stop()

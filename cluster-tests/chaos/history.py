@@ -73,6 +73,26 @@ class ReadToEnd:
 
 
 @dataclass(slots=True)
+class Copy:
+    """An exactly-once copier wrote `topic`. Its Copied events are all that a read_committed consumer gets."""
+
+    topic: str
+    source: str
+    is_drained: bool  # It had committed the end of the source. Otherwise its output may end early.
+    aborted_records: int
+
+
+@dataclass(slots=True)
+class Copied:
+    record: str
+    topic: str
+    partition: int
+    offset: int
+    key: str | None
+    crc: int | None
+
+
+@dataclass(slots=True)
 class Read:
     """A record that a group's member received during the run."""
 
@@ -180,6 +200,8 @@ Event = (
     | EpochBump
     | Stored
     | ReadToEnd
+    | Copy
+    | Copied
     | Read
     | Assign
     | Commit

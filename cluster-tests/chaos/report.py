@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 
 from checker import Anomaly
-from history import Ack, CommitAck, EpochBump, Event, Injection, Note, Read, Run, Send
+from history import Ack, CommitAck, Copied, Copy, EpochBump, Event, Injection, Note, Read, Run, Send
 
 COLORS = {"native": "#1f6fb2", "kafka": "#d9730d"}
 LEFT, RIGHT, CHART_HEIGHT, LANE_HEIGHT = 140, 20, 130, 16
@@ -38,6 +38,8 @@ def totals(events: Sequence[Event]) -> dict[str, int]:
         "records acknowledged": counts[Ack],
         "records read by groups": counts[Read],
         "commits acknowledged": counts[CommitAck],
+        "records copied": counts[Copied],
+        "records aborted": sum(event.aborted_records for event in events if isinstance(event, Copy)),
     }
 
 

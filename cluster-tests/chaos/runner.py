@@ -30,13 +30,15 @@ SETTINGS = SETTINGS_OF_0_3 | {
     "log.cleaner.backoff.ms": 500,
     "offsets.topic.num.partitions": 3,
     "offsets.topic.segment.bytes": 32768,
+    "transaction.state.log.num.partitions": 3,
+    "transaction.state.log.segment.bytes": 32768,
     "group.initial.rebalance.delay.ms": 500,
 }
 AUTHORIZER: dict[str, object] = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:node;User:admin",
 }
-FEATURE_LEVEL = 5
+FEATURE_LEVEL = 6
 PATIENCE_S = 90  # for the clients, after the cluster is healthy
 
 
@@ -104,6 +106,7 @@ class Runner:
                 self._workload.start_producer(library, topic)
             for _ in range(MEMBERS):
                 self._workload.start_consumer(library)
+        self._workload.copiers.start(self._workload.client_properties)
         self._workload.wait_for_progress(PATIENCE_S)
 
     def _create_user(self, user: str, password: str) -> None:
@@ -111,6 +114,8 @@ class Runner:
         stele = self._cluster.stele
         stele("user", "create", user, stdin=password)
         resources = [f"--topic={topic.name}" for topic in TOPICS] + [f"--group={group}" for group in LIBRARIES]
+        for name in self._workload.copiers.names:
+            resources += [f"--topic={name}", f"--group={name}", f"--transactional-id={name}"]
         stele("acl", "add", "--allow", user, "--producer", "--consumer", *resources)
         stele("quota", "set", "--user", user, "--produce", "10MiB", "--consume", "10MiB")
         for node in self._cluster.nodes:

@@ -17,6 +17,8 @@ from history import (
     Commit,
     CommitAck,
     Committed,
+    Copied,
+    Copy,
     EpochBump,
     Event,
     Injection,
@@ -88,6 +90,20 @@ class Checker(unittest.TestCase):
             events.remove(event)
         anomalies = check(events + (add or []))
         self.assertEqual(", ".join(sorted({anomaly.kind for anomaly in anomalies})), kinds, anomalies)
+
+    def test_a_copy_equals_its_source_in_order(self) -> None:
+        def copy(numbers: list[int], is_drained: bool = True, aborted_records: int = 1) -> list[Event]:
+            records = [Copied(f"native-p:{n}", "copy", 0, 2 * index, None, n) for index, n in enumerate(numbers)]
+            return [*records, Copy("copy", "plain", is_drained, aborted_records)]
+
+        self.expect("", copy([0, 1, 2, 3]))
+        for numbers in ([0, 1, 1, 2, 3], [0, 2, 3], [0, 2, 1, 3], [0, 1, 2], [0, 1, 2, 3, 3], []):
+            self.expect("inexact copy", copy(numbers))
+        self.expect("inexact copy", [*copy([0, 1, 2]), Copied("native-p:3", "copy", 0, 9, None, 99)])
+        self.expect("inexact copy", [*copy([0, 1, 2, 3]), Copied("native-p:3", "copy", 1, 0, None, 3)])
+        self.expect("", copy([0, 1], is_drained=False))
+        self.expect("inexact copy", copy([0, 0], is_drained=False))
+        self.expect("idle", copy([0, 1, 2, 3], aborted_records=0))
 
     def test_correct(self) -> None:
         self.expect("")

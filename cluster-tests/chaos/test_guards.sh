@@ -11,7 +11,7 @@ trap 'rm -rf "$work"' EXIT
 run() { # GUARD OPTION...: sets `status`
     status=0
     STELE_MUTATION=$1 cluster-tests/chaos/run.sh --programs build/dev/bin --steled build/dev/bin/steled_guarded \
-        --seed 1 --rate 30 "${@:2}" | tee "$work/output" || status=$?
+        --copiers --seed 1 --rate 30 "${@:2}" | tee "$work/output" || status=$?
     [ "$status" != 77 ] || exit 77
 }
 

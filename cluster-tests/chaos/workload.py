@@ -8,14 +8,15 @@ import random
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from copiers import Copiers
 from harness import Failure, wait_for
 from harness.admin import Admin
 from harness.common import bound_to_parent
-from history import Ack, Commit, CommitAck, Event, Reader, ReadToEnd, Replica, Send, Stored, Topic, crc
+from history import Ack, Commit, CommitAck, Copied, Event, Reader, ReadToEnd, Replica, Send, Stored, Topic, crc
 
 LIBRARIES = ("native", "kafka")  # Each has a group of its own name.
 MEMBERS = 2
@@ -49,7 +50,8 @@ def find_library(programs: Path) -> Path:
 
 
 class Workload:
-    def __init__(self, cluster: Admin, directory: Path, seed: int, rate: float) -> None:
+    def __init__(self, cluster: Admin, directory: Path, seed: int, rate: float, copiers: Sequence[str]) -> None:
+        self.copiers = Copiers(cluster, directory, seed, copiers, EVENTS.name, EVENTS.partitions)
         self.events: list[Event] = []
         self.groups: list[str] = []
         self.client_properties: dict[str, object] = {}  # for both libraries
@@ -109,9 +111,11 @@ class Workload:
             victim = self._consumers.pop(rng.choice([name for name in self._consumers if name.startswith(group)]))
             victim.kill()
             victim.wait()
+        self.copiers.kill()
         yield
         for group in self.groups:
             self.start_consumer(group)
+        self.copiers.start(self.client_properties)
 
     def collect(self) -> None:
         """Adds what the clients have written since the last call to `events`."""
@@ -128,7 +132,7 @@ class Workload:
                     self._worked_since[stream] = max(start, self._worked_since[stream])
 
     def exited_clients(self) -> list[str]:
-        clients = self._producers | self._consumers
+        clients = self._producers | self._consumers | self.copiers.running
         return [
             f"{name} exited with {client.returncode}" for name, client in clients.items() if client.poll() is not None
         ]
@@ -145,6 +149,7 @@ class Workload:
             return True
 
         wait_for("the clients", has_progress, timeout)
+        self.copiers.wait_for_progress(timeout)
 
     def stop_producers(self, timeout: float) -> None:
         stop(self._producers, timeout)
@@ -160,9 +165,12 @@ class Workload:
             return True
 
         wait_for("the groups to reach the end", is_drained, timeout, 0.25)
+        self.copiers.drain(timeout)
         stop(self._consumers, timeout)
+        stop(self.copiers.running, timeout)
 
     def close(self) -> None:
+        self.copiers.kill()
         for client in (self._producers | self._consumers).values():
             client.kill()
             client.wait()
@@ -170,16 +178,22 @@ class Workload:
 
     def read_logs(self) -> None:
         for topic in [event.name for event in self.events if isinstance(event, Topic)]:
-            for line in self._cluster.stele("consume", topic, "--to", "end", "-o", "json").stdout.splitlines():
-                row = json.loads(line)
-                record = next((header.get("value") for header in row["headers"]), None) or ""
-                value = None if row.get("value") is None else row["value"].encode()
-                self.events.append(Stored(record, topic, row["partition"], row["offset"], row.get("key"), crc(value)))
+            self._read_log(topic, Stored)
             self.events.append(ReadToEnd(topic))
+        for copy in self.copiers.describe_copies():
+            self._read_log(copy.topic, Copied, "--isolation-level", "read_committed")
+            self.events.append(copy)
+
+    def _read_log(self, topic: str, kind: type[Stored | Copied], *options: str) -> None:
+        for line in self._cluster.stele("consume", topic, "--to", "end", "-o", "json", *options).stdout.splitlines():
+            row = json.loads(line)
+            record = next((header.get("value") for header in row["headers"]), None) or ""
+            value = None if row.get("value") is None else row["value"].encode()
+            self.events.append(kind(record, topic, row["partition"], row["offset"], row.get("key"), crc(value)))
 
     def read_replicas(self, node_id: int, data: Path) -> None:
         """Reads the data directory of a stopped node."""
-        for topic in TOPICS:
+        for topic in (*TOPICS, *(TopicPlan(name, EVENTS.partitions, {}) for name in self.copiers.names)):
             for partition in range(topic.partitions):
                 segments = sorted(data.glob(f"{topic.name}-{partition}/*.log"))
                 dump = (

@@ -1,4 +1,5 @@
 // A source connector that writes the numbers from its stored offset up to the config "last" to the topic "numbers".
+// If it defines the transactions, it commits after each multiple of 100.
 import java.util.*;
 import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.connect.connector.Task;
@@ -14,6 +15,11 @@ public class Counter extends SourceConnector {
     public Class<? extends Task> taskClass() { return Counting.class; }
     public List<Map<String, String>> taskConfigs(int maxTasks) { return List.of(config); }
     public void stop() {}
+    public ExactlyOnceSupport exactlyOnceSupport(Map<String, String> config) { return ExactlyOnceSupport.SUPPORTED; }
+
+    public ConnectorTransactionBoundaries canDefineTransactionBoundaries(Map<String, String> config) {
+        return ConnectorTransactionBoundaries.SUPPORTED;
+    }
 
     public static class Counting extends SourceTask {
         private static final Map<String, String> PARTITION = Map.of("name", "counter");
@@ -34,6 +40,7 @@ public class Counter extends SourceConnector {
                 return null;
             }
             at++;
+            if (at % 100 == 0 && context.transactionContext() != null) context.transactionContext().commitTransaction();
             return List.of(new SourceRecord(PARTITION, Map.of("at", at), "numbers", Schema.STRING_SCHEMA, "" + at));
         }
     }

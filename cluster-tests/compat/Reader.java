@@ -9,8 +9,8 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 
 public class Reader {
     public static void main(String[] args) {
-        Map<String, Object> config =
-            Map.of("bootstrap.servers", args[0], "auto.offset.reset", "none", "enable.auto.commit", "false");
+        Map<String, Object> config = Map.of("bootstrap.servers", args[0], "auto.offset.reset", "none",
+            "enable.auto.commit", "false", "isolation.level", "read_committed");
         var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
         List<TopicPartition> partitions = new ArrayList<>();
         for (int i = 1; i < args.length; i++) partitions.add(new TopicPartition(args[i], 0));

@@ -17,7 +17,7 @@ import org.apache.kafka.common.record.internal.*;
 
 public class Responses {
     static final Set<String> MASKED = Set.of("port", "cluster_id", "topic_id", "member_id", "leader", "producer_id",
-        "session_id", "log_append_time_ms");
+        "session_id", "log_append_time_ms", "transaction_start_time_ms", "last_timestamp");
     static final Set<String> IGNORED = Set.of("error_message", "batch_index_error_message", "throttle_time_ms");
     static final long START = System.currentTimeMillis() - 60000;
     static final Map<String, Object> latest = new HashMap<>();
@@ -26,7 +26,7 @@ public class Responses {
         MemoryRecordsBuilder builder = MemoryRecords.builder(ByteBuffer.allocate(1024), RecordBatch.MAGIC_VALUE_V2,
             Compression.of(json.path("codec").asText("none")).build(), TimestampType.CREATE_TIME, 0, -1,
             json.has("sequence") ? (Long) latest.get("producer_id") : -1, (short) json.path("epoch").asInt(-1),
-            json.path("sequence").asInt(-1), false, -1);
+            json.path("sequence").asInt(-1), json.has("transactional"), -1);
         for (int i = 0; i < json.path("count").asInt(1); i++)
             builder.append(START + json.path("time").asLong() + i, null, new byte[json.path("size").asInt(1)]);
         MemoryRecords records = builder.build();
@@ -118,11 +118,13 @@ public class Responses {
                 while (true) {
                     List<String> fields = call(socket, ApiMessageType.valueOf(words[1].toUpperCase()),
                         Short.parseShort(words[2]), mapper.readTree(words[3]));
-                    if (!words[0].equals("await")) {
+                    if (!words[0].startsWith("await")) {
                         fields.forEach(field -> System.out.println(words[0] + " " + field));
                         break;
                     }
-                    if (fields.stream().noneMatch(field -> field.matches(".*error_code -?[1-9].*"))) break;
+                    String wanted = words[0].replaceFirst("await:?", "");
+                    if (fields.stream().noneMatch(field -> field.matches(".*error_code -?[1-9].*"))
+                        && fields.stream().anyMatch(field -> field.endsWith(wanted))) break;
                     if (System.currentTimeMillis() > deadline) throw new IOException(line + ": " + fields);
                     Thread.sleep(100);
                 }

@@ -30,3 +30,27 @@ eventually() { # COMMAND...
         sleep 0.2
     done
 }
+
+# Prints a topic with kcat, by default a value on each line.
+read_topic() { # TOPIC committed|uncommitted OPTION...
+    timeout 120 kcat -b "$peers" -C -t "$1" -eq -X "isolation.level=read_$2" -X fetch.wait.max.ms=50 "${@:3}"
+}
+end_offsets() { # TOPIC committed|uncommitted
+    timeout 120 kcat -b "$peers" -C -t "$1" -o end -e -X "isolation.level=read_$2" -X fetch.wait.max.ms=50 2>&1 >/dev/null |
+        grep -o '\[[0-9]*\] at offset [0-9]*' | sort
+}
+# Whether every transaction in the topic has its markers.
+is_stable() { # TOPIC
+    local stable
+    stable=$(end_offsets "$1" committed) && [ "$stable" = "$(end_offsets "$1" uncommitted)" ]
+}
+has_aborted_records() { [ "$(read_topic "$1" uncommitted | wc -l)" -gt "$(read_topic "$1" committed | wc -l)" ]; } # TOPIC
+
+# Fails if the process had ended before.
+kill_started() { # INDEX in started
+    local status=0
+    kill -KILL "${started[$1]}" || true
+    wait "${started[$1]}" 2>/dev/null || status=$?
+    unset "started[$1]"
+    [ $status = 137 ] || die "process $1 ended with $status before it was killed"
+}

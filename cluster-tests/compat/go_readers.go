@@ -31,7 +31,8 @@ func show(topic string, offset int64, key, value []byte) {
 }
 
 func readFranz(topic string) {
-	client := must(kgo.NewClient(kgo.SeedBrokers(servers...), kgo.ConsumeTopics(topic)))
+	client := must(kgo.NewClient(kgo.SeedBrokers(servers...), kgo.ConsumeTopics(topic),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted())))
 	for {
 		fetches := client.PollFetches(ctx)
 		for _, record := range must(fetches.Records(), fetches.Err()) {
@@ -44,6 +45,7 @@ func readSarama(version sarama.KafkaVersion) func(string) {
 	return func(topic string) {
 		config := sarama.NewConfig()
 		config.Version = version
+		config.Consumer.IsolationLevel = sarama.ReadCommitted
 		partition := must(must(sarama.NewConsumer(servers, config)).ConsumePartition(topic, 0, sarama.OffsetOldest))
 		for record := range partition.Messages() {
 			show(topic, record.Offset, record.Key, record.Value)
@@ -52,7 +54,8 @@ func readSarama(version sarama.KafkaVersion) func(string) {
 }
 
 func readSegment(topic string) {
-	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: servers, Topic: topic, MaxWait: 500 * time.Millisecond})
+	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: servers, Topic: topic, MaxWait: 500 * time.Millisecond,
+		IsolationLevel: kafka.ReadCommitted})
 	for {
 		record := must(reader.ReadMessage(ctx))
 		show(topic, record.Offset, record.Key, record.Value)

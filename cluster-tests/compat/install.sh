@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs a pinned client or suite from its registry into build/compat/NAME, unless it is there.
-#   install.sh franz-go|franz-secure|go|go-readers|librdkafka|kafkajs|kafka-python|python|java-VERSION|rsyslog|streams
+#   install.sh franz-go|franz-secure|go|go-readers|go-transactions|librdkafka|kafkajs|kafka-python|python|
+#              java-VERSION|tools-VERSION|rsyslog|streams|flink
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?usage: install.sh NAME}
@@ -30,12 +31,14 @@ install_go() {
     go build -o go_clients go_clients.go
 }
 
-install_go-readers() {
-    cp "$here/go_readers.go" .
-    go mod init readers
+build_go() { # PROGRAM
+    cp "$here/$1.go" .
+    go mod init "$1"
     go get "${GO_CLIENTS[@]}" "github.com/twmb/franz-go/pkg/kgo@$FRANZ_GO"
-    go build -o go_readers go_readers.go
+    go build -o "$1" "$1.go"
 }
+install_go-readers() { build_go go_readers; }
+install_go-transactions() { build_go go_transactions; }
 
 install_python() {
     python3 -m venv .
@@ -63,20 +66,28 @@ unpack() {
 install_kafka-python() { unpack python3-kafka; }
 install_rsyslog() { unpack rsyslog rsyslog-kafka libestr0 libfastjson4 liblognorm5; }
 
-maven() { # ARTIFACT VERSION OPTION...
-    cat >pom.xml <<P
-<project xmlns="http://maven.apache.org/POM/4.0.0">
-  <modelVersion>4.0.0</modelVersion>
-  <groupId>peer</groupId><artifactId>client</artifactId><version>1</version>
-  <dependencies>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>$1</artifactId><version>$2</version></dependency>
-  </dependencies>
-</project>
-P
-    mvn -q -B dependency:copy-dependencies -DoutputDirectory=libs "${@:3}"
+maven() { # "GROUP:ARTIFACT:VERSION..." OPTION...
+    local one group artifact number
+    {
+        echo '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
+        echo '<groupId>peer</groupId><artifactId>client</artifactId><version>1</version><dependencies>'
+        for one in $1; do
+            IFS=: read -r group artifact number <<<"$one"
+            echo "<dependency><groupId>$group</groupId><artifactId>$artifact</artifactId>"
+            echo "<version>$number</version></dependency>"
+        done
+        echo '</dependencies></project>'
+    } >pom.xml
+    mvn -q -B dependency:copy-dependencies -DoutputDirectory=libs "${@:2}"
 }
-install_streams() { maven kafka-streams "$1" -DincludeArtifactIds=kafka-streams,rocksdbjni; }
-install_java() { maven kafka-clients "$1"; }
+install_streams() { maven "org.apache.kafka:kafka-streams:$1" -DincludeArtifactIds=kafka-streams,rocksdbjni; }
+install_java() { maven "org.apache.kafka:kafka-clients:$1"; }
+install_tools() { maven "org.apache.kafka:kafka-tools:$1" -DexcludeTransitive; }
+install_flink() { # CONNECTOR_FLINK
+    local flink=org.apache.flink:flink
+    maven "$flink-connector-kafka:${1%_*} $flink-clients:${1#*_} $flink-connector-base:${1#*_}
+        org.slf4j:slf4j-simple:1.7.36"
+}
 
 case $name in
 franz-go) version=$FRANZ_GO ;;
@@ -84,9 +95,12 @@ franz-secure) version=$FRANZ_GO-$(cksum <"$here/secure_franz.go" | tr ' ' -) ;;
 librdkafka) version=1.10.1 ;;
 kafkajs) version=2.2.4 ;;
 streams) version=4.4.0 ;;
-java-*) version=${name#java-} name=java ;;
+flink) version=5.0.0-2.2_2.2.1 ;;
+java-* | tools-*) version=${name#*-} name=${name%%-*} ;;
 go) version=$({ echo "${GO_CLIENTS[@]}" && cat "$here/go_clients.go"; } | cksum | tr ' ' -) ;;
-go-readers) version=$({ echo "${GO_CLIENTS[@]}" $FRANZ_GO && cat "$here/go_readers.go"; } | cksum | tr ' ' -) ;;
+go-readers | go-transactions)
+    version=$({ echo "${GO_CLIENTS[@]}" $FRANZ_GO && cat "$here/${name/-/_}.go"; } | cksum | tr ' ' -)
+    ;;
 python) version=$(declare -f install_python | cksum | tr ' ' -) ;;
 kafka-python | rsyslog) version=debian ;;
 *) echo "install.sh: there is no client '$name'" >&2 && exit 2 ;;

@@ -4,6 +4,7 @@ import asyncio
 import sys
 
 NAME, SERVERS, TOPICS = sys.argv[1], sys.argv[2], sys.argv[3:]
+OPTIONS = {"auto_offset_reset": "earliest", "isolation_level": "read_committed"}
 
 
 def show(topic: str, offset: int, key: bytes, value: bytes) -> None:
@@ -24,7 +25,8 @@ def read_confluent() -> None:
 def read_kafka_python() -> None:
     import kafka
 
-    consumer = kafka.KafkaConsumer(bootstrap_servers=SERVERS.split(","), auto_offset_reset="earliest")
+    options = {name: value for name, value in OPTIONS.items() if name in kafka.KafkaConsumer.DEFAULT_CONFIG}
+    consumer = kafka.KafkaConsumer(bootstrap_servers=SERVERS.split(","), **options)
     consumer.assign([kafka.TopicPartition(topic, 0) for topic in TOPICS])
     for record in consumer:
         show(record.topic, record.offset, record.key, record.value)
@@ -33,7 +35,7 @@ def read_kafka_python() -> None:
 async def read_aiokafka() -> None:
     import aiokafka
 
-    async with aiokafka.AIOKafkaConsumer(*TOPICS, bootstrap_servers=SERVERS, auto_offset_reset="earliest") as consumer:
+    async with aiokafka.AIOKafkaConsumer(*TOPICS, bootstrap_servers=SERVERS, **OPTIONS) as consumer:
         async for record in consumer:
             show(record.topic, record.offset, record.key, record.value)
 

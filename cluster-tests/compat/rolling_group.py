@@ -85,7 +85,6 @@ class Member(threading.Thread):
 
 
 threading.excepthook = lambda thrown: fail(repr(thrown.exc_value))
-admin = AdminClient({"bootstrap.servers": SERVERS})
 producer = Producer({"bootstrap.servers": SERVERS, "enable.idempotence": True})
 members = [Member(number, "classic") for number in range(MEMBERS)]
 sent = 0
@@ -112,6 +111,8 @@ def is_settled(kind: ConsumerGroupType) -> bool:
         for member in members
     ):
         return False
+    # An older client can keep the killed coordinator in its cache for minutes.
+    admin = AdminClient({"bootstrap.servers": SERVERS})
     try:
         group = admin.describe_consumer_groups([TOPIC], request_timeout=3)[
             TOPIC

@@ -5,6 +5,7 @@
 
 shapes=(compacted short-lived-producers trimmed trimmed-and-compacted leader-changes gzip-and-none all-codecs
     ends-removed all-removed)
+consumer_options=()
 
 put() { # TOPIC CODEC KEY[:]... (with the colon, a tombstone)
     local key
@@ -42,18 +43,20 @@ expected_records() {
 
 consume_natively() { # TOPIC...
     local topic
-    for topic; do "$stele" consume "$topic" --from beginning --to end -f "$topic %o %k %s\n"; done
+    for topic; do "$stele" consume "$topic" --from beginning --to end "${consumer_options[@]}" -f "$topic %o %k %s\n"; done
 }
 is_cleaned() { [ "$(consume_natively "${shapes[@]}")" = "$(cat "$work/expected")" ]; }
+
+create_compacted() { # TOPIC
+    "$stele" topic create "$1" -p 1 -c cleanup.policy=compact,delete -c retention.ms=-1 -c segment.ms=1000 \
+        -c segment.bytes=4096 -c min.cleanable.dirty.ratio=0 -c delete.retention.ms=0 >/dev/null
+}
 
 # Ends when the cleaner is done, and leaves the records in $work/expected.
 write_shapes() { # COMMAND that gives every partition a new leader epoch
     local topic n producer_options=()
     mkdir "$work/sent"
-    for topic in "${shapes[@]}"; do
-        "$stele" topic create "$topic" -p 1 -c cleanup.policy=compact,delete -c retention.ms=-1 -c segment.ms=1000 \
-            -c segment.bytes=4096 -c min.cleanable.dirty.ratio=0 -c delete.retention.ms=0 >/dev/null
-    done
+    for topic in "${shapes[@]}"; do create_compacted "$topic"; done
     for n in {1..40}; do
         if ((n % 7 == 1)); then put short-lived-producers none "cold$n"; else put short-lived-producers none hot; fi
     done
@@ -82,6 +85,20 @@ write_shapes() { # COMMAND that gives every partition a new leader epoch
     expected_records >"$work/expected"
     eventually is_cleaned
 }
+
+# Adds the shapes that have markers and aborted batches, and ends when the cleaner is done.
+write_transactional_shapes() {
+    local added=(transactions transactions-trimmed transactions-compacted transactions-all-aborted) topic
+    "$stele" topic create transactions -p 1 >/dev/null
+    "$stele" topic create transactions-trimmed -p 1 -c segment.bytes=4096 >/dev/null # fetches start inside transactions
+    for topic in "${added[@]:2}"; do create_compacted "$topic"; done
+    "$clients/python/bin/python" "$here/write_transactions.py" "$peers" >>"$work/expected" || die "cannot write transactions"
+    shapes+=("${added[@]}")
+    consumer_options=(-X isolation.level=read_committed)
+    eventually is_cleaned
+    eventually has_lost_aborted_records transactions-all-aborted
+}
+has_lost_aborted_records() { [ -z "$(read_topic "$1" uncommitted)" ]; }
 
 # A single node, whose directory opens at any address.
 start_alone() { # SETTING

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# franz-go's integration tests against three nodes, except those that need transactions or share groups.
+# franz-go's integration tests against three nodes, except those that need share groups.
 # Its other tests start their own servers or connect to fixed ports.
 # shellcheck source=cluster-tests/compat/compat_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/compat_lib.sh"
@@ -9,7 +9,7 @@ tests=(TestAddRemovePartitions TestClient_Produce TestClient_ProduceLargeMessage
     TestDirectPartitionPurge TestGroupETL TestGroupSimple TestHookPollStart
     TestIssue{1034,325,337,434,523,648,769,810,831,865} TestIssueFetchLargerThanBrokerMaxReadBytes
     TestIssueProduceBrokerTooOldFailsRecords TestIssueProduceSyncManualPartitionNegativeDoesNotPanic
-    TestPauseIssue489 TestPauseIssueOct2023 TestPing TestPooling TestUnknownGroupOffsetFetchPinned)
+    TestPauseIssue489 TestPauseIssueOct2023 TestPing TestPooling TestTxnEtl TestUnknownGroupOffsetFetchPinned)
 [ -z "${TESTS:-}" ] || read -r -a tests <<<"$TESTS"
 
 run() { # REPLICAS TEST...
@@ -21,6 +21,15 @@ install franz-go
 start_cluster num.partitions=4
 run 3 "${tests[@]}"
 stop_cluster
+extra=1
+
+if [[ " ${tests[*]} " == *" TestTxnEtl "* ]]; then # again, with the first transaction protocol
+    rm -r "$work"/data?
+    start_cluster num.partitions=4 transaction.protocol.v2.enable=false
+    run 3 TestTxnEtl
+    stop_cluster
+    extra=2
+fi
 
 # This test stops after records of any two of its three topics, so it needs all three in one fetch response.
 rm -r "$work/data1"
@@ -33,4 +42,4 @@ end 1 TERM
 count() { grep -c -- "$1" "$work/output" || true; }
 echo "franz-go: $(count '^--- PASS') passed, $(count '^--- SKIP') skipped; $(count '^ .*--- SKIP') subtests skipped," \
     "$(count 'skipping validation') did not validate"
-[ "$(count '^--- \(PASS\|SKIP\)')" = $((${#tests[@]} + 1)) ] || die "not every test ran"
+[ "$(count '^--- \(PASS\|SKIP\)')" = $((${#tests[@]} + extra)) ] || die "not every test ran"

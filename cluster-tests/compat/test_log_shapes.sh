@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Every client reads every shape of log (shapes_lib.sh): from three nodes, and from a directory that release 0.4.0
 # cleaned. It has to get each record once, and then a record that is appended while it waits at the end.
+# Clients read with read_committed where they have that.
 # shellcheck source=cluster-tests/compat/compat_lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/compat_lib.sh"
 # shellcheck source=cluster-tests/kafka/java_lib.sh
@@ -12,8 +13,11 @@ readers=(java java-{2.1.1,2.8.2,3.9.1} franz-go sarama sarama-newest sarama-1.1 
     kafka-python kafka-python-debian aiokafka)
 [ -z "${TESTS:-}" ] || read -r -a readers <<<"$TESTS"
 
-topics_of() { # READER; KafkaJS has no codec but gzip
-    if [ "$1" = kafkajs ]; then echo "${shapes[@]/all-codecs/}"; else echo "${shapes[@]}"; fi
+# KafkaJS has no codec but gzip. It also takes only one entry of the aborted list for each record, so it may deliver an
+# aborted record if a fetch starts inside two aborted transactions.
+topics_of() { # READER
+    local with_gzip=("${shapes[@]/all-codecs/}")
+    if [ "$1" = kafkajs ]; then echo "${with_gzip[@]/transactions-trimmed/}"; else echo "${shapes[@]}"; fi
 }
 
 # Prints a line of TOPIC OFFSET KEY VALUE for each record, until it is killed.
@@ -33,15 +37,22 @@ run_reader() { # READER SERVERS TOPIC...
 }
 
 wanted_by() { awk -v topics=" $(topics_of "$1") " 'index(topics, " " $1 " ")' "$work/expected" | sort -s -k1,1; }
+read_by() { # READER
+    case $1 in
+    kafka-go | kafka-python-debian) # neither filters aborted records or markers, whose key starts with a zero byte
+        grep -avP '^\S+ \d+ (\x00|\S+ aborted$)' "$work/$1.records" || true ;;
+    *) cat "$work/$1.records" ;;
+    esac
+}
 has_read_enough() { # READER PID
     kill -0 "$2" 2>/dev/null || die "$1 ended"
-    [ "$(wc -l <"$work/$1.records")" -ge "$(wanted_by "$1" | wc -l)" ]
+    [ "$(read_by "$1" | wc -l)" -ge "$(wanted_by "$1" | wc -l)" ]
 }
 check_readers() {
     local i
     for i in "${!readers[@]}"; do
         eventually has_read_enough "${readers[i]}" "${started[i]}"
-        diff <(wanted_by "${readers[i]}") <(sort -s -k1,1 "$work/${readers[i]}.records") >"$work/diff.errors" ||
+        diff <(wanted_by "${readers[i]}") <(read_by "${readers[i]}" | sort -s -k1,1) >"$work/diff.errors" ||
             die "${readers[i]} read other records"
     done
 }
@@ -75,13 +86,13 @@ read_shapes() { # WHAT
     echo "$1: $((${#readers[@]} + 2)) clients read ${#shapes[@]} shapes of log, $(wc -l <"$work/expected") records"
 }
 
+install python
 for reader in "${readers[@]}"; do
     case $reader in
-    java) ;;
+    java | confluent-kafka | kafka-python | aiokafka) ;;
     java-* | kafkajs) install "$reader" ;;
     franz-go | sarama* | kafka-go) install go-readers ;;
-    kafka-python-debian) install kafka-python && install python ;;
-    confluent-kafka | kafka-python | aiokafka) install python ;;
+    kafka-python-debian) install kafka-python ;;
     *) die "there is no reader '$reader'" ;;
     esac
 done
@@ -96,11 +107,14 @@ restart_nodes() {
         eventually is_replicated
     done
 }
-start_cluster log.cleaner.backoff.ms=200 offsets.topic.num.partitions=1
+start_cluster log.cleaner.backoff.ms=200 offsets.topic.num.partitions=1 transaction.state.log.num.partitions=3
 write_shapes restart_nodes
+old_shapes=("${shapes[@]}")
+write_transactional_shapes
 read_shapes "three nodes"
 stop_cluster
 
+shapes=("${old_shapes[@]}")
 zstd -dc "$here/cleaned-0.4.tar.zst" | tar -C "$work" -x
 start_alone log.cleaner.enable=false
 read_shapes "cleaned by 0.4.0"

@@ -172,6 +172,41 @@ def charts(cluster: Cluster, page: Browser) -> None:
     load.kill()
 
 
+def transactions(cluster: Cluster, page: Browser) -> None:
+    cluster.create_topic("paid")
+    cluster.stele("produce", "paid", "--transactional-id", GROUP, stdin="committed\n")
+    command = cluster.command("produce", "paid", "--transactional-id", GROUP, "--transaction-timeout", "15m")
+    producer = cluster.spawn(command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    assert producer.stdin
+    producer.stdin.write(b"undone\n")
+    producer.stdin.flush()
+    page.until("the record", lambda: "undone" in cluster.stele("consume", "paid", "--to", "end").stdout)
+    cluster.stele("produce", "paid", stdin="plain\n")
+
+    page.open(cluster[1], "transactions")
+    page.column("Open transactions", 0, [GROUP])
+    page.column("Blocked partitions", 3, [GROUP])
+    assert page.rows("Blocked partitions")[0][:2] == ["paid-0", "2"]
+    assert_markup_stayed_text(page)
+    page.open(cluster[1], "topics/paid/0/records")
+    page.column("Records", 3, ["committed"])
+    page.see("An open transaction hides the records from offset 2 on")
+    page.open(cluster[1], "topics/paid/search?run=1")
+    page.see("Complete.1 found", ".progress")
+    page.until("a second of blocking", lambda: cluster.json("txn", "describe", GROUP)["blocks"][0]["blocked_ms"] > 1000)
+    page.open(cluster[1], "topics/paid")
+    page.see(f"{GROUP} has blocked read_committed consumers of partition 0 at offset 2", ".notice")
+    assert_markup_stayed_text(page)
+
+    cluster.stele("txn", "abort", GROUP, "--yes")
+    producer.kill()
+    page.open(cluster[1], "topics/paid/0/records?tail=1")
+    page.column("Records", 3, ["plain", "committed"])
+    page.click("With uncommitted")
+    page.column("Records", 3, ["plain", "undone", "committed"])
+    page.see("includes the records of aborted and open transactions")
+
+
 def outages(cluster: Cluster, page: Browser) -> None:
     page.open(cluster[1])
     page.see("3 of 3")
@@ -179,7 +214,7 @@ def outages(cluster: Cluster, page: Browser) -> None:
     page.column("Nodes", 1, ["Online", "Online", "Fenced"])
     page.open(cluster[1])
     page.see("Node 3 does not respond", ".finding")
-    page.see("Affects orders/0, orders/1, wide/0", ".finding")
+    page.see("Affects orders/0, orders/1, paid/0, wide/0", ".finding")
     page.click("Disks")
     page.column("Log directories", 0, ["Node 1", "Node 2"])
     page.see("Node 3 is not shown")
@@ -201,8 +236,8 @@ def outages(cluster: Cluster, page: Browser) -> None:
 
 def pages(cluster: Cluster) -> None:
     with browser(cluster) as page:
-        for part in [lists, records, search, groups_and_segments, charts, outages]:
+        for part in [lists, records, search, groups_and_segments, charts, transactions, outages]:
             part(cluster, page)
 
 
-run_test(pages, settings={"offsets.topic.num.partitions": 3})
+run_test(pages, settings={"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 1})

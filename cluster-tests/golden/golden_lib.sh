@@ -50,3 +50,7 @@ configs() { # what feature level 6 stores
     "$bin/stele" config describe --topic many | grep -oE 'min.cleanable.dirty.ratio +[^ ]+' | tr -s ' '
     "$bin/stele" cluster status -o json | python3 -c 'import json, sys; print("cordoned", [n["node"] for n in json.load(sys.stdin)["nodes"] if n.get("cordoned")])'
 }
+transactions() { # the committed records, and every transactional id with its producer id
+    "$bin/stele" consume ledger --isolation-level read_committed --from beginning --to end -f '%o %s\n'
+    "$bin/stele" txn list --all -o json | grep -oE '"(transactional_id|producer_id)": ?[^,}]*'
+}

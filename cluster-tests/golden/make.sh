@@ -17,6 +17,7 @@ expected() { # STATE
     offsets >"$work/expected/$1/offsets"
     security >"$work/expected/$1/security"
     configs >"$work/expected/$1/configs"
+    transactions >"$work/expected/$1/transactions"
 }
 # ACLs, SCRAM verifiers and quotas, and the removal of one of each.
 secure() {
@@ -62,6 +63,29 @@ P
     "$bin/stele" config set --topic many min.cleanable.dirty.ratio=1.0E-4
 }
 
+# Committed, aborted and open transactions with offsets, in several segments, and an id that has had none.
+transact() {
+    "$bin/stele" topic create ledger --config segment.bytes=1024
+    STELE=$bin/stele timeout 120 "${PYTHON:-python3}" - "$STELE_BOOTSTRAP" <<'P'
+import os, sys
+from confluent_kafka import Consumer, Producer, TopicPartition
+group = Consumer({"bootstrap.servers": sys.argv[1], "group.id": "transactional"}).consumer_group_metadata()
+producers = [Producer({"bootstrap.servers": sys.argv[1], "transactional.id": name}) for name in ("unused", "first-protocol")]
+for producer in producers:
+    producer.init_transactions()
+for number in range(21):
+    producer.begin_transaction()
+    producer.produce("ledger", b"%d" % number)
+    producer.send_offsets_to_transaction([TopicPartition("ledger", 0, number)], group)
+    producer.flush()
+    if number == 10:
+        os.system(f"echo native | {os.environ['STELE']} produce ledger --transactional-id second-protocol")
+    if number < 20:
+        producer.abort_transaction() if number % 2 else producer.commit_transaction()
+os._exit(0)
+P
+}
+
 # Deleted segments, and a log start offset inside a segment.
 trim() {
     "$bin/stele" topic create trimmed --config segment.bytes=20000
@@ -81,6 +105,7 @@ trim
 secure
 compact_and_commit
 mix_groups
+transact
 expected clean
 stop -TERM
 cp -a "$work/clean" "$work/crashed"
@@ -104,6 +129,7 @@ trim
 secure
 compact_and_commit
 mix_groups
+transact
 "$bin/stele" node cordon 1
 expected cluster-clean
 kill -TERM "${nodes[2]}" && wait "${nodes[2]}" # the quorum records the last leader of this node's single replica

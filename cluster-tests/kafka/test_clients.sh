@@ -23,7 +23,8 @@ eventually() { # COMMAND...
 }
 start() {
     begin_with "$1" --node "$1" --set "log.dirs=$work/data$1,$work/other$1" --set offsets.topic.num.partitions=3 \
-        --set group.initial.rebalance.delay.ms=0 --set auto.leader.rebalance.enable=false
+        --set transaction.state.log.num.partitions=1 --set group.initial.rebalance.delay.ms=0 \
+        --set auto.leader.rebalance.enable=false
 }
 
 : >"$work/said"
@@ -49,8 +50,9 @@ done
 kc -G shared -X auto.offset.reset=earliest -q -c 400 -f '%k:%s\n' none >"$work/read"
 "$stele" consume none --group shared --to end -f '%k:%s\n' >>"$work/read"
 cmp "$work/read" "$work/lines" || die "a native consumer does not resume at kcat's offset"
-! echo x | kc -P -t none -X transactional.id=x 2>"$work/said" || die "kcat ran a transaction"
-grep -q 'transactions are not supported' "$work/said" || die "kcat is not told why: $(cat "$work/said")"
+echo committed | kc -P -t none -X transactional.id=kcat 2>"$work/said" || die "kcat's transaction failed: $(cat "$work/said")"
+[ "$(kc -C -t none -o 1000 -c 1 -q -X isolation.level=read_committed -X fetch.wait.max.ms=10)" = committed ] ||
+    die "kcat does not read what it committed"
 step "kcat"
 
 # --- admin tools ---
@@ -89,9 +91,9 @@ expect 'Completed' ConfigCommand --alter --broker-defaults --add-config log.rete
 eventually says 'log.retention.ms=86400000 ' ConfigCommand --describe --broker-defaults
 
 expect 'shared\n' $groups --list
-expect 'shared +none +0 +1000 +1000 +0 ' $groups --describe --group shared
+expect 'shared +none +0 +1000 +1002 +2 ' $groups --describe --group shared
 expect 'shared +none +0 +990' $groups --group shared --reset-offsets --topic none --shift-by -10 --execute
-expect 'shared +none +0 +990 +1000 +10 ' $groups --describe --group shared
+expect 'shared +none +0 +990 +1002 +12 ' $groups --describe --group shared
 expect 'Successful' $groups --group shared --delete-offsets --topic none
 expect 'successful' $groups --delete --group shared
 
@@ -117,7 +119,10 @@ expect "\\n3 +127.0.0.1 +${ports[2]} " ClusterTool list-endpoints
 
 one_record=(ProducerPerformance --num-records 1 --record-size 10 --throughput -1)
 expect '1 records sent' "${one_record[@]}" --topic automatic
-refused 'transactions are not supported' "${one_record[@]}" --topic automatic --transactional-id x
+expect '1 records sent' "${one_record[@]}" --topic automatic --transactional-id java
+eventually says 'java\s+\d\s+\d+\s+CompleteCommit' TransactionsCommand list
+expect 'java\s+\d+\s+1\s+CompleteCommit' TransactionsCommand describe --transactional-id java # the epoch of KIP-890
+expect 'Duration\(min\)\s*$' TransactionsCommand find-hanging --broker-id 1 # it asks followers too
 step "admin tools"
 
 # --- failovers ---

@@ -63,7 +63,7 @@ def check_console(node):
     assert "payroll" in console(node, "/api/topics", "admin:admin-secret")[1]
     assert console(node, "/api/records?topic=shop.orders&partition=0", "alice:secret")[0] == 200
     for path in (
-        "cluster", "doctor", "disks", "acls", "records?topic=payroll&partition=0", "ranges?topic=payroll",
+        "cluster", "doctor", "disks", "acls", "blockers", "records?topic=payroll&partition=0", "ranges?topic=payroll",
         "search?topic=payroll&ranges=0:0-1", "settings?topic=payroll", "settings?topic=shop.orders",
     ):  # fmt: skip
         status, body = console(node, f"/api/{path}", "alice:secret")
@@ -106,6 +106,8 @@ def rights_are_granted_and_revoked(cluster):
     assert run(*kcat, "shop.orders").stdout == "x\n" * 4
     assert "Topic authorization failed" in run(*kcat, "payroll", check=False).stderr
     check_console(cluster[1])
+
+    alice.denied("needs Describe on transactional id app-1", "produce", "shop.orders", "--transactional-id", "app-1")
 
     change(cluster, "add", "--deny", "User:*", "--host", "127.0.0.1", "--operation", "Write", "--topic", "shop.orders")
     alice.denied("User:alice needs Write on the topic", "produce", "shop.orders")

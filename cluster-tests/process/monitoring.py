@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import subprocess
 import tempfile
 from pathlib import Path
 
@@ -52,6 +53,10 @@ def metrics_exist(cluster: Cluster) -> None:
     assert len(used) > 30, used
     cluster.create_topic("t")
     cluster.stele("group", "reset-offsets", "g", "t", "--create", "--to", "earliest")
+    producer = cluster.spawn(cluster.command("produce", "t", "--transactional-id", "open"), stdin=subprocess.PIPE)
+    assert producer.stdin
+    producer.stdin.write(b"blocks\n")
+    producer.stdin.flush()
 
     def has_all() -> bool:
         if missing := used - set(re.findall(r"^\w+", cluster[1].get("/metrics")[1], re.M)):
@@ -61,5 +66,6 @@ def metrics_exist(cluster: Cluster) -> None:
     wait_for("every metric", has_all, timeout=30)
 
 
-run_test(metrics_exist, size=1, settings={"group.lag.interval.ms": 100, "offsets.topic.num.partitions": 1})
+SETTINGS = {"group.lag.interval.ms": 100, "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
+run_test(metrics_exist, size=1, settings=SETTINGS)
 run_test(rules_and_queries, size=0, start=False)

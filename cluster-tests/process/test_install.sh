@@ -37,7 +37,7 @@ examples=$work/examples
 cp -r "$prefix/share/doc/stele/examples" "$examples"
 export PKG_CONFIG_PATH=$lib/pkgconfig LD_LIBRARY_PATH=$lib
 warn="-std=c11 -D_DEFAULT_SOURCE -D_POSIX_C_SOURCE=200809L -Wall -Wextra -Wpedantic -Werror"
-for example in produce consume consume_group own_loop; do
+for example in produce consume consume_group copy_once own_loop; do
     # shellcheck disable=SC2046,SC2086
     gcc $warn "$examples/$example.c" $(pkg-config --cflags --libs stele) -o "$work/$example.pc"
 done

@@ -26,7 +26,7 @@ round_trip() { # TOPIC
 
 # The stock file needs no edit. To run it here, only its addresses and directory change.
 "$bin/steled" --check --config "$here/server.properties" 2>"$work/said" || die "$(cat "$work/said")"
-[ "$(grep -c 'INFO .* is ignored: ' "$work/said")/$(wc -l <"$work/said")" = 5/5 ] || die "$(cat "$work/said")"
+[ "$(grep -c 'INFO .* is ignored: ' "$work/said")/$(wc -l <"$work/said")" = 3/3 ] || die "$(cat "$work/said")"
 sed "s|//:|//127.0.0.1:|g; s/localhost/127.0.0.1/g; s/:9092/:${ports[0]}/g; s/:9093/:${ports[1]}/g; s|=/tmp|=$work|" \
     "$here/server.properties" >"$work/stock"
 start 1 "$work/stock"

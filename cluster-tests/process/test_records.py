@@ -5,6 +5,7 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import subprocess
 import time
@@ -15,7 +16,8 @@ import confluent_kafka as kafka
 from harness import Cluster, run_test, wait_for
 from harness.common import require_programs
 
-FAILED, USAGE, MISSING = 1, 2, 3
+FAILED, USAGE, MISSING, UNKNOWN = 1, 2, 3, 8
+STATE_TOPIC = "__transaction_state"
 PIPES = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
 
 
@@ -161,6 +163,114 @@ def signal_reports_the_lines(cluster):
     producer.terminate()
     assert producer.wait(timeout=120) == -signal.SIGTERM
     assert producer.stderr.read() == b"stele produce: stored: line 1\nstele produce: not stored: lines 2 and later\n"
+
+
+def committed(cluster, *arguments):
+    return read(cluster, *arguments, "--isolation-level", "read_committed")
+
+
+def open_transaction(cluster, transactional_id, *options):
+    """Returns once its first line blocks the topic."""
+    command = cluster.command("produce", "atomic/0", "--transactional-id", transactional_id, "-ojson", *options)
+    end = len(read(cluster, "atomic/0"))
+    producer = cluster.spawn(command, **PIPES)
+    producer.stdin.write(b"open\n")
+    producer.stdin.flush()
+    wait_for("the first record", lambda: len(read(cluster, "atomic/0")) > end, interval=0.01)
+    return producer
+
+
+def reading_creates_no_topic(cluster):
+    assert run(cluster, "txn", "list").stdout.startswith(b"no open transactions")
+    run(cluster, "txn", "describe", "typo", code=MISSING)
+    run(cluster, "txn", "abort", "typo", "--yes", code=MISSING)
+    run(cluster, "topic", "describe", STATE_TOPIC, code=MISSING)
+
+
+def unknown_and_hanging(cluster):
+    node, long_id = cluster[1], "x" * 300
+    run(cluster, "produce", "atomic/0", "--transactional-id", long_id, stdin=b"a\n")
+    rows = run(cluster, "txn", "list", "--all").stdout.splitlines()
+    assert [long_id.encode() in row for row in rows if len(row) > 200] == [True]
+
+    producer = open_transaction(cluster, "lost", "-Xrequest.timeout.ms=2000")
+    node.pause()
+    summary = json.loads(producer.communicate(timeout=120)[0])
+    node.resume()
+    assert producer.returncode == UNKNOWN
+    assert (summary["sent"], summary["acknowledged"], summary["failed"], summary["unknown"]) == (1, 0, 0, [[1, 1]])
+
+    # A copy of a segment holds a transaction that its coordinator ends only in the original.
+    cluster.create_topic("hung", 1)
+    producer = open_transaction(cluster, "lost")
+    producer.kill()
+    node.stop()
+    shutil.copy(node.data / "atomic-0" / f"{0:020}.log", node.data / "hung-0")
+    node.start()
+    said = run(cluster, "txn", "abort", "lost", "--yes", code=FAILED).stderr.decode()
+    assert "hangs in hung-0" in said, said
+    run(cluster, *said.split("with: stele ")[1].split(), "--yes")
+    run(cluster, "txn", "abort", "lost", "--yes")
+
+
+def all_or_nothing(cluster):
+    cluster.create_topic("atomic", 2)
+    produce = ["produce", "atomic/0", "--transactional-id", "load", "--input=json", "-Xbatch.size=1"]
+    run(cluster, *produce, stdin=b'{"value":"a"}\n')
+    said = run(cluster, *produce, stdin=b'{"value":"b"}\n' * 3 + b"x\n", code=FAILED).stderr
+    assert b"line 4" in said and b"stored: nothing" in said
+    run(cluster, *produce, "--acks=1", code=USAGE)
+
+    producer = open_transaction(cluster, "odd\x1b[2J")
+    for words in ["atomic"], ["atomic/0", "--from=0"]:
+        done = run(cluster, "consume", *words, "-e", "--isolation-level=read_committed")
+        assert done.stdout == b"a\n" and len(re.findall(rb"atomic/0 stops .* stele txn list", done.stderr)) == 1
+    assert run(cluster, "consume", "atomic/1", "-e", "--isolation-level=read_committed").stderr == b""
+    listed = run(cluster, "txn", "list").stdout
+    assert b"odd\\x1b[2J" in listed and b"Ongoing" in listed and b"Hanging" not in listed
+    (block,) = cluster.json("txn", "describe", "odd\x1b[2J")["blocks"]
+    assert (block["topic"], block["partition"], block["status"]) == ("atomic", 0, "live")
+    place = ["--topic=atomic", "--partition=0", "--start-offset", block["start_offset"]]
+    assert b"does not hang" in run(cluster, "txn", "abort", *place, "--yes", code=FAILED).stderr
+    run(cluster, "txn", "abort", "odd\x1b[2J", stdin=b"no\n", code=FAILED)
+    assert b"\x1b" not in run(cluster, "txn", "abort", "odd\x1b[2J", stdin=b"abort\n").stdout
+    summary, said = producer.communicate(timeout=120)
+    assert producer.returncode == FAILED and b"taken over" in said and b"\x1b" not in said
+    assert json.loads(summary)["transaction"] == "aborted" and json.loads(summary)["not_stored"] == [[1, None]]
+    run(cluster, "txn", "abort", "missing", "--yes", code=MISSING)
+
+    producer = open_transaction(cluster, "load")
+    producer.terminate()
+    assert producer.wait(timeout=120) == -signal.SIGTERM and b"stored: nothing" in producer.stderr.read()
+
+    command = cluster.command("produce", "atomic/0", "--transactional-id=slow", "--transaction-timeout=1")
+    producer = cluster.spawn(command, **PIPES)
+    producer.stdin.write(b"late\n")
+    producer.stdin.flush()
+    wait_for("the timeout", lambda: "CompleteAbort" in cluster.stele("txn", "describe", "slow", check=False).stdout)
+    assert b"--transaction-timeout 15m" in producer.communicate(timeout=120)[1] and producer.returncode == FAILED
+    assert committed(cluster, "atomic") == committed(cluster, "atomic", "--group", "atomic") == b"a\n"
+
+    cluster.create_topic("unreported", 1)
+    producer = cluster.spawn(cluster.command("produce", "unreported", "--transactional-id=mute", "-ojson"), **PIPES)
+    producer.stdout.close()
+    producer.stdin.write(b"kept\n")
+    producer.stdin.close()
+    assert producer.wait(timeout=120) == 0 and b"warning: standard output" in producer.stderr.read()
+    assert committed(cluster, "unreported") == b"kept\n"
+
+
+def copying_once(cluster):
+    """The input ends with a marker, and has aborted records."""
+    run(cluster, "produce", "atomic", "-K:", "-Hh=v", "--transactional-id", "load", stdin=numbers(1, 200))
+    cluster.create_topic("once", 2)
+    copier = [cluster.programs / "copy_once", cluster.bootstrap, "atomic", "once", "copiers", "copier"]
+    options = ["--stop-at-end", "--records", "20", "--abort-percent", "30", "-X", "fetch.max.wait.ms=10"]
+    said = subprocess.run([*copier, *options], capture_output=True, check=True, timeout=120).stdout
+    assert said.startswith(b"201 records") and not said.endswith(b" 0 aborted\n")
+    for partition in 0, 1:
+        copied, original = (committed(cluster, f"{t}/{partition}", "-f%k %s %h %T;") for t in ("once", "atomic"))
+        assert copied == original
 
 
 def choosing_records(cluster):
@@ -320,6 +430,10 @@ def one_node(cluster: Cluster) -> None:
     stops_at_a_refused_line(cluster)
     refusal_with_requests_in_flight(cluster)
     signal_reports_the_lines(cluster)
+    reading_creates_no_topic(cluster)
+    all_or_nothing(cluster)
+    copying_once(cluster)
+    unknown_and_hanging(cluster)
     choosing_records(cluster)
     start_positions(cluster)
     group_of_a_profile(cluster)
@@ -350,10 +464,20 @@ def three_nodes(cluster: Cluster) -> None:
     cluster.create_topic("triple", 3)
     run(cluster, "topic", "create", "single", "-p3", "-r1")
     cluster.wait_healthy()
+    lost = next(partition for partition in range(3) if cluster.leader("single", partition) is cluster[3])
+    producer = cluster.spawn(cluster.command("produce", f"single/{lost}", "--transactional-id=decided"), **PIPES)
+    producer.stdin.write(b"open\n")
+    producer.stdin.flush()
+    wait_for("the record", lambda: read(cluster, f"single/{lost}") == b"open\n")
     cluster[3].stop()
     wait_for("an offline partition", lambda: described("--unavailable") == {"single": 1})
-    wait_for("smaller ISRs", lambda: described("--under-replicated") == {"single": 1, "triple": 3})
+    wait_for("smaller ISRs", lambda: described("--under-replicated") == {"single": 1, "triple": 3, STATE_TOPIC: 1})
+
+    producer.stdin.close()
+    wait_for("the decision", lambda: cluster.json("txn", "describe", "decided")["state"] == "PrepareCommit")
+    assert b"the commit is decided" in run(cluster, "txn", "abort", "decided", "--yes", code=FAILED).stderr
 
 
-run_test(one_node, size=1, settings={"offsets.topic.num.partitions": 1, "group.lag.interval.ms": 100})
-run_test(three_nodes)
+SETTINGS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1, "group.lag.interval.ms": 100}
+run_test(one_node, size=1, settings=SETTINGS)
+run_test(three_nodes, settings={"transaction.state.log.num.partitions": 1})

@@ -186,11 +186,76 @@ table='
 134 rot               1    quick
 135 rot               1    quick
 136 rot               1    quick
+260 aborted           1    quick
+261 aborted           1    quick
+262 aborted           1    quick
+263 aborted           1    quick
+264 aborted           1    quick
+265 aborted           1    quick
+266 aborted           1    quick
+267 aborted           1    quick
+275 transactor        1    quick
+276 transactor        1    quick
+277 transactor        1    quick
+278 transactor        1    quick
+279 transactor        1    quick
 180 salvage           1    quick
 181 salvage           1    quick
 182 salvage           1    quick
 183 salvage           1    quick
 184 salvage           1    quick
+200 txn_machine       1    quick
+201 txn_machine       1    quick
+202 txn_machine       1    quick
+203 txn_machine       1    quick
+204 txn_machine       1    quick
+205 txn_machine       1    quick
+206 txn_machine       1    quick
+207 txn_machine       1    quick
+208 txn_machine       1    quick
+209 txn_machine       1    quick
+210 txn_machine       1    quick
+211 txn_machine       1    quick
+212 txn_machine       1    quick
+213 txn_machine       1    quick
+214 txn_machine       1    quick
+215 txn_machine       1    quick
+216 txn_machine       1    quick
+217 txn_machine       1    quick
+218 txn_machine       1    quick
+219 txn_machine       1    quick
+220 txn_service       1    quick
+221 txn_service       1    quick
+222 txn_service       1    quick
+230 group_offsets     1    quick
+231 group_offsets     1    quick
+232 group_offsets     1    quick
+233 group_offsets     1    quick
+234 group_offsets     1    quick
+235 group_offsets     1    quick
+236 group_offsets     1    quick
+237 group_offsets     1    quick
+238 group_offsets     1    quick
+239 group_offsets     1    quick
+240 group_offsets     1    quick
+241 group_offsets     1    quick
+242 group_offsets     1    quick
+243 group_offsets     1    quick
+244 group_offsets     1    quick
+229 group_offsets     1    quick
+245 partition_txn     1    quick
+246 partition_txn     1    quick
+247 partition_txn     1    quick
+248 partition_txn     1    quick
+249 partition_txn     1    quick
+250 partition_txn     1    quick
+251 partition_txn     1    quick
+252 partition_txn     1    quick
+253 partition_txn     1    quick
+254 partition_txn     1    quick
+255 partition_txn     1    quick
+256 partition_txn     1    quick
+257 disks             1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -226,15 +291,18 @@ off() {
             --seeds "$seeds" --jobs 1 --failures 1
         ;;
     group_model) env -u CMOCKA_TEST_ABORT "$bin/coordinator_model" "$guard" ;; # it names the seed at its end
+    txn_machine) "$bin/coordinator_transactions" "$guard" ;;
     group_offsets) "$bin/coordinator_offsets" "$guard" ;;
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
     membership_model | log_choice) "$bin/replication_$program" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
+    partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
-    set_aside | rot) "$bin/${program}_guarded" "$guard" ;;
+    aborted | set_aside | rot | txn_service) "$bin/${program}_guarded" "$guard" ;;
+    transactor) "$bin/client_transactor" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
@@ -259,15 +327,18 @@ on() {
     group_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/groups.conf --seed "$seed" ;;
     migration_sim) "$bin/stele-sim-mutations" --config cluster-tests/sim/migration.conf --seed "$seed" ;;
     group_model) [ -e "$work/group_model" ] || { "$bin/coordinator_model" && touch "$work/group_model"; } ;;
-    group_offsets) "$bin/coordinator_offsets" ;;
+    txn_machine) "$bin/coordinator_transactions" ;;
+    group_offsets) [ -e "$work/$program" ] || { "$bin/coordinator_offsets" && touch "$work/$program"; } ;;
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
     membership_model | log_choice) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
+    partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
-    set_aside | rot) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
+    aborted | set_aside | rot | txn_service) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
+    transactor) "$bin/client_transactor" ;;
     salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;
@@ -297,7 +368,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 136) $(seq 160 164); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 136) $(seq 260 267) $(seq 160 164); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

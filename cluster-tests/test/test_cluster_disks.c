@@ -236,6 +236,41 @@ static void test_needed_replica_stays_but_does_not_lead(void **state)
     end();
 }
 
+static void marked(struct stele_op *op)
+{
+    op->done = NULL;
+}
+
+static enum stele_err abort_on_leader(int16_t producer_epoch)
+{
+    struct stele_marker_op marker = {.produce = {.op = {.home = replica(partition()->leader_id)->shard,
+                                                        .topic_id = topic_id,
+                                                        .leader_epoch = -1,
+                                                        .run = stele_partition_mark,
+                                                        .done = marked},
+                                                 .timeout_ms = 2000},
+                                     .marker = {.producer_id = 7, .producer_epoch = producer_epoch}};
+    stele_op_submit(&marker.produce.op);
+    run_seconds(3);
+    assert_null(marker.produce.op.done);
+    return marker.produce.op.err;
+}
+
+static void test_full_follower_takes_markers(void **state)
+{
+    (void)state;
+    begin_with(led_by_other, 2, "2", "a");
+    fill(others[1]);
+    run_seconds(3);
+    assert_ok(put(1, 1));
+    assert_ok(abort_on_leader(0));
+    const int64_t end_offset = stele_log_end_offset(replica(others[1])->log);
+    assert_ok(put_sized(1, 3, BATCH_BYTES));
+    assert_int_equal(abort_on_leader(1), STELE_REQUEST_TIMED_OUT); /* the rest of the reserve is kept */
+    assert_int_equal(stele_log_end_offset(replica(others[1])->log), end_offset);
+    end();
+}
+
 static void test_new_topics_avoid_a_full_node(void **state)
 {
     (void)state;
@@ -489,6 +524,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_last_copy_keeps_leading),
         cmocka_unit_test(test_all_full),
         cmocka_unit_test(test_needed_replica_stays_but_does_not_lead),
+        cmocka_unit_test(test_full_follower_takes_markers),
         cmocka_unit_test(test_new_topics_avoid_a_full_node),
         cmocka_unit_test(test_one_of_two_directories),
         cmocka_unit_test(test_append_that_cannot_be_undone),

@@ -506,6 +506,44 @@ static void test_last_copy_without_an_id_is_kept(void **unused)
     end();
 }
 
+static void count_stray(void *arg, const char *name)
+{
+    *(int *)arg += strstr(name, "-stray") != NULL;
+}
+
+static void test_directory_of_an_unknown_topic_makes_room(void **unused)
+{
+    const int32_t ids[] = {1, 2, 3};
+    struct stele_assigned_partition assigned = {.replicas = ids, .replica_count = 3};
+    const struct stele_request remove = {.header.api = STELE_API_DELETE_TOPIC,
+                                         .body.delete_topic = {.name = "t", .timeout_ms = 10000}};
+    const struct stele_request create = {.header.api = STELE_API_CREATE_TOPIC,
+                                         .body.create_topic = {.name = "t",
+                                                               .partition_count = 1,
+                                                               .replication_factor = -1,
+                                                               .timeout_ms = 10000,
+                                                               .assignments = &assigned,
+                                                               .assignment_count = 1}};
+    int stray_count = 0;
+    (void)unused;
+    set_up(3);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.ms", "1"));
+    cluster_nodes_run(&cluster, 70 * SECOND_US); /* until the recovery point is checkpointed */
+    kill_node(victim, SIM_DEATH_KILL);
+    unlink_file(victim, dir, STELE_PARTITION_METADATA_FILE);
+    cluster_nodes_run(&cluster, SECOND_US);
+    assert_ok(ask(&remove)->body.delete_topic.err);
+    topic_id = ask(&create)->body.create_topic.topic_id;
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_healed, "every replica is in the ISR");
+    assert_int_equal(stele_log_end_offset(replica(victim)->log), 0);
+    restart(victim, SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, is_healed, "every replica is in the ISR");
+    sim_disk_peek_names(server(victim)->disk, "a", count_stray, &stray_count);
+    assert_int_equal(stray_count, 1);
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -523,6 +561,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_id_lost_after_the_listing_is_restored),
         cmocka_unit_test(test_id_lost_under_an_open_log_is_restored),
         cmocka_unit_test(test_last_copy_without_an_id_is_kept),
+        cmocka_unit_test(test_directory_of_an_unknown_topic_makes_room),
 #ifndef STELE_MUTATIONS
         cmocka_unit_test(test_crash_at_every_step),
 #endif

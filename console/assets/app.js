@@ -13,6 +13,7 @@ import { href, hrefWith, queryString, route } from './route.js';
 import { dropUnusedSearch, searchAction, searchPage } from './search.js';
 import { topicGroupsPage, topicSettingsPage } from './topic.js';
 import { partitionsPage, topicsPage } from './topics.js';
+import { transactionsPage } from './transactions.js';
 import { empty, heading, link, notice } from './widgets.js';
 
 /** @import {Child} from './dom.js' */
@@ -23,6 +24,7 @@ const SECTIONS = {
   topics: 'Topics',
   partitions: 'Partitions',
   groups: 'Groups',
+  transactions: 'Transactions',
   disks: 'Disks',
   acls: 'ACLs',
   metrics: 'Metrics',
@@ -54,6 +56,7 @@ function page(path) {
   if (isPartition && path.length === 4 && view === 'records') return recordsPage(name, Number(partition));
   if (section === 'partitions' && path.length === 1) return partitionsPage();
   if (section === 'groups' && path.length <= 2) return path.length === 1 ? groupsPage() : groupPage(name);
+  if (section === 'transactions' && path.length === 1) return transactionsPage();
   if (section === 'disks' && path.length === 1) return disksPage();
   if (section === 'acls' && path.length === 1) return aclsPage();
   if (section === 'metrics' && path.length === 1) return metricsPage();
@@ -146,7 +149,7 @@ main.addEventListener('click', ({ target }) => {
 
 main.addEventListener('input', ({ target }) => {
   if (!(target instanceof HTMLInputElement) || !target.dataset.parameter) return;
-  const address = hrefWith({ [target.dataset.parameter]: target.value, first: null });
+  const address = hrefWith({ [target.dataset.parameter]: target.value, first: null, open: null });
   clearTimeout(typingTimer);
   typingTimer = setTimeout(() => location.replace(address), TYPING_MS);
 });

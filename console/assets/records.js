@@ -5,7 +5,7 @@ import { h } from './dom.js';
 import * as format from './format.js';
 import { partitionHeading } from './partition.js';
 import { href, hrefWith, route } from './route.js';
-import { badge, button, card, empty, loaded, table } from './widgets.js';
+import { badge, button, card, choice, empty, loaded, notice, table } from './widgets.js';
 
 /** @import {Attributes} from './dom.js' */
 /** @import {LogRecord, Pair, Records} from './types.js' */
@@ -91,7 +91,8 @@ function content(pair, field) {
  * @param {string} offset
  */
 export function recordView(record, offset) {
-  if (String(record?.offset) !== offset || !record) return empty(`The partition has no record at offset ${offset}.`);
+  if (String(record?.offset) !== offset || !record)
+    return empty(`The partition has no record at offset ${offset}, or it is not committed.`);
   const more = (record.header_count ?? 0) - record.headers.length;
   return h(
     'dl.record',
@@ -112,8 +113,9 @@ export function recordView(record, offset) {
  * @param {boolean} isLatest shows the newest record first
  */
 function recordTable(page, isLatest) {
-  const { log_start_offset: start, high_watermark: watermark } = page;
+  const { log_start_offset: start, last_stable_offset: stable, high_watermark: watermark } = page;
   const { path, parameters } = route();
+  const { uncommitted } = parameters;
   /** @param {LogRecord} record */
   const opener = ({ offset }) => ({
     href: hrefWith({ record: offset }),
@@ -121,6 +123,10 @@ function recordTable(page, isLatest) {
   });
   const none = start === watermark ? 'The partition has no records.' : 'There are no records at this position.';
   return [
+    uncommitted
+      ? notice('warning', 'This list includes the records of aborted and open transactions.')
+      : stable < watermark &&
+        notice('info', `An open transaction hides the records from offset ${format.count(stable)} on.`),
     table(
       isLatest ? page.records.toReversed() : page.records,
       [
@@ -137,8 +143,11 @@ function recordTable(page, isLatest) {
       'nav.pager',
       { 'aria-label': 'Pages' },
       h('span', {}, `Log start ${format.count(start)} · high watermark ${format.count(watermark)}`),
-      button('Older', page.first_offset > start && href(path, { before: page.first_offset })),
-      button('Newer', page.next_offset < watermark && href(path, { offset: page.next_offset })),
+      button('Older', page.first_offset > start && href(path, { before: page.first_offset, uncommitted })),
+      button(
+        'Newer',
+        page.next_offset < (uncommitted ? watermark : stable) && href(path, { offset: page.next_offset, uncommitted }),
+      ),
     ),
   ];
 }
@@ -165,10 +174,11 @@ function jump(label, target, input) {
 export function recordsPage(topic, partition) {
   const {
     path,
-    parameters: { offset, before, time, tail, record },
+    parameters: { offset, before, time, tail, record, uncommitted },
   } = route();
-  const source = watch('api/records', { topic, partition, offset, before, time }, tail ? 1000 : 0);
-  const one = record && watch('api/records', { topic, partition, offset: record, limit: 1 }, 0, `record ${record}`);
+  const source = watch('api/records', { topic, partition, offset, before, time, uncommitted }, tail ? 1000 : 0);
+  const one =
+    record && watch('api/records', { topic, partition, offset: record, limit: 1, uncommitted }, 0, `record ${record}`);
   const title = partitionHeading(topic, partition);
   if (source.status === 403) return [title, loaded(source, () => null)];
   const isLatest = !offset && !time;
@@ -181,19 +191,19 @@ export function recordsPage(topic, partition) {
       h(
         'span.choice',
         {},
-        h('a', { href: href(path, { offset: 0 }), 'aria-current': offset === '0' && 'true' }, 'Earliest'),
-        h('a', { href: href(path), 'aria-current': isLatest && !before && !tail && 'true' }, 'Latest'),
-        h('a.tail', { href: href(path, { tail: 1 }), 'aria-current': tail && 'true' }, 'Live tail'),
+        h('a', { href: href(path, { offset: 0, uncommitted }), 'aria-current': offset === '0' && 'true' }, 'Earliest'),
+        h('a', { href: href(path, { uncommitted }), 'aria-current': isLatest && !before && !tail && 'true' }, 'Latest'),
+        h('a.tail', { href: href(path, { tail: 1, uncommitted }), 'aria-current': tail && 'true' }, 'Live tail'),
       ),
-      jump('Offset', href(path, { offset: '{}' }), { name: 'offset', value: offset ?? '' }),
-      jump('Time (UTC)', href(path, { time: '{}' }), {
+      jump('Offset', href(path, { offset: '{}', uncommitted }), { name: 'offset', value: offset ?? '' }),
+      jump('Time (UTC)', href(path, { time: '{}', uncommitted }), {
         name: 'time',
         type: 'datetime-local',
         min: null,
         step: 1,
         value: timeValue,
       }),
-      jump('Partition', href(['topics', topic, '{}', 'records'], { tail, time }), {
+      jump('Partition', href(['topics', topic, '{}', 'records'], { tail, time, uncommitted }), {
         name: 'partition',
         value: partition,
       }),
@@ -205,6 +215,7 @@ export function recordsPage(topic, partition) {
         'Records',
         loaded(source, (page) => recordTable(page, isLatest)),
         h('span.muted', {}, isLatest ? 'newest first' : 'oldest first'),
+        choice('uncommitted', { Committed: '', 'With uncommitted': '1' }),
       ),
       one &&
         card(

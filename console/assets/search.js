@@ -160,7 +160,11 @@ export function searchPage(topic) {
     h(
       'div.browser',
       { 'data-key': 'browser' },
-      card('Matches', [progress(scan), problems(scan), matchTable(scan)], h('span.muted', {}, 'oldest first')),
+      card(
+        'Matches',
+        [progress(scan), problems(scan), matchTable(scan)],
+        h('span.muted', {}, 'committed records, oldest first'),
+      ),
       record && recordCard(topic, record),
     ),
   ];

@@ -5,6 +5,7 @@ import { h } from './dom.js';
 import * as format from './format.js';
 import { hrefWith, route } from './route.js';
 import { topicHeading, topicSummary } from './topic.js';
+import { blockedNote } from './transactions.js';
 import { badge, button, card, choice, filter, heading, link, loaded, pager, sorter, table } from './widgets.js';
 
 /** @import {Partition, Topic, TopicListing} from './types.js' */
@@ -160,7 +161,9 @@ export function partitionsPage(topic) {
   const source = watch('api/partitions', { topic, filter: text, first, state, node, internal }, 3000);
   const settings = topic ? (source.value?.topics[0]?.settings ?? []) : [];
   return [
-    topic ? [topicHeading(topic), topicSummary(topic)] : heading(node ? `Partitions on node ${node}` : 'Partitions'),
+    topic
+      ? [topicHeading(topic), blockedNote(topic), topicSummary(topic)]
+      : heading(node ? `Partitions on node ${node}` : 'Partitions'),
     settings.length > 0 &&
       h(
         'p.settings',

@@ -216,7 +216,28 @@ export interface Records {
   first_offset: number;
   next_offset: number;
   log_start_offset: number;
+  last_stable_offset: number;
   high_watermark: number;
+}
+
+export interface Transaction {
+  transactional_id: string;
+  state: string;
+  producer_id: number;
+  coordinator: Known;
+  open_ms: number;
+  timeout_ms: number;
+  partition_count: number;
+}
+export interface Blocker {
+  topic: string;
+  partition: number;
+  start_offset: number;
+  blocked_ms: number;
+  producer_id: number;
+  transactional_id: string | null;
+  status: 'live' | 'hanging' | 'unverified';
+  reason: string;
 }
 
 export interface Responses {
@@ -231,6 +252,8 @@ export interface Responses {
   'api/positions': { groups: Position[]; unchecked_groups: number };
   'api/groups': Page & { groups: GroupListing[]; unchecked_groups: number };
   'api/group': Page & { groups: Group[]; rebalances: Rebalance[] };
+  'api/transactions': Page & { transactions: Transaction[] };
+  'api/blockers': Page & { blocks: Blocker[]; all_partitions_checked: boolean };
   'api/records': Records;
   'api/ranges': { ranges: { partition: number; start: Known; end: Known; error: string | null }[] };
   'api/search': {

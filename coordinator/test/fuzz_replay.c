@@ -1,4 +1,5 @@
-/* Any bytes as a log: each record is a key length u8, a value length u8 (0: a tombstone), the key and the value. A log
+/* Any bytes as a log: each record is a key length u8, a value length u8 (0: a tombstone), the key and the value. A key
+ * length of 255 instead starts a pair of bytes that gives the previous record a producer, or makes it a marker. A log
  * is refused as corrupt, or loads into a machine that works and whose own log loads again with the same counts. */
 #include "base/check.h"
 #include "base/cursor.h"
@@ -24,6 +25,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
     struct stele_reader reader = stele_reader_of(bytes, count);
     while (stele_reader_left(&reader) > 0) {
         size_t key_bytes = stele_read_u8(&reader), value_bytes = stele_read_u8(&reader);
+        if (key_bytes == UINT8_MAX) {
+            static const enum record_kind kinds[] = {RECORD_OPEN, RECORD_OPEN, MARKER_COMMIT, MARKER_ABORT};
+            if (machine->log_count > 0)
+                machine_set_producer(machine, kinds[value_bytes & 3], (int64_t)(value_bytes >> 2 & 3),
+                                     (int16_t)(value_bytes >> 4));
+            continue;
+        }
         const uint8_t *key = stele_read_bytes(&reader, key_bytes), *value = stele_read_bytes(&reader, value_bytes);
         if (reader.failed)
             break;
@@ -38,6 +46,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t count)
         STELE_ASSERT(consumer_send(machine, &consumer, NULL, &response) == STELE_OK);
         machine_advance(machine, 0);
         (void)machine_describe(machine, "g");
+        for (int64_t id = 0; id < 2; id++) /* the other two stay open */
+            STELE_ASSERT(machine_mark(machine, (struct stele_txn_marker){
+                                                   id, 15, id == 0, .ticket = {INT32_MAX, INT64_MAX}}) == STELE_OK);
         machine_advance(machine, SESSION_MS);
         struct stele_groups_counts before = stele_groups_count(machine->groups);
         bool may_differ = is_rebalancing(machine);

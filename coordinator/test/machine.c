@@ -23,9 +23,38 @@ void machine_append(struct machine *machine, const uint8_t *key, size_t key_byte
         abort();
     memcpy(bytes, key, key_bytes);
     machine->log[machine->log_count++] =
-        (struct stored_record){bytes, value == NULL ? NULL : memcpy(bytes + key_bytes, value, value_bytes), key_bytes,
-                               value_bytes, machine->wall_ms};
+        (struct stored_record){bytes,
+                               value == NULL ? NULL : memcpy(bytes + key_bytes, value, value_bytes),
+                               key_bytes,
+                               value_bytes,
+                               machine->wall_ms,
+                               .offset = machine->end_offset};
     machine->end_offset++;
+}
+
+void machine_set_producer(struct machine *machine, enum record_kind kind, int64_t producer_id, int16_t producer_epoch)
+{
+    struct stored_record *last = &machine->log[machine->log_count - 1];
+    last->kind = kind;
+    last->producer_id = producer_id;
+    last->producer_epoch = producer_epoch;
+    for (struct stored_record *record = machine->log; kind >= MARKER_COMMIT && record < last; record++)
+        if (record->kind == RECORD_OPEN && record->producer_id == producer_id)
+            record->kind = kind == MARKER_COMMIT ? RECORD_COMMITTED : RECORD_ABORTED;
+}
+
+static struct stele_group_producer stored_producer(const struct machine *machine, int64_t producer_id)
+{
+    return producer_id < MACHINE_PRODUCERS ? machine->producers[producer_id] : STELE_GROUP_NO_PRODUCER;
+}
+
+/** Fails the test if a log would refuse the batch. */
+static void update_producer(struct machine *machine, int64_t producer_id, struct stele_group_producer next)
+{
+    const struct stele_group_producer stored = stored_producer(machine, producer_id);
+    assert_true(next.epoch >= stored.epoch && next.coordinator_epoch >= stored.coordinator_epoch);
+    if (producer_id < MACHINE_PRODUCERS)
+        machine->producers[producer_id] = next;
 }
 
 /* A broken invariant fails the test that is running, which can then name its seed. */
@@ -41,6 +70,35 @@ static enum stele_err on_emit(void *arg, const uint8_t *key, size_t key_bytes, c
     if (machine->emit_error == STELE_OK)
         machine_append(machine, key, key_bytes, value, value_bytes);
     return machine->emit_error;
+}
+
+static enum stele_err on_emit_pending(void *arg, int64_t producer_id, int16_t producer_epoch, const uint8_t *key,
+                                      size_t key_bytes, const uint8_t *value, size_t value_bytes)
+{
+    struct machine *machine = arg;
+    struct stele_group_producer next = stored_producer(machine, producer_id);
+    next.epoch = producer_epoch;
+    if (next.txn_first_offset < 0)
+        next.txn_first_offset = machine->end_offset;
+    update_producer(machine, producer_id, next);
+    machine_append(machine, key, key_bytes, value, value_bytes);
+    machine_set_producer(machine, RECORD_OPEN, producer_id, producer_epoch);
+    return STELE_OK;
+}
+
+static enum stele_err on_emit_marker(void *arg, int64_t producer_id, int16_t producer_epoch, int32_t coordinator_epoch,
+                                     bool is_commit)
+{
+    update_producer(arg, producer_id, (struct stele_group_producer){producer_epoch, coordinator_epoch, -1});
+    machine_append(arg, (const uint8_t *)"", 0, NULL, 0);
+    machine_set_producer(arg, is_commit ? MARKER_COMMIT : MARKER_ABORT, producer_id, producer_epoch);
+    return STELE_OK;
+}
+
+static void on_hanging_aborted(void *arg, int64_t producer_id, int64_t first_offset, const char *why)
+{
+    assert_true(producer_id >= 0 && first_offset >= 0 && why[0] != 0);
+    ((struct machine *)arg)->hanging_aborts++;
 }
 
 static void on_wake(void *arg, struct stele_group_waiter *waiter)
@@ -118,6 +176,7 @@ struct stele_group_step *machine_step(struct machine *machine)
         .now_ms = machine->now_ms,
         .wall_ms = machine->wall_ms,
         .is_wall_trusted = machine->is_wall_trusted,
+        .committed_offset = machine->end_offset - machine->uncommitted_count,
         .topics = {find_topic, topic_at, machine->topic_count, machine->version, machine},
         .arena = &machine->arena,
         .has_old_nodes = machine->has_old_nodes,
@@ -144,15 +203,27 @@ void machine_advance(struct machine *machine, int64_t ms)
 enum stele_err machine_load(struct machine *machine)
 {
     stele_groups_free(machine->groups);
-    machine->groups = stele_groups_new(
-        &machine->memory.mem, &machine->config,
-        &(struct stele_groups_sink){
-            .emit = on_emit, .wake = on_wake, .pressure = on_pressure, .rebalanced = on_rebalanced, .arg = machine});
+    machine->groups = stele_groups_new(&machine->memory.mem, &machine->config,
+                                       &(struct stele_groups_sink){.emit = on_emit,
+                                                                   .emit_pending = on_emit_pending,
+                                                                   .emit_marker = on_emit_marker,
+                                                                   .hanging_aborted = on_hanging_aborted,
+                                                                   .wake = on_wake,
+                                                                   .pressure = on_pressure,
+                                                                   .rebalanced = on_rebalanced,
+                                                                   .arg = machine});
     enum stele_err err = machine->groups == NULL ? STELE_NO_MEMORY : STELE_OK;
     for (size_t i = 0; i < machine->log_count && err == STELE_OK; i++) {
         const struct stored_record *record = &machine->log[i];
-        err = stele_groups_replay(machine->groups, record->timestamp_ms, record->key, record->key_bytes, record->value,
-                                  record->value_bytes);
+        if (record->kind >= MARKER_COMMIT)
+            err = stele_groups_replay_marker(machine->groups, record->producer_id, record->kind == MARKER_COMMIT);
+        else if (record->kind != RECORD_PLAIN)
+            err = stele_groups_replay_pending(machine->groups, record->producer_id, record->producer_epoch,
+                                              record->offset, record->key, record->key_bytes, record->value,
+                                              record->value_bytes);
+        else
+            err = stele_groups_replay(machine->groups, record->timestamp_ms, record->key, record->key_bytes,
+                                      record->value, record->value_bytes);
     }
     return err != STELE_OK ? err : stele_groups_loaded(machine->groups, machine_step(machine), machine->end_offset);
 }
@@ -185,6 +256,8 @@ struct machine *machine_new(void)
     machine->now_ms = 1000;
     machine->wall_ms = 1800000000000;
     machine->is_wall_trusted = true;
+    for (size_t i = 0; i < MACHINE_PRODUCERS; i++)
+        machine->producers[i] = STELE_GROUP_NO_PRODUCER;
     assert_ok(machine_load(machine));
     return machine;
 }
@@ -212,21 +285,38 @@ int machine_teardown(void **state)
     return 0;
 }
 
-static bool has_key(const struct stored_record *records, size_t count, const struct stored_record *record)
+static bool has_key(const struct stored_record *records, size_t count, const struct stored_record *record,
+                    bool counts_aborted)
 {
     for (size_t i = 0; i < count; i++)
-        if (records[i].key_bytes == record->key_bytes && memcmp(records[i].key, record->key, record->key_bytes) == 0)
+        if (records[i].key_bytes == record->key_bytes && memcmp(records[i].key, record->key, record->key_bytes) == 0 &&
+            (counts_aborted || records[i].kind != RECORD_ABORTED))
             return true;
+    return false;
+}
+
+/** Whether the producer's last record is not a marker. */
+static bool has_data(const struct stored_record *records, size_t count, int64_t producer_id)
+{
+    while (count-- > 0)
+        if (records[count].kind != RECORD_PLAIN && records[count].producer_id == producer_id)
+            return records[count].kind < MARKER_COMMIT;
     return false;
 }
 
 void machine_compact(struct machine *machine, struct stele_prng *prng)
 {
-    size_t kept = 0;
+    size_t kept = 0, stable = 0;
+    while (stable < machine->log_count && machine->log[stable].kind != RECORD_OPEN)
+        stable++;
     for (size_t i = 0; i < machine->log_count; i++) {
         struct stored_record record = machine->log[i];
-        bool can_go = has_key(machine->log + i + 1, machine->log_count - i - 1, &record) ||
-                      (record.value == NULL && !has_key(machine->log, kept, &record));
+        bool can_go = i < stable;
+        if (can_go && record.kind >= MARKER_COMMIT)
+            can_go = !has_data(machine->log, kept, record.producer_id);
+        else if (can_go && record.kind != RECORD_ABORTED)
+            can_go = has_key(machine->log + i + 1, stable - i - 1, &record, false) ||
+                     (record.value == NULL && !has_key(machine->log, kept, &record, true));
         if (can_go && (prng == NULL || stele_prng_chance(prng, 2, 3)))
             free(record.key);
         else
@@ -335,15 +425,49 @@ struct stele_offset_commit_response machine_commit(struct machine *machine, cons
     return response;
 }
 
-int64_t machine_offset(struct machine *machine, const char *group_id, const char *topic, int32_t partition)
+enum stele_err machine_commit_pending(struct machine *machine, struct stele_group_admission admission,
+                                      struct stele_offset_commit_request request,
+                                      struct stele_commit_partition partition)
+{
+    struct stele_offset_commit_response response;
+    request.partitions = &partition;
+    request.partition_count = 1;
+    assert_ok(stele_groups_commit_pending(machine->groups, machine_step(machine), &admission,
+                                          stored_producer(machine, admission.producer_id), &request, &response));
+    return response.err != STELE_OK ? response.err : response.results[0].err;
+}
+
+enum stele_err machine_mark(struct machine *machine, struct stele_txn_marker marker)
+{
+    enum stele_err err;
+    assert_ok(stele_groups_mark(machine->groups, machine_step(machine), &marker,
+                                stored_producer(machine, marker.producer_id), &err));
+    assert_true(err != STELE_OK || machine->step.wait_offset == machine->end_offset);
+    return err;
+}
+
+static int64_t fetch_offset(struct machine *machine, const char *group_id, const char *topic, int32_t partition,
+                            bool requires_stable)
 {
     struct stele_offset_fetch_request request = {.group_id = group_id,
                                                  .member_epoch = -1,
                                                  .partitions = &(struct stele_group_partition){topic, partition},
-                                                 .partition_count = 1};
+                                                 .partition_count = 1,
+                                                 .require_stable = requires_stable};
     struct stele_offset_fetch_response response;
     assert_ok(stele_groups_fetch_offsets(machine->groups, machine_step(machine), &request, &response));
     assert_ok(response.err);
     assert_int_equal(response.offset_count, 1);
-    return response.offsets[0].offset;
+    assert_true(!response.offsets[0].is_unstable || response.offsets[0].offset == -1);
+    return response.offsets[0].is_unstable ? UNSTABLE : response.offsets[0].offset;
+}
+
+int64_t machine_stable_offset(struct machine *machine, const char *group_id, const char *topic, int32_t partition)
+{
+    return fetch_offset(machine, group_id, topic, partition, true);
+}
+
+int64_t machine_offset(struct machine *machine, const char *group_id, const char *topic, int32_t partition)
+{
+    return fetch_offset(machine, group_id, topic, partition, false);
 }

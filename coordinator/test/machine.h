@@ -5,13 +5,18 @@
 #include "base/test/support.h"
 #include "coordinator/groups.h"
 
-enum { MACHINE_TOPICS_MAX = 1024, SESSION_MS = 9000, GRACE_MS = 1000, REVOKE_MS = 5000 };
+enum { MACHINE_TOPICS_MAX = 1024, MACHINE_PRODUCERS = 8, SESSION_MS = 9000, GRACE_MS = 1000, REVOKE_MS = 5000 };
 enum { RETENTION_MS = 600000, CHECK_MS = 60000 };
+
+enum record_kind { RECORD_PLAIN, RECORD_OPEN, RECORD_COMMITTED, RECORD_ABORTED, MARKER_COMMIT, MARKER_ABORT };
 
 struct stored_record {
     uint8_t *key, *value; /* one block; `value` is NULL for a tombstone */
     size_t key_bytes, value_bytes;
-    int64_t timestamp_ms;
+    int64_t timestamp_ms, offset;
+    enum record_kind kind;
+    int64_t producer_id; /* unless it is plain */
+    int16_t producer_epoch;
 };
 
 struct test_waiter {
@@ -39,6 +44,9 @@ struct machine {
     struct stored_record *log;
     size_t log_count, log_capacity;
     int64_t end_offset;
+    int64_t uncommitted_count;                                /* of the last records */
+    struct stele_group_producer producers[MACHINE_PRODUCERS]; /* by id; the log forgets the others */
+    int hanging_aborts;
     enum stele_err emit_error;
     const char *client_id, *client_host; /* of the next steps */
     int64_t actions[STELE_BUDGET_COUNT][STELE_BUDGET_ACTIONS];
@@ -63,7 +71,10 @@ void machine_advance(struct machine *machine, int64_t ms);
 
 void machine_append(struct machine *machine, const uint8_t *key, size_t key_bytes, const uint8_t *value,
                     size_t value_bytes);
-/** Removes overwritten records, and tombstones with no earlier record of their key. With `prng`, only some. */
+/** Makes the last record one of that producer's transaction, or its marker. */
+void machine_set_producer(struct machine *machine, enum record_kind kind, int64_t producer_id, int16_t producer_epoch);
+/** Below the first open transaction, removes overwritten and aborted records, tombstones with no earlier record of
+ * their key, and markers whose records are gone. With `prng`, only some. */
 void machine_compact(struct machine *machine, struct stele_prng *prng);
 /** Replaces the machine by one loaded from the log. */
 enum stele_err machine_load(struct machine *machine);
@@ -75,6 +86,14 @@ void machine_reload(struct machine *machine, struct stele_prng *prng);
 struct stele_describe_group_response machine_describe(struct machine *machine, const char *group_id);
 struct stele_offset_commit_response machine_commit(struct machine *machine, const char *group_id, const char *member_id,
                                                    int32_t epoch, struct stele_commit_partition partition);
+/** Commits one offset in a transaction. Returns the error of the response, or else of the partition. */
+enum stele_err machine_commit_pending(struct machine *machine, struct stele_group_admission admission,
+                                      struct stele_offset_commit_request request,
+                                      struct stele_commit_partition partition);
+enum stele_err machine_mark(struct machine *machine, struct stele_txn_marker marker);
+/** With require_stable. -1: none. */
+int64_t machine_stable_offset(struct machine *machine, const char *group_id, const char *topic, int32_t partition);
+enum { UNSTABLE = -2 };
 /** -1: none. */
 int64_t machine_offset(struct machine *machine, const char *group_id, const char *topic, int32_t partition);
 

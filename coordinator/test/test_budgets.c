@@ -536,6 +536,35 @@ static void test_histories_do_not_fill_the_budget(void **state)
     assert_true(used(machine, STELE_BUDGET_GROUPS) < (int64_t)BUDGET / 100 * 80);
 }
 
+static enum stele_err pend(struct machine *machine, int64_t producer_id, const char *group_id, int32_t partition)
+{
+    return machine_commit_pending(machine, (struct stele_group_admission){producer_id, 0, {1, 1}, ++machine->now_ms},
+                                  (struct stele_offset_commit_request){group_id, .member_epoch = -1},
+                                  (struct stele_commit_partition){"wide", .partition = partition, .offset = 8});
+}
+
+static void test_pending_offsets_count_and_their_markers_are_never_refused(void **state)
+{
+    struct machine *machine = *state;
+    int32_t count = 0;
+    assert_ok(commit(machine, "steady", "wide", 0, 0));
+    while (count < WIDE && pend(machine, 1, "greedy", count) == STELE_OK)
+        count++;
+    assert_in_range(used(machine, STELE_BUDGET_OFFSETS), BUDGET / 2, BUDGET);
+    assert_int_equal(pend(machine, 1, "greedy", count), STELE_INVALID_COMMIT_OFFSET_SIZE); /* its own are the cause */
+
+    /* Beyond the budget, only an offset that exists advances, and only up to a quarter more. */
+    set_budgets(machine, used(machine, STELE_BUDGET_OFFSETS) * 9 / 10);
+    assert_int_equal(pend(machine, 2, "greedy", count), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_ok(pend(machine, 2, "steady", 0));
+    assert_int_equal(pend(machine, 3, "steady", 0), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    set_budgets(machine, 1024);
+    for (int64_t id = 1; id <= 2; id++)
+        assert_ok(machine_mark(machine, (struct stele_txn_marker){id, 0, true, .ticket = {1, 2}}));
+    assert_int_equal(stele_groups_count(machine->groups).offsets, count + 1);
+    assert_int_equal(pend(machine, 3, "steady", 0), STELE_INVALID_COMMIT_OFFSET_SIZE);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -548,6 +577,7 @@ int main(void)
         cmocka_unit_test(test_a_group_that_may_not_grow_restarts_and_fails_over),
         TEST(test_deletions_free_the_budget_and_only_empty_groups_are_evicted),
         TEST(test_histories_do_not_fill_the_budget),
+        TEST(test_pending_offsets_count_and_their_markers_are_never_refused),
     };
     return cmocka_run_group_tests_name("budgets", tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* Seeded runs of one group: consumers start, stop, crash, stall and commit, messages are lost and delayed, topics
  * change, and the coordinator reloads from a compacted log. In the later seeds, consumers also restart with the
- * classic protocol, so that the group is upgraded and downgraded. With an argument, that guard is off. */
+ * classic protocol, so that the group is upgraded and downgraded.
+ * A second model interleaves plain and transactional commits. With an argument, that guard is off. */
 #include "base/guard.h"
 #include "coordinator/test/classic_consumer.h"
 
@@ -50,7 +51,7 @@ struct world {
 };
 
 static struct world world;
-static uint64_t seed;
+static uint64_t seed, txn_seed;
 static int upgrades, downgrades;
 
 static size_t pick(size_t count)
@@ -463,6 +464,204 @@ static void test_seeds(void **state)
     assert_true(upgrades > (SEEDS - NATIVE_SEEDS) / 2 && downgrades > (SEEDS - NATIVE_SEEDS) / 4);
 }
 
+/* Transactions. Each offset that is committed is its position in the run, so the highest that took effect must win. */
+
+enum { TXN_SEEDS = 30, TXN_STEPS = 150, PRODUCERS = 3, KEYS = 8 };
+
+struct model_offset {
+    int64_t offset; /* 0: none */
+    bool is_orphan, is_old;
+};
+
+struct model_producer {
+    bool is_v1, is_open;
+    struct stele_group_admission admission; /* of the open transaction, or else with the next epoch */
+    struct stele_group_admission delayed;   /* none without `requested_ms` */
+    bool has_delayed_ended;
+    struct stele_txn_marker copy; /* of an earlier marker; none without a ticket */
+};
+
+static struct {
+    struct model_producer producers[PRODUCERS];
+    struct model_key {
+        struct model_offset committed, pending[PRODUCERS];
+    } keys[KEYS];
+    int32_t coordinator_epoch;
+} txns;
+
+static const char *key_group(size_t key)
+{
+    return key / 4 == 0 ? "g" : "h";
+}
+
+static struct stele_commit_partition key_partition(size_t key)
+{
+    return (struct stele_commit_partition){topic_names[key / 2 % 2], .partition = (int32_t)(key % 2),
+                                           .offset = ++world.sequence};
+}
+
+static void commit_plain(size_t key)
+{
+    assert_ok(machine_commit(world.machine, key_group(key), "", -1, key_partition(key)).results[0].err);
+    txns.keys[key].committed = (struct model_offset){.offset = world.sequence};
+}
+
+static enum stele_err commit_admitted(struct stele_group_admission admission, size_t key)
+{
+    const struct stele_offset_commit_request request = {.group_id = key_group(key), .member_epoch = -1};
+    enum stele_err err = machine_commit_pending(world.machine, admission, request, key_partition(key));
+    if (err == STELE_OK)
+        txns.keys[key].pending[admission.producer_id] = (struct model_offset){.offset = world.sequence};
+    return err;
+}
+
+static struct stele_group_admission admit(struct model_producer *producer)
+{
+    if (!producer->is_open)
+        producer->admission.ticket.offset = ++world.sequence;
+    producer->is_open = true;
+    producer->admission.ticket.coordinator_epoch = txns.coordinator_epoch;
+    producer->admission.requested_ms = world.machine->now_ms;
+    return producer->admission;
+}
+
+static void end_txn(struct model_producer *producer, bool is_commit)
+{
+    const int64_t id = producer->admission.producer_id;
+    if (!producer->is_v1)
+        producer->admission.producer_epoch++;
+    const struct stele_txn_marker marker = {id, producer->admission.producer_epoch, is_commit, !producer->is_v1,
+                                            .ticket = {txns.coordinator_epoch, ++world.sequence}};
+    assert_ok(machine_mark(world.machine, marker));
+    for (struct model_key *key = txns.keys; key < txns.keys + KEYS; key++) {
+        if (is_commit && key->pending[id].offset > key->committed.offset)
+            key->committed = key->pending[id];
+        key->pending[id] = (struct model_offset){0};
+    }
+    producer->is_open = false;
+    producer->has_delayed_ended = true;
+    if (pick(2) == 0)
+        producer->copy = marker;
+}
+
+static void delete_key(size_t key)
+{
+    const struct stele_commit_partition at = key_partition(key);
+    const struct stele_offset_delete_request request = {key_group(key),
+                                                        &(struct stele_group_partition){at.topic, at.partition}, 1};
+    struct stele_offset_delete_response response;
+    assert_ok(stele_groups_delete_offsets(world.machine->groups, machine_step(world.machine), &request, &response));
+    txns.keys[key] = (struct model_key){0};
+}
+
+static void delete_group_of(size_t key)
+{
+    struct stele_delete_group_response response;
+    assert_ok(stele_groups_delete(world.machine->groups, machine_step(world.machine),
+                                  &(struct stele_delete_group_request){.group_id = key_group(key)}, &response));
+    memset(&txns.keys[key / 4 * 4], 0, 4 * sizeof txns.keys[0]);
+}
+
+static void recreate_topic(size_t t)
+{
+    machine_delete_topic(world.machine, topic_names[t]);
+    machine_set_topic(world.machine, topic_names[t], 2);
+    for (size_t key = 0; key < KEYS; key++) {
+        txns.keys[key].committed.is_orphan |= key / 2 % 2 == t;
+        for (size_t id = 0; id < PRODUCERS; id++)
+            txns.keys[key].pending[id].is_orphan |= key / 2 % 2 == t;
+    }
+}
+
+/** A load schedules a sweep. */
+static void sweep(bool passes_retention)
+{
+    machine_reload(world.machine, &world.prng);
+    machine_advance(world.machine, passes_retention ? RETENTION_MS + CHECK_MS : 0);
+    for (struct model_key *key = txns.keys; key < txns.keys + KEYS; key++) {
+        bool has_pending = false;
+        key->committed.is_old |= passes_retention;
+        for (size_t id = 0; id < PRODUCERS; id++) {
+            key->pending[id].is_old |= passes_retention;
+            has_pending |= key->pending[id].offset > 0;
+        }
+        if (key->committed.is_old && !has_pending)
+            key->committed = (struct model_offset){0};
+    }
+}
+
+static void act_in_txns(void)
+{
+    struct model_producer *producer = &txns.producers[pick(PRODUCERS)];
+    const size_t action = pick(100), key = pick(2) == 0 ? 0 : pick(KEYS);
+    if (action < 12) {
+        commit_plain(key);
+    } else if (action < 45) {
+        assert_ok(commit_admitted(admit(producer), key));
+    } else if (action < 65) {
+        end_txn(producer, pick(3) > 0);
+    } else if (action < 72) {
+        producer->delayed = admit(producer);
+        producer->has_delayed_ended = false;
+    } else if (action < 79 && producer->delayed.requested_ms > 0) {
+        if (commit_admitted(producer->delayed, key) == STELE_OK && producer->has_delayed_ended)
+            fail_msg("a late commit is accepted after its transaction's marker");
+    } else if (action < 87 && producer->copy.ticket.offset > 0) {
+        (void)machine_mark(world.machine, producer->copy);
+    } else if (action < 89) {
+        txns.coordinator_epoch++;
+    } else if (action < 92) {
+        delete_key(key);
+    } else if (action < 93) {
+        delete_group_of(key);
+    } else if (action < 95) {
+        recreate_topic(pick(2));
+    } else {
+        sweep(pick(2) == 0);
+    }
+}
+
+static void check_keys(void)
+{
+    for (size_t i = 0; i < KEYS; i++) {
+        const struct model_key *key = &txns.keys[i];
+        const struct stele_commit_partition at = key_partition(i);
+        const int64_t offset = key->committed.offset > 0 && !key->committed.is_orphan ? key->committed.offset : -1;
+        bool is_unstable = false;
+        for (size_t id = 0; id < PRODUCERS; id++)
+            is_unstable |= key->pending[id].offset > 0 && !key->pending[id].is_orphan;
+        assert_int_equal(machine_offset(world.machine, key_group(i), at.topic, at.partition), offset);
+        assert_int_equal(machine_stable_offset(world.machine, key_group(i), at.topic, at.partition),
+                         is_unstable ? UNSTABLE : offset);
+    }
+}
+
+/* Odd seeds compact and reload after every step. */
+static void test_transaction_seeds(void **state)
+{
+    (void)state;
+    for (txn_seed = 1; txn_seed <= TXN_SEEDS; txn_seed++) {
+        world = (struct world){.machine = machine_new()};
+        memset(&txns, 0, sizeof txns);
+        stele_prng_init(&world.prng, txn_seed, 0);
+        machine_set_topic(world.machine, topic_names[0], 2);
+        machine_set_topic(world.machine, topic_names[1], 2);
+        for (int64_t id = 0; id < PRODUCERS; id++)
+            txns.producers[id] = (struct model_producer){.is_v1 = pick(2) == 0, .admission.producer_id = id};
+        for (int step = 0; step < TXN_STEPS; step++) {
+            world.machine->now_ms++;
+            act_in_txns();
+            check_keys();
+            if (txn_seed % 2 == 1) {
+                machine_reload(world.machine, &world.prng);
+                check_keys();
+            }
+        }
+        assert_int_equal(world.machine->hanging_aborts, 0);
+        machine_free(world.machine);
+    }
+}
+
 /** Runs one step of a fixed script. */
 static enum stele_err run_script_step(struct machine *machine, struct consumer *consumers, int number)
 {
@@ -549,9 +748,10 @@ static void test_every_allocation_can_fail(void **state)
 int main(int argc, char **argv)
 {
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_seeds), cmocka_unit_test(test_every_allocation_can_fail)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_seeds), cmocka_unit_test(test_transaction_seeds),
+                                       cmocka_unit_test(test_every_allocation_can_fail)};
     int failures = cmocka_run_group_tests_name("model", tests, NULL, NULL);
-    if (seed <= SEEDS)
-        printf("seed %" PRIu64 " failed\n", seed);
+    if (seed <= SEEDS || txn_seed <= TXN_SEEDS)
+        printf("seed %" PRIu64 " failed\n", seed <= SEEDS ? seed : txn_seed);
     return failures;
 }

@@ -1,6 +1,6 @@
 /* Committing, fetching, deleting and expiring offsets. With an argument, that guard is off. */
 #include "base/guard.h"
-#include "coordinator/test/consumer.h"
+#include "coordinator/test/classic_consumer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -403,6 +403,285 @@ static void test_an_error_of_the_sink_fails_the_step(void **state)
     assert_int_equal(consumer_send(machine, &a, NULL, &response), STELE_NO_SPACE);
 }
 
+/* Offsets in a transaction. A ticket's offset is `ticket`, and its coordinator epoch is 1. */
+
+static struct stele_group_admission admission_of(struct machine *machine, int64_t producer_id, int16_t epoch,
+                                                 int64_t ticket)
+{
+    return (struct stele_group_admission){producer_id, epoch, {1, ticket}, ++machine->now_ms};
+}
+
+static enum stele_err commit_admitted(struct machine *machine, struct stele_group_admission admission,
+                                      struct stele_commit_partition partition)
+{
+    return machine_commit_pending(machine, admission, (struct stele_offset_commit_request){"g", .member_epoch = -1},
+                                  partition);
+}
+
+static enum stele_err pend(struct machine *machine, int64_t producer_id, int16_t epoch, int64_t ticket, int64_t offset)
+{
+    return commit_admitted(machine, admission_of(machine, producer_id, epoch, ticket), at("t", 0, offset));
+}
+
+static struct stele_txn_marker marker_of(int64_t producer_id, int16_t epoch, int64_t ticket, bool is_commit)
+{
+    return (struct stele_txn_marker){producer_id, epoch, is_commit, .ticket = {1, ticket}, .txn_first_offset = -1};
+}
+
+static int64_t stable(struct machine *machine)
+{
+    return machine_stable_offset(machine, "g", "t", 0);
+}
+
+static void expect_no_marker(struct machine *machine, struct stele_txn_marker marker, enum stele_err err)
+{
+    const int64_t end_offset = machine->end_offset;
+    assert_int_equal(machine_mark(machine, marker), err);
+    assert_int_equal(machine->end_offset, end_offset);
+}
+
+static void count_offset(void *count, const char *group_id, const struct stele_group_offset *offset)
+{
+    (void)group_id;
+    (void)offset;
+    ++*(int *)count;
+}
+
+static void test_a_stable_offset_needs_proof_of_leadership(void **state)
+{
+    struct machine *machine = *state;
+    struct stele_offset_fetch_request request = {"g", "", -1, .all_partitions = true, .require_stable = true};
+    struct stele_offset_fetch_response response;
+    machine_set_topic(machine, "t", 1);
+    commit(machine, "g", "t", 3);
+    int64_t end_offset = machine->end_offset;
+    assert_int_equal(stable(machine), 3);
+    assert_int_equal(machine->end_offset, end_offset); /* the cluster has no transactions */
+
+    machine_set_topic(machine, STELE_TXN_TOPIC_NAME, 1);
+    assert_int_equal(stable(machine), 3);
+    assert_int_equal(machine->end_offset, end_offset + 1);
+    assert_int_equal(machine->step.wait_offset, machine->end_offset);
+    assert_ok(machine_load(machine));
+    assert_int_equal(stable(machine), 3);
+
+    machine_step(machine)->is_read_only = true;
+    assert_ok(stele_groups_fetch_offsets(machine->groups, &machine->step, &request, &response));
+    assert_int_equal(response.offset_count, 1);
+    assert_ok(pend(machine, 1, 0, 1, 5));
+    assert_ok(machine_mark(machine, marker_of(1, 0, 2, true)));
+    machine_step(machine)->is_read_only = true;
+    assert_ok(stele_groups_fetch_offsets(machine->groups, &machine->step, &request, &response));
+    assert_int_equal(response.err, STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(response.offset_count, 0);
+}
+
+static void test_a_pending_offset_shows_only_as_unstable(void **state)
+{
+    struct machine *machine = *state;
+    struct stele_offset_fetch_request request = {"g", "", -1, .all_partitions = true, .require_stable = true};
+    struct stele_offset_fetch_response response;
+    struct test_waiter waiter = {0};
+    int visited = 0;
+    machine_set_topic(machine, "t", 3);
+    assert_ok(pend(machine, 1, 0, 1, 5));
+    assert_int_equal(machine_describe(machine, "g").offset_count, 0);
+    stele_groups_visit_offsets(machine->groups, count_offset, &visited);
+    assert_int_equal(visited, 0);
+    assert_ok(machine_mark(machine, marker_of(1, 0, 2, false)));
+    assert_int_equal(machine_describe(machine, "g").err, STELE_GROUP_ID_NOT_FOUND);
+
+    commit(machine, "g", "t", 3);
+    assert_ok(machine_commit(machine, "g", "", -1, at("t", 2, 4)).err);
+    assert_ok(pend(machine, 1, 0, 3, 6));
+    assert_ok(commit_admitted(machine, admission_of(machine, 1, 0, 3), at("t", 1, 7)));
+    assert_ok(stele_groups_fetch_offsets(machine->groups, machine_step(machine), &request, &response));
+    assert_int_equal(response.offset_count, 3);
+    for (size_t i = 0; i < 3; i++)
+        assert_true(response.offsets[i].is_unstable == (i < 2) && response.offsets[i].offset == (i < 2 ? -1 : 4));
+
+    stele_list_init(&waiter.waiter.link);
+    machine_step(machine)->waiter = &waiter.waiter;
+    assert_ok(stele_groups_fetch_offsets(machine->groups, &machine->step, &request, &response));
+    assert_int_equal(waiter.wakes, 0);
+    assert_ok(machine_mark(machine, marker_of(1, 0, 4, true)));
+    assert_int_equal(waiter.wakes, 1);
+    assert_int_equal(stable(machine), 6);
+    assert_int_equal(machine->step.wait_offset, machine->end_offset);
+}
+
+static void test_the_last_record_decides_and_a_pending_offset_prevents_expiry(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 1);
+    assert_ok(pend(machine, 1, 0, 1, 10));
+    commit(machine, "g", "t", 5);
+    assert_ok(machine_mark(machine, marker_of(1, 0, 2, true)));
+    assert_int_equal(stable(machine), 5);
+
+    assert_ok(pend(machine, 1, 0, 3, 20));
+    assert_ok(pend(machine, 2, 0, 4, 15));
+    machine_advance(machine, RETENTION_MS + CHECK_MS);
+    assert_int_equal(machine_offset(machine, "g", "t", 0), 5);
+    assert_ok(machine_mark(machine, marker_of(2, 0, 5, true)));
+    assert_ok(machine_mark(machine, marker_of(1, 0, 6, true)));
+    assert_int_equal(stable(machine), 15);
+    machine_reload(machine, NULL);
+    assert_int_equal(machine->log_count, 2);
+}
+
+static void test_a_late_commit_opens_no_transaction(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 1);
+    struct stele_group_admission late = admission_of(machine, 1, 0, 1);
+    assert_ok(machine_mark(machine, marker_of(1, 0, 2, false)));
+    assert_int_equal(commit_admitted(machine, late, at("t", 0, 5)), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    machine_advance(machine, STELE_GROUP_PRODUCER_IDLE_MS);
+    assert_int_equal(stele_groups_count(machine->groups).producers, 0);
+    assert_int_equal(commit_admitted(machine, late, at("t", 0, 5)), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+
+    /* Only the log knows these epochs. */
+    machine->producers[2] = (struct stele_group_producer){4, 2, -1};
+    assert_int_equal(pend(machine, 2, 3, 9, 5), STELE_INVALID_PRODUCER_EPOCH);
+    assert_int_equal(pend(machine, 2, 4, 9, 5), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    expect_no_marker(machine, marker_of(2, 4, 9, true), STELE_TRANSACTION_COORDINATOR_FENCED);
+    machine->producers[2].coordinator_epoch = 1;
+    expect_no_marker(machine, marker_of(2, 3, 9, true), STELE_INVALID_PRODUCER_EPOCH);
+    assert_int_equal(stable(machine), -1);
+}
+
+static void test_a_late_marker_ends_no_transaction(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 1);
+    assert_ok(machine_mark(machine, marker_of(1, 0, 2, true)));
+    expect_no_marker(machine, marker_of(1, 0, 2, true), STELE_OK);
+    assert_ok(pend(machine, 1, 0, 3, 5));
+    machine_reload(machine, NULL);
+    expect_no_marker(machine, marker_of(1, 0, 2, true), STELE_OK);
+    struct stele_txn_marker raised = marker_of(1, 0, 4, true);
+    raised.is_epoch_raised = true;
+    expect_no_marker(machine, raised, STELE_OK);
+    assert_int_equal(stable(machine), UNSTABLE);
+}
+
+static void test_hanging_transactions_are_aborted(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 2);
+    assert_ok(pend(machine, 1, 0, 1, 5));
+    assert_ok(commit_admitted(machine, admission_of(machine, 1, 1, 3), at("t", 1, 6)));
+    assert_ok(machine_mark(machine, marker_of(1, 1, 4, true)));
+    assert_int_equal(stable(machine), -1);
+    assert_int_equal(machine_offset(machine, "g", "t", 1), 6);
+    assert_ok(pend(machine, 1, 1, 5, 7));
+    assert_ok(machine_mark(machine, marker_of(1, 3, 9, true)));
+    assert_int_equal(stable(machine), -1);
+
+    struct stele_txn_marker forced = {1, 3, .ticket = {99, 0}, .is_forced = true, .txn_first_offset = -1};
+    expect_no_marker(machine, forced, STELE_INVALID_TXN_STATE);
+    forced.txn_first_offset = machine->end_offset + 1;
+    assert_ok(pend(machine, 1, 3, 10, 8));
+    expect_no_marker(machine, forced, STELE_INVALID_TXN_STATE);
+    forced.txn_first_offset--;
+    forced.producer_epoch = 4;
+    expect_no_marker(machine, forced, STELE_INVALID_TXN_STATE);
+    forced.producer_epoch = 3;
+    machine_reload(machine, NULL);
+    assert_ok(machine_mark(machine, forced));
+    assert_int_equal(stable(machine), -1);
+    assert_int_equal(machine->hanging_aborts, 3);
+    assert_ok(pend(machine, 1, 3, 11, 9)); /* the operator's epoch has not fenced the coordinator */
+}
+
+static void test_idle_producers_are_forgotten_once_the_log_knows_them(void **state)
+{
+    enum { FIRST = MACHINE_PRODUCERS, COUNT = 4 * STELE_GROUP_IDLE_PRODUCERS_MAX };
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", 1);
+    for (int64_t id = FIRST; id < FIRST + COUNT; id++) {
+        assert_ok(machine_mark(machine, marker_of(id, 1, id, false)));
+        machine->uncommitted_count++;
+    }
+    machine_advance(machine, STELE_GROUP_PRODUCER_IDLE_MS);
+    assert_int_equal(pend(machine, FIRST, 0, 1, 5), STELE_INVALID_PRODUCER_EPOCH);
+    machine->uncommitted_count = 0;
+    assert_ok(machine_mark(machine, marker_of(1, 1, 1, false)));
+    assert_int_equal(stele_groups_count(machine->groups).producers, STELE_GROUP_IDLE_PRODUCERS_MAX);
+    assert_ok(pend(machine, 1, 1, 2, 5));
+    machine_advance(machine, STELE_GROUP_PRODUCER_IDLE_MS);
+    assert_int_equal(stele_groups_count(machine->groups).producers, 1);
+    machine_reload(machine, NULL);
+    assert_int_equal(stele_groups_count(machine->groups).producers, 1);
+}
+
+static enum stele_err pend_as(struct machine *machine, const char *member_id, int32_t epoch, const char *instance_id)
+{
+    return machine_commit_pending(
+        machine, admission_of(machine, 1, 0, 1),
+        (struct stele_offset_commit_request){"g", member_id, epoch, .instance_id = instance_id}, at("t", 0, 5));
+}
+
+static void test_a_transaction_names_a_current_member_or_none(void **state)
+{
+    struct machine *machine = *state;
+    struct consumer a = consumer_of("a", "t");
+    machine_set_topic(machine, "t", 1);
+    assert_int_equal(pend_as(machine, "a", 1, NULL), STELE_ILLEGAL_GENERATION);
+    consumers_settle(machine, &a, 1);
+    assert_int_equal(pend_as(machine, "b", a.epoch, NULL), STELE_UNKNOWN_MEMBER_ID);
+    assert_int_equal(pend_as(machine, "", -1, "static"), STELE_UNKNOWN_MEMBER_ID);
+    assert_int_equal(pend_as(machine, "a", a.epoch + 1, NULL), STELE_ILLEGAL_GENERATION);
+    assert_int_equal(stable(machine), -1);
+    assert_ok(pend_as(machine, "a", a.epoch, NULL));
+    assert_ok(pend_as(machine, "", -1, NULL));
+
+    const int32_t earlier = a.epoch;
+    machine_set_topic(machine, "t", 2);
+    machine_advance(machine, 0);
+    consumers_settle(machine, &a, 1);
+    assert_true(a.epoch > earlier);
+    assert_ok(pend_as(machine, "a", earlier, NULL));
+}
+
+static void test_a_transaction_commits_while_a_classic_group_rebalances(void **state)
+{
+    struct machine *machine = *state;
+    struct classic_consumer a;
+    machine_set_topic(machine, "t", 1);
+    classic_consumer_init(machine, &a, "t", false);
+    while (a.phase != CLASSIC_JOINED)
+        assert_ok(classic_consumer_poll(machine, &a));
+    const int32_t generation = a.joined.generation_id;
+    assert_int_equal(machine_commit(machine, "g", a.base.id, generation, at("t", 0, 1)).err,
+                     STELE_REBALANCE_IN_PROGRESS);
+    assert_int_equal(pend_as(machine, a.base.id, generation - 1, NULL), STELE_ILLEGAL_GENERATION);
+    assert_int_equal(pend_as(machine, "b", generation, NULL), STELE_UNKNOWN_MEMBER_ID);
+    assert_ok(pend_as(machine, a.base.id, generation, NULL));
+    assert_ok(pend_as(machine, "", -1, NULL));
+    classic_consumer_deinit(&a);
+}
+
+static void test_pending_offsets_have_limits(void **state)
+{
+    struct machine *machine = *state;
+    machine_set_topic(machine, "t", STELE_GROUP_OFFSETS_MAX + 1);
+    for (int64_t id = 0; id < STELE_GROUP_PENDING_MAX; id++)
+        assert_ok(pend(machine, id, 0, 1, 5));
+    assert_int_equal(pend(machine, STELE_GROUP_PENDING_MAX, 0, 1, 5), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_ok(pend(machine, 1, 0, 1, 6));
+    for (int32_t i = 1; i < STELE_GROUP_OFFSETS_MAX; i++)
+        assert_ok(commit_admitted(machine, admission_of(machine, 1, 0, 1), at("t", i, 7)));
+    const struct stele_commit_partition excess = at("t", STELE_GROUP_OFFSETS_MAX, 7);
+    assert_int_equal(commit_admitted(machine, admission_of(machine, 1, 0, 1), excess),
+                     STELE_INVALID_COMMIT_OFFSET_SIZE);
+    assert_int_equal(machine_commit(machine, "g", "", -1, excess).results[0].err, STELE_INVALID_COMMIT_OFFSET_SIZE);
+    assert_ok(machine_commit(machine, "g", "", -1, at("t", 1, 8)).results[0].err);
+    assert_ok(machine_mark(machine, marker_of(1, 0, 2, true)));
+    assert_int_equal(stele_groups_count(machine->groups).offsets, STELE_GROUP_OFFSETS_MAX);
+}
+
 int main(int argc, char **argv)
 {
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
@@ -423,6 +702,16 @@ int main(int argc, char **argv)
         TEST(test_the_largest_group_fits_in_one_batch),
         TEST(test_many_groups_expire_in_bounded_steps),
         TEST(test_an_error_of_the_sink_fails_the_step),
+        TEST(test_a_pending_offset_shows_only_as_unstable),
+        TEST(test_a_stable_offset_needs_proof_of_leadership),
+        TEST(test_the_last_record_decides_and_a_pending_offset_prevents_expiry),
+        TEST(test_a_late_commit_opens_no_transaction),
+        TEST(test_a_late_marker_ends_no_transaction),
+        TEST(test_hanging_transactions_are_aborted),
+        TEST(test_idle_producers_are_forgotten_once_the_log_knows_them),
+        TEST(test_a_transaction_names_a_current_member_or_none),
+        TEST(test_a_transaction_commits_while_a_classic_group_rebalances),
+        TEST(test_pending_offsets_have_limits),
     };
     return cmocka_run_group_tests_name("offsets", tests, NULL, NULL);
 }

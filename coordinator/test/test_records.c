@@ -1,7 +1,8 @@
-/* The record layouts, against a partition of __consumer_offsets that Kafka 4.4 wrote. The argument is the directory
- * with the unpacked samples. */
+/* The record layouts, against partitions of __consumer_offsets and __transaction_state that Kafka 4.4 wrote. The
+ * argument is the directory with the unpacked samples. */
 #include "coordinator/records.h"
 #include "coordinator/test/machine.h"
+#include "coordinator/test/txn_rig.h"
 #include "proto/record_batch.h"
 
 #include <stdio.h>
@@ -171,6 +172,96 @@ static void test_assignment_epochs_are_optional(void **state)
                      STELE_CORRUPT);
 }
 
+static void append_txn_sample(struct txn_rig *rig)
+{
+    uint8_t bytes[16384];
+    char path[4096];
+    snprintf(path, sizeof path, "%s/clean/__transaction_state-1/00000000000000000000.log", samples);
+    FILE *file = fopen(path, "rb");
+    assert_non_null(file);
+    size_t count = fread(bytes, 1, sizeof bytes, file);
+    fclose(file);
+    for (size_t at = 0, size; at < count; at += size) {
+        struct stele_record_walker walker;
+        struct stele_record record;
+        size = (size_t)stele_batch_size(bytes + at);
+        assert_ok(stele_record_walker_init(&walker, &rig->memory.mem, bytes + at, size, sizeof bytes));
+        while (stele_record_next(&walker, &record) == STELE_OK)
+            rig_append(rig, record.key, (size_t)record.key_bytes, record.value, (size_t)record.value_bytes);
+        stele_record_walker_deinit(&walker);
+    }
+    assert_int_equal(rig->log_count, 73);
+}
+
+static void test_we_write_kafkas_transaction_bytes(void **state)
+{
+    struct txn_rig *rig = *state;
+    append_txn_sample(rig);
+    for (size_t i = 0; i < rig->log_count; i++) {
+        const struct rig_record *stored = &rig->log[i];
+        const uint8_t *value = stored->key + stored->key_bytes;
+        struct stele_txn_record record;
+        uint8_t bytes[1024];
+        struct stele_writer writer = stele_writer_of(bytes, sizeof bytes);
+        assert_ok(
+            stele_txn_record_read(&rig->arena, stored->key, stored->key_bytes, value, stored->value_bytes, &record));
+        assert_int_equal(stele_txn_record_write(&record, &writer), stored->key_bytes);
+        assert_int_equal(stele_writer_pos(&writer), stored->key_bytes + stored->value_bytes);
+        assert_memory_equal(bytes, stored->key, stele_writer_pos(&writer));
+        for (size_t cut = 0; cut < stored->value_bytes; cut++)
+            assert_int_equal(stele_txn_record_read(&rig->arena, stored->key, stored->key_bytes, value, cut, &record),
+                             STELE_CORRUPT);
+    }
+}
+
+static void test_kafkas_transactions_load(void **state)
+{
+    struct txn_rig *rig = *state;
+    append_txn_sample(rig);
+    assert_ok(rig_load(rig));
+    assert_int_equal(rig_describe(rig, "tx-compacted").state, STELE_TXN_COMPLETE_ABORT);
+    assert_int_equal(rig_describe(rig, "tx-compacted").producer_epoch, 6);
+
+    rig_truncate(rig, 5); /* tx-one is in PrepareCommit, and tx-two in Ongoing */
+    rig->topics[RIG_TOPIC_B].name = "txn";
+    assert_ok(rig_load(rig));
+    assert_int_equal(rig_describe(rig, "tx-two").state, STELE_TXN_ONGOING);
+    struct txn_producer producer = {8, 0};
+    assert_ok(rig_end(rig, "tx-one", &producer, false, true));
+    assert_int_equal(producer.epoch, 1);
+    rig_commit(rig, rig->end_offset);
+    assert_int_equal(rig->decision_count, 1);
+    assert_true(rig->decisions[0]->marker.is_commit && rig->decisions[0]->marker.is_epoch_raised);
+    assert_true(stele_uuid_equal(&rig->decisions[0]->partitions[0].topic_id, &rig->topics[RIG_TOPIC_B].topic_id));
+
+    rig->topics[RIG_TOPIC_B].name = "b"; /* the topic was deleted */
+    assert_ok(rig_load(rig));
+    assert_int_equal(rig_describe(rig, "tx-one").state, STELE_TXN_COMPLETE_COMMIT);
+}
+
+static void test_version_0_of_a_transaction_loads(void **state)
+{
+    struct txn_rig *rig = *state;
+    uint8_t value[64];
+    size_t value_bytes = stele_test_hex("0000"
+                                        "0000000000000007"
+                                        "0002"
+                                        "000003e8"
+                                        "01"
+                                        "00000001"
+                                        "000161"
+                                        "00000001"
+                                        "00000004"
+                                        "0000000000000009"
+                                        "0000000000000008",
+                                        value, sizeof value);
+    rig_append(rig, (const uint8_t *)"\0\0\0\1t", 5, value, value_bytes);
+    assert_ok(rig_load(rig));
+    assert_int_equal(rig_describe(rig, "t").timeout_ms, 1000);
+    assert_int_equal(rig_describe(rig, "t").start_time_ms, 8);
+    assert_ok(rig_admit(rig, "t", (struct txn_producer){7, 2}, true, RIG_TOPIC_A, 4));
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 2) {
@@ -185,6 +276,9 @@ int main(int argc, char **argv)
         TEST(test_we_write_kafkas_bytes),
         TEST(test_every_version_of_an_offset_is_read),
         TEST(test_assignment_epochs_are_optional),
+        cmocka_unit_test_setup_teardown(test_we_write_kafkas_transaction_bytes, rig_set_up, rig_tear_down),
+        cmocka_unit_test_setup_teardown(test_kafkas_transactions_load, rig_set_up, rig_tear_down),
+        cmocka_unit_test_setup_teardown(test_version_0_of_a_transaction_loads, rig_set_up, rig_tear_down),
     };
     return cmocka_run_group_tests_name("records", tests, NULL, NULL);
 }

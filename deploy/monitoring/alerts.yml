@@ -186,6 +186,16 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is over an hour behind, and its lag grows."
           description: Start or add consumers. stele doctor says whether it will lose records.
+      # Together, the threshold and the wait exceed the default of transaction.max.timeout.ms. A new leader takes the
+      # age from a record's timestamp, which can be far too old, so the threshold alone is not enough.
+      - alert: SteleTransactionBlocksConsumers
+        expr: max by (job, partition) (stele_transaction_blocking_seconds) > 600
+        for: 6m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A transaction has long blocked read_committed consumers of {{ $labels.partition }}."
+          description: stele doctor names it, says whether it hangs, and prints the command that ends it.
       - alert: SteleCertificateExpires
         expr: (stele_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         for: 15m

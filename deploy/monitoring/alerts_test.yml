@@ -307,6 +307,26 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="SteleGroupLagGrows", alertstate="firing", severity="warning", job="stele", group="billing"}'
             value: 1
+  # The transaction in stuck-0 alerts, although its leader changes. The one in slow-0 times out after 15 minutes, and
+  # the one in replay-0 only seems old.
+  - interval: 1m
+    input_series:
+      - series: stele_transaction_blocking_seconds{job="stele", instance="a", partition="stuck-0"}
+        values: 0+60x12 stale
+      - series: stele_transaction_blocking_seconds{job="stele", instance="b", partition="stuck-0"}
+        values: _x13 780+60x10
+      - series: stele_transaction_blocking_seconds{job="stele", instance="a", partition="slow-0"}
+        values: 0+60x15 stale
+      - series: stele_transaction_blocking_seconds{job="stele", instance="b", partition="replay-0"}
+        values: _x13 9000000x4 stale
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 17m
+        exp_samples:
+          - labels: 'ALERTS{alertname="SteleTransactionBlocksConsumers", alertstate="firing", severity="critical", job="stele", partition="stuck-0"}'
+            value: 1
   # Time starts at 0. The certificate of a expires in 10 days and that of b in 20; c has no TLS.
   - interval: 1m
     input_series:

@@ -34,7 +34,7 @@ struct sample {
     struct stele_describe_cluster_response cluster;
     struct stele_described_node members[SAMPLE_NODES];
     struct stele_describe_topic_response topic_list;
-    struct stele_described_topic topics[SAMPLE_TOPICS];
+    struct stele_described_topic topics[SAMPLE_TOPICS + 2]; /* a test may add the internal ones */
     struct stele_described_partition partitions[SAMPLE_TOPICS][SAMPLE_PARTITIONS];
     struct stele_doctor_group group;
     struct stele_describe_group_response description;

@@ -3,6 +3,7 @@
 #include "cluster-tests/test/cluster_nodes.h"
 #include "doctor/gather.h"
 #include "doctor/report.h"
+#include "proto/record_batch.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -68,6 +69,7 @@ static void begin(uint64_t seed)
 {
     cluster_nodes_init(&nodes, seed);
     cluster_nodes_set(&nodes, "log.dir.reserve.bytes", "0");
+    cluster_nodes_set(&nodes, "transaction.state.log.num.partitions", "3");
     cluster_nodes_start(&nodes);
     cluster_nodes_run(&nodes, 5 * SECOND_US);
 }
@@ -154,6 +156,68 @@ static void test_a_coordinator_with_a_pending_commit_is_not_blocked(void **state
     cluster_nodes_deinit(&nodes);
 }
 
+static void produce_in_transaction(const struct stele_uuid *topic_id, int64_t producer_id)
+{
+    const struct stele_batch_options options = {.codec_level = STELE_CODEC_LEVEL_DEFAULT,
+                                                .partition_leader_epoch = -1,
+                                                .attributes = STELE_BATCH_TRANSACTIONAL,
+                                                .producer_id = producer_id};
+    struct stele_batch_builder *builder = stele_batch_builder_new(&nodes.process.mem, &options);
+    struct stele_buf *batch = NULL;
+    assert_non_null(builder);
+    assert_ok(
+        stele_batch_builder_add(builder, &(struct stele_record_in){.timestamp = stele_env_wall_ms(&nodes.env.env)}));
+    assert_ok(stele_batch_builder_finish(builder, &batch));
+    stele_batch_builder_free(builder);
+    const struct stele_produce_partition partition = {.topic_id = *topic_id, .records_bytes = (uint32_t)batch->count};
+    const struct stele_request request = {
+        .header.api = STELE_API_PRODUCE,
+        .body.produce = {
+            .acks = -1, .timeout_ms = 5000, .partitions = &partition, .partition_count = 1, .transactional_id = "a"}};
+    struct cluster_ask *ask = cluster_nodes_send(&nodes, 1, &request);
+    ask->records = batch;
+    cluster_nodes_run(&nodes, SECOND_US);
+    assert_ok(ask->response.body.produce.results[0].err);
+    cluster_ask_end(ask);
+}
+
+static void test_a_long_transaction_is_named_until_it_times_out(void **state)
+{
+    static const int32_t replicas[] = {1, 2, 3};
+    const struct stele_assigned_partition assigned = {.replicas = replicas, .replica_count = 3};
+    const struct stele_request create = {.header.api = STELE_API_CREATE_TOPIC,
+                                         .body.create_topic = {.name = "t",
+                                                               .partition_count = 1,
+                                                               .replication_factor = -1,
+                                                               .timeout_ms = 5000,
+                                                               .assignments = &assigned,
+                                                               .assignment_count = 1}};
+    const struct stele_request find = {.header.api = STELE_API_FIND_COORDINATOR,
+                                       .body.find_coordinator = {.group_id = "", .transactional_id = "a"}};
+    const struct stele_request init = {
+        .header.api = STELE_API_INIT_TRANSACTIONS,
+        .body.init_transactions = {
+            .transactional_id = "a", .transaction_timeout_ms = 14000, .producer_id = -1, .producer_epoch = -1}};
+    (void)state;
+    begin(7);
+    const struct stele_uuid topic_id = cluster_nodes_ask(&nodes, 1, &create)->body.create_topic.topic_id;
+    (void)cluster_nodes_ask(&nodes, 1, &find); /* creates the topic of transactions */
+    cluster_nodes_run(&nodes, 2 * SECOND_US);
+    const int32_t coordinator = cluster_nodes_ask(&nodes, 1, &find)->body.find_coordinator.node_id;
+    produce_in_transaction(&topic_id,
+                           cluster_nodes_ask(&nodes, coordinator, &init)->body.init_transactions.producer_id);
+    examine("n2:7835");
+    assert_string_equal(run.findings, "");
+    cluster_nodes_run(&nodes, 10 * SECOND_US);
+    examine("n2:7835");
+    assert_string_equal(run.findings, "transactions.blocking");
+    assert_true(run.took_ms < 100);
+    cluster_nodes_run(&nodes, 4 * SECOND_US);
+    examine("n2:7835");
+    assert_string_equal(run.findings, "");
+    cluster_nodes_deinit(&nodes);
+}
+
 static void test_a_leader_that_only_the_doctor_cannot_reach_still_leads(void **state)
 {
     (void)state;
@@ -188,6 +252,7 @@ int main(void)
         cmocka_unit_test(test_a_majority_that_has_just_frozen_loses_the_quorum),
         cmocka_unit_test(test_a_majority_that_has_just_died_loses_the_quorum),
         cmocka_unit_test(test_a_coordinator_with_a_pending_commit_is_not_blocked),
+        cmocka_unit_test(test_a_long_transaction_is_named_until_it_times_out),
         cmocka_unit_test(test_a_leader_that_only_the_doctor_cannot_reach_still_leads),
         cmocka_unit_test(test_a_lack_of_memory_is_never_a_finding),
     };

@@ -439,6 +439,185 @@ static void test_groups_and_the_page_cache(void **state)
     expect("");
 }
 
+/* Transactions. Node 1 leads orders/0, and node P + 1 coordinates partition P of the state topic. */
+
+static struct {
+    struct stele_active_producer producer;
+    struct stele_listed_transaction listed;
+    struct stele_topic_partitions topic;
+    struct stele_describe_transaction_response description;
+    struct stele_doctor_transaction transaction;
+    struct stele_list_transactions_response lists[SAMPLE_PARTITIONS];
+    struct stele_described_partition state_partitions[SAMPLE_PARTITIONS];
+    struct stele_replica_health *blocked;
+    struct stele_described_topic *state_topic;
+} txn;
+
+static const int32_t numbers[] = {0, 1};
+
+/* The transaction "copier" has been open in orders/0 for `open_ms`. */
+static void open_transaction(int64_t open_ms)
+{
+    memset(&txn, 0, sizeof(txn));
+    memcpy(txn.state_partitions, sample.partitions[SAMPLE_LOGS], sizeof(txn.state_partitions));
+    txn.state_topic = &sample.topics[sample.topic_list.topic_count++];
+    *txn.state_topic = (struct stele_described_topic){.name = STELE_TXN_TOPIC_NAME,
+                                                      .is_internal = true,
+                                                      .partitions = txn.state_partitions,
+                                                      .partition_count = SAMPLE_PARTITIONS};
+    for (int i = 0; i < SAMPLE_PARTITIONS; i++) {
+        txn.lists[i] = (struct stele_list_transactions_response){
+            .partitions = &numbers[i], .partition_count = 1, .total_partitions = SAMPLE_PARTITIONS};
+        sample.nodes[i].blocking = sample.nodes[i].finishing = &txn.lists[i];
+    }
+    txn.producer = (struct stele_active_producer){.producer_id = 7, .producer_epoch = 3, .txn_first_offset = 5000};
+    txn.blocked = &sample.of[0].replicas[(size_t)SAMPLE_ORDERS * SAMPLE_PARTITIONS];
+    txn.blocked->blockers = &txn.producer;
+    txn.blocked->blocker_count = 1;
+    txn.blocked->blocked_ms = open_ms;
+    sample.nodes[0].replicas_again = &sample.of[0].health;
+    txn.listed = (struct stele_listed_transaction){.transactional_id = "copier",
+                                                   .state = STELE_TXN_ONGOING,
+                                                   .producer_id = 7,
+                                                   .producer_epoch = 3,
+                                                   .open_ms = open_ms,
+                                                   .timeout_ms = 900000};
+    txn.topic = (struct stele_topic_partitions){.topic = "orders", .partitions = numbers, .partition_count = 2};
+    txn.description = (struct stele_describe_transaction_response){
+        .state = STELE_TXN_ONGOING, .open_ms = open_ms, .topics = &txn.topic, .topic_count = 1};
+    txn.transaction = (struct stele_doctor_transaction){&txn.listed, &txn.description};
+    sample.facts.transactions = &txn.transaction;
+    sample.facts.transaction_count = 1;
+    sample.cluster.level = 6;
+}
+
+static void test_a_long_transaction(void **state)
+{
+    (void)state;
+    open_transaction(9000);
+    expect("");
+    assert_null(report.skipped);
+    txn.blocked->blocked_ms = 1000 * SAMPLE_HOUR_MS; /* from an old timestamp */
+    expect("");
+    txn.listed.open_ms = 20000;
+    expect("i:transactions.blocking");
+    txn.listed.open_ms = 600000;
+    expect("w:transactions.blocking");
+    assert_contains(report.findings[0]->summary,
+                    "copier has blocked read_committed consumers of orders/0 at offset 5000 for 10");
+    assert_contains(report.findings[0]->cause, "aborts it in 5");
+    assert_fix(0, 1, "stele txn abort copier");
+    txn.listed.transactional_id = "-a\x1b;b";
+    expect("w:transactions.blocking");
+    assert_null(strchr(report.findings[0]->summary, '\x1b'));
+    assert_fix(0, 1, "stele txn abort -- $'-a\\x1b;b'");
+}
+
+static void test_a_hanging_transaction(void **state)
+{
+    (void)state;
+    open_transaction(20000);
+    txn.listed.producer_epoch++;
+    expect("c:transactions.hanging");
+    assert_contains(report.findings[0]->summary, "of copier has blocked");
+    assert_fix(0, 0, "stele txn abort --topic=orders --partition=0 --start-offset=5000");
+    assert_true(report.findings[0]->fixes[0].loses_data);
+    txn.listed.state = txn.description.state = STELE_TXN_PREPARE_COMMIT; /* its markers have the next epoch */
+    expect("i:transactions.blocking");
+    txn.listed.producer_epoch--;
+    txn.listed.state = txn.description.state = STELE_TXN_COMPLETE_COMMIT;
+    expect("c:transactions.hanging");
+    txn.listed.state = txn.description.state = STELE_TXN_ONGOING;
+    txn.topic.topic = "logs";
+    expect("c:transactions.hanging");
+    sample.facts.transaction_count = 0;
+    expect("c:transactions.hanging");
+    assert_contains(report.findings[0]->summary, "of producer id 7");
+}
+
+static void test_no_transaction_hangs_without_proof(void **state)
+{
+    (void)state;
+    open_transaction(20000);
+    sample.facts.transaction_count = 0;
+    txn.lists[1].has_hidden = true;
+    expect("i:transactions.unverified");
+    txn.lists[1].has_hidden = false;
+    txn.lists[1].partitions = &numbers[0]; /* a deposed coordinator */
+    expect("i:transactions.unverified");
+    txn.lists[1].partition_count = 0;
+    expect("i:transactions.unverified");
+    assert_contains(report.findings[0]->cause, "__transaction_state/1 is not available");
+    assert_skipped(STELE_CHECK_TRANSACTIONS, "1 of 2 partitions");
+    txn.lists[1].partitions = &numbers[1];
+    txn.lists[1].partition_count = 1;
+    sample.nodes[0].replicas_again = NULL;
+    expect("i:transactions.unverified");
+
+    struct stele_active_producer next = {.producer_id = 7, .producer_epoch = 3, .txn_first_offset = 6000};
+    struct stele_replica_health later = *txn.blocked;
+    const struct stele_replica_health_response again = {.replicas = &later, .replica_count = 1};
+    sample.nodes[0].replicas_again = &again;
+    expect("c:transactions.hanging");
+    sample.partitions[SAMPLE_ORDERS][0].leader_id = 2; /* a deposed leader misses the marker */
+    expect("");
+    sample.partitions[SAMPLE_ORDERS][0].leader_id = 1;
+    later.blockers = &next;
+    expect("");
+    later.blocker_count = 0;
+    expect("");
+}
+
+static void test_a_transaction_that_cannot_finish(void **state)
+{
+    (void)state;
+    open_transaction(20000);
+    sample.partitions[SAMPLE_ORDERS][1].leader_id = -1;
+    expect("c:isr.offline i:transactions.blocking");
+    txn.listed.state = txn.description.state = STELE_TXN_PREPARE_COMMIT;
+    expect("c:isr.offline c:transactions.cannot_finish");
+    assert_string_equal(report.findings[1]->summary,
+                        "Transaction copier cannot finish, because orders/1 has no leader");
+    sample.partitions[SAMPLE_ORDERS][1].leader_id = 2;
+    sample.partitions[SAMPLE_ORDERS][0].isr_count = 1;
+    expect("c:isr.under_min_isr@2 c:isr.under_min_isr@3 c:transactions.cannot_finish");
+}
+
+static void test_the_topic_of_transactions(void **state)
+{
+    static const struct stele_setting_pair flush = {.name = "flush.before.ack", .value = "true"};
+    (void)state;
+    open_transaction(0);
+    txn.state_partitions[0].leader_id = -1;
+    txn.state_partitions[1].isr_count = 2;
+    expect("c:isr.offline w:isr.under_replicated@3");
+    assert_string_equal(report.findings[0]->subjects[0], "__transaction_state/0");
+    assert_string_equal(report.findings[1]->subjects[0], "__transaction_state/1");
+    txn.state_topic->partitions = sample.partitions[SAMPLE_LOGS];
+
+    sample_set_setting(&sample.of[0], "log.flush.before.ack", "false", STELE_SETTING_OF_TOPIC);
+    expect("");
+    sample.topics[SAMPLE_ORDERS].settings = txn.state_topic->settings = sample.topics[SAMPLE_LOGS].settings = &flush;
+    sample.topics[SAMPLE_ORDERS].setting_count = 1;
+    expect("w:transactions.mixed_flush");
+    assert_fix(0, 0, "stele config set --topic=__transaction_state flush.before.ack=true");
+    txn.state_topic->setting_count = 1;
+    expect("i:transactions.mixed_flush");
+    assert_string_equal(report.findings[0]->subjects[0], "logs");
+    sample.topics[SAMPLE_LOGS].setting_count = 1;
+    expect("");
+    sample.topics[sample.topic_list.topic_count++] =
+        (struct stele_described_topic){.name = STELE_OFFSETS_TOPIC_NAME, .is_internal = true};
+    expect("w:transactions.mixed_flush");
+
+    txn.state_topic->is_internal = false;
+    expect("w:transactions.name_taken");
+    sample.cluster.level = 5;
+    expect("i:transactions.name_taken");
+    txn.state_topic->name = "other"; /* no transactions, so the mix does not matter */
+    expect("");
+}
+
 static void test_names_stay_text(void **state)
 {
     (void)state;
@@ -649,6 +828,11 @@ int main(void)
         TEST(test_tls),
         TEST(test_groups_and_retention),
         TEST(test_groups_and_the_page_cache),
+        TEST(test_a_long_transaction),
+        TEST(test_a_hanging_transaction),
+        TEST(test_no_transaction_hangs_without_proof),
+        TEST(test_a_transaction_that_cannot_finish),
+        TEST(test_the_topic_of_transactions),
         TEST(test_names_stay_text),
         TEST(test_every_cause_of_small_segments_is_named),
         TEST(test_segments_without_a_cause),

@@ -78,16 +78,26 @@ enum stele_err stele_config__set(struct stele_node_config *config, struct stele_
     return err;
 }
 
+/* Release 0.4 accepted and ignored any value of these, so a bad one must not stop a node that is upgraded. */
+static bool tolerates_bad_value(const char *name)
+{
+    static const char prefix[] = "transaction.state.log.";
+    return strncmp(name, prefix, sizeof(prefix) - 1) == 0 || strcmp(name, "transaction.max.timeout.ms") == 0 ||
+           strcmp(name, "transactional.id.expiration.ms") == 0;
+}
+
 void stele_config_take(struct stele_node_config *config, const char *name, const char *value, const char *origin)
 {
     struct stele_error error = {.text = ""};
     const char *hint = syntax_hint(value);
+    const bool is_tolerant = tolerates_bad_value(name);
     if (stele_config__take_scoped(config, name, value, origin))
         return;
     if (find_row(name) == NULL)
         stele_config__take_foreign(config, name, value, origin);
     else if (stele_config__set(config, config->settings, name, value, origin, &error) != STELE_OK)
-        stele_config_report(config, STELE_LEVEL_ERROR, origin, "%s%s", error.text, hint);
+        stele_config_report(config, is_tolerant ? STELE_LEVEL_WARN : STELE_LEVEL_ERROR, origin, "%s%s%s", error.text,
+                            hint, is_tolerant ? "; it is ignored" : "");
     else if (hint[0] != 0 && strcmp(find_row(name)->name, "log.dirs") != 0) /* which has a check of its own */
         stele_config_report(config, STELE_LEVEL_WARN, origin, "%s=%.100s is taken literally%s", name, value, hint);
 }

@@ -144,6 +144,7 @@ void stele_config__fit_kafka_image(struct stele_node_config *config)
     set_default(config, "log.dirs", has_any_setting(config) ? "/tmp/kafka-logs" : "/tmp/kraft-combined-logs");
     set_default(config, "default.replication.factor", "1");
     set_default(config, "offsets.topic.num.partitions", "3");
+    set_default(config, "transaction.state.log.num.partitions", "3");
     set_default(config, "group.initial.rebalance.delay.ms", "0");
     if (!stele_settings_is_set(config->settings, "listeners")) {
         if (stele_settings_text(config->settings, "advertised.listeners")[0] == 0)

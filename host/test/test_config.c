@@ -121,11 +121,12 @@ static void test_all_errors_are_reported(void **state)
 static void test_kafka_settings(void **state)
 {
     (void)state;
-    assert_accepted("broker.id=0\nlog.dir=/x\ntransaction.state.log.min.isr=1\nzookeeper.connect=z:2181\n"
+    assert_accepted("broker.id=0\nlog.dir=/x\ntransaction.state.log.min.isr=0\nzookeeper.connect=z:2181\n"
                     "delete.topic.enable=True\nsecurity.inter.broker.protocol=PLAINTEXT \nauthorizer.class.name=\n");
     assert_value("node.id", "0");
     assert_value("log.dirs", "/x");
-    assert_reported("INFO f:3: transaction.state.log.min.isr is ignored: there are no transactions");
+    assert_reported("WARN f:3: transaction.state.log.min.isr");
+    assert_reported("; it is ignored");
     assert_reported("WARN f:4: zookeeper.connect is ignored");
     assert_refused("broker.id=2\nnode.id=3", "broker.id=2 contradicts node.id=3 (f:2)");
     assert_int_equal(load_with("broker.id=2", "node.id", "3"), 0);

@@ -159,10 +159,11 @@ const char *stele_access_message(struct stele_server_call *call, enum stele_oper
                                  enum stele_resource_type type, const char *name)
 {
     char principal[SHOWN_BYTES], resource[SHOWN_BYTES] = "", text[3 * SHOWN_BYTES];
-    const char *kind = type == STELE_RESOURCE_CLUSTER ? "the cluster"
-                       : type == STELE_RESOURCE_GROUP ? "group "
-                       : name != NULL                 ? "topic "
-                                                      : "the topic";
+    const char *kind = type == STELE_RESOURCE_CLUSTER            ? "the cluster"
+                       : type == STELE_RESOURCE_GROUP            ? "group "
+                       : type == STELE_RESOURCE_TRANSACTIONAL_ID ? "transactional id "
+                       : name != NULL                            ? "topic "
+                                                                 : "the topic";
     show_principal(call->access->principal, principal);
     if (name != NULL && type != STELE_RESOURCE_CLUSTER)
         stele_utf8_printable(name, resource, sizeof(resource));

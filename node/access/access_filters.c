@@ -236,6 +236,36 @@ void stele_filter_describe_group(struct stele_server_call *call)
     }
 }
 
+/* Transactions. */
+
+void stele_filter_txn_offset_commit(struct stele_server_call *call)
+{
+    const struct stele_txn_offset_commit_response *response = &call->response.body.txn_offset_commit;
+    FOR_REFUSED(struct stele_group_partition_result, response->results, response->result_count, RESTORE_TOPIC)
+}
+
+void stele_filter_describe_producers(struct stele_server_call *call)
+{
+    const struct stele_describe_producers_response *response = &call->response.body.describe_producers;
+    FOR_REFUSED(struct stele_partition_producers, response->results, response->result_count, RESTORE_ID_AND_MESSAGE)
+}
+
+void stele_filter_describe_transaction(struct stele_server_call *call)
+{
+    struct stele_describe_transaction_response *response = &call->response.body.describe_transaction;
+    filter_partitions(call, response->topics, &response->topic_count);
+}
+
+void stele_filter_list_transactions(struct stele_server_call *call)
+{
+    struct stele_list_transactions_response *response = &call->response.body.list_transactions;
+    const size_t count = response->transaction_count;
+    KEEP(struct stele_listed_transaction, response->transactions, response->transaction_count,
+         stele_access_allows(call, STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TRANSACTIONAL_ID, item->transactional_id));
+    /* With patterns, the flag would spell out a hidden id letter by letter. */
+    response->has_hidden = response->transaction_count < count && call->request.body.list_transactions.pattern[0] == 0;
+}
+
 /* Listings of the cluster and of a node. */
 
 static void filter_shadows(struct stele_server_call *call, const struct stele_setting_shadow *shadows,

@@ -22,6 +22,8 @@ static bool allows_cluster(struct stele_server_call *call, enum stele_operation 
                                                           (name), &call->response.body.stem.message)) == STELE_OK)
 #define REQUIRE_CLUSTER(stem, operation) REQUIRE(stem, operation, CLUSTER, STELE_CLUSTER_RESOURCE)
 #define REQUIRE_GROUP(stem, operation) REQUIRE(stem, operation, GROUP, call->request.body.stem.group_id)
+#define REQUIRE_TXN(stem, operation)                                                                                   \
+    REQUIRE(stem, operation, TRANSACTIONAL_ID, call->request.body.stem.transactional_id)
 
 static bool close_connection(struct stele_server_call *call, const char *why)
 {
@@ -150,17 +152,37 @@ static bool check_names(struct stele_server_call *call, enum stele_operation ope
     check_names(call, STELE_OPERATION_##operation, call->request.body.stem.partitions,                                 \
                 call->request.body.stem.partition_count, sizeof(*call->request.body.stem.partitions))
 _Static_assert(offsetof(struct stele_fetch_partition, topic_id) == 0 &&
+                   offsetof(struct stele_produce_partition, topic_id) == 0 &&
                    offsetof(struct stele_commit_partition, topic) == 0 &&
                    offsetof(struct stele_group_partition, topic) == 0,
                "check_ids and check_names read the first field");
 
 /* Topics. */
 
-DEFINE_GUARD_OF_IDS(produce, WRITE, produce_partition)
 DEFINE_GUARD_OF_IDS(list_offsets, DESCRIBE, list_offsets_partition)
 DEFINE_GUARD_OF_IDS(delete_records, DELETE, delete_records_partition)
 DEFINE_GUARD_OF_IDS(describe_log, DESCRIBE, describe_log_partition)
 DEFINE_GUARD_OF_IDS(offset_lag, DESCRIBE, offset_lag_partition)
+
+static bool guard_produce(struct stele_server_call *call)
+{
+    const struct stele_produce_request *request = &call->request.body.produce;
+    struct stele_refused_item item = {.err = STELE_OK};
+    if (request->transactional_id != NULL)
+        item.err = stele_access_require(call, STELE_OPERATION_WRITE, STELE_RESOURCE_TRANSACTIONAL_ID,
+                                        request->transactional_id, &item.message);
+    if (item.err == STELE_OK)
+        return CHECK_IDS(produce, STELE_OPERATION_WRITE);
+    if (!reserve_items(call, request->partition_count))
+        return false;
+    for (size_t i = 0; i < request->partition_count; i++) {
+        struct stele_uuid *id = stele_access_writable(&request->partitions[i].topic_id);
+        item.topic_id = *id;
+        call->access->items[i] = item;
+        *id = (struct stele_uuid){.bytes = {0}};
+    }
+    return with_filter(call, stele_filter_produce);
+}
 
 static bool guard_fetch(struct stele_server_call *call)
 {
@@ -237,12 +259,113 @@ static bool guard_init_producer_id(struct stele_server_call *call)
     return err == STELE_OK;
 }
 
+/* Transactions. */
+
+DEFINE_GUARD_OF_IDS(describe_producers, READ, txn_partition)
+
+static bool guard_init_transactions(struct stele_server_call *call)
+{
+    call->response.body.init_transactions =
+        (struct stele_init_transactions_response){.producer_id = -1, .producer_epoch = -1};
+    return REQUIRE_TXN(init_transactions, WRITE);
+}
+
+/* Results for a request whose handler does not run. NULL: the call has failed. */
+static struct stele_group_partition_result *new_results(struct stele_server_call *call, size_t count)
+{
+    struct stele_group_partition_result *results = stele_arena_array(&call->arena, count, sizeof(*results));
+    if (results == NULL)
+        (void)close_connection(call, "out of memory");
+    return results;
+}
+
+static struct stele_group_partition_result result_of(const struct stele_refused_item *item, const char *topic,
+                                                     int32_t partition)
+{
+    if (item->err == STELE_OK)
+        return (struct stele_group_partition_result){
+            .err = STELE_OPERATION_NOT_ATTEMPTED, .message = "", .topic = topic, .partition = partition};
+    return (struct stele_group_partition_result){
+        .err = item->err, .message = item->message, .topic = item->name, .partition = partition};
+}
+
+/* If one partition is denied, none is added. */
+static bool guard_add_partitions_to_txn(struct stele_server_call *call)
+{
+    const struct stele_add_partitions_to_txn_request *request = &call->request.body.add_partitions_to_txn;
+    if (!REQUIRE_TXN(add_partitions_to_txn, WRITE) ||
+        (request->group_id != NULL && !REQUIRE_GROUP(add_partitions_to_txn, READ)) ||
+        !CHECK_NAMES(add_partitions_to_txn, WRITE))
+        return false;
+    if (call->access->items == NULL)
+        return true;
+    struct stele_group_partition_result *results = new_results(call, request->partition_count);
+    if (results == NULL)
+        return false;
+    for (size_t i = 0; i < request->partition_count; i++)
+        results[i] = result_of(&call->access->items[i], request->partitions[i].topic, request->partitions[i].partition);
+    call->response.body.add_partitions_to_txn =
+        (struct stele_add_partitions_to_txn_response){.err = STELE_OPERATION_NOT_ATTEMPTED,
+                                                      .message = "a topic is denied, so no partition was added",
+                                                      .results = results,
+                                                      .result_count = request->partition_count};
+    return false;
+}
+
+static bool guard_end_txn(struct stele_server_call *call)
+{
+    call->response.body.end_txn = (struct stele_end_txn_response){.producer_id = -1, .producer_epoch = -1};
+    return REQUIRE_TXN(end_txn, WRITE);
+}
+
+/* If every partition is denied, the handler does not run, because it would begin a transaction. */
+static bool guard_txn_offset_commit(struct stele_server_call *call)
+{
+    const struct stele_txn_offset_commit_request *request = &call->request.body.txn_offset_commit;
+    if (!REQUIRE_TXN(txn_offset_commit, WRITE) || !REQUIRE_GROUP(txn_offset_commit, READ) ||
+        !CHECK_NAMES(txn_offset_commit, READ))
+        return false;
+    const struct stele_refused_item *items = call->access->items;
+    bool is_all_denied = items != NULL;
+    for (size_t i = 0; is_all_denied && i < request->partition_count; i++)
+        is_all_denied = items[i].err != STELE_OK;
+    if (!is_all_denied)
+        return with_filter(call, stele_filter_txn_offset_commit);
+    struct stele_group_partition_result *results = new_results(call, request->partition_count);
+    if (results == NULL)
+        return false;
+    for (size_t i = 0; i < request->partition_count; i++)
+        results[i] = result_of(&items[i], "", request->partitions[i].partition);
+    call->response.body.txn_offset_commit = (struct stele_txn_offset_commit_response){
+        .message = "", .results = results, .result_count = request->partition_count};
+    return false;
+}
+
+static bool guard_describe_transaction(struct stele_server_call *call)
+{
+    call->response.body.describe_transaction = (struct stele_describe_transaction_response){
+        .producer_id = -1, .producer_epoch = -1, .start_time_ms = -1, .open_ms = -1};
+    return REQUIRE_TXN(describe_transaction, DESCRIBE) && with_filter(call, stele_filter_describe_transaction);
+}
+
+static bool guard_list_transactions(struct stele_server_call *call)
+{
+    return with_filter(call, stele_filter_list_transactions);
+}
+
+static bool guard_abort_hanging_txn(struct stele_server_call *call)
+{
+    return allows_cluster(call, STELE_OPERATION_CLUSTER_ACTION) || REQUIRE_CLUSTER(abort_hanging_txn, ALTER);
+}
+
 /* Groups. */
 
 static bool guard_find_coordinator(struct stele_server_call *call)
 {
     struct stele_find_coordinator_response *response = &call->response.body.find_coordinator;
     *response = (struct stele_find_coordinator_response){.node_id = STELE_NO_NODE, .host = "", .partition = -1};
+    if (call->request.body.find_coordinator.transactional_id != NULL)
+        return REQUIRE_TXN(find_coordinator, DESCRIBE);
     return REQUIRE_GROUP(find_coordinator, DESCRIBE);
 }
 

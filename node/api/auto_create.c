@@ -1,6 +1,6 @@
 #include "node/api/auto_create.h"
 
-#include <string.h>
+#include "node/core/internal_kinds.h"
 
 static void created(struct stele_topic_change *change)
 {
@@ -31,8 +31,7 @@ static void forwarded(struct stele_forward_ask *ask, enum stele_forward_end how)
 void stele_auto_create_begin(struct stele_auto_create *create, const char *name)
 {
     struct stele_services *services = stele_services_of(create->call->session);
-    bool is_internal =
-        strcmp(name, STELE_OFFSETS_TOPIC_NAME) == 0 && services->node->feature_level >= STELE_FEATURE_GROUPS;
+    bool is_internal = stele_internal_kind_named(name, services->node->feature_level) != NULL;
     create->change = (struct stele_topic_change){.make = {.name = name,
                                                           .client = create->call->request.header.client_id,
                                                           .is_internal = is_internal,

@@ -1,5 +1,5 @@
 /* Creates a topic with default settings for a request that needs it, at whichever node is the active controller. Runs
- * on the control shard. From feature level 4 on, __consumer_offsets is created as the internal topic. */
+ * on the control shard. A name of node/core/internal_kinds.h is created as that internal topic. */
 #ifndef STELE_NODE_API_AUTO_CREATE_H
 #define STELE_NODE_API_AUTO_CREATE_H
 

@@ -131,13 +131,14 @@ void stele_services_init(struct stele_services *services, struct stele_broker *b
                                         .active = broker->active,
                                         .broker = broker,
                                         .forward = forward};
-    stele_list_init(&services->producer_ids.asking);
+    stele_producer_ids_init(&services->producer_ids, broker->active);
     stele_list_init(&services->parked);
+    stele_list_init(&services->finders);
 }
 
 void stele_services_deinit(struct stele_services *services)
 {
-    stele_active_drop(&services->producer_ids.turn);
+    stele_producer_ids_deinit(&services->producer_ids);
 }
 
 struct stele_services *stele_services_of(const struct stele_session *session)

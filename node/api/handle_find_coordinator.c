@@ -1,13 +1,18 @@
-/* FindCoordinator: served from the shard's view. The first request creates __consumer_offsets on the control shard. */
+/* FindCoordinator: served from the shard's view. The first request creates the internal topic on the control shard. */
+#include "coordinator/groups.h"
+#include "coordinator/transactions.h"
 #include "node/api/auto_create.h"
-#include "node/coordinator/group_service.h"
+#include "node/coordinator/internal_topic.h"
 #include "node/metadata/metadata_view.h"
 
 #include <string.h>
 
 struct find {
     struct stele_server_call *call;
+    const struct stele_internal_kind *kind;
+    const char *key; /* the group id or the transactional id */
     struct stele_error error;
+    struct stele_list link; /* in the services' `finders` */
     struct stele_task task;
     struct stele_auto_create *create;
 };
@@ -17,14 +22,13 @@ static enum stele_err locate(struct find *find, const struct stele_metadata_topi
 {
     struct stele_server_call *call = find->call;
     const struct stele_listener *listener = call->session->listener;
-    int32_t number =
-        stele_group_partition(call->request.body.find_coordinator.group_id, (int32_t)topic->partition_count);
+    int32_t number = stele_group_partition(find->key, (int32_t)topic->partition_count);
     int32_t leader_id = topic->partitions[number].leader_id;
     struct stele_known_listener address = {.host = listener->told_host, .port = listener->told_port};
     if (leader_id == STELE_NO_NODE)
         return stele_error_set(&find->error, STELE_COORDINATOR_NOT_AVAILABLE,
-                               "%s-%d, which stores the group, has no leader: see stele topic describe %s", topic->name,
-                               (int)number, topic->name);
+                               "%s-%d, which stores the %s, has no leader: see stele topic describe %s", topic->name,
+                               (int)number, find->kind->key, topic->name);
     if (leader_id != call->shard->node->node_id) {
         const struct stele_known_node *node = stele_nodes_find(call->shard->view->nodes, leader_id);
         const struct stele_known_listener *told = node != NULL ? stele_known_listener_of(node, listener->name) : NULL;
@@ -58,14 +62,12 @@ static void came_home(struct stele_task *task)
     struct find *find = STELE_CONTAINER_OF(task, struct find, task);
     const struct stele_error *why = &find->create->change.make.error;
     const struct stele_metadata_topic *topic = NULL;
-    enum stele_err err = stele_offsets_topic(find->call->shard, &topic, &find->error);
+    enum stele_err err = stele_internal_topic(find->call->shard, find->kind->id, &topic, &find->error);
     if (err == STELE_NOT_COORDINATOR && (why->err == STELE_OK || why->err == STELE_TOPIC_ALREADY_EXISTS))
-        err = stele_error_set(&find->error, STELE_COORDINATOR_NOT_AVAILABLE, "%s is being created",
-                              STELE_OFFSETS_TOPIC_NAME);
+        err = stele_error_set(&find->error, STELE_COORDINATOR_NOT_AVAILABLE, "%s is being created", find->kind->name);
     else if (err == STELE_NOT_COORDINATOR)
-        err = stele_error_set(&find->error, STELE_COORDINATOR_NOT_AVAILABLE,
-                              "cannot create %s with offsets.topic.replication.factor replicas: %s",
-                              STELE_OFFSETS_TOPIC_NAME, why->text);
+        err = stele_error_set(&find->error, STELE_COORDINATOR_NOT_AVAILABLE, "cannot create %s with %s replicas: %s",
+                              find->kind->name, find->kind->replicas_setting, why->text);
     respond(find, err, topic);
 }
 
@@ -77,28 +79,41 @@ static void send_home(struct find *find)
 
 static void created(struct stele_auto_create *create)
 {
-    stele_services_of(create->call->session)->is_creating_offsets_topic = false;
-    send_home(create->call->state);
+    struct find *find = create->call->state;
+    struct stele_services *services = stele_services_of(create->call->session);
+    services->is_creating[find->kind->id] = false;
+    while (find->kind->id == STELE_INTERNAL_TRANSACTIONS && !stele_list_is_empty(&services->finders)) {
+        struct find *waiter = STELE_CONTAINER_OF(services->finders.next, struct find, link);
+        stele_list_remove(&waiter->link);
+        waiter->create->change.make.error = create->change.make.error;
+        send_home(waiter);
+    }
+    send_home(find);
 }
 
-/* Of many consumers that start together, one creates the topic and the others retry. */
+/* Of many clients that start together, one creates the topic. The other consumers retry. The other producers wait,
+ * because librdkafka sleeps for half a second before it retries. */
 static void create_arrived(struct stele_task *task)
 {
     struct find *find = STELE_CONTAINER_OF(task, struct find, task);
     struct stele_services *services = stele_services_of(find->call->session);
-    if (services->is_creating_offsets_topic || services->node->phase != STELE_PHASE_SERVING) {
+    const enum stele_internal_id id = find->kind->id;
+    if (services->node->phase != STELE_PHASE_SERVING || (services->is_creating[id] && id == STELE_INTERNAL_OFFSETS)) {
         send_home(find);
-        return;
+    } else if (services->is_creating[id]) {
+        stele_list_push(&services->finders, &find->link);
+    } else {
+        services->is_creating[id] = true;
+        find->create->call = find->call;
+        find->create->done = created;
+        stele_auto_create_begin(find->create, find->kind->name);
     }
-    services->is_creating_offsets_topic = true;
-    find->create->call = find->call;
-    find->create->done = created;
-    stele_auto_create_begin(find->create, STELE_OFFSETS_TOPIC_NAME);
 }
 
 static void release(struct stele_server_call *call)
 {
     struct find *find = call->state;
+    stele_list_remove(&find->link);
     stele_auto_create_drop(find->create);
 }
 
@@ -111,9 +126,15 @@ void stele_handle_find_coordinator(struct stele_server_call *call)
         return;
     }
     find->call = call;
-    enum stele_err err = stele_group_id_check(call->request.body.find_coordinator.group_id, &find->error);
+    stele_list_init(&find->link);
+    const struct stele_find_coordinator_request *request = &call->request.body.find_coordinator;
+    const bool is_txn = request->transactional_id != NULL;
+    find->kind = stele_internal_kind(is_txn ? STELE_INTERNAL_TRANSACTIONS : STELE_INTERNAL_OFFSETS);
+    find->key = is_txn ? request->transactional_id : request->group_id;
+    enum stele_err err =
+        is_txn ? stele_txn_id_check(find->key, &find->error) : stele_group_id_check(find->key, &find->error);
     if (err == STELE_OK)
-        err = stele_offsets_topic(call->shard, &topic, &find->error);
+        err = stele_internal_topic(call->shard, find->kind->id, &topic, &find->error);
     if (err != STELE_NOT_COORDINATOR) {
         respond(find, err, topic);
         return;

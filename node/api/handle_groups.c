@@ -11,6 +11,8 @@ enum {
     UNHELD_HEARTBEAT_MS = 10,   /* it was not held, and a client that always sends every field must not spin */
 };
 
+enum { UNSTABLE_HOLD_MS = 500 }; /* for which an OffsetFetch waits for markers */
+
 struct group_call {
     struct stele_group_request group;
     struct stele_server_call *call;
@@ -76,8 +78,8 @@ static struct group_call *begin(struct stele_server_call *call, const char *grou
         response->body.stem = (struct stele_##stem##_response){.err = err, .message = message};                        \
     }
 
-/* A request that is nothing but `step_function`. */
-#define DEFINE_HANDLER(stem, step_function, is_write)                                                                  \
+/* A request that writes and is nothing but `step_function`. */
+#define DEFINE_HANDLER(stem, step_function)                                                                            \
     DEFINE_SET_ERROR(stem)                                                                                             \
     static enum stele_err run_##stem(struct stele_coordinator_request *request, struct stele_coordinator *coordinator) \
     {                                                                                                                  \
@@ -95,16 +97,59 @@ static struct group_call *begin(struct stele_server_call *call, const char *grou
         if (group == NULL)                                                                                             \
             return;                                                                                                    \
         group->group.request.run = run_##stem;                                                                         \
-        group->group.request.writes = (is_write);                                                                      \
+        group->group.request.writes = true;                                                                            \
         stele_coordinator_submit(&group->group.request);                                                               \
     }
 
-DEFINE_HANDLER(offset_commit, stele_groups_commit, true)
-DEFINE_HANDLER(offset_fetch, stele_groups_fetch_offsets, false)
-DEFINE_HANDLER(offset_delete, stele_groups_delete_offsets, true)
-DEFINE_HANDLER(delete_group, stele_groups_delete, true)
+DEFINE_HANDLER(offset_commit, stele_groups_commit)
+DEFINE_HANDLER(offset_delete, stele_groups_delete_offsets)
+DEFINE_HANDLER(delete_group, stele_groups_delete)
+DEFINE_SET_ERROR(offset_fetch)
 DEFINE_SET_ERROR(describe_group)
 DEFINE_SET_ERROR(group_heartbeat)
+
+static void hurry(struct stele_server_call *call)
+{
+    struct group_call *group = call->state;
+    call->hurry = NULL;
+    stele_coordinator_hurry(&group->group.request);
+}
+
+/* OffsetFetch. */
+
+static enum stele_err run_fetch(struct stele_coordinator_request *request, struct stele_coordinator *coordinator)
+{
+    struct group_call *group = call_of(request);
+    struct stele_server_call *call = group->call;
+    const bool may_hold = request->runs_again && request->reason != STELE_RUN_EXPIRED;
+    const int64_t left_ms = may_hold ? UNSTABLE_HOLD_MS - request->held_us / 1000 : 0;
+    struct stele_group_step step = stele_group_request_step(&group->group, coordinator, &call->arena);
+    step.is_kafka = call->parent != NULL;
+    step.waiter = left_ms > 0 ? &group->group.waiter : NULL;
+    stele_list_init(&group->group.waiter.link);
+    enum stele_err err = stele_groups_fetch_offsets(coordinator->machine, &step, &call->request.body.offset_fetch,
+                                                    &call->response.body.offset_fetch);
+    request->wait_offset = step.wait_offset;
+    request->hold_ms = stele_list_is_empty(&group->group.waiter.link) ? 0 : left_ms;
+    return err;
+}
+
+static void fetch_released(struct stele_coordinator_request *request)
+{
+    stele_list_remove(&call_of(request)->group.waiter.link);
+}
+
+void stele_handle_offset_fetch(struct stele_server_call *call)
+{
+    struct group_call *group = begin(call, call->request.body.offset_fetch.group_id, offset_fetch_error);
+    if (group == NULL)
+        return;
+    group->group.request.run = run_fetch;
+    group->group.request.runs_again = call->request.body.offset_fetch.require_stable && !call->is_hurried;
+    call->hurry = group->group.request.runs_again ? hurry : NULL;
+    group->group.request.released = fetch_released;
+    stele_coordinator_submit(&group->group.request);
+}
 
 /* DescribeGroup. */
 
@@ -192,13 +237,6 @@ static void heartbeat_released(struct stele_coordinator_request *request)
         (int32_t)stele_min_i64(stele_min_i64(left_ms, HURRIED_HEARTBEAT_MS), response->next_heartbeat_ms);
 }
 
-static void hurry_heartbeat(struct stele_server_call *call)
-{
-    struct group_call *group = call->state;
-    call->hurry = NULL;
-    stele_coordinator_hurry(&group->group.request);
-}
-
 static int64_t connection_id_of(const struct stele_session *session)
 {
     return session->id * session->shard->node->shard_count + session->shard->index;
@@ -210,7 +248,7 @@ void stele_handle_group_heartbeat(struct stele_server_call *call)
     if (group == NULL)
         return;
     call->session->has_group_members = true;
-    call->hurry = hurry_heartbeat;
+    call->hurry = hurry;
     group->connection_id = connection_id_of(call->session);
     group->group.request.writes = call->request.body.group_heartbeat.member_epoch <= STELE_EPOCH_JOIN;
     group->group.request.run = run_heartbeat;

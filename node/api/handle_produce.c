@@ -150,6 +150,8 @@ void stele_handle_produce(struct stele_server_call *call)
                                         .run = stele_partition_produce,
                                         .done = part_done};
         produce->acks = request->acks;
+        produce->transactional_id = request->transactional_id;
+        produce->is_txn_v1 = request->is_txn_v1;
         produce->timeout_ms = request->timeout_ms;
         produce->bytes = call->batches != NULL ? call->batches[i] : bytes;
         produce->count = request->partitions[i].records_bytes;

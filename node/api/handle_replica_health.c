@@ -42,6 +42,20 @@ static void count_replica(void *arg, const struct stele_partition_status *partit
     ((struct tour *)arg)->capacity++;
 }
 
+static void describe_blocker(struct tour *tour, const struct stele_partition_status *partition,
+                             struct stele_replica_health *out)
+{
+    struct stele_active_producer *blocker = stele_arena_alloc(&tour->call->arena, sizeof(*blocker));
+    if (blocker == NULL) {
+        tour->has_no_memory = true;
+        return;
+    }
+    *blocker = stele_active_producer_of(&partition->blocker);
+    out->blockers = blocker;
+    out->blocker_count = 1;
+    out->blocked_ms = partition->blocked_ms;
+}
+
 static void add_replica(void *arg, const struct stele_partition_status *partition)
 {
     struct tour *tour = arg;
@@ -67,6 +81,8 @@ static void add_replica(void *arg, const struct stele_partition_status *partitio
                                          .retention_bytes = -1};
     if (partition->state == STELE_PARTITION_OPEN && partition->log != NULL)
         describe_log(partition->log, tour->call->request.body.replica_health.recent_ms, out);
+    if (partition->is_blocked)
+        describe_blocker(tour, partition, out);
 }
 
 static void add_shard(struct tour *tour, const struct stele_shard *shard)

@@ -6,6 +6,7 @@
 #include "node/controller/admission.h"
 #include "node/controller/cordon.h"
 #include "node/core/fixed_configs.h"
+#include "node/core/internal_kinds.h"
 #include "node/core/setting_warnings.h"
 #include "node/core/settings.h"
 #include "replication/min_isr.h"
@@ -538,10 +539,11 @@ static enum stele_err check_alter(struct settings_call *settings, struct stele_e
         err = stele_node_check_log_config(&config, error);
     }
     if (err == STELE_OK && settings->topic != NULL && settings->topic->is_internal &&
-        (config.cleanup_delete || !config.cleanup_compact))
-        err = stele_error_set(error, STELE_INVALID_CONFIG,
-                              "cleanup.policy of %s must stay compact: offsets.retention.minutes expires old offsets",
-                              settings->topic->name);
+        (config.cleanup_delete || !config.cleanup_compact)) {
+        const struct stele_internal_kind *kind = stele_internal_kind_of(settings->topic->name);
+        err = stele_error_set(error, STELE_INVALID_CONFIG, "cleanup.policy of %s must stay compact: %s expires old %s",
+                              kind->name, kind->expiry_setting, kind->contents);
+    }
     if (err == STELE_OK)
         err = stele_throttle_check(trial, error);
     if (err == STELE_OK)

@@ -6,21 +6,13 @@
 #include "node/access/access.h"
 #include "node/broker/broker.h"
 #include "node/broker/forward.h"
+#include "node/controller/producer_ids.h"
+#include "node/core/internal_kinds.h"
 #include "node/net/session.h"
 #include "node/quorum/formation.h"
 
 struct stele_refused_records;
 struct stele_voters_call;
-
-/** Producer ids that were taken from the metadata log and are not given yet (node/api/handle_producer_id.c). */
-struct stele_producer_ids {
-    int64_t next, end;
-    struct stele_list asking; /* for the next block */
-    bool is_taking;
-    struct stele_active_turn turn;
-    int64_t taken_end; /* of the block that is being taken */
-    int32_t epoch;     /* in which this one led when it took the block */
-};
 
 struct stele_services {
     struct stele_service service; /* for stele_session_new */
@@ -38,8 +30,9 @@ struct stele_services {
     /* The handlers' own state, on the control shard. */
     struct stele_producer_ids producer_ids;
     struct stele_voters_call *voters_call; /* the change of voters under way; NULL: none */
-    bool is_creating_offsets_topic;
-    struct stele_list parked; /* fetches of the metadata log that wait */
+    bool is_creating[STELE_INTERNAL_COUNT];
+    struct stele_list finders; /* FindCoordinator requests that wait while another creates __transaction_state */
+    struct stele_list parked;  /* fetches of the metadata log that wait */
 };
 
 /** Borrows the arguments and what `broker` borrows. */

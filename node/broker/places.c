@@ -42,10 +42,15 @@ static void delete_left(struct stele_places *places, const struct stele_place_le
         (void)ignored;
         return;
     }
-    enum stele_err err =
-        stele_log_dirs_condemn(places->dirs, found->dir, found->topic, found->partition, &left->topic_id);
+    enum stele_err err = (left->is_stray ? stele_log_dirs_mark_stray : stele_log_dirs_condemn)(
+        places->dirs, found->dir, found->topic, found->partition, &left->topic_id);
     if (err == STELE_OK)
         err = stele_log_dirs_sync(places->dirs, found->dir);
+    if (left->is_stray) {
+        if (err == STELE_OK) /* otherwise creating the replica fails, and says so */
+            stele_trace(env, STELE_TRACE_PARTITION_MARKED_STRAY, found->topic, dir, found->partition, 0, 0);
+        return;
+    }
     places->has_left = places->has_left || err != STELE_OK;
     if (err == STELE_OK)
         err = stele_log_dirs_delete(env, dir, found->topic, found->partition, &left->topic_id);

@@ -30,6 +30,7 @@ struct stele_place_left {
     const struct stele_found_log *found;
     struct stele_uuid topic_id;
     const char *mark; /* of a copy; NULL: it is a partition's directory */
+    bool is_stray;    /* it is renamed to make room for `topic_id`, and kept */
 };
 
 struct stele_places {

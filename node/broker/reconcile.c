@@ -507,8 +507,15 @@ static enum stele_err take_found(struct stele_opener *opener, const struct stele
         stele_place_of_found(found, &place);
         return local == NULL ? STELE_NO_MEMORY : stele_opener_open(opener, local, topic->name, &place);
     }
-    if (!may_be_last_copy(reconcile, found, &key) && is_left(reconcile, found, topic, &topic_id))
-        return keep_left(reconcile, found, &topic_id, NULL);
+    if (!may_be_last_copy(reconcile, found, &key)) {
+        if (is_left(reconcile, found, topic, &topic_id))
+            return keep_left(reconcile, found, &topic_id, NULL);
+    } else if (!has_offline_dir(reconcile) && topic->partitions[key.number].state.replicas.count > 1) {
+        const enum stele_err err = keep_left(reconcile, found, &key.topic_id, NULL);
+        if (err == STELE_OK)
+            reconcile->places.left[reconcile->places.left_count - 1].is_stray = true;
+        return err;
+    }
     char name[STELE_TOPIC_NAME_MAX + 16];
     (void)snprintf(name, sizeof(name), "%s-%d", found->topic, (int)found->partition);
     stele_trace(reconcile->broker->shard->env, STELE_TRACE_PARTITION_STRAY, name,

@@ -4,6 +4,7 @@
 #include "node/controller/topic_ops.h"
 #include "node/core/context.h"
 #include "node/core/fixed_configs.h"
+#include "node/core/internal_kinds.h"
 #include "node/core/settings.h"
 #include "replication/min_isr.h"
 #include "storage/files/checkpoint.h"
@@ -94,28 +95,30 @@ static void count_partitions(struct stele_topic_make *make)
 }
 
 /* The replication factor is never lowered to fit the nodes that happen to be up. */
-static enum stele_err shape_offsets_topic(struct stele_topic_make *make)
+static enum stele_err shape_internal_topic(struct stele_topic_make *make)
 {
     const struct stele_settings *settings = make->active->node->settings;
-    if (make->is_growth || strcmp(make->name, STELE_OFFSETS_TOPIC_NAME) != 0 ||
-        make->active->mlog->image.level < STELE_FEATURE_GROUPS)
+    const int32_t level = make->active->mlog->image.level;
+    const struct stele_internal_kind *kind = stele_internal_kind_named(make->name, level);
+    if (make->is_growth || kind == NULL)
         return stele_error_set(&make->error, STELE_INVALID_REQUEST,
-                               "only %s can be created as an internal topic, from feature level %d on",
-                               STELE_OFFSETS_TOPIC_NAME, STELE_FEATURE_GROUPS);
-    struct stele_setting_pair *pairs = stele_arena_array(&make->turn.arena, 3, sizeof(*pairs));
+                               "'%.249s' is not the name of an internal topic at feature level %d", make->name,
+                               (int)level);
+    struct stele_setting_pair *pairs = stele_arena_array(&make->turn.arena, 4, sizeof(*pairs));
     char *segment_bytes = stele_arena_alloc(&make->turn.arena, STELE_SETTING_NUMBER_BYTES);
     if (pairs == NULL || segment_bytes == NULL)
         return stele_error_set(&make->error, STELE_NO_MEMORY, "memory ran out");
     (void)snprintf(segment_bytes, STELE_SETTING_NUMBER_BYTES, "%lld",
-                   (long long)stele_settings_int(settings, "offsets.topic.segment.bytes"));
+                   (long long)stele_settings_int(settings, kind->segment_setting));
     pairs[0] = (struct stele_setting_pair){.name = "cleanup.policy", .value = "compact"};
     pairs[1] = (struct stele_setting_pair){.name = "compression.type", .value = "producer"};
     pairs[2] = (struct stele_setting_pair){.name = "segment.bytes", .value = segment_bytes};
+    pairs[3] = (struct stele_setting_pair){.name = "unclean.leader.election.enable", .value = "false"};
     make->settings = pairs;
-    make->setting_count = 3;
+    make->setting_count = kind->forbids_unclean_election ? 4 : 3;
     make->assignment_count = 0;
-    make->partition_count = (int32_t)stele_settings_int(settings, "offsets.topic.num.partitions");
-    make->replication_factor = (int32_t)stele_settings_int(settings, "offsets.topic.replication.factor");
+    make->partition_count = (int32_t)stele_settings_int(settings, kind->partitions_setting);
+    make->replication_factor = (int32_t)stele_settings_int(settings, kind->replicas_setting);
     return STELE_OK;
 }
 
@@ -132,12 +135,11 @@ static enum stele_err check_new(struct stele_topic_make *make)
                                make->name);
     if (stele_image_topic_named(&active->mlog->image, make->name) != NULL)
         return stele_error_set(error, STELE_TOPIC_ALREADY_EXISTS, "topic '%s' already exists", make->name);
-    if (strcmp(make->name, STELE_OFFSETS_TOPIC_NAME) == 0 && !make->is_internal &&
-        active->mlog->image.level >= STELE_FEATURE_GROUPS)
+    const struct stele_internal_kind *kind = stele_internal_kind_named(make->name, active->mlog->image.level);
+    if (kind != NULL && !make->is_internal)
         return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
-                               "%s is created by the first consumer group: set offsets.topic.num.partitions and "
-                               "offsets.topic.replication.factor to shape it",
-                               make->name);
+                               "%s is created by the first %s: set %s and %s to shape it", make->name, kind->creator,
+                               kind->partitions_setting, kind->replicas_setting);
     if (make->partition_count < 1 || make->partition_count > STELE_PARTITIONS_MAX)
         return stele_error_set(error, STELE_INVALID_PARTITIONS, "a topic has 1 to %d partitions, not %d",
                                STELE_PARTITIONS_MAX, (int)make->partition_count);
@@ -152,8 +154,8 @@ static enum stele_err check_growth(struct stele_topic_make *make, const struct s
         return stele_error_set(error, STELE_UNKNOWN_TOPIC_OR_PARTITION, "there is no topic '%.249s'", make->name);
     if (topic->is_internal)
         return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
-                               "%s cannot get more partitions: their number decides where each group is stored",
-                               make->name);
+                               "%s cannot get more partitions: their number decides where each %s is stored",
+                               make->name, stele_internal_kind_of(make->name)->key);
     make->topic_id = topic->topic_id;
     make->first = topic->partition_count;
     if (make->partition_count == make->first)
@@ -180,17 +182,30 @@ static enum stele_err add_setting(struct stele_topic_make *make, const char *nam
             .u.setting = {.scope = STELE_SUBJECT_TOPIC, .subject = make->name, .name = name, .value = value}});
 }
 
-/* Nodes of release 0.3 cannot derive the default from the replica count, so it is stored while they may be members. */
-static enum stele_err add_min_isr(struct stele_topic_make *make)
+/* The min.insync.replicas that a new topic gets without naming it; 0: none. */
+static int32_t implied_min_isr(const struct stele_topic_make *make)
 {
-    int32_t min_isr = stele_default_min_isr(make->replication_factor);
-    char *value = NULL;
-    bool is_said = stele_settings_is_set(make->active->node->settings, MIN_ISR);
+    const struct stele_settings *settings = make->active->node->settings;
+    const char *own = make->is_internal ? stele_internal_kind_of(make->name)->min_isr_setting : NULL;
+    /* An override of 1 that nobody asked for would stay when a single node grows into a cluster. */
+    if (own != NULL && (make->replication_factor > 1 || stele_settings_is_set(settings, own)))
+        return (int32_t)stele_min_i64(stele_settings_int(settings, own), make->replication_factor);
+
+    /* Nodes of release 0.3 cannot derive the default from the replica count, so it is stored while they may be
+     * members. */
+    const int32_t min_isr = stele_default_min_isr(make->replication_factor);
+    bool is_said = stele_settings_is_set(settings, MIN_ISR);
     for (size_t i = 0; i < make->setting_count; i++)
         is_said = is_said || strcmp(make->settings[i].name, MIN_ISR) == 0;
-    if (is_said || min_isr < 2 || make->active->mlog->image.level >= STELE_FEATURE_DEFAULT_MIN_ISR)
+    return is_said || min_isr < 2 || make->active->mlog->image.level >= STELE_FEATURE_DEFAULT_MIN_ISR ? 0 : min_isr;
+}
+
+static enum stele_err add_min_isr(struct stele_topic_make *make)
+{
+    const int32_t min_isr = implied_min_isr(make);
+    if (min_isr == 0)
         return STELE_OK;
-    value = stele_arena_alloc(&make->turn.arena, 12);
+    char *value = stele_arena_alloc(&make->turn.arena, 12);
     if (value == NULL)
         return STELE_NO_MEMORY;
     (void)snprintf(value, 12, "%d", (int)min_isr);
@@ -229,7 +244,7 @@ static enum stele_err work_out(struct stele_topic_make *make)
     if (active->node->phase != STELE_PHASE_SERVING)
         return stele_error_set(&make->error, STELE_NOT_CONTROLLER, "the node is shutting down; retry when it is back");
     count_partitions(make);
-    enum stele_err err = make->is_internal ? shape_offsets_topic(make) : STELE_OK;
+    enum stele_err err = make->is_internal ? shape_internal_topic(make) : STELE_OK;
     if (err == STELE_OK)
         err = make->is_growth ? check_growth(make, topic) : check_new(make);
     if (err == STELE_OK && !make->is_internal)

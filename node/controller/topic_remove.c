@@ -1,6 +1,7 @@
 /* How topics are removed. */
 #include "node/controller/topic_ops.h"
 #include "node/core/context.h"
+#include "node/core/internal_kinds.h"
 
 #include <string.h>
 
@@ -39,11 +40,10 @@ static enum stele_err work_out(struct stele_topic_remove *remove)
     enum stele_err err = find(remove, &topic);
     if (err != STELE_OK)
         return err;
-    if (topic->is_internal && !stele_settings_bool(remove->active->node->settings, "offsets.topic.delete.enable"))
-        return stele_error_set(&remove->error, STELE_INVALID_TOPIC_EXCEPTION,
-                               "%s holds the offsets of all groups: delete one group with stele group delete, or set "
-                               "offsets.topic.delete.enable=true to lose them all",
-                               topic->name);
+    const struct stele_internal_kind *kind = topic->is_internal ? stele_internal_kind_of(topic->name) : NULL;
+    if (kind != NULL &&
+        (kind->delete_setting == NULL || !stele_settings_bool(remove->active->node->settings, kind->delete_setting)))
+        return stele_error_set(&remove->error, STELE_INVALID_TOPIC_EXCEPTION, "%s %s", topic->name, kind->why_stays);
     const char *name = stele_arena_string(remove->arena, topic->name, strlen(topic->name));
     if (name == NULL)
         return stele_error_set(&remove->error, STELE_NO_MEMORY, "memory ran out");

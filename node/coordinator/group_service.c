@@ -1,7 +1,9 @@
 #include "node/coordinator/group_service.h"
 
 #include "base/utf8.h"
+#include "node/coordinator/internal_topic.h"
 #include "node/metadata/metadata_view.h"
+#include "node/partition/internal_log.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -61,6 +63,7 @@ struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinat
                                      .is_wall_trusted = clock.is_trusted,
                                      .has_old_nodes = shard->node->feature_level < FEATURE_RE2_PATTERNS,
                                      .is_read_only = stele_coordinator_is_read_only(coordinator),
+                                     .committed_offset = coordinator->committed_offset,
                                      .topics = {.find = find_topic,
                                                 .at = topic_at,
                                                 .count = view->topic_count,
@@ -80,11 +83,42 @@ struct stele_group_step stele_group_request_step(const struct stele_group_reques
     return step;
 }
 
+struct stele_group_producer stele_group_stored_producer(const struct stele_coordinator *coordinator,
+                                                        int64_t producer_id)
+{
+    const struct stele_producer_entry entry =
+        stele_internal_log_producer(coordinator->all->shard, &coordinator->key, producer_id);
+    return (struct stele_group_producer){entry.producer_epoch, entry.coordinator_epoch, entry.txn_first_offset};
+}
+
 /* What a machine calls. */
 
 static enum stele_err emit(void *arg, const uint8_t *key, size_t key_bytes, const uint8_t *value, size_t value_bytes)
 {
     return stele_coordinator_emit(arg, key, key_bytes, value, value_bytes);
+}
+
+static enum stele_err emit_pending(void *arg, int64_t producer_id, int16_t producer_epoch, const uint8_t *key,
+                                   size_t key_bytes, const uint8_t *value, size_t value_bytes)
+{
+    return stele_coordinator_emit_in_txn(arg, producer_id, producer_epoch, key, key_bytes, value, value_bytes);
+}
+
+static enum stele_err emit_marker(void *arg, int64_t producer_id, int16_t producer_epoch, int32_t coordinator_epoch,
+                                  bool is_commit)
+{
+    const struct stele_control control = {is_commit ? STELE_CONTROL_COMMIT : STELE_CONTROL_ABORT, coordinator_epoch};
+    return stele_coordinator_emit_marker(arg, producer_id, producer_epoch, &control);
+}
+
+static void hanging_aborted(void *arg, int64_t producer_id, int64_t first_offset, const char *why)
+{
+    const struct stele_coordinator *coordinator = arg;
+    struct stele_env *env = coordinator->all->shard->env;
+    char name[LOG_TEXT_BYTES];
+    (void)snprintf(name, sizeof(name), STELE_OFFSETS_TOPIC_NAME "-%d", (int)coordinator->key.number);
+    STELE_METRIC_ADD(env->metrics, txn_hanging_aborts, 1);
+    stele_trace(env, STELE_TRACE_TXN_HANGING_ABORTED, name, why, producer_id, first_offset, 0);
 }
 
 static void wake(void *arg, struct stele_group_waiter *waiter)
@@ -131,6 +165,9 @@ static void rebalanced(void *arg, const char *group_id, const struct stele_group
 static void *create(struct stele_coordinator *coordinator)
 {
     struct stele_groups_sink sink = {.emit = emit,
+                                     .emit_pending = emit_pending,
+                                     .emit_marker = emit_marker,
+                                     .hanging_aborted = hanging_aborted,
                                      .wake = wake,
                                      .response_lost = response_lost,
                                      .pressure = pressure,
@@ -144,8 +181,24 @@ static void destroy(void *machine)
     stele_groups_free(machine);
 }
 
-static enum stele_err replay(void *machine, const struct stele_record *record)
+static enum stele_err replay_control(void *machine, int64_t producer_id, const struct stele_record *record)
 {
+    struct stele_control control;
+    if (stele_control_read(record, &control) != STELE_OK)
+        return STELE_CORRUPT;
+    if (control.type != STELE_CONTROL_COMMIT && control.type != STELE_CONTROL_ABORT)
+        return STELE_OK;
+    return stele_groups_replay_marker(machine, producer_id, control.type == STELE_CONTROL_COMMIT);
+}
+
+static enum stele_err replay(void *machine, const struct stele_batch_header *header, const struct stele_record *record)
+{
+    if ((header->attributes & STELE_BATCH_CONTROL) != 0)
+        return replay_control(machine, header->producer_id, record);
+    if ((header->attributes & STELE_BATCH_TRANSACTIONAL) != 0)
+        return stele_groups_replay_pending(machine, header->producer_id, header->producer_epoch, record->offset,
+                                           record->key, (size_t)record->key_bytes, record->value,
+                                           (size_t)record->value_bytes);
     return stele_groups_replay(machine, record->timestamp, record->key, (size_t)record->key_bytes, record->value,
                                (size_t)record->value_bytes);
 }
@@ -185,24 +238,7 @@ static const struct stele_coordinator_machine group_machine = {.create = create,
 enum stele_err stele_offsets_topic(struct stele_shard *shard, const struct stele_metadata_topic **out_topic,
                                    struct stele_error *error)
 {
-    int32_t level = shard->node->feature_level;
-    if (level < STELE_FEATURE_GROUPS)
-        return stele_error_set(error, STELE_UNSUPPORTED_VERSION,
-                               "consumer groups need feature level %d and the cluster is at level %d: upgrade every "
-                               "node, then run: stele cluster level %d",
-                               STELE_FEATURE_GROUPS, (int)level, STELE_FEATURE_GROUPS);
-    const struct stele_metadata_topic *topic =
-        stele_metadata_view_topic(stele_shard_view(shard), STELE_OFFSETS_TOPIC_NAME);
-    if (topic == NULL || topic->partition_count == 0)
-        return stele_error_set(error, STELE_NOT_COORDINATOR, "%s does not exist yet: FindCoordinator creates it",
-                               STELE_OFFSETS_TOPIC_NAME);
-    if (!topic->is_internal)
-        return stele_error_set(error, STELE_INVALID_TOPIC_EXCEPTION,
-                               "consumer groups need the topic name %s, but a user created a topic of that name: copy "
-                               "its records to another topic, then run: stele topic delete %s",
-                               STELE_OFFSETS_TOPIC_NAME, STELE_OFFSETS_TOPIC_NAME);
-    *out_topic = topic;
-    return STELE_OK;
+    return stele_internal_topic(shard, STELE_INTERNAL_OFFSETS, out_topic, error);
 }
 
 void stele_group_request_address(struct stele_coordinator_request *request, struct stele_shard *home,
@@ -227,12 +263,6 @@ void stele_group_service_disconnected(struct stele_group_service *service, int64
 }
 
 /* Start and stop. */
-
-static void leadership_changed(struct stele_shard *shard, const struct stele_partition_key *key)
-{
-    if (shard->groups != NULL)
-        stele_coordinators_leadership_changed(&shard->groups->coordinators, key);
-}
 
 static int32_t int_setting(const struct stele_shard *shard, const char *name)
 {
@@ -275,13 +305,15 @@ enum stele_err stele_group_service_new(struct stele_shard *shard)
         (struct stele_coordinators){.shard = shard,
                                     .topic = STELE_OFFSETS_TOPIC_NAME,
                                     .ops = &group_machine,
-                                    .commit_timeout_ms = int_setting(shard, "offsets.commit.timeout.ms")};
+                                    .commit_timeout_ms = int_setting(shard, "offsets.commit.timeout.ms"),
+                                    .commit_timeout_name = "offsets.commit.timeout.ms",
+                                    .budget = STELE_BUDGET_OFFSETS,
+                                    .batches_in_flight = 2};
     service->topics_task.run = topics_changed;
     stele_lag_client_init(&service->lag, shard);
     stele_lag_monitor_init(&service->monitor, &service->coordinators, &service->lag,
                            int_setting(shard, "group.lag.interval.ms"));
     shard->groups = service;
-    shard->leadership_changed = leadership_changed;
     return STELE_OK;
 }
 

@@ -57,6 +57,9 @@ struct stele_group_step stele_group_step_now(struct stele_coordinator *coordinat
 /** The same for the step of a request, with its client. */
 struct stele_group_step stele_group_request_step(const struct stele_group_request *request,
                                                  struct stele_coordinator *coordinator, struct stele_arena *arena);
+/** What the log of `coordinator` has about the producer. */
+struct stele_group_producer stele_group_stored_producer(const struct stele_coordinator *coordinator,
+                                                        int64_t producer_id);
 /** A connection that carried heartbeats has closed. */
 void stele_group_service_disconnected(struct stele_group_service *service, int64_t connection_id);
 

@@ -28,7 +28,7 @@ static enum stele_err replay_batch(struct stele_loader *loader, const uint8_t *b
     enum stele_err err = stele_record_walker_init(&walker, loader->job.env->mem, bytes, count, INT32_MAX);
     if (err == STELE_OK) {
         while (err == STELE_OK && (err = stele_record_next(&walker, &record)) == STELE_OK)
-            err = record.offset >= loader->offset ? loader->replay(loader->machine, &record) : STELE_OK;
+            err = record.offset >= loader->offset ? loader->replay(loader->machine, &walker.header, &record) : STELE_OK;
         stele_record_walker_deinit(&walker);
     }
     if (err == STELE_END)
@@ -52,8 +52,7 @@ static enum stele_err replay_batches(struct stele_loader *loader, const uint8_t 
         int64_t lowest = pos == 0 ? loader->offset - header.last_offset_delta : loader->offset;
         if (header.base_offset < lowest || header.base_offset > stele_max_i64(loader->offset, loader->gaps_below))
             return bad_batch(loader);
-        enum stele_err err =
-            (header.attributes & STELE_BATCH_CONTROL) != 0 ? STELE_OK : replay_batch(loader, bytes + pos, (size_t)size);
+        enum stele_err err = replay_batch(loader, bytes + pos, (size_t)size);
         if (err != STELE_OK)
             return err;
         loader->offset = stele_batch_last_offset(&header) + 1;

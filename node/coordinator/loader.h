@@ -14,7 +14,8 @@ struct stele_loader {
     int32_t leader_epoch;
     const void *origin; /* the replay includes the queued appends of this origin */
     void *machine;      /* handed over until `done` */
-    enum stele_err (*replay)(void *machine, const struct stele_record *record);
+    /** Each record in the log's order, with the header of its batch. That includes markers and aborted records. */
+    enum stele_err (*replay)(void *machine, const struct stele_batch_header *header, const struct stele_record *record);
     void (*done)(struct stele_loader *loader); /* never from inside begin */
     bool is_cancelled;                         /* set it to end the load soon */
 

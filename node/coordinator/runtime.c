@@ -7,8 +7,7 @@
 #include "node/partition/internal_log.h"
 
 enum {
-    BATCHES_IN_FLIGHT = 2,        /* beyond these, steps share the next batch */
-    BATCH_BYTES = 512 << 10,      /* a batch of this size does not wait for that */
+    BATCH_BYTES = 512 << 10,      /* a batch of this size does not wait for more records */
     PENDING_BYTES_MAX = 16 << 20, /* uncommitted, before the coordinator is read-only */
     READ_ONLY_POLL_MS = 250,
     RETRY_MS = 50,
@@ -22,7 +21,8 @@ struct batch {
     struct stele_buf *bytes; /* NULL: it only waits for the records before it */
     int64_t end_offset;      /* as the machine expects it */
     bool is_submitted;       /* false again after a full disk has refused it */
-    bool is_done;
+    int64_t retry_ms;        /* of a marker: when it may try a full disk again */
+    bool is_marker, is_done;
     bool is_orphan; /* its machine was dropped */
 };
 
@@ -62,6 +62,13 @@ static void retry_later(struct stele_coordinator *coordinator)
     coordinator->retry_ms = stele_env_mono_ms(env_of(coordinator)) + stele_min_i64(delay_ms, RETRY_MS_MAX);
 }
 
+void stele_coordinator_reload(struct stele_coordinator *coordinator)
+{
+    retry_later(coordinator);
+    coordinator->failures += coordinator->failures < INT32_MAX;
+    invalidate(coordinator);
+}
+
 static void fail(struct stele_coordinator *coordinator, enum stele_err err, const char *what)
 {
     (void)stele_error_set(&coordinator->failure, err, "%s", what);
@@ -69,9 +76,14 @@ static void fail(struct stele_coordinator *coordinator, enum stele_err err, cons
         stele_trace(env_of(coordinator), STELE_TRACE_COORDINATOR_FAILED, coordinator->all->topic, what,
                     coordinator->key.number, 0, 0);
     STELE_METRIC_ADD(env_of(coordinator)->metrics, coordinator_failures, 1);
-    retry_later(coordinator);
-    coordinator->failures += coordinator->failures < INT32_MAX;
-    invalidate(coordinator);
+    stele_coordinator_reload(coordinator);
+}
+
+void stele_coordinator_stepped(struct stele_coordinator *coordinator, enum stele_err err)
+{
+    if (err != STELE_OK)
+        fail(coordinator, err, stele_err_text(err));
+    post_turn(coordinator);
 }
 
 bool stele_coordinator_is_active(const struct stele_coordinator *coordinator)
@@ -80,29 +92,6 @@ bool stele_coordinator_is_active(const struct stele_coordinator *coordinator)
 }
 
 /* Appending. */
-
-enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, const uint8_t *key, size_t key_bytes,
-                                      const uint8_t *value, size_t value_bytes)
-{
-    static const struct stele_batch_options options = {.codec_level = STELE_CODEC_LEVEL_DEFAULT,
-                                                       .partition_leader_epoch = -1,
-                                                       .producer_id = STELE_NO_PRODUCER_ID,
-                                                       .producer_epoch = -1,
-                                                       .base_sequence = STELE_NO_SEQUENCE};
-    struct stele_env *env = env_of(coordinator);
-    if (key_bytes > INT32_MAX || value_bytes > INT32_MAX)
-        return STELE_TOO_LARGE;
-    if (coordinator->builder == NULL)
-        coordinator->builder = stele_batch_builder_new_tagged(env->mem, STELE_MEM_COORDINATOR, &options);
-    if (coordinator->builder == NULL)
-        return STELE_NO_MEMORY;
-    struct stele_record_in record = {.timestamp = stele_node_clock(coordinator->all->shard->node, env).timestamp_ms,
-                                     .key = key,
-                                     .value = value,
-                                     .key_bytes = (int32_t)key_bytes,
-                                     .value_bytes = (int32_t)value_bytes};
-    return stele_batch_builder_add(coordinator->builder, &record);
-}
 
 static size_t unbatched_bytes(const struct stele_coordinator *coordinator)
 {
@@ -115,11 +104,11 @@ static size_t pending_bytes(const struct stele_coordinator *coordinator)
     return coordinator->batch_bytes + unbatched_bytes(coordinator);
 }
 
-/* The records that wait on the whole node may take as much memory as its offsets. */
+/* The records that wait on the whole node may take as much memory as the state of the machines. */
 static bool has_backlog(const struct stele_coordinator *coordinator)
 {
     const struct stele_mem *mem = env_of(coordinator)->mem;
-    int64_t limit = stele_budget_limit(mem, STELE_BUDGET_OFFSETS);
+    int64_t limit = stele_budget_limit(mem, coordinator->all->budget);
     size_t bytes = pending_bytes(coordinator);
     return bytes > PENDING_BYTES_MAX ||
            (bytes > BATCH_BYTES && limit > 0 && mem->tag_bytes[STELE_MEM_COORDINATOR] > limit);
@@ -158,7 +147,7 @@ static void batch_free(struct batch *batch)
     struct stele_coordinator *coordinator = batch->coordinator;
     stele_list_remove(&batch->link);
     coordinator->batch_count--;
-    coordinator->batch_bytes -= batch_size(batch);
+    coordinator->batch_bytes -= sizeof(*batch) + batch_size(batch);
     stele_buf_unref(batch->bytes);
     stele_mem_free(env_of(coordinator)->mem, batch->produce.message);
     stele_mem_free(env_of(coordinator)->mem, batch);
@@ -179,8 +168,95 @@ static enum stele_err add_batch(struct stele_coordinator *coordinator, struct st
     stele_list_init(&batch->produce.op.link);
     stele_list_push(&coordinator->batches, &batch->link);
     coordinator->batch_count++;
-    coordinator->batch_bytes += batch_size(batch);
+    coordinator->batch_bytes += sizeof(*batch) + batch_size(batch);
     return STELE_OK;
+}
+
+/* Turns the emitted records, if there are any, into a batch. */
+static enum stele_err close_batch(struct stele_coordinator *coordinator)
+{
+    coordinator->linger_until_ms = 0;
+    if (unbatched_bytes(coordinator) == 0)
+        return STELE_OK;
+    struct stele_buf *bytes = NULL;
+    int32_t record_count = stele_batch_builder_count(coordinator->builder);
+    enum stele_err err = stele_batch_builder_finish(coordinator->builder, &bytes);
+    return err == STELE_OK ? add_batch(coordinator, bytes, record_count) : err;
+}
+
+static int64_t timestamp_now(const struct stele_coordinator *coordinator)
+{
+    return stele_node_clock(coordinator->all->shard->node, env_of(coordinator)).timestamp_ms;
+}
+
+static enum stele_err open_batch(struct stele_coordinator *coordinator, int64_t producer_id, int16_t producer_epoch)
+{
+    const bool is_in_txn = producer_id != STELE_NO_PRODUCER_ID;
+    /* As in Kafka, every transactional batch of a coordinator has sequence 0. */
+    const struct stele_batch_options options = {.codec_level = STELE_CODEC_LEVEL_DEFAULT,
+                                                .partition_leader_epoch = -1,
+                                                .producer_id = producer_id,
+                                                .producer_epoch = producer_epoch,
+                                                .base_sequence = is_in_txn ? 0 : STELE_NO_SEQUENCE,
+                                                .attributes = is_in_txn ? STELE_BATCH_TRANSACTIONAL : 0};
+    enum stele_err err = close_batch(coordinator);
+    if (err != STELE_OK)
+        return err;
+    coordinator->producer_id = producer_id;
+    coordinator->producer_epoch = producer_epoch;
+    if (coordinator->builder == NULL)
+        coordinator->builder =
+            stele_batch_builder_new_tagged(env_of(coordinator)->mem, STELE_MEM_COORDINATOR, &options);
+    else
+        stele_batch_builder_set_options(coordinator->builder, &options);
+    return coordinator->builder != NULL ? STELE_OK : STELE_NO_MEMORY;
+}
+
+enum stele_err stele_coordinator_emit_in_txn(struct stele_coordinator *coordinator, int64_t producer_id,
+                                             int16_t producer_epoch, const uint8_t *key, size_t key_bytes,
+                                             const uint8_t *value, size_t value_bytes)
+{
+    if (key_bytes > INT32_MAX || value_bytes > INT32_MAX)
+        return STELE_TOO_LARGE;
+    if (coordinator->builder == NULL || coordinator->producer_id != producer_id ||
+        coordinator->producer_epoch != producer_epoch) {
+        enum stele_err err = open_batch(coordinator, producer_id, producer_epoch);
+        if (err != STELE_OK)
+            return err;
+        post_turn(coordinator);
+    }
+    if (coordinator->all->linger_ms > 0 && unbatched_bytes(coordinator) == 0)
+        coordinator->linger_until_ms = stele_env_mono_ms(env_of(coordinator)) + coordinator->all->linger_ms;
+    struct stele_record_in record = {.timestamp = timestamp_now(coordinator),
+                                     .key = key,
+                                     .value = value,
+                                     .key_bytes = (int32_t)key_bytes,
+                                     .value_bytes = (int32_t)value_bytes};
+    return stele_batch_builder_add(coordinator->builder, &record);
+}
+
+enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, const uint8_t *key, size_t key_bytes,
+                                      const uint8_t *value, size_t value_bytes)
+{
+    return stele_coordinator_emit_in_txn(coordinator, STELE_NO_PRODUCER_ID, -1, key, key_bytes, value, value_bytes);
+}
+
+enum stele_err stele_coordinator_emit_marker(struct stele_coordinator *coordinator, int64_t producer_id,
+                                             int16_t producer_epoch, const struct stele_control *control)
+{
+    enum stele_err err = close_batch(coordinator);
+    if (err != STELE_OK)
+        return err;
+    struct stele_buf *bytes = stele_buf_new(env_of(coordinator)->mem, STELE_MEM_COORDINATOR, STELE_MARKER_BYTES);
+    if (bytes == NULL)
+        return STELE_NO_MEMORY;
+    stele_marker_encode(bytes->bytes, producer_id, producer_epoch, control, timestamp_now(coordinator));
+    bytes->count = STELE_MARKER_BYTES;
+    err = add_batch(coordinator, bytes, 1);
+    if (err == STELE_OK)
+        batch_at(coordinator->batches.prev)->is_marker = true;
+    post_turn(coordinator);
+    return err;
 }
 
 static void submit_batch(struct batch *batch)
@@ -209,13 +285,19 @@ static bool is_appended(const struct batch *batch)
            (batch->is_done ? batch->produce.op.err == STELE_OK : batch->produce.appended_us >= 0);
 }
 
+static bool may_submit(const struct batch *batch)
+{
+    const struct stele_coordinator *coordinator = batch->coordinator;
+    return batch->bytes == NULL || !stele_internal_log_of(coordinator->all->shard, &coordinator->key).is_disk_full ||
+           (batch->is_marker && batch->retry_ms <= stele_env_mono_ms(env_of(coordinator)));
+}
+
 /* A batch must not reach the log if the one before it does not. Returns whether all have reached it. */
 static bool submit_batches(struct stele_coordinator *coordinator)
 {
     for (struct stele_list *at = coordinator->batches.next; at != &coordinator->batches; at = at->next) {
         struct batch *batch = batch_at(at);
-        if (!batch->is_submitted &&
-            (batch->bytes == NULL || !stele_internal_log_of(coordinator->all->shard, &coordinator->key).is_disk_full))
+        if (!batch->is_submitted && may_submit(batch))
             submit_batch(batch);
         if (!batch->is_orphan && !is_appended(batch))
             return false;
@@ -231,17 +313,22 @@ static bool is_stalled(const struct stele_coordinator *coordinator)
     return !batch_at(coordinator->batches.next)->is_submitted;
 }
 
+/* Whether the emitted records should wait for those of later steps. Few steps could join a transaction's batch. */
+static bool is_sharing(const struct stele_coordinator *coordinator)
+{
+    return coordinator->batch_count >= coordinator->all->batches_in_flight &&
+           coordinator->producer_id == STELE_NO_PRODUCER_ID;
+}
+
 static void flush(struct stele_coordinator *coordinator)
 {
     size_t bytes = unbatched_bytes(coordinator);
-    bool has_slot = submit_batches(coordinator) && coordinator->batch_count < BATCHES_IN_FLIGHT;
+    if (coordinator->linger_until_ms != 0 && coordinator->linger_until_ms <= stele_env_mono_ms(env_of(coordinator)))
+        coordinator->linger_until_ms = 0;
+    bool is_due = submit_batches(coordinator) && !is_sharing(coordinator) && coordinator->linger_until_ms == 0;
     enum stele_err err;
-    if (bytes >= BATCH_BYTES || (bytes > 0 && has_slot)) {
-        struct stele_buf *batch = NULL;
-        int32_t record_count = stele_batch_builder_count(coordinator->builder);
-        err = stele_batch_builder_finish(coordinator->builder, &batch);
-        if (err == STELE_OK)
-            err = add_batch(coordinator, batch, record_count);
+    if (bytes >= BATCH_BYTES || (bytes > 0 && is_due)) {
+        err = close_batch(coordinator);
     } else if (coordinator->batch_count == 0 && is_stalled(coordinator) &&
                !stele_coordinator_is_read_only(coordinator)) {
         err = add_batch(coordinator, NULL, 0); /* the ISR was too small to acknowledge the last batch */
@@ -295,6 +382,7 @@ static void reap_batches(struct stele_coordinator *coordinator)
         bool is_current = !batch->is_orphan && !coordinator->is_stale;
         if (is_current && batch->produce.op.err == STELE_NO_SPACE) {
             batch->is_submitted = batch->is_done = false;
+            batch->retry_ms = stele_env_mono_ms(env_of(coordinator)) + READ_ONLY_POLL_MS;
             continue;
         }
         if (is_current)
@@ -320,7 +408,8 @@ static void end_hold(struct stele_coordinator_request *request)
 {
     request->is_held = false;
     request->held_us += stele_env_mono_us(request->all->shard->env);
-    request->released(request);
+    if (request->released != NULL)
+        request->released(request);
 }
 
 static void unlink_request(struct stele_coordinator_request *request)
@@ -369,23 +458,45 @@ static void enqueue(struct stele_coordinator_request *request, struct stele_list
     stele_shard_arm(shard, &request->timer, stele_env_mono_ms(shard->env) + timeout_ms);
 }
 
+static void defer(struct stele_coordinator_request *request)
+{
+    const int64_t max_ms = request->all->commit_timeout_ms;
+    enqueue(request, &request->coordinator->deferred,
+            request->timeout_ms > 0 ? stele_min_i64(request->timeout_ms, max_ms) : max_ms);
+}
+
 void stele_coordinator_release(struct stele_coordinator_request *request)
 {
     if (!request->is_held)
         return;
     unlink_request(request);
-    enqueue(request, &request->coordinator->deferred, request->all->commit_timeout_ms);
+    if (request->reason == STELE_RUN_FIRST)
+        request->reason = STELE_RUN_WOKEN;
+    if (request->runs_again)
+        stele_list_push(&request->coordinator->woken, &request->link);
+    else
+        defer(request);
     post_turn(request->coordinator);
+}
+
+static void expire_hold(struct stele_coordinator_request *request)
+{
+    request->reason = STELE_RUN_EXPIRED;
+    stele_coordinator_release(request);
 }
 
 static void request_timer_fired(struct stele_timer *timer)
 {
     struct stele_coordinator_request *request = STELE_CONTAINER_OF(timer, struct stele_coordinator_request, timer);
-    if (request->is_held)
-        stele_coordinator_release(request);
-    else
-        refuse(request, STELE_COORDINATOR_NOT_AVAILABLE,
-               "the records were not replicated within offsets.commit.timeout.ms; the request may still take effect");
+    if (request->is_held) {
+        expire_hold(request);
+        return;
+    }
+    struct stele_error why;
+    (void)stele_error_set(&why, STELE_COORDINATOR_NOT_AVAILABLE,
+                          "the records were not replicated within %s; the request may still take effect",
+                          request->all->commit_timeout_name);
+    refuse(request, why.err, why.text);
 }
 
 static void respond_committed(struct stele_coordinator *coordinator)
@@ -419,6 +530,8 @@ static void arm_active(struct stele_coordinator *coordinator)
         deadline_ms = stele_env_mono_ms(env_of(coordinator)) + READ_ONLY_POLL_MS;
     else if (coordinator->wants_tick || is_stalled(coordinator))
         deadline_ms = stele_env_mono_ms(env_of(coordinator));
+    if (coordinator->linger_until_ms != 0)
+        deadline_ms = stele_min_i64(deadline_ms, coordinator->linger_until_ms);
     arm(coordinator, deadline_ms);
 }
 
@@ -429,6 +542,7 @@ static void drop_machine(struct stele_coordinator *coordinator)
     stele_batch_builder_free(coordinator->builder);
     coordinator->machine = NULL;
     coordinator->builder = NULL;
+    coordinator->linger_until_ms = 0;
 }
 
 static void unload(struct stele_coordinator *coordinator)
@@ -442,7 +556,7 @@ static void unload(struct stele_coordinator *coordinator)
         if (!batch->is_submitted)
             batch_free(batch);
     }
-    struct stele_list *const lists[] = {&coordinator->deferred, &coordinator->held};
+    struct stele_list *const lists[] = {&coordinator->deferred, &coordinator->held, &coordinator->woken};
     for (size_t i = 0; i < STELE_ARRAY_LEN(lists); i++) {
         while (!stele_list_is_empty(lists[i])) {
             if (coordinator->failure.err != STELE_OK)
@@ -471,7 +585,7 @@ static void load_done(struct stele_loader *loader)
     coordinator->state = STELE_COORDINATOR_ACTIVE;
     coordinator->failure.err = STELE_OK;
     coordinator->loaded_offset = coordinator->batched_offset = loader->offset;
-    coordinator->committed_offset = -1;
+    coordinator->committed_offset = coordinator->reported_offset = -1;
     STELE_METRIC_ADD(env->metrics, coordinator_loads, 1);
     stele_trace(env, STELE_TRACE_COORDINATOR_LOADED, coordinator->all->topic, NULL, coordinator->key.number,
                 loader->offset, stele_env_mono_ms(env) - coordinator->load_began_ms);
@@ -480,9 +594,7 @@ static void load_done(struct stele_loader *loader)
         (void)submit_batches(coordinator);
         err = coordinator->all->ops->loaded(coordinator, loader->offset);
     }
-    if (err != STELE_OK)
-        fail(coordinator, err, stele_err_text(err));
-    post_turn(coordinator);
+    stele_coordinator_stepped(coordinator, err);
 }
 
 static void load(struct stele_coordinator *coordinator, int32_t leader_epoch)
@@ -497,13 +609,13 @@ static void load(struct stele_coordinator *coordinator, int32_t leader_epoch)
         arm(coordinator, coordinator->retry_ms);
         return;
     }
+    coordinator->leader_epoch = leader_epoch;
     coordinator->machine = coordinator->all->ops->create(coordinator);
     if (coordinator->machine == NULL) {
         fail(coordinator, STELE_NO_MEMORY, stele_err_text(STELE_NO_MEMORY));
         return;
     }
     coordinator->state = STELE_COORDINATOR_LOADING;
-    coordinator->leader_epoch = leader_epoch;
     coordinator->load_began_ms = now_ms;
     loader->shard = shard;
     loader->key = coordinator->key;
@@ -546,17 +658,39 @@ static void coordinator_free(struct stele_coordinator *coordinator)
 
 #pragma GCC diagnostic pop
 
+static void run_request(struct stele_coordinator_request *request);
+
+/* Requests that these steps wake wait for the next turn. */
+static void run_woken(struct stele_coordinator *coordinator)
+{
+    const struct stele_list *last = coordinator->woken.prev;
+    for (bool is_over = last == &coordinator->woken; !is_over && !coordinator->is_stale;) {
+        struct stele_coordinator_request *request = request_at(coordinator->woken.next);
+        is_over = &request->link == last;
+        stele_list_remove(&request->link);
+        request->hold_ms = 0;
+        run_request(request);
+    }
+}
+
 static void serve(struct stele_coordinator *coordinator)
 {
+    const struct stele_coordinator_machine *ops = coordinator->all->ops;
     enum stele_err err = STELE_OK;
-    if (coordinator->wants_tick && !stele_coordinator_is_read_only(coordinator)) {
-        err = coordinator->all->ops->tick(coordinator);
+    if (ops->committed != NULL && coordinator->reported_offset < coordinator->committed_offset) {
+        coordinator->reported_offset = coordinator->committed_offset;
+        err = ops->committed(coordinator, coordinator->committed_offset);
+    }
+    if (err == STELE_OK && !coordinator->is_stale && coordinator->wants_tick &&
+        !stele_coordinator_is_read_only(coordinator)) {
+        err = ops->tick(coordinator);
         coordinator->wants_tick = false;
     }
-    if (err != STELE_OK) {
+    if (err != STELE_OK)
         fail(coordinator, err, stele_err_text(err));
+    run_woken(coordinator);
+    if (coordinator->is_stale)
         return;
-    }
     flush(coordinator);
     respond_committed(coordinator);
     arm_active(coordinator);
@@ -615,6 +749,7 @@ static struct stele_coordinator *coordinator_new(struct stele_coordinators *all,
     stele_list_init(&coordinator->batches);
     stele_list_init(&coordinator->held);
     stele_list_init(&coordinator->deferred);
+    stele_list_init(&coordinator->woken);
     post_turn(coordinator);
     return coordinator;
 }
@@ -624,7 +759,7 @@ void stele_coordinators_leadership_changed(struct stele_coordinators *all, const
     struct stele_coordinator *coordinator = stele_coordinators_find(all, key);
     if (coordinator != NULL)
         invalidate(coordinator);
-    else if (!all->is_stopped)
+    else if (!all->is_stopped && stele_internal_log_is_of(all->shard, key, all->topic))
         (void)coordinator_new(all, key);
 }
 
@@ -654,15 +789,9 @@ static const char *why_unavailable(const struct stele_coordinator_request *reque
     return request->writes || would_wait ? why_read_only(coordinator) : NULL;
 }
 
-static void request_arrived(struct stele_task *task)
+static void run_request(struct stele_coordinator_request *request)
 {
-    struct stele_coordinator_request *request = STELE_CONTAINER_OF(task, struct stele_coordinator_request, task);
-    struct stele_coordinator *coordinator = stele_coordinators_find(request->all, &request->key);
-    if (coordinator == NULL || !stele_coordinator_is_active(coordinator)) {
-        refuse_inactive(request, coordinator);
-        return;
-    }
-    request->coordinator = coordinator;
+    struct stele_coordinator *coordinator = request->coordinator;
     const char *why = why_unavailable(request);
     if (why != NULL) {
         if (request->refused != NULL)
@@ -675,25 +804,46 @@ static void request_arrived(struct stele_task *task)
     coordinator->running = NULL;
     if (request->hold_ms > 0) {
         request->is_held = true;
-        request->held_us = -stele_env_mono_us(env_of(coordinator));
+        request->held_us -= stele_env_mono_us(env_of(coordinator));
     }
     if (err != STELE_OK) {
         fail(coordinator, err, stele_err_text(err));
         refuse(request, STELE_COORDINATOR_NOT_AVAILABLE, stele_err_text(err));
         return;
     }
+    if (coordinator->is_stale) {
+        refuse(request, STELE_NOT_COORDINATOR, "the coordinator loads the partition again");
+        return;
+    }
+    if (request->wait_offset > coordinator->batched_offset)
+        coordinator->linger_until_ms = 0;
     size_t bytes = unbatched_bytes(coordinator);
     if (bytes >= BATCH_BYTES)
         flush(coordinator);
-    else if (bytes > 0 && coordinator->batch_count < BATCHES_IN_FLIGHT)
+    else if (bytes > 0 && !is_sharing(coordinator))
         post_turn(coordinator); /* the other requests of this round of the loop join the batch */
     arm_active(coordinator);
-    if (request->is_held)
-        enqueue(request, &coordinator->held, request->hold_ms);
+    if (request->is_held) /* it may have been hurried before its first step */
+        enqueue(request, &coordinator->held, request->reason == STELE_RUN_EXPIRED ? 0 : request->hold_ms);
     else if (!is_committed(request))
-        enqueue(request, &coordinator->deferred, request->all->commit_timeout_ms);
+        defer(request);
     else
         respond(request);
+}
+
+static void request_arrived(struct stele_task *task)
+{
+    struct stele_coordinator_request *request = STELE_CONTAINER_OF(task, struct stele_coordinator_request, task);
+    struct stele_coordinator *coordinator = stele_coordinators_find(request->all, &request->key);
+    if (coordinator == NULL || !stele_coordinator_is_active(coordinator)) {
+        refuse_inactive(request, coordinator);
+        return;
+    }
+    request->coordinator = coordinator;
+    if (stele_list_is_empty(&coordinator->woken))
+        run_request(request);
+    else
+        stele_list_push(&coordinator->woken, &request->link); /* a turn is due for the others */
 }
 
 void stele_coordinator_submit(struct stele_coordinator_request *request)
@@ -713,7 +863,7 @@ static void hurry_home(struct stele_task *task)
 static void hurry_arrived(struct stele_task *task)
 {
     struct stele_coordinator_request *request = STELE_CONTAINER_OF(task, struct stele_coordinator_request, hurry_task);
-    stele_coordinator_release(request);
+    expire_hold(request);
     task->run = hurry_home;
     stele_shard_send(request->all->shard, request->home, task);
 }
@@ -745,6 +895,8 @@ void stele_coordinators_free(struct stele_coordinators *all)
             unlink_request(request_at(coordinator->held.next));
         while (!stele_list_is_empty(&coordinator->deferred))
             unlink_request(request_at(coordinator->deferred.next));
+        while (!stele_list_is_empty(&coordinator->woken))
+            unlink_request(request_at(coordinator->woken.next));
         while (!stele_list_is_empty(&coordinator->batches)) {
             stele_list_remove(&batch_at(coordinator->batches.next)->produce.op.link);
             batch_free(batch_at(coordinator->batches.next));

@@ -1,20 +1,26 @@
 /* Runs a state machine for each partition of an internal topic that this node leads. The runtime loads the machine from
  * the log, appends the records that it emits, defers responses until those records are committed, and unloads it when
- * the leadership ends. It knows nothing about groups. Unless noted, call these functions on the partition's shard.
+ * the leadership ends. It knows nothing about groups or transactional ids. Unless noted, call these functions on the
+ * partition's shard.
  *
  * Invariants
  *  1. A machine serves no request before it has replayed the log up to its end.
  *  2. A request succeeds only when every record that the load saw, and every record below its `wait_offset`, is
  *     acknowledged as with acks=all, in the leader epoch of the load.
- *  3. The log holds a prefix of the emitted records, and the records of one step are in one batch. The machine never
- *     needs to undo a change: records that a full disk refuses wait in memory until it has room, and after any other
- *     failure the machine is dropped and loaded again.
+ *  3. The log holds a prefix of the emitted records, and consecutive records of one step and producer are in one batch.
+ * The machine never needs to undo a change: records that a full disk refuses wait in memory until it has room, and
+ * after any other failure the machine is dropped and loaded again.
  *  4. While records cannot be committed, the coordinator is read-only. It refuses requests that write, and delays the
- *     machine's ticks. It still serves every request that does not depend on a waiting record.
+ *     machine's ticks. It still serves every request that does not depend on a waiting record. A marker may use the
+ *     disk's reserve, but does not overtake a waiting record.
+ *  5. A request that arrives does not overtake one that was woken.
+ * A response that waits for no new record may come from a leader that is deposed and does not know it yet. To rule that
+ * out, the step emits a record, if only an unchanged one, and waits for it.
  * States: WAITING -> LOADING -> ACTIVE, and any -> WAITING. A coordinator that does not lead is freed. */
 #ifndef STELE_NODE_COORDINATOR_RUNTIME_H
 #define STELE_NODE_COORDINATOR_RUNTIME_H
 
+#include "base/budget.h"
 #include "node/coordinator/loader.h"
 #include "node/core/table.h"
 
@@ -25,10 +31,13 @@ struct stele_coordinator_machine {
     /** An empty machine. NULL: no memory. */
     void *(*create)(struct stele_coordinator *coordinator);
     void (*destroy)(void *machine);
-    /** On a job thread. */
-    enum stele_err (*replay)(void *machine, const struct stele_record *record);
+    /** On a job thread, as stele_loader.replay. The record of a batch with STELE_BATCH_CONTROL is a marker. */
+    enum stele_err (*replay)(void *machine, const struct stele_batch_header *header, const struct stele_record *record);
     /** The replay is over; the next record gets `end_offset`. It may emit. */
     enum stele_err (*loaded)(struct stele_coordinator *coordinator, int64_t end_offset);
+    /** The records below `committed_offset` are committed. It is called whenever that offset grows, and first when the
+     * loaded records are committed. It may emit, also while the coordinator is read-only. May be NULL. */
+    enum stele_err (*committed)(struct stele_coordinator *coordinator, int64_t committed_offset);
     /** Monotonic milliseconds; INT64_MAX: never. */
     int64_t (*deadline)(const void *machine);
     /** It may emit. */
@@ -37,12 +46,16 @@ struct stele_coordinator_machine {
     int64_t (*subject_end)(const void *machine, const char *subject);
 };
 
-/** The coordinators of one topic on one shard. The owner sets the first four fields and zeroes the rest. */
+/** The coordinators of one topic on one shard. The owner sets the fields above `table` and zeroes the rest. */
 struct stele_coordinators {
     struct stele_shard *shard;
     const char *topic;
     const struct stele_coordinator_machine *ops;
     int64_t commit_timeout_ms;
+    const char *commit_timeout_name; /* for error texts: its setting, or a duration such as "5 s" */
+    enum stele_budget_kind budget;   /* of the machines' state; uncommitted records may take as much again */
+    int batches_in_flight;           /* beyond these, steps share the next batch */
+    int64_t linger_ms;               /* how long records that no request waits for may wait for others */
 
     struct stele_coordinator *table; /* iterate with hh.next */
     bool is_stopped;
@@ -57,10 +70,12 @@ struct stele_coordinator {
     void *machine;                             /* use it only if stele_coordinator_is_active */
     struct stele_coordinator_request *running; /* during its step */
     struct stele_list held;                    /* requests, by `link` */
+    int32_t leader_epoch;                      /* in which the machine was created */
+    int64_t committed_offset;                  /* an end; -1 until the loaded records are committed */
+    int64_t fenced_epochs;                     /* the owner's: a marker was fenced in the leader epoch below this */
 
     /* Private. */
     enum stele_coordinator_state state;
-    int32_t leader_epoch;
     bool is_stale; /* the machine must be dropped */
     bool wants_tick, is_turn_posted;
     struct stele_task turn;
@@ -71,11 +86,22 @@ struct stele_coordinator {
     struct stele_error failure; /* the last one; OK once a load has succeeded */
 
     struct stele_batch_builder *builder; /* emitted records that are in no batch yet */
-    struct stele_list batches;           /* oldest first */
+    int64_t producer_id;                 /* of those records, with the epoch; -1: they are in no transaction */
+    int16_t producer_epoch;
+    int64_t linger_until_ms;   /* of those records; 0: they do not wait for others */
+    struct stele_list batches; /* oldest first */
     int batch_count;
     size_t batch_bytes;
-    int64_t loaded_offset, batched_offset, committed_offset; /* ends; committed_offset is -1 at first */
-    struct stele_list deferred;                              /* requests */
+    int64_t loaded_offset, batched_offset; /* ends */
+    int64_t reported_offset;               /* to `committed` */
+    struct stele_list deferred, woken;     /* requests that wait for a commit, and to run */
+};
+
+/** Why a request's `run` is called. */
+enum stele_coordinator_run {
+    STELE_RUN_FIRST,
+    STELE_RUN_WOKEN,   /* by stele_coordinator_release; the step may hold it again */
+    STELE_RUN_EXPIRED, /* its hold has run out, or it was hurried; the step must not hold it again */
 };
 
 /** Lives in the caller's memory from submit until `done`. */
@@ -85,12 +111,14 @@ struct stele_coordinator_request {
     struct stele_coordinators *all; /* of the partition's shard */
     struct stele_partition_key key;
     bool writes;         /* refuse it at once if the coordinator is read-only */
+    bool runs_again;     /* when a hold ends, `run` is called again in a later turn, with `hold_ms` reset to 0 */
     const char *subject; /* what it is about, such as a group; may be NULL */
+    int64_t timeout_ms;  /* shortens `commit_timeout_ms`; 0: it does not */
     /** One step of the active machine, on its shard. It may emit, and set `wait_offset` and `hold_ms`. */
     enum stele_err (*run)(struct stele_coordinator_request *request, struct stele_coordinator *coordinator);
     /** Called instead of `run` if the coordinator refuses the request as read-only. It must not emit. May be NULL. */
     void (*refused)(struct stele_coordinator_request *request, struct stele_coordinator *coordinator);
-    /** On the machine's shard, when a hold ends for any reason. Needed only with `hold_ms`. */
+    /** On the machine's shard, when a hold ends for any reason. May be NULL. */
     void (*released)(struct stele_coordinator_request *request);
     void (*done)(struct stele_coordinator_request *request); /* on `home`; perhaps from inside submit */
 
@@ -100,7 +128,8 @@ struct stele_coordinator_request {
     /* OK, NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE. After an error the step's records
      * may still be committed. */
     struct stele_error error;
-    int64_t held_us;
+    int64_t held_us; /* in all holds that have ended */
+    enum stele_coordinator_run reason;
 
     /* Private. */
     struct stele_coordinator *coordinator;
@@ -120,6 +149,22 @@ void stele_coordinator_release(struct stele_coordinator_request *request);
 /** From inside a step: adds a record. `value` is NULL for a tombstone. Errors: NO_MEMORY, TOO_LARGE. */
 STELE_MUST_CHECK enum stele_err stele_coordinator_emit(struct stele_coordinator *coordinator, const uint8_t *key,
                                                        size_t key_bytes, const uint8_t *value, size_t value_bytes);
+/** The same in a transaction of that producer. The log's producer state must accept the epoch. */
+STELE_MUST_CHECK enum stele_err stele_coordinator_emit_in_txn(struct stele_coordinator *coordinator,
+                                                              int64_t producer_id, int16_t producer_epoch,
+                                                              const uint8_t *key, size_t key_bytes,
+                                                              const uint8_t *value, size_t value_bytes);
+/** The same for a marker, whose two epochs the log must accept. */
+STELE_MUST_CHECK enum stele_err stele_coordinator_emit_marker(struct stele_coordinator *coordinator,
+                                                              int64_t producer_id, int16_t producer_epoch,
+                                                              const struct stele_control *control);
+/** Ends a step of the active machine that the runtime did not call, for instance one for a peer's response. It appends
+ * the step's records and reads the deadline again. An error makes it load the partition again. */
+void stele_coordinator_stepped(struct stele_coordinator *coordinator, enum stele_err err);
+/** Drops the machine and, if this node still leads, loads it again after a pause that grows until a record is
+ * committed. Waiting requests get NOT_COORDINATOR. It may be called from inside a step: the coordinator is inactive at
+ * once, but the machine is destroyed in a later turn. */
+void stele_coordinator_reload(struct stele_coordinator *coordinator);
 bool stele_coordinator_is_active(const struct stele_coordinator *coordinator);
 /** Whether a record that the active machine emitted now would have to wait (invariant 4). */
 bool stele_coordinator_is_read_only(const struct stele_coordinator *coordinator);
@@ -131,7 +176,7 @@ void stele_coordinator_tick_soon(struct stele_coordinator *coordinator);
 /** NULL: this node does not lead the partition. */
 struct stele_coordinator *stele_coordinators_find(const struct stele_coordinators *all,
                                                   const struct stele_partition_key *key);
-/** See stele_shard.leadership_changed. */
+/** See stele_shard.leadership_changed. A partition of another topic is ignored. */
 void stele_coordinators_leadership_changed(struct stele_coordinators *all, const struct stele_partition_key *key);
 /** Unloads every machine. When `table` has become empty, stele_shard_check_stopped is called. */
 void stele_coordinators_stop(struct stele_coordinators *all);

@@ -35,14 +35,24 @@ static void take_scrub_limits(struct stele_node_context *node)
     limits->initial_delay_ms = stele_settings_int(node->settings, "log.scrub.initial.delay.ms");
 }
 
+static void take_transaction_limits(struct stele_transaction_limits *limits, const struct stele_settings *settings)
+{
+    limits->timeout_max_ms = (int32_t)stele_settings_int(settings, "transaction.max.timeout.ms");
+    limits->partitions_max = (int32_t)stele_settings_int(settings, "transaction.max.partitions");
+    limits->expiration_ms =
+        stele_min_i64(stele_settings_int(settings, "transactional.id.expiration.ms"), INT64_MAX / 4);
+}
+
 void stele_node_take_limits(struct stele_node_context *node)
 {
     node->limits.move_bytes_per_s =
         stele_settings_int(node->settings, "replica.alter.log.dirs.io.max.bytes.per.second");
     node->limits.slow_us = bounded_ms(node->settings, "slow.request.ms") * 1000;
     node->limits.auto_creates_topics = stele_settings_bool(node->settings, "auto.create.topics.enable");
+    node->limits.announces_txn_v2 = stele_settings_bool(node->settings, "transaction.protocol.v2.enable");
     take_cleaner_limits(&node->limits.cleaner, node->settings);
     take_scrub_limits(node);
+    take_transaction_limits(&node->limits.transactions, node->settings);
     stele_throttle_take_rates(node);
 }
 
@@ -52,6 +62,7 @@ static void read_limits(struct stele_node_context *node)
     struct stele_node_limits *limits = &node->limits;
     limits->frame_bytes_max = (uint32_t)stele_settings_int(settings, "socket.request.max.bytes");
     limits->fetch_bytes_max = stele_settings_int(settings, "fetch.max.bytes");
+    limits->transactions.epoch_max = (int16_t)stele_settings_int(settings, "transaction.max.producer.epoch");
     limits->idle_ms = bounded_ms(settings, "connections.max.idle.ms");
     limits->retain_ms = bounded_ms(settings, "log.retention.check.interval.ms");
     limits->expire_ms = bounded_ms(settings, "producer.id.expiration.check.interval.ms");

@@ -16,7 +16,7 @@ struct stele_quota_buckets;
 #define STELE_METADATA_TOPIC_NAME "__cluster_metadata"
 
 /** From this feature level on, logs are compacted and consumer groups are served. */
-enum { STELE_FEATURE_COMPACTION = 4, STELE_FEATURE_GROUPS = 4 };
+enum { STELE_FEATURE_COMPACTION = 4, STELE_FEATURE_GROUPS = 4, STELE_FEATURE_TRANSACTIONS = 6 };
 
 /** NEW -> STARTING -> SERVING | FAILED, and SERVING -> STOPPING -> STOPPED. */
 enum stele_phase {
@@ -43,6 +43,13 @@ struct stele_scrub_limits {
     _Atomic int64_t interval_ms, initial_delay_ms;
 };
 
+/** The settings that the transaction coordinator applies. */
+struct stele_transaction_limits {
+    _Atomic int32_t timeout_max_ms, partitions_max;
+    _Atomic int64_t expiration_ms;
+    int16_t epoch_max;
+};
+
 /** Read from the settings once; constant afterwards, but for what is atomic. */
 struct stele_node_limits {
     uint32_t frame_bytes_max;
@@ -51,6 +58,7 @@ struct stele_node_limits {
     int64_t retain_ms, expire_ms, checkpoint_ms;
     _Atomic int64_t slow_us; /* slow.request.ms */
     _Atomic bool auto_creates_topics;
+    _Atomic bool announces_txn_v2; /* transaction.protocol.v2.enable */
     int metrics_topics_max;
     int opening_max; /* partitions that one shard opens at the same time */
     int32_t replica_lag_ms;
@@ -60,6 +68,7 @@ struct stele_node_limits {
     _Atomic int64_t move_bytes_per_s; /* replica.alter.log.dirs.io.max.bytes.per.second */
     struct stele_cleaner_limits cleaner;
     struct stele_scrub_limits scrub;
+    struct stele_transaction_limits transactions;
 };
 
 /** What shards tell each other of a log directory. */
@@ -160,6 +169,7 @@ struct stele_node_context {
     struct stele_quorum_loss quorum_loss; /* published by the leader search */
 
     struct stele_request_pressure requests;
+    _Atomic int64_t last_connection_order; /* counts the accepted connections of all shards */
 
     _Atomic int64_t move_due_us;  /* monotonic, when moves may copy the next bytes */
     _Atomic int64_t clean_due_us; /* monotonic, when the cleaner may read or write the next bytes */

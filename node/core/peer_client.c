@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 enum { TIMEOUT_MS = 2000, NO_TIMEOUT_MS = 1000000, REPLICA_SET_UP_MS_MAX = 5000, IN_FLIGHT_MAX = 16 };
+enum { TXN_TIMEOUT_MS = 4000, TXN_IN_FLIGHT_MAX = 1024 };
 
 struct lane_rule {
     char client_id[12];
@@ -17,7 +18,9 @@ static const struct lane_rule lane_rules[STELE_LANE_COUNT] = {
     [STELE_LANE_QUORUM] = {"peer", STELE_MEM_METADATA, TIMEOUT_MS, 20, 250, IN_FLIGHT_MAX},
     [STELE_LANE_FORWARD] = {"forward", STELE_MEM_METADATA, NO_TIMEOUT_MS, 20, 250, 1},
     [STELE_LANE_REPLICA] = {"replica", STELE_MEM_REPLICATION, 0, 20, 1000, IN_FLIGHT_MAX},
-    [STELE_LANE_SHARED] = {"coordinator", STELE_MEM_COORDINATOR, TIMEOUT_MS, 50, 500, IN_FLIGHT_MAX}};
+    [STELE_LANE_SHARED] = {"coordinator", STELE_MEM_COORDINATOR, TIMEOUT_MS, 50, 500, IN_FLIGHT_MAX},
+    [STELE_LANE_ADMISSION] = {"txn-admit", STELE_MEM_COORDINATOR, TXN_TIMEOUT_MS, 20, 100, TXN_IN_FLIGHT_MAX},
+    [STELE_LANE_MARKER] = {"txn-markers", STELE_MEM_COORDINATOR, TXN_TIMEOUT_MS, 20, 100, TXN_IN_FLIGHT_MAX}};
 
 struct shared_link {
     struct stele_list all;
@@ -77,19 +80,24 @@ void stele_peer_link_init(struct stele_link *link, struct stele_shard *shard, en
     link->next_address = known_address;
 }
 
-struct stele_link *stele_peer_client_link(struct stele_shard *shard, int32_t node_id)
+struct stele_link *stele_peer_lane_link(struct stele_shard *shard, enum stele_peer_lane lane, int32_t node_id)
 {
     struct stele_list *all = &shard->peers.shared;
     for (struct stele_list *at = all->next; at != all; at = at->next) {
-        if (shared_at(at)->link.node_id == node_id)
+        if (shared_at(at)->link.node_id == node_id && shared_at(at)->link.group == &shard->peers.lanes[lane].group)
             return &shared_at(at)->link;
     }
     struct shared_link *shared = stele_mem_alloc(shard->env->mem, STELE_MEM_COORDINATOR, sizeof(*shared));
     if (shared == NULL)
         return NULL;
-    stele_peer_link_init(&shared->link, shard, STELE_LANE_SHARED, node_id);
+    stele_peer_link_init(&shared->link, shard, lane, node_id);
     stele_list_push(all, &shared->all);
     return &shared->link;
+}
+
+struct stele_link *stele_peer_client_link(struct stele_shard *shard, int32_t node_id)
+{
+    return stele_peer_lane_link(shard, STELE_LANE_SHARED, node_id);
 }
 
 void stele_peer_client_stop(struct stele_shard *shard)

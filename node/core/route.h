@@ -11,6 +11,7 @@ enum {
     STELE_ROUTE_HAS_RECORDS = 4,
     STELE_ROUTE_CHANGES = 8,
     STELE_ROUTE_LEVEL_5 = 16,
+    STELE_ROUTE_UNORDERED = 32,
 };
 
 struct stele_route {

@@ -24,6 +24,8 @@ struct stele_node_context;
 struct stele_partition;
 struct stele_scrubber;
 struct stele_slowlog;
+struct stele_txn_admission;
+struct stele_txn_service;
 
 /** Names a partition for ever. */
 struct stele_partition_key {
@@ -135,7 +137,10 @@ struct stele_shard {
     _Atomic(struct stele_metadata_view *) next_view; /* written by the control shard */
     _Atomic(struct stele_task *) topics_watch;       /* taken and posted once, when topics or partitions come or go */
 
-    struct stele_group_service *groups; /* of a data shard */
+    struct stele_group_service *groups;     /* of a data shard */
+    struct stele_txn_service *transactions; /* of a data shard */
+    /** node/core/txn_admission.h */
+    void (*admit_transaction)(struct stele_txn_admission *admission);
     /** This node began or ceased to lead a partition of an internal topic. It must not call back into the partition. */
     void (*leadership_changed)(struct stele_shard *shard, const struct stele_partition_key *key);
 

@@ -3,6 +3,7 @@
 #include "node/core/context.h"
 #include "node/kafka/kafka_call.h"
 #include "node/metadata/metadata_replay.h"
+#include "node/metadata/metadata_view.h"
 #include "storage/files/checkpoint.h"
 
 #include <stdio.h>
@@ -32,20 +33,33 @@ void stele_kafka_respond(struct kafka_call *kafka, bool has_memory)
     stele_server_call_done(call);
 }
 
-/* For kafka-features. The level only rises, so it serves as the epoch. Kafka's own features are not listed: clients
- * would infer a Kafka release from them. */
+/* Of Kafka's own features only transaction.version is listed, which selects the second transaction protocol: clients
+ * would infer a Kafka release from the others. A client takes the features of the highest epoch that it has seen. Below
+ * level 6 they change only with the level, and older nodes use that as the epoch. */
 static bool fill_features(struct kafka_call *kafka)
 {
-    static const char name[] = "stele.feature.level";
+    enum { TRANSACTION_VERSION = 2 };
+    static const char own[] = "stele.feature.level", of_transactions[] = "transaction.version";
     struct kafka_api_versions_response *response = &kafka->response.api_versions;
-    int16_t level = (int16_t)kafka->call->shard->node->feature_level;
-    if (!KAFKA_ARRAY(kafka->arena, response->supported_features, 1) ||
-        !KAFKA_ARRAY(kafka->arena, response->finalized_features, 1))
+    const struct stele_node_context *node = kafka->call->shard->node;
+    const struct stele_metadata_view *view = stele_shard_view(kafka->call->shard);
+    const int16_t level = (int16_t)node->feature_level;
+    const bool has_transactions = level >= STELE_FEATURE_TRANSACTIONS;
+    const size_t count = has_transactions && node->limits.announces_txn_v2 ? 2 : 1;
+    if (!KAFKA_ARRAY(kafka->arena, response->supported_features, count) ||
+        !KAFKA_ARRAY(kafka->arena, response->finalized_features, count))
         return false;
-    *response->supported_features =
-        (struct kafka_api_versions_response_supported_features){name, 1, STELE_METADATA_LEVEL};
-    *response->finalized_features = (struct kafka_api_versions_response_finalized_features){name, level, level};
-    response->finalized_features_epoch = level;
+    response->supported_features[0] =
+        (struct kafka_api_versions_response_supported_features){own, 1, STELE_METADATA_LEVEL};
+    response->finalized_features[0] = (struct kafka_api_versions_response_finalized_features){own, level, level};
+    if (count > 1) {
+        /* A minimum of 0 would break the clients that send version 3 (KAFKA-17011). */
+        response->supported_features[1] = (struct kafka_api_versions_response_supported_features){
+            of_transactions, kafka->header.version < 4 ? 1 : 0, TRANSACTION_VERSION};
+        response->finalized_features[1] = (struct kafka_api_versions_response_finalized_features){
+            of_transactions, TRANSACTION_VERSION, TRANSACTION_VERSION};
+    }
+    response->finalized_features_epoch = level + (has_transactions && view != NULL ? view->offset : 0);
     return true;
 }
 

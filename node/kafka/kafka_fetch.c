@@ -1,4 +1,5 @@
 /* Fetch. Whatever replica id it names, it is a consumer's: nodes replicate in the native protocol. */
+#include "base/sort.h"
 #include "node/kafka/kafka_deposed.h"
 #include "node/kafka/kafka_fetch_session.h"
 #include "node/kafka/kafka_refetch.h"
@@ -8,6 +9,12 @@
 #include <string.h>
 
 enum { EMPTY_BATCH_VERSION = 5, STORAGE_ERROR_VERSION = 6 };
+
+static int by_first_offset(const void *left, const void *right)
+{
+    const struct kafka_fetch_response_aborted_transactions *a = left, *b = right;
+    return (a->first_offset > b->first_offset) - (a->first_offset < b->first_offset);
+}
 
 static bool is_by_id(const struct kafka_call *kafka)
 {
@@ -66,6 +73,8 @@ static bool fill_partition(struct kafka_call *kafka, const struct kafka_fetch_ta
     for (size_t i = 0; i < result->aborted_count; i++)
         out->aborted_transactions[i] = (struct kafka_fetch_response_aborted_transactions){
             result->aborted[i].producer_id, result->aborted[i].first_offset};
+    /* The log lists them by marker, but KafkaJS delivers aborted records unless they are in this order. */
+    stele_sort(out->aborted_transactions, result->aborted_count, sizeof(*out->aborted_transactions), by_first_offset);
     return true;
 }
 

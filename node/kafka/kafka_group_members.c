@@ -167,20 +167,6 @@ static enum stele_err step_join(struct member_call *member, struct stele_groups 
                              &kafka->response.join_group);
 }
 
-/* FindCoordinator names a node before it has opened and loaded the partition, or even heard of the topic. */
-static bool may_become_coordinator(const struct member_call *member, enum stele_err err)
-{
-    struct stele_shard *shard = member->kafka->call->shard;
-    if (err != STELE_NOT_COORDINATOR && err != STELE_COORDINATOR_LOAD_IN_PROGRESS)
-        return false;
-    const struct stele_metadata_topic *topic =
-        stele_metadata_view_topic(stele_shard_view(shard), STELE_OFFSETS_TOPIC_NAME);
-    if (topic == NULL || topic->partition_count == 0)
-        return true;
-    const int32_t number = stele_group_partition(member->group.request.subject, (int32_t)topic->partition_count);
-    return topic->partitions[number].leader_id == shard->node->node_id;
-}
-
 static void join_again(struct stele_timer *timer)
 {
     struct member_call *member = STELE_CONTAINER_OF(timer, struct member_call, timer);
@@ -200,7 +186,8 @@ static void finish_join(struct member_call *member, const struct stele_error *er
 {
     struct kafka_call *kafka = member->kafka;
     struct stele_shard *shard = kafka->call->shard;
-    if (member->polls_left > 0 && !kafka->call->is_hurried && may_become_coordinator(member, error->err)) {
+    if (member->polls_left > 0 && !kafka->call->is_hurried &&
+        stele_kafka_is_starting(shard, member->group.request.subject, error->err)) {
         member->polls_left--;
         kafka->call->hurry = stop_polling;
         stele_shard_arm(shard, &member->timer, stele_env_mono_ms(shard->env) + START_POLL_MS);

@@ -1,4 +1,5 @@
 /* OffsetCommit, OffsetFetch and OffsetDelete. */
+#include "node/core/context.h"
 #include "node/kafka/kafka_groups.h"
 #include "node/kafka/kafka_items.h"
 
@@ -81,6 +82,13 @@ static size_t topic_end(const struct stele_offset_fetch_response *native, size_t
     return end;
 }
 
+static int16_t offset_error(const struct stele_group_offset *offset)
+{
+    if (offset->is_denied != 0)
+        return STELE_TOPIC_AUTHORIZATION_FAILED;
+    return offset->is_unstable ? STELE_UNSTABLE_OFFSET_COMMIT : STELE_OK;
+}
+
 /* `asked` is NULL if the request was for all topics. */
 static bool fill_topics(struct stele_arena *arena, struct kafka_item *item,
                         const struct kafka_offset_fetch_request_groups_topics *asked, size_t asked_count,
@@ -101,8 +109,7 @@ static bool fill_topics(struct stele_arena *arena, struct kafka_item *item,
             bool has_metadata = stele_kafka_message(in->metadata) != NULL;
             item->keeps = item->keeps || asked == NULL || has_metadata;
             out->partitions[k] = (struct kafka_offset_fetch_response_groups_topics_partitions){
-                in->partition, in->offset, in->leader_epoch, has_metadata ? in->metadata : "",
-                in->is_denied != 0 ? STELE_TOPIC_AUTHORIZATION_FAILED : 0};
+                in->partition, in->offset, in->leader_epoch, has_metadata ? in->metadata : "", offset_error(in)};
         }
     }
     return has_memory;
@@ -186,6 +193,7 @@ static bool add_fetch(struct kafka_call *kafka, struct kafka_item *item)
                                                 .member_id = group->member_id != NULL ? group->member_id : "",
                                                 .member_epoch = group->member_epoch,
                                                 .all_partitions = group->topics == NULL,
+                                                .require_stable = kafka->request.offset_fetch.require_stable,
                                                 .partitions = partitions,
                                                 .partition_count = count};
     return native != NULL;
@@ -202,7 +210,13 @@ static bool fetch_group(struct kafka_call *kafka, struct kafka_item *item)
         if (item->subcall_count > 0)
             return true;
     } else {
-        out->error_code = stele_kafka_error(item->subcalls[0]->response.body.offset_fetch.err);
+        enum stele_err err = item->subcalls[0]->response.body.offset_fetch.err;
+        struct stele_shard *shard = kafka->call->shard;
+        /* librdkafka passes NOT_COORDINATOR on to the application. A node that is cut off must still send it. */
+        if (!shard->node->is_view_stale && !shard->node->quorum_loss.is_leaderless &&
+            stele_kafka_is_starting(shard, stele_kafka_offsets_group(in->group_id), err))
+            err = STELE_COORDINATOR_LOAD_IN_PROGRESS;
+        out->error_code = stele_kafka_error(err);
         if (out->error_code == 0 && !fill_topics(kafka->arena, item, in->topics, in->topics_count, out))
             return false;
     }

@@ -22,6 +22,18 @@ const char *stele_kafka_client_host(struct stele_arena *arena, const char *host)
     return text;
 }
 
+bool stele_kafka_is_starting(struct stele_shard *shard, const char *group_id, enum stele_err err)
+{
+    if (err != STELE_NOT_COORDINATOR && err != STELE_COORDINATOR_LOAD_IN_PROGRESS)
+        return false;
+    const struct stele_metadata_topic *topic =
+        stele_metadata_view_topic(stele_shard_view(shard), STELE_OFFSETS_TOPIC_NAME);
+    if (topic == NULL || topic->partition_count == 0)
+        return true;
+    const int32_t number = stele_group_partition(group_id, (int32_t)topic->partition_count);
+    return topic->partitions[number].leader_id == shard->node->node_id;
+}
+
 const char *stele_kafka_offsets_group(const char *group_id)
 {
     return group_id[0] != 0 ? group_id : "__no_group_id";
@@ -34,9 +46,7 @@ static struct stele_find_coordinator_response refusal(const struct kafka_call *k
     int8_t key_type = kafka->request.find_coordinator.key_type;
     struct stele_find_coordinator_response response = {
         .err = STELE_UNSUPPORTED_VERSION, .node_id = -1, .host = "", .port = -1};
-    if (key_type == KEY_TRANSACTION) {
-        response.message = "transactions are not supported by Stele; unset transactional.id";
-    } else if (key_type == KEY_SHARE) {
+    if (key_type == KEY_SHARE) {
         response.message = "share groups are not supported by Stele; use a consumer group";
     } else {
         response.err = STELE_INVALID_REQUEST;
@@ -52,7 +62,8 @@ static bool set_coordinator(struct kafka_call *kafka, const struct stele_find_co
     struct kafka_find_coordinator_response *response = &kafka->response.find_coordinator;
     bool has_memory = stele_kafka_item_error(kafka, in->err, in->message, &out->error_code, &out->error_message);
     /* librdkafka, which sends these versions, retries every other error until its timeout. */
-    if (kafka->request.find_coordinator.key_type == KEY_TRANSACTION && kafka->header.version <= LIBRDKAFKA_VERSION)
+    if (kafka->request.find_coordinator.key_type == KEY_TRANSACTION && kafka->header.version <= LIBRDKAFKA_VERSION &&
+        in->err != STELE_OK && in->err != STELE_COORDINATOR_NOT_AVAILABLE)
         out->error_code = STELE_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     response->node_id = out->node_id = in->node_id;
     response->host = out->host = stele_arena_string(kafka->arena, in->host, strlen(in->host));
@@ -67,7 +78,7 @@ static bool find(struct kafka_call *kafka, struct kafka_item *item)
     const struct kafka_find_coordinator_request *request = &kafka->request.find_coordinator;
     struct kafka_find_coordinator_response_coordinators *out = &kafka->response.find_coordinator.coordinators[item->at];
     out->key = request->coordinator_keys[item->at];
-    if (request->key_type != KEY_GROUP) {
+    if (request->key_type != KEY_GROUP && request->key_type != KEY_TRANSACTION) {
         const struct stele_find_coordinator_response refused = refusal(kafka);
         return set_coordinator(kafka, &refused, out);
     }
@@ -75,7 +86,9 @@ static bool find(struct kafka_call *kafka, struct kafka_item *item)
         return set_coordinator(kafka, &item->subcalls[0]->response.body.find_coordinator, out);
     struct stele_request *native = stele_kafka_item_request(kafka, item, STELE_API_FIND_COORDINATOR);
     if (native != NULL)
-        native->body.find_coordinator.group_id = stele_kafka_offsets_group(out->key);
+        native->body.find_coordinator = (struct stele_find_coordinator_request){
+            .group_id = stele_kafka_offsets_group(out->key),
+            .transactional_id = request->key_type == KEY_TRANSACTION ? out->key : NULL};
     return native != NULL;
 }
 
@@ -112,15 +125,13 @@ static bool passes(const char *const *filter, size_t count, const char *word)
     return count == 0;
 }
 
-/* A client cannot tell from Kafka's response that a partition is missing, so it has to retry. */
-static bool is_loading(struct stele_shard *shard, const struct stele_list_groups_response *native)
+bool stele_kafka_is_loading(struct stele_shard *shard, const char *topic_name, size_t covered_count)
 {
-    const struct stele_metadata_topic *topic =
-        stele_metadata_view_topic(stele_shard_view(shard), STELE_OFFSETS_TOPIC_NAME);
+    const struct stele_metadata_topic *topic = stele_metadata_view_topic(stele_shard_view(shard), topic_name);
     size_t led = 0;
     for (size_t i = 0; topic != NULL && i < topic->partition_count; i++)
         led += topic->partitions[i].leader_id == shard->node->node_id;
-    return native->partition_count < led;
+    return covered_count < led;
 }
 
 static void listed(struct stele_server_call *call)
@@ -135,8 +146,9 @@ static void listed(struct stele_server_call *call)
     for (size_t i = 0; i < STELE_ARRAY_LEN(wants_state); i++)
         wants_state[i] = passes(request->states_filter, request->states_filter_count,
                                 stele_group_state_name((enum stele_group_state)i));
-    response->error_code = stele_kafka_error(
-        native->err == STELE_OK && is_loading(call->shard, native) ? STELE_COORDINATOR_LOAD_IN_PROGRESS : native->err);
+    bool is_loading = native->err == STELE_OK &&
+                      stele_kafka_is_loading(call->shard, STELE_OFFSETS_TOPIC_NAME, native->partition_count);
+    response->error_code = stele_kafka_error(is_loading ? STELE_COORDINATOR_LOAD_IN_PROGRESS : native->err);
     bool has_memory = KAFKA_ARRAY(kafka->arena, response->groups, native->group_count);
     response->groups_count = 0;
     for (size_t i = 0; has_memory && response->error_code == 0 && i < native->group_count; i++) {

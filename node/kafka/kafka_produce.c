@@ -1,16 +1,24 @@
-/* Produce and InitProducerId. */
+/* Produce. */
 #include "node/api/services.h"
 #include "node/kafka/kafka_deposed.h"
 #include "storage/log/validate.h"
 
-enum { ZSTD_VERSION = 7, STORAGE_ERROR_VERSION = 4, REFUSAL_MEMORY_US = 1000000 };
+enum { ZSTD_VERSION = 7, STORAGE_ERROR_VERSION = 4, ABORTABLE_VERSION = 11, TXN_V2_VERSION = 12 };
+enum { REFUSAL_MEMORY_US = 1000000 };
+
+/* The low byte of a batch's attributes; 0 if it has no header of the current format. */
+static uint8_t attributes_of(const struct kafka_records *records)
+{
+    if (records->at == NULL || records->count < STELE_BATCH_HEADER_BYTES)
+        return 0;
+    return records->at[STELE_BATCH_POS_MAGIC] == STELE_BATCH_MAGIC ? records->at[STELE_BATCH_POS_ATTRIBUTES + 1] : 0;
+}
 
 /* What the version of the request forbids. The partition checks everything else. */
 static bool is_refused(const struct kafka_call *kafka, const struct kafka_records *records)
 {
-    return kafka->header.version < ZSTD_VERSION && records->count >= STELE_BATCH_HEADER_BYTES &&
-           records->at[STELE_BATCH_POS_MAGIC] == STELE_BATCH_MAGIC &&
-           (records->at[STELE_BATCH_POS_ATTRIBUTES + 1] & STELE_BATCH_CODEC_MASK) == STELE_CODEC_ZSTD;
+    return kafka->header.version < ZSTD_VERSION &&
+           (attributes_of(records) & STELE_BATCH_CODEC_MASK) == STELE_CODEC_ZSTD;
 }
 
 /* After a batch is refused, those that were sent behind it are out of sequence. librdkafka then starts a new epoch,
@@ -50,6 +58,8 @@ static void fill_partition(struct kafka_call *kafka, const struct stele_produce_
                                     result->current_leader_id, result->current_leader_epoch);
     if (error.code == STELE_UNSUPPORTED_FOR_MESSAGE_FORMAT)
         error.code = STELE_INVALID_RECORD;
+    if (error.code == STELE_TRANSACTION_ABORTABLE && kafka->header.version < ABORTABLE_VERSION)
+        error.code = STELE_INVALID_TXN_STATE;
     if (result->err == STELE_OUT_OF_ORDER_SEQUENCE_NUMBER &&
         stele_kafka_may_be_deposed(kafka->call->shard, &result->topic_id, result->partition))
         error.code = STELE_NOT_LEADER_OR_FOLLOWER;
@@ -148,6 +158,7 @@ static bool fill_request(struct kafka_call *kafka, struct stele_server_call *nat
     const struct kafka_produce_request *request = &kafka->request.produce;
     uint8_t *frame = kafka->call->frame->bytes;
     size_t count = 0, at = 0;
+    bool is_transactional = false; /* as in Kafka, the id of a request without such a batch needs no right */
     for (size_t i = 0; i < request->topic_data_count; i++)
         count += request->topic_data[i].partition_data_count;
     struct stele_produce_partition *partitions = stele_arena_array(kafka->arena, count, sizeof(*partitions));
@@ -160,14 +171,20 @@ static bool fill_request(struct kafka_call *kafka, struct stele_server_call *nat
         for (size_t k = 0; k < topic->partition_data_count; k++, at++) {
             const struct kafka_records *records = &topic->partition_data[k].records;
             bool is_sent = records->at != NULL && !is_refused(kafka, records); /* an empty batch fails */
+            is_transactional = is_transactional || (attributes_of(records) & STELE_BATCH_TRANSACTIONAL) != 0;
             native->batches[at] = is_sent ? frame + (records->at - frame) : frame;
             partitions[at] = (struct stele_produce_partition){.topic_id = topic_id,
                                                               .partition = topic->partition_data[k].index,
                                                               .records_bytes = is_sent ? (uint32_t)records->count : 0};
         }
     }
-    native->request.body.produce = (struct stele_produce_request){
-        .acks = request->acks, .timeout_ms = request->timeout_ms, .partitions = partitions, .partition_count = count};
+    native->request.body.produce =
+        (struct stele_produce_request){.acks = request->acks,
+                                       .timeout_ms = request->timeout_ms,
+                                       .partitions = partitions,
+                                       .partition_count = count,
+                                       .transactional_id = is_transactional ? request->transactional_id : NULL,
+                                       .is_txn_v1 = kafka->header.version < TXN_V2_VERSION};
     return true;
 }
 
@@ -178,33 +195,4 @@ void stele_kafka_produce(struct kafka_call *kafka)
         stele_kafka_respond(kafka, false);
     else if (!stele_session_depart(kafka->call, &native->request))
         stele_subcalls_run(kafka->call, produced);
-}
-
-static void got_producer_id(struct stele_server_call *call)
-{
-    struct kafka_call *kafka = call->state;
-    const struct stele_init_producer_id_response *native =
-        &stele_subcall_next(call, NULL)->response.body.init_producer_id;
-    struct kafka_init_producer_id_response *response = &kafka->response.init_producer_id;
-    /* Otherwise the controller is away or busy. Most other codes would be fatal to a producer. */
-    bool is_final = native->err == STELE_OK || stele_is_denial(native->err);
-    response->error_code = stele_kafka_error(is_final ? native->err : STELE_COORDINATOR_LOAD_IN_PROGRESS);
-    response->producer_id = native->err == STELE_OK ? native->producer_id : -1;
-    response->producer_epoch = (int16_t)(native->err == STELE_OK ? native->producer_epoch : -1);
-    stele_kafka_respond(kafka, true);
-}
-
-void stele_kafka_init_producer_id(struct kafka_call *kafka)
-{
-    if (kafka->request.init_producer_id.transactional_id != NULL) {
-        kafka->response.init_producer_id = (struct kafka_init_producer_id_response){
-            .error_code = STELE_UNSUPPORTED_VERSION, .producer_id = -1, .producer_epoch = -1};
-        stele_kafka_respond(kafka, true);
-        return;
-    }
-    struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_INIT_PRODUCER_ID);
-    if (native != NULL)
-        native->request.body.init_producer_id =
-            (struct stele_init_producer_id_request){.producer_id = -1, .producer_epoch = -1};
-    stele_subcalls_run(kafka->call, got_producer_id);
 }

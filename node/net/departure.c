@@ -12,6 +12,7 @@ struct departure {
     struct stele_service *service;
     const struct stele_listener *listener;
     bool is_of_node, is_kafka;
+    int64_t order;
     struct stele_identity *identity; /* owned until the new session takes it */
     struct stele_frame_header header;
     struct stele_buf *frame;       /* of the request that it goes with */
@@ -62,6 +63,7 @@ static enum stele_err taken(void *arg, struct stele_conn *conn, const struct ste
         session->is_greeted = session->is_settled = true;
         session->is_of_node = departure->is_of_node;
         session->is_kafka = departure->is_kafka;
+        session->order = departure->order;
         session->identity = departure->identity;
         departure->identity = NULL;
         session->paused |= STELE_PAUSE_ARRIVAL;
@@ -133,6 +135,7 @@ bool stele_session_depart(struct stele_server_call *call, const struct stele_req
     departure->listener = session->listener;
     departure->is_of_node = session->is_of_node;
     departure->is_kafka = session->is_kafka;
+    departure->order = session->order;
     departure->identity = session->identity;
     session->identity = NULL;
     departure->header = session->frame_header;

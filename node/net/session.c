@@ -1,5 +1,6 @@
 /* Invariants
- *  1. Answers leave in the order of their requests: only the head of `calls` is ever sent.
+ *  1. Answers leave in the order of their requests: only the head of `calls` is ever sent. A call of an
+ *     UNORDERED API moves to the head when it is done.
  *  2. A frame's memory is taken after its lengths were checked against the limits.
  *  3. `refs` counts the connection, every call and every caller on the stack; the last one frees.
  * States: reading (paused == 0) <-> paused, -> cut (nothing is read any more) -> closed (conn == NULL). */
@@ -21,6 +22,7 @@
 
 enum {
     CALLS_MAX = 64,                  /* without an answer, of one connection */
+    PEER_CALLS_MAX = 1024,           /* the same for another node, which has one for each waiting transaction */
     CALL_BYTES_MAX = 32 << 20,       /* of their frames and memory; a larger one is taken alone */
     QUEUED_BYTES_MAX = 8 << 20,      /* that the peer has not taken, before no more is read */
     STALL_MS = 60000,                /* without a byte of a frame that has begun, before the connection is closed */
@@ -89,6 +91,12 @@ static void call_free(struct stele_server_call *call)
 static struct stele_server_call *first_call(struct stele_session *session)
 {
     return STELE_CONTAINER_OF(session->calls.next, struct stele_server_call, link);
+}
+
+static bool has_room_for_call(const struct stele_session *session)
+{
+    const int calls_max = session->is_of_node && session->listener->accepts_peers ? PEER_CALLS_MAX : CALLS_MAX;
+    return session->call_count < calls_max && session->call_bytes < CALL_BYTES_MAX;
 }
 
 /* The connection is gone or goes now. Calls under way end by themselves. */
@@ -251,7 +259,7 @@ static void send_answers(struct stele_session *session)
             close_conn(session, close_why, true);
     }
     session->is_flushing = false;
-    if (session->call_count < CALLS_MAX && session->call_bytes < CALL_BYTES_MAX)
+    if (has_room_for_call(session))
         stele_session_resume(session, STELE_PAUSE_CALLS);
     if (session->is_cut && stele_list_is_empty(&session->calls))
         close_conn(session, session->close_why, true);
@@ -276,6 +284,13 @@ void stele_server_call_charge(struct stele_server_call *call, size_t more)
     stele_request_budget_watch(call->shard);
 }
 
+/* A call that failed closes its connection, so it waits for the responses before it. */
+static bool may_overtake(const struct stele_server_call *call)
+{
+    return call->is_understood && !call->session->is_kafka && call->close_why == NULL &&
+           (stele_route_of(&call->request).flags & STELE_ROUTE_UNORDERED) != 0;
+}
+
 void stele_server_call_done(struct stele_server_call *call)
 {
     struct stele_session *session = call->session;
@@ -286,12 +301,17 @@ void stele_server_call_done(struct stele_server_call *call)
     call->done_us = stele_env_mono_us(call->shard->env);
     call->hurry = NULL;
     stele_server_call_charge(call, call->encoded != NULL ? call->encoded->capacity : 0);
-    if (call->parent != NULL)
+    if (call->parent != NULL) {
         stele_subcall_ended(call);
-    else if (session->conn == NULL)
+    } else if (session->conn == NULL) {
         call_free(call);
-    else if (first_call(session) == call)
+    } else if (first_call(session) == call) {
         send_answers(session);
+    } else if (may_overtake(call)) {
+        stele_list_remove(&call->link);
+        stele_list_push(session->calls.next, &call->link);
+        send_answers(session);
+    }
 }
 
 void stele_server_call_fail(struct stele_server_call *call, const char *why)
@@ -534,7 +554,7 @@ static void whole_frame(struct stele_session *session)
     }
     session->has_spoken = true;
     stele_connection_budget_touch(session);
-    if (session->call_count >= CALLS_MAX || session->call_bytes >= CALL_BYTES_MAX || session->login != NULL)
+    if (!has_room_for_call(session) || session->login != NULL)
         session->paused |= STELE_PAUSE_CALLS;
     /* Only the last one before can still wait: it was hurried when another came behind it otherwise. */
     if (before != NULL && !before->is_done && !before->is_hurried && !before->is_patient) {
@@ -630,6 +650,7 @@ enum stele_err stele_session_new(struct stele_shard *shard, struct stele_service
     session->listener = listener;
     session->conn = conn;
     session->id = ++shard->last_session_id;
+    session->order = ++shard->node->last_connection_order;
     session->refs = 1;
     session->life_node_id = STELE_NO_NODE;
     session->active_ms = stele_env_mono_ms(shard->env);

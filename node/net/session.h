@@ -48,7 +48,8 @@ struct stele_session {
     struct stele_identity *identity;       /* NULL: anonymous */
     struct stele_login *login;             /* until SASL has succeeded (node/net/login.h); otherwise NULL */
     int64_t id;
-    int refs; /* one of the connection, one of every call, one of every caller on the stack */
+    int64_t order; /* positive, and higher for a connection that the node accepted later */
+    int refs;      /* one of the connection, one of every call, one of every caller on the stack */
 
     uint8_t header[STELE_FRAME_HEADER_BYTES];
     size_t got; /* bytes of the header, then of the frame */

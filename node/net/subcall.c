@@ -22,6 +22,7 @@ struct stele_server_call *stele_subcall_new(struct stele_server_call *parent, en
         (struct stele_request_header){.api = api, .version = 1, .client_id = parent->request.header.client_id};
     call->response.header.api = api;
     stele_arena_init(&call->arena, mem, STELE_MEM_REQUEST, parent->arena.bytes_max);
+    stele_list_init(&call->subcalls.list);
     stele_list_push(&all->list, &call->link);
     return call;
 }
@@ -98,6 +99,7 @@ void stele_subcall_free(struct stele_server_call *subcall)
     stele_list_remove(&subcall->link);
     if (subcall->release != NULL)
         subcall->release(subcall);
+    stele_subcalls_free(subcall);
     stele_arena_deinit(&subcall->arena);
     stele_mem_free(subcall->parent->shard->env->mem, subcall);
 }

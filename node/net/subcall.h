@@ -1,5 +1,6 @@
 /* Native requests that a call makes on its own behalf. A Kafka request is served this way, by the native handlers. A
- * subcall is a server call with its own arena and response; it is freed with its parent. All on the parent's shard. */
+ * subcall is a server call with its own arena and response; it is freed with its parent, and may have subcalls itself.
+ * All on the parent's shard. */
 #ifndef STELE_NODE_NET_SUBCALL_H
 #define STELE_NODE_NET_SUBCALL_H
 

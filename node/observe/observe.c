@@ -8,6 +8,7 @@
 #include "node/partition/partitions.h"
 #include "node/partition/scrubber.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* Requests. */
@@ -136,6 +137,22 @@ static struct stele_topic_view *topic_of(struct stele_observation *observation, 
     return topic;
 }
 
+static void take_blocked(struct stele_observation *observation, const struct stele_partition_status *partition)
+{
+    const int64_t blocked_us = stele_min_i64(partition->blocked_ms, INT64_MAX / 1000) * 1000;
+    struct stele_blocked_view *view = observation->blocked;
+    if (observation->blocked_count < STELE_BLOCKED_VIEWS_MAX) {
+        view += observation->blocked_count++;
+    } else {
+        for (int i = 1; i < STELE_BLOCKED_VIEWS_MAX; i++)
+            view = observation->blocked[i].blocked_us < view->blocked_us ? &observation->blocked[i] : view;
+        if (view->blocked_us >= blocked_us)
+            return;
+    }
+    view->blocked_us = blocked_us;
+    (void)snprintf(view->name, sizeof(view->name), "%s-%d", partition->topic, (int)partition->key.number);
+}
+
 static void take_partition(void *arg, const struct stele_partition_status *partition)
 {
     struct stele_observation *observation = arg;
@@ -149,6 +166,8 @@ static void take_partition(void *arg, const struct stele_partition_status *parti
     views->produce_waiters += partition->produce_waiters;
     views->fetch_waiters += partition->fetch_waiters;
     stele_observe__replica(observation, partition);
+    if (partition->is_blocked)
+        take_blocked(observation, partition);
     if (partition->dir < observation->directory_count)
         observation->directories[partition->dir].partitions++;
     if (topic != NULL)
@@ -197,6 +216,7 @@ static void take_data(struct stele_observation *observation, struct stele_shard 
         views->requests_open += STELE_CONTAINER_OF(at, struct stele_session, link)->call_count;
     stele_partitions_visit(shard, take_partition, observation);
     stele_observe__groups(observation, shard);
+    stele_observe__transactions(observation, shard);
     take_scrubber(views, shard);
     if (observation->with_slow)
         take_slow(observation, shard);

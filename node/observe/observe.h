@@ -46,6 +46,14 @@ struct stele_group_view {
     char name[];
 };
 
+enum { STELE_BLOCKED_VIEWS_MAX = 20 };
+
+/* A partition with an open transaction. */
+struct stele_blocked_view {
+    int64_t blocked_us;
+    char name[STELE_TOPIC_NAME_MAX + 16];
+};
+
 struct stele_observation {
     /* the asker's */
     struct stele_shard *home;
@@ -68,6 +76,8 @@ struct stele_observation {
     struct stele_topic_view *topics; /* a table by name */
     struct stele_group_view *groups;
     int group_count;
+    struct stele_blocked_view blocked[STELE_BLOCKED_VIEWS_MAX]; /* those blocked longest, in no order */
+    int blocked_count;
     struct stele_slow_entry *slow; /* of all shards, the slowest first */
     int slow_count;
 };
@@ -112,6 +122,7 @@ void stele_observe_answer(struct stele_server_call *call);
 void stele_observe__replica(struct stele_observation *observation, const struct stele_partition_status *partition);
 /** Of the consumer groups of a data shard; on that shard. */
 void stele_observe__groups(struct stele_observation *observation, const struct stele_shard *shard);
+void stele_observe__transactions(struct stele_observation *observation, const struct stele_shard *shard);
 /** Of the cluster and the metadata quorum; on the control shard. */
 void stele_observe__cluster(struct stele_observation *observation);
 

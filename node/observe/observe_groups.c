@@ -1,5 +1,6 @@
-/* What a node shows of the consumer groups that it coordinates. */
+/* What a node shows of the consumer groups and transactional ids that it coordinates. */
 #include "node/coordinator/group_service.h"
+#include "node/coordinator/txn_service.h"
 #include "node/observe/observe.h"
 
 #include <string.h>
@@ -39,4 +40,15 @@ void stele_observe__groups(struct stele_observation *observation, const struct s
         views->group_offsets += counts.offsets;
     }
     stele_lag_monitor_visit(&shard->groups->monitor, take_lag, observation);
+}
+
+void stele_observe__transactions(struct stele_observation *observation, const struct stele_shard *shard)
+{
+    for (const struct stele_coordinator *at = shard->transactions->coordinators.table; at != NULL; at = at->hh.next) {
+        if (!stele_coordinator_is_active(at))
+            continue;
+        struct stele_transactions_counts counts = stele_transactions_count(stele_txn_machine_of(at));
+        observation->views.transactional_ids += counts.ids;
+        observation->views.transactions_open += counts.open;
+    }
 }

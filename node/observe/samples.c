@@ -74,7 +74,16 @@ static void put_histogram(struct walk *walk, enum stele_metric_scale scale,
 
 /* Views. */
 
-enum source { FROM_VERSION, FROM_MEMORY, FROM_BUDGETS, FROM_TOPICS, FROM_DIRECTORIES, FROM_PEERS, FROM_GROUPS };
+enum source {
+    FROM_VERSION,
+    FROM_MEMORY,
+    FROM_BUDGETS,
+    FROM_TOPICS,
+    FROM_DIRECTORIES,
+    FROM_PEERS,
+    FROM_GROUPS,
+    FROM_BLOCKED
+};
 
 enum budget_member { BUDGET_LIMIT, BUDGET_USED, BUDGET_ACTIONS, BUDGET_CLIENTS };
 
@@ -101,6 +110,7 @@ static const struct labelled all_labelled[] = {
     {"stele_cleaner_tombstones_held_partitions", PEER(tombstones_held)},
     {"stele_group_lag_records", FROM_GROUPS, offsetof(struct stele_group_view, lag_records)},
     {"stele_group_lag_seconds", FROM_GROUPS, offsetof(struct stele_group_view, lag_us)},
+    {"stele_transaction_blocking_seconds", FROM_BLOCKED, 0},
     {"stele_topic_partitions", TOPIC(partitions)},
     {"stele_topic_bytes", TOPIC(bytes)},
     {"stele_topic_segments", TOPIC(segments)},
@@ -182,6 +192,10 @@ static void put_labelled(struct walk *walk, const struct labelled *labelled)
     case FROM_GROUPS:
         for (const struct stele_group_view *group = observation->groups; group != NULL; group = group->next)
             put_known(walk, group->name, member_of(group, labelled->member));
+        return;
+    case FROM_BLOCKED:
+        for (int i = 0; i < observation->blocked_count; i++)
+            put_known(walk, observation->blocked[i].name, observation->blocked[i].blocked_us);
         return;
     case FROM_DIRECTORIES:
         for (int i = 0; i < observation->directory_count; i++) {

@@ -5,6 +5,7 @@
 #include "node/core/context.h"
 #include "node/core/stages.h"
 #include "proto/api.h"
+#include "proto/txn_marker.h"
 #include "storage/inspect/explain.h"
 #include "storage/log/log_prune.h"
 #include "storage/log/validate.h"
@@ -63,8 +64,11 @@ struct stele_produce_op {
     int32_t acks;
     int32_t timeout_ms; /* for which it may wait for its durability; the record stays */
     /* A coordinator's batch for an internal topic. It is not validated, is appended also below min.insync.replicas, and
-     * waits without a timeout. With `count` 0 nothing is appended, and it waits for the records that the log has. */
+     * waits without a timeout. With `count` 0 nothing is appended, and it waits for the records that the log has. A
+     * marker may use the disk reserve. */
     bool is_internal;
+    const char *transactional_id; /* borrowed; NULL: a transactional batch is refused. With one, acks 1 means all. */
+    bool is_txn_v1;
 
     struct stele_appended appended;
     int64_t log_start_offset;
@@ -83,7 +87,35 @@ struct stele_produce_op {
     struct stele_timer timer;
     struct stele_produce_wait wait;
     bool is_validated;
+    bool is_marker;   /* it is part of a struct stele_marker_op */
+    bool is_admitted; /* by the transaction coordinator, with `ticket` */
+    struct stele_txn_ticket ticket;
     int64_t appended_us; /* monotonic */
+};
+
+/** Appends a transaction marker, and ends when it is acknowledged as with acks=all. A repeated or late marker appends
+ * nothing and waits for the log end. Set `marker`, `produce.op` and `produce.timeout_ms`; the rest is zero. The asker
+ * frees `produce.message`. Not for __consumer_offsets (node/coordinator/group_markers.h).
+ * It is appended also below min.insync.replicas and may use the disk reserve. If the node is freed before `done`, the
+ * asker cancels `produce.timer` unless its `fire` is NULL.
+ * Errors: those of a produce, TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE (forced). */
+struct stele_marker_op {
+    struct stele_produce_op produce;
+    struct stele_txn_marker marker;
+
+    uint8_t bytes[STELE_MARKER_BYTES]; /* the partition's */
+};
+
+/** Lists the producers that a leader knows. Errors: those of a partition that does not lead, NO_MEMORY. */
+struct stele_producers_op {
+    struct stele_op op;
+    bool only_open;            /* leave out producers without an open transaction */
+    size_t max_count;          /* if there are more, those without an open transaction are left out first */
+    struct stele_arena *arena; /* holds `producers`; used by nobody else until done */
+
+    struct stele_active_producer *producers; /* sorted by id */
+    size_t count;
+    bool is_cut; /* `max_count` was too low, or 0 */
 };
 
 /** A job that reads what is not in the page cache. */
@@ -167,12 +199,14 @@ struct stele_describe_op {
 
 /** Sends an operation to its partition: `run` there, then `done` here. `run` is one of those below. */
 void stele_op_submit(struct stele_op *op);
-void stele_partition_produce(struct stele_op *op);  /* struct stele_produce_op */
-void stele_partition_read(struct stele_op *op);     /* struct stele_read_op */
-void stele_partition_list(struct stele_op *op);     /* struct stele_list_op */
-void stele_partition_trim(struct stele_op *op);     /* struct stele_trim_op; it lasts with the next checkpoints */
-void stele_partition_truncate(struct stele_op *op); /* struct stele_truncate_op */
-void stele_partition_describe(struct stele_op *op); /* struct stele_describe_op; for any state */
+void stele_partition_produce(struct stele_op *op);   /* struct stele_produce_op */
+void stele_partition_mark(struct stele_op *op);      /* struct stele_marker_op */
+void stele_partition_read(struct stele_op *op);      /* struct stele_read_op */
+void stele_partition_list(struct stele_op *op);      /* struct stele_list_op */
+void stele_partition_trim(struct stele_op *op);      /* struct stele_trim_op; it lasts with the next checkpoints */
+void stele_partition_truncate(struct stele_op *op);  /* struct stele_truncate_op */
+void stele_partition_describe(struct stele_op *op);  /* struct stele_describe_op; for any state */
+void stele_partition_producers(struct stele_op *op); /* struct stele_producers_op */
 
 /** After a read: gives its slice back and waits until readers see wake_at_bytes, then `done`, always as a message. */
 void stele_partition_park(struct stele_read_op *read);

@@ -4,7 +4,8 @@
  *  1. A partition belongs to one data shard. Other data shards send it operations (node/partition/operation.h). The
  * control shard holds the opaque handle of this header.
  *  2. Produces are appended in the order of their arrival, also when one is validated in a job. A read of a connection
- * waits for the produces that the same connection sent before.
+ * waits for the produces that the same connection sent before. Only a producer that waits for its transaction
+ * coordinator is overtaken.
  *  3. Who leads, how far readers see (the high watermark) and when a produce is answered, the machines of replication
  * say (node/partition/partition_replica.h). Of one replica: the end offset; with flush.before.ack the recovery point,
  * so that nobody reads what a crash may take back.

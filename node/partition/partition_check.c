@@ -49,6 +49,7 @@ void stele_partition_check(const struct stele_partition *partition)
     const struct stele_waiters *waiters = &partition->waiters;
     check_log(partition);
     check_holder(partition);
+    stele_txns_check(partition);
     STELE_ASSERT(partition->replica.line == NULL || partition->replica.role == STELE_REPLICA_FOLLOWER);
     if (partition->owner.events != 0)
         return;

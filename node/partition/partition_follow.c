@@ -284,6 +284,27 @@ static size_t bytes_of_batches(const uint8_t *bytes, int batches)
     return at;
 }
 
+static bool has_marker(const uint8_t *bytes, size_t count)
+{
+    struct stele_batch_header header;
+    for (size_t at = 0; at < count; at += (size_t)stele_batch_size(bytes + at)) {
+        if (stele_batch_header_read(bytes + at, count - at, &header) == STELE_OK &&
+            (header.attributes & STELE_BATCH_CONTROL) != 0)
+            return true;
+    }
+    return false;
+}
+
+/* To end a transaction, a follower may use three quarters of the reserve. */
+static bool has_room(const struct stele_partition *partition, const uint8_t *bytes, size_t count)
+{
+    const struct stele_log_dirs *dirs = partition->shard->node->log_dirs;
+    if (!stele_log_dirs_is_full(dirs, partition->dir))
+        return true;
+    return stele_log_dirs_free_bytes(dirs, partition->dir) - (int64_t)count > stele_log_dirs_reserve(dirs) / 4 &&
+           (stele_producers_first_unstable(stele_log_producers(partition->log)) >= 0 || has_marker(bytes, count));
+}
+
 /* Without batches, the leader's log ends in a gap. */
 static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, size_t count,
                              const struct stele_follower_update *update)
@@ -291,7 +312,7 @@ static enum stele_err append(struct stele_partition *partition, uint8_t *bytes, 
     if (count == 0)
         return stele_log_skip_to(partition->log, update->append_end_offset);
     struct stele_log_dirs *dirs = partition->shard->node->log_dirs;
-    enum stele_err err = stele_log_dirs_is_full(dirs, partition->dir) ? STELE_NO_SPACE : STELE_OK;
+    enum stele_err err = has_room(partition, bytes, count) ? STELE_OK : STELE_NO_SPACE;
     for (size_t at = 0; at < count && err == STELE_OK;) {
         struct stele_appended appended;
         struct stele_append in = {.bytes = bytes + at,
@@ -397,6 +418,7 @@ static void raise(struct stele_partition *partition, const struct stele_follower
         partition->shard->is_changed = true;
         stele_partition__retain_soon(partition);
         stele_partition__check_log(partition);
+        stele_partition__wake_reads(partition); /* the last stable offset may have moved with the start */
     }
 }
 

@@ -32,7 +32,10 @@ void stele_integrity_log_hole(const struct stele_partition *partition)
     char cause[96];
     (void)snprintf(cause, sizeof(cause), "offsets %lld to %lld are missing or corrupt", (long long)offset,
                    (long long)stele_max_i64(stele_log_damage_end(partition->log, offset) - 1, offset));
-    log_loss(partition, cause, "restore its files from a backup, or give up the range with `stele topic trim`");
+    log_loss(partition, cause,
+             stele_log_config(partition->log)->cleanup_delete
+                 ? "restore its files from a backup, or give up the range with `stele topic trim`"
+                 : "restore its files from a backup, or give up the range with `stele log salvage`");
 }
 
 /* Appends and truncations work at the end of the log, so a killed process can have torn only its last segment.

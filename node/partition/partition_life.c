@@ -56,7 +56,7 @@ static void take_events(struct stele_partition *partition, unsigned events)
         stele_partition__retain_if_due(partition);
         stele_clean_queue_flushed(partition);
     }
-    if ((events & (STELE_EVENT_SYNCED | STELE_EVENT_RELEASED | STELE_EVENT_TRIMMED)) != 0) {
+    if ((events & (STELE_EVENT_SYNCED | STELE_EVENT_RELEASED | STELE_EVENT_TRIMMED | STELE_EVENT_APPENDED)) != 0) {
         stele_partition__advance(partition);
         stele_partition__arm_flush(partition);
     }
@@ -123,6 +123,7 @@ static void init_parts(struct stele_partition *partition, const struct stele_par
     stele_list_init(&partition->waiters.trims);
     stele_list_init(&partition->waiters.reads);
     stele_list_init(&partition->scrub.link);
+    stele_list_init(&partition->txn_checking.reads);
     stele_replica__init(partition, &setup->state);
     stele_partition__init_flush(partition);
     stele_partition__init_names(partition);
@@ -236,8 +237,10 @@ void stele_partition_free(struct stele_partition *partition)
         stele_log_flush_end(partition->log, partition->flush.running, STELE_CANCELLED);
     stele_partition__free_cleaning(partition);
     stele_replica__drop_marks(partition);
+    stele_txns_free(partition);
     stele_slice_release(&partition->flush.write_back);
     stele_slice_release(&partition->doubt.batch.slice);
+    (void)stele_txn_check_end(partition->txn_checking.check);
     stele_log_free(partition->opening.log);
     stele_log_free(partition->log);
     stele_list_remove(&partition->all);

@@ -44,7 +44,8 @@ void stele_partition_close(struct stele_partition *partition);
  *  5. It leads exactly if the last state that it took names it, in that epoch, and never shows readers less than its
  *     machine has committed. Only a follower is in a fetcher.
  *  6. A log with a hole does not follow, except while it is about to lead or the mover holds it.
- *  7. An incomplete replica is not OPEN. One with segments set aside is not moved, and counts as damaged. */
+ *  7. An incomplete replica is not OPEN. One with segments set aside is not moved, and counts as damaged.
+ *  8. Those of partition_txn.h. */
 void stele_partition_check(const struct stele_partition *partition);
 
 #endif

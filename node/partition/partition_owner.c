@@ -169,6 +169,7 @@ void stele_partition__take_log(struct stele_partition *partition, struct stele_l
         return;
     stele_log_attach(log, partition->shard->cache);
     stele_log_on_failure(log, log_failed, partition);
+    stele_log_set_following(log, partition->replica.role == STELE_REPLICA_FOLLOWER);
 }
 
 void stele_partition__unreadable(struct stele_partition *partition, const struct stele_slice *slice)

@@ -19,7 +19,8 @@ enum stele_partition_event {
     STELE_EVENT_SYNCED = 1 << 2,   /* records or names are on disk */
     STELE_EVENT_RELEASED = 1 << 3, /* exclusive use has ended, or a refetch */
     STELE_EVENT_TRIMMED = 1 << 4,  /* retention has raised the log start offset */
-    STELE_EVENT_FAILED = 1 << 5    /* the log has failed */
+    STELE_EVENT_FAILED = 1 << 5,   /* the log has failed */
+    STELE_EVENT_APPENDED = 1 << 6  /* the leader has appended a marker of its own */
 };
 
 enum stele_log_holder {

@@ -1,5 +1,8 @@
 /* Produce: validation, the append, and the wait for its acknowledgement. */
+#include "node/partition/partition_produce.h"
+
 #include "node/partition/partition_struct.h"
+#include "node/partition/replica_session.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -27,7 +30,7 @@ static void wait_for_ack(struct stele_partition *partition, struct stele_produce
     stele_list_push(produce->acks == -1 ? &partition->waiters.acks : &partition->waiters.written_acks,
                     &produce->op.link);
     stele_partition__name(partition);
-    if (produce->acks != 0 && !produce->is_internal)
+    if (produce->acks != 0 && (!produce->is_internal || produce->is_marker))
         stele_shard_arm(shard, &produce->timer, stele_env_mono_ms(shard->env) + stele_max_i64(produce->timeout_ms, 0));
 }
 
@@ -122,7 +125,7 @@ static void append(struct stele_partition *partition, struct stele_produce_op *p
 }
 
 /* Again when its turn comes: it may have been validated while the lead passed on. */
-static enum stele_err admit(struct stele_produce_op *produce)
+enum stele_err stele_produce__check(struct stele_produce_op *produce)
 {
     struct stele_partition *partition = produce->op.partition;
     enum stele_err err = stele_op__check(&produce->op);
@@ -137,33 +140,89 @@ static enum stele_err admit(struct stele_produce_op *produce)
     return err != STELE_OK ? err : stele_leader_admits(&partition->replica.leader, produce->acks);
 }
 
-/* No coordinator writes the marker that ends a transaction, so it would pin the last stable offset for ever. The
- * storage layer accepts such batches, because followers and logs imported from Kafka need them. */
-static void refuse_transactional(struct stele_produce_op *produce)
+/* With `produce->error`. */
+static void refuse(struct stele_produce_op *produce, enum stele_err err)
 {
     stele_buf_unref(produce->validated.rebuilt);
     produce->validated.rebuilt = NULL;
-    set_message(produce, "transactions are not supported: send the batch without the transactional attribute");
-    stele_op__finish(&produce->op, STELE_INVALID_RECORD);
+    set_message(produce, produce->error.text);
+    stele_op__finish(&produce->op, err);
 }
 
 /* Every client retries NOT_ENOUGH_REPLICAS, and knows from it that the batch was not stored. */
 static void refuse_producer(struct stele_produce_op *produce)
 {
     char budget[STELE_BUDGET_ERROR_BYTES];
-    struct stele_error error;
-    stele_buf_unref(produce->validated.rebuilt);
-    produce->validated.rebuilt = NULL;
-    produce->is_over_budget = true;
-    (void)stele_error_set(&error, STELE_NOT_ENOUGH_REPLICAS, "too many new producers wait for replication: %s",
-                          stele_budget_error(produce->op.shard->env->mem, STELE_BUDGET_PRODUCERS, budget));
-    set_message(produce, error.text);
-    stele_op__finish(&produce->op, error.err);
+    if (produce->is_over_budget)
+        (void)stele_error_set(&produce->error, STELE_NOT_ENOUGH_REPLICAS,
+                              "too many new producers wait for replication or have open transactions: %s",
+                              stele_budget_error(produce->op.shard->env->mem, STELE_BUDGET_PRODUCERS, budget));
+    else
+        (void)stele_error_set(&produce->error, STELE_NOT_ENOUGH_REPLICAS,
+                              "an earlier batch of this producer was refused and must be sent first");
+    refuse(produce, STELE_NOT_ENOUGH_REPLICAS);
 }
 
-static void produce_internal(struct stele_partition *partition, struct stele_produce_op *produce)
+enum stele_err stele_produce__abort_hanging(struct stele_partition *partition, int64_t producer_id, const char *why)
+{
+    struct stele_shard *shard = partition->shard;
+    const struct stele_producer_entry entry = stele_producers_get(stele_log_producers(partition->log), producer_id);
+    const struct stele_control control = {
+        .type = STELE_CONTROL_ABORT, .coordinator_epoch = entry.coordinator_epoch < 0 ? 0 : entry.coordinator_epoch};
+    uint8_t bytes[STELE_MARKER_BYTES];
+    struct stele_appended appended;
+    const struct stele_append in = {.bytes = bytes,
+                                    .count = sizeof(bytes),
+                                    .origin = STELE_ORIGIN_COORDINATOR,
+                                    .leader_epoch = partition->replica.leader.leader_epoch};
+    stele_marker_encode(bytes, producer_id, entry.producer_epoch, &control,
+                        stele_partition__clock(partition).timestamp_ms);
+    const enum stele_err err = stele_log_append(partition->log, &in, &appended);
+    stele_log_dirs_take(shard->node->log_dirs, partition->dir, err == STELE_NO_SPACE ? INT64_MAX : STELE_MARKER_BYTES);
+    stele_partition__check_log(partition);
+    if (err != STELE_OK)
+        return err;
+    STELE_METRIC_ADD(shard->env->metrics, txn_hanging_aborts, 1);
+    stele_trace(shard->env, STELE_TRACE_TXN_HANGING_ABORTED, partition->name, why, producer_id, entry.txn_first_offset,
+                0);
+    shard->is_changed = true;
+    stele_replica__appended(partition, STELE_MARKER_BYTES);
+    stele_partition__raise(partition, STELE_EVENT_APPENDED);
+    if (appended.wants_flush)
+        stele_partition__flush(partition);
+    return STELE_OK;
+}
+
+static void append_transactional(struct stele_partition *partition, struct stele_produce_op *produce)
+{
+    const int64_t producer_id = produce->validated.header.producer_id;
+    const enum stele_txn_verdict step = stele_txns_admit(partition, produce);
+    enum stele_err err = step == STELE_TXN_REFUSE ? produce->error.err : STELE_OK;
+    if (step == STELE_TXN_WAIT)
+        return;
+    if (step == STELE_TXN_ABORT_FIRST)
+        err = stele_produce__abort_hanging(partition, producer_id, "its producer has begun another in a later epoch");
+    if (err == STELE_OK)
+        append(partition, produce);
+    else
+        refuse(produce, err);
+    if (step == STELE_TXN_OPEN || step == STELE_TXN_ABORT_FIRST)
+        stele_txns_settle(partition, producer_id);
+}
+
+static bool has_attribute(const struct stele_produce_op *produce, int attribute)
+{
+    struct stele_batch_header header;
+    return produce->count >= STELE_BATCH_HEADER_BYTES &&
+           stele_batch_header_read(produce->bytes, produce->count, &header) == STELE_OK &&
+           (header.attributes & attribute) != 0;
+}
+
+void stele_produce__internal(struct stele_partition *partition, struct stele_produce_op *produce)
 {
     produce->validated.bytes = produce->count;
+    if (produce->is_marker || has_attribute(produce, STELE_BATCH_CONTROL))
+        partition->txns.marker_end_offset = stele_log_end_offset(partition->log) + (produce->count > 0);
     if (produce->count > 0) {
         append(partition, produce);
         return;
@@ -171,6 +230,8 @@ static void produce_internal(struct stele_partition *partition, struct stele_pro
     produce->appended.last_offset = stele_log_end_offset(partition->log) - 1;
     produce->appended_us = stele_env_mono_us(partition->shard->env);
     wait_for_ack(partition, produce);
+    if (produce->is_marker) /* a full follower may have the log up to here now */
+        stele_replica_watchers_wake(partition);
     stele_replica__lead_advance(partition);
 }
 
@@ -178,16 +239,17 @@ static void produce_now(struct stele_op *op)
 {
     struct stele_produce_op *produce = produce_of(op);
     struct stele_partition *partition = op->partition;
-    enum stele_err err = admit(produce);
+    enum stele_err err = stele_produce__check(produce);
     if (err != STELE_OK) {
         stele_buf_unref(produce->validated.rebuilt);
         produce->validated.rebuilt = NULL;
         stele_op__finish(&produce->op, err);
         return;
     }
-    stele_op__begin(&produce->op);
+    if (!produce->is_admitted)
+        stele_op__begin(&produce->op);
     if (produce->is_internal) {
-        produce_internal(partition, produce);
+        stele_produce__internal(partition, produce);
         return;
     }
     if (!produce->is_validated) {
@@ -199,17 +261,18 @@ static void produce_now(struct stele_op *op)
                            stele_partition__clock(partition).timestamp_ms, &produce->validated, &produce->error);
     }
     if (produce->validate_err != STELE_OK) {
-        set_message(produce, produce->error.text);
-        stele_op__finish(&produce->op, produce->validate_err);
+        refuse(produce, produce->validate_err);
         return;
     }
+    if (stele_txns_join(partition, produce))
+        return;
     const int64_t producer_id = produce->validated.header.producer_id;
     produce->is_new_producer =
         producer_id != STELE_NO_PRODUCER_ID && !stele_producers_has(stele_log_producers(partition->log), producer_id);
-    if ((produce->validated.header.attributes & STELE_BATCH_TRANSACTIONAL) != 0)
-        refuse_transactional(produce);
-    else if (produce->is_new_producer && !stele_producer_budget_admits(partition, produce))
+    if (produce->is_new_producer && !stele_producer_budget_admits(partition, produce))
         refuse_producer(produce);
+    else if ((produce->validated.header.attributes & STELE_BATCH_TRANSACTIONAL) != 0)
+        append_transactional(partition, produce);
     else
         append(partition, produce);
 }
@@ -226,22 +289,31 @@ static void validate_done(struct stele_job *job)
     stele_partition__job_done(partition);
 }
 
+/* A marker releases readers and lets compaction go on, and no client can multiply it. */
+static bool needs_room(const struct stele_produce_op *produce)
+{
+    return !produce->is_internal || (produce->count > 0 && !has_attribute(produce, STELE_BATCH_CONTROL));
+}
+
 void stele_partition_produce(struct stele_op *op)
 {
     struct stele_produce_op *produce = produce_of(op);
     struct stele_partition *partition = op->partition;
     if (partition->is_internal && !produce->is_internal) {
-        set_message(produce,
-                    "the topic is internal and only the group coordinator writes to it: commit offsets instead");
+        set_message(
+            produce,
+            "the topic is internal and only its coordinator writes to it: commit offsets or transactions instead");
         stele_op__finish(op, STELE_INVALID_TOPIC_EXCEPTION);
         return;
     }
-    bool is_barrier = produce->is_internal && produce->count == 0;
-    if (!is_barrier && stele_log_dirs_is_full(partition->shard->node->log_dirs, partition->dir)) {
+    if (stele_log_dirs_is_full(partition->shard->node->log_dirs, partition->dir) && needs_room(produce)) {
         refuse_full(produce);
         return;
     }
-    enum stele_err err = admit(produce);
+    /* Kafka accepts acks=1 here, but a commit must not cover a batch that a failover can lose. */
+    if (produce->transactional_id != NULL && produce->acks == 1 && has_attribute(produce, STELE_BATCH_TRANSACTIONAL))
+        produce->acks = -1;
+    enum stele_err err = stele_produce__check(produce);
     if (err != STELE_OK) {
         stele_op__finish(op, err);
         return;

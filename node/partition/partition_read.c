@@ -1,5 +1,6 @@
 /* Reads and lookups by time: what is in the page cache is answered at once, the rest is loaded by a job first. */
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
 #include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
@@ -152,8 +153,11 @@ static bool is_elsewhere(struct stele_partition *partition, struct stele_read_op
  * would have from here anyway, committed or not. */
 static int64_t read_bound(const struct stele_partition *partition, const struct stele_read_op *read)
 {
+    int64_t first = 0, end = 0;
     if (read->isolation == STELE_READ_COMMITTED)
-        return read->last_stable_offset;
+        return stele_log_undecided(partition->log, read->offset, &first, &end)
+                   ? stele_min_i64(read->last_stable_offset, first)
+                   : read->last_stable_offset;
     if (!read->is_of_repair || read->op.leader_epoch < 0 || partition->replica.role != STELE_REPLICA_LEADER)
         return read->high_watermark;
     return stele_min_i64(stele_log_end_offset(partition->log), stele_partition__cut_offset(partition));
@@ -165,7 +169,17 @@ static struct stele_read log_read_of(const struct stele_partition *partition, co
         .offset = read->offset, .bound = read_bound(partition, read), .max_bytes = read->max_bytes, .min_one = true};
 }
 
-static enum stele_err read_log(struct stele_partition *partition, struct stele_read_op *read)
+/* Where a read that has met damage can go on; 0: not known. Records whose markers may be in it count as damaged too. */
+static int64_t damage_end(const struct stele_partition *partition, const struct stele_read_op *read)
+{
+    int64_t first = 0, end = 0;
+    const bool is_undecided = read->isolation == STELE_READ_COMMITTED &&
+                              stele_log_undecided(partition->log, read->offset, &first, &end) && first <= read->offset;
+    return is_undecided ? end : stele_log_damage_end(partition->log, read->offset);
+}
+
+/* Unless `*out_check_base` stays -1, the read must be repeated after a check of that segment's transaction index. */
+static enum stele_err read_log(struct stele_partition *partition, struct stele_read_op *read, int64_t *out_check_base)
 {
     struct stele_log *log = partition->log;
     note_log(partition, read);
@@ -180,8 +194,16 @@ static enum stele_err read_log(struct stele_partition *partition, struct stele_r
     if (err == STELE_OK && read->slice.file != NULL &&
         !stele_cached_file_may_hold(read->slice.file, STELE_HOLD_CONSUMER))
         return STELE_NO_MEMORY;
-    if (err == STELE_OK && read->isolation == STELE_READ_COMMITTED && read->slice.bytes > 0)
-        err = stele_log_aborted(log, read->offset, &read->slice, &read->aborted, &read->aborted_count);
+    if (err == STELE_OK && read->isolation == STELE_READ_COMMITTED) {
+        struct stele_aborted_list list = {.check_base = -1};
+        if (read->slice.bytes > 0)
+            err = stele_log_list_aborted(log, read->offset, &read->slice, &list);
+        else if (damage_end(partition, read) > 0)
+            err = STELE_DAMAGED_RANGE;
+        read->aborted = list.txns;
+        read->aborted_count = list.count;
+        *out_check_base = list.check_base;
+    }
     if (err == STELE_OK && read->slice.file != NULL)
         read->file = stele_cached_file_send(read->slice.file)->file; /* pinned: open until released */
     return err;
@@ -201,12 +223,23 @@ static void finish_read(struct stele_partition *partition, struct stele_read_op 
 
 static void start_pruning(struct stele_partition *partition, struct stele_read_op *read);
 
+static void read_again(struct stele_op *op);
+
 static void read_hot(struct stele_partition *partition, struct stele_read_op *read)
 {
     struct lookups before = lookups_now(partition);
-    enum stele_err err = read_log(partition, read);
+    int64_t check_base = -1;
+    enum stele_err err = read_log(partition, read, &check_base);
     add_lookups(&read->op, &before);
     stele_partition__check_log(partition); /* also a read that succeeds may have met damage */
+    if (check_base >= 0) {
+        stele_slice_release(&read->slice);
+        read->slice = (struct stele_slice){.base_offset = read->offset};
+        read->file = NULL;
+        read->is_empty_tail = false;
+        stele_partition__await_txn_check(partition, read, check_base, read_again);
+        return;
+    }
     if (err == STELE_OK && read->is_of_consumer && !read->is_empty_tail) {
         const struct stele_read in = log_read_of(partition, read);
         err = stele_log_prune_begin(partition->log, &in, &read->slice, &read->prune);
@@ -218,8 +251,17 @@ static void read_hot(struct stele_partition *partition, struct stele_read_op *re
     if (err != STELE_OK)
         stele_slice_release(&read->slice);
     if (err == STELE_DAMAGED_RANGE)
-        read->damaged_end_offset = stele_log_damage_end(partition->log, read->offset);
+        read->damaged_end_offset = damage_end(partition, read);
     finish_read(partition, read, err);
+}
+
+static void read_again(struct stele_op *op)
+{
+    const enum stele_err err = stele_op__check(op);
+    if (err == STELE_OK)
+        read_hot(op->partition, read_of(op));
+    else
+        stele_op__finish(op, err);
 }
 
 static void load_work(struct stele_job *job)
@@ -449,6 +491,10 @@ static void list_step(struct stele_partition *partition, struct stele_list_op *l
         list->found.offset = bound;
     else if (err == STELE_OK && list->timestamp != STELE_TIME_EARLIEST && list->found.offset >= bound)
         list->found = (struct stele_time_offset){.offset = -1, .timestamp = -1, .leader_epoch = -1};
+    /* The previous leader may have shown the record that was found, or the marker that releases it. */
+    if (err == STELE_OK && list->found.offset < list->query.found.offset && list->timestamp != STELE_TIME_LATEST &&
+        STELE_GUARD(256))
+        err = stele_leader_latest_offset(&partition->replica.leader, &bound);
     stele_partition__check_log(partition);
     stele_op__finish(&list->op, err);
 }

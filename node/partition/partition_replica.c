@@ -51,13 +51,17 @@ void stele_replica__take_state(struct stele_partition *partition)
     replica->leader_epoch = state->leader_epoch;
     replica->partition_epoch = state->partition_epoch;
     replica->replica_count = state->replicas.count;
+    stele_log_set_following(partition->log, state->leader_id != partition->shard->node->node_id);
     if (state->leader_id != partition->shard->node->node_id) {
         if (replica->role == STELE_REPLICA_LEADER)
             stele_replica__resign(partition);
         replica->role = STELE_REPLICA_FOLLOWER;
+        stele_txns_follow(partition);
         stele_replica__follow(partition, state);
     } else {
         stele_replica__unfollow(partition);
+        if (replica->role != STELE_REPLICA_LEADER)
+            partition->txns.lead_ms = stele_env_mono_ms(partition->shard->env);
         stele_replica__lead(partition, state);
         stele_refetch_look(partition);
     }

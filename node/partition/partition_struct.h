@@ -15,6 +15,8 @@
 #include "node/partition/partition_owner.h"
 #include "node/partition/partition_replica.h"
 #include "node/partition/partition_retention.h"
+#include "node/partition/partition_txn.h"
+#include "node/partition/partition_txn_check.h"
 #include "node/partition/partition_waiters.h"
 #include "node/partition/producer_budget.h"
 #include "node/partition/quarantine.h"
@@ -42,6 +44,7 @@ struct stele_partition {
     struct stele_points points;
     struct stele_waiters waiters;
     struct stele_replica replica;
+    struct stele_txns txns;
     struct stele_flush flush;
     struct stele_names names;
     struct stele_truncation truncation;
@@ -50,6 +53,7 @@ struct stele_partition {
     struct stele_mover *mover; /* NULL: it is not being moved */
     struct stele_scrub_part scrub;
     struct stele_doubt doubt;
+    struct stele_txn_checking txn_checking;
     struct stele_quarantine quarantine;
     struct stele_refetch refetch;
     struct stele_refused_batch refused_batches[STELE_REFUSED_BATCHES];

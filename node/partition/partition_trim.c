@@ -54,6 +54,7 @@ static void trim_now(struct stele_op *op)
     stele_replica__lead_look(partition); /* the machine learns of the new start */
     stele_replica_watchers_wake(partition);
     stele_partition__look_at_trims(partition);
+    stele_partition__wake_reads(partition); /* the last stable offset may have moved with the start */
     if (shard->is_stopping)
         stele_partition__hurry_acks(partition);
 }

@@ -10,12 +10,16 @@ struct stele_log_view stele_replica__view(const struct stele_partition *partitio
     const int64_t start_offset = stele_log_start_offset(log);
     /* Storage syncs the base of the first segment before it deletes one. */
     const int64_t synced_start = stele_max_i64(partition->replica.start_sync.synced_offset, stele_log_first_base(log));
+    struct stele_producer_entry oldest;
+    int64_t timestamp_ms = -1;
+    const bool has_open = stele_producers_oldest_open(stele_log_producers(log), &oldest, &timestamp_ms);
     return (struct stele_log_view){
         .start_offset = start_offset,
         .end_offset = stele_log_end_offset(log),
         /* Bytes under a name that is not synced are as good as not synced. */
         .synced_offset = partition->names.are_synced ? stele_log_recovery_point(log) : start_offset,
         .high_watermark = stele_log_high_watermark(log),
+        .open_count = has_open ? stele_log_end_offset(log) - oldest.txn_first_offset : 0,
         .unsynced_deletions = stele_max_i64(start_offset - synced_start, 0),
         .last_epoch = stele_epoch_cache_latest(stele_log_epochs(log)),
         .marks = {.gaps_below = compaction->gaps_below, .tombstone_horizon = compaction->tombstone_horizon},

@@ -1,5 +1,6 @@
 #include "node/partition/partition_waiters.h"
 
+#include "base/guard.h"
 #include "node/partition/partition_struct.h"
 
 static void op_home(struct stele_task *task)
@@ -177,6 +178,23 @@ static void wake_read(struct stele_read_op *read)
     stele_op__post(&read->op);
 }
 
+static bool has_bound_moved(const struct stele_partition *partition, const struct stele_read_op *read)
+{
+    const int64_t cut = stele_partition__cut_offset(partition);
+    if (read->isolation == STELE_READ_COMMITTED)
+        return stele_min_i64(stele_log_last_stable_offset(partition->log), cut) > read->last_stable_offset;
+    return stele_min_i64(stele_log_high_watermark(partition->log), cut) > read->high_watermark;
+}
+
+/* Bytes are counted at the high watermark. So a marker can release any amount to a reader that was held back. */
+static bool has_enough(const struct stele_partition *partition, const struct stele_read_op *read)
+{
+    const bool has_bytes = partition->waiters.visible_bytes >= read->wake_at_bytes;
+    if (read->isolation != STELE_READ_COMMITTED || !STELE_GUARD(255))
+        return has_bytes;
+    return (has_bytes || read->last_stable_offset < read->high_watermark) && has_bound_moved(partition, read);
+}
+
 /* A follower does not count what becomes visible: whoever waits looks again whenever there is something. */
 static bool is_to_wake(const struct stele_partition *partition, const struct stele_read_op *read)
 {
@@ -185,10 +203,9 @@ static bool is_to_wake(const struct stele_partition *partition, const struct ste
     if (partition->state != STELE_PARTITION_OPEN || partition->replica.role != role)
         return true;
     if (role == STELE_REPLICA_LEADER)
-        return partition->waiters.visible_bytes >= read->wake_at_bytes;
+        return has_enough(partition, read);
     bool is_fenced = read->op.leader_epoch >= 0 && read->op.leader_epoch != partition->replica.leader_epoch;
-    int64_t cut = stele_partition__cut_offset(partition);
-    return is_fenced || stele_min_i64(stele_log_high_watermark(partition->log), cut) > read->high_watermark;
+    return is_fenced || has_bound_moved(partition, read);
 }
 
 void stele_partition__wake_reads(struct stele_partition *partition)

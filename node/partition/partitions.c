@@ -268,6 +268,7 @@ void stele_partitions_visit(const struct stele_shard *shard,
             status.is_clean_queued = stele_clean_queue_holds(partition);
             status.is_uncleanable = partition->cleaning.failures > 0 || stele_partition__has_hole(partition);
         }
+        status.is_blocked = stele_txns_blocker(partition, &status.blocker, &status.blocked_ms);
         visit(arg, &status);
     }
 }

@@ -3,6 +3,7 @@
 #define STELE_NODE_PARTITION_PARTITIONS_H
 
 #include "node/partition/partition.h"
+#include "proto/api.h"
 #include "storage/cleaner/cleaner.h"
 #include "storage/dirs/log_dirs.h"
 
@@ -51,7 +52,11 @@ struct stele_partition_status {
     int64_t copy_bytes, copy_end_offset;
     const struct stele_clean_choice *cleaning; /* as of the cleaner's last check; NULL: not open, or not compacted */
     bool is_cleaning, is_clean_queued, is_uncleanable;
+    bool is_blocked;                     /* it leads and has an open transaction */
+    struct stele_producer_entry blocker; /* the oldest one's producer */
+    int64_t blocked_ms;                  /* and its age */
 };
+struct stele_active_producer stele_active_producer_of(const struct stele_producer_entry *entry);
 void stele_partitions_visit(const struct stele_shard *shard,
                             void (*visit)(void *arg, const struct stele_partition_status *status), void *arg);
 

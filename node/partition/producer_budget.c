@@ -129,18 +129,30 @@ static struct stele_refused_batch *refusal_of(struct stele_partition *partition,
     return oldest;
 }
 
-bool stele_producer_budget_admits(struct stele_partition *partition, const struct stele_produce_op *produce)
+void stele_producer_note_refusal(struct stele_partition *partition, const struct stele_produce_op *produce,
+                                 bool is_over_budget)
 {
     enum { REFUSAL_MS = 30000 };
     const struct stele_batch_header *header = &produce->validated.header;
-    const int64_t now_ms = stele_env_mono_ms(partition->shard->env);
-    struct stele_refused_batch *refusal = refusal_of(partition, produce->op.origin);
+    *refusal_of(partition, produce->op.origin) =
+        (struct stele_refused_batch){.origin = produce->op.origin,
+                                     .producer_id = header->producer_id,
+                                     .until_ms = stele_env_mono_ms(partition->shard->env) + REFUSAL_MS,
+                                     .sequence = header->base_sequence,
+                                     .is_over_budget = is_over_budget};
+}
+
+bool stele_producer_budget_admits(struct stele_partition *partition, struct stele_produce_op *produce)
+{
+    const struct stele_batch_header *header = &produce->validated.header;
+    const struct stele_refused_batch *refusal = refusal_of(partition, produce->op.origin);
     if (refusal->origin == produce->op.origin && refusal->producer_id == header->producer_id &&
-        header->base_sequence > refusal->sequence && now_ms < refusal->until_ms)
+        header->base_sequence > refusal->sequence && stele_env_mono_ms(partition->shard->env) < refusal->until_ms) {
+        produce->is_over_budget = refusal->is_over_budget;
         return false;
-    if (has_room(partition))
-        return true;
-    *refusal = (struct stele_refused_batch){produce->op.origin, header->producer_id, now_ms + REFUSAL_MS,
-                                            header->base_sequence};
-    return false;
+    }
+    produce->is_over_budget = !has_room(partition);
+    if (produce->is_over_budget)
+        stele_producer_note_refusal(partition, produce, true);
+    return !produce->is_over_budget;
 }

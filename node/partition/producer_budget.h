@@ -2,7 +2,8 @@
  *
  * Each shard orders its own producers (storage/log/producer_pool.h) and publishes the rank of the next one to evict.
  * The shard with the lowest rank evicts, and hands over to another when that one's rank is lower. Producers with
- * uncommitted batches are not evicted, and get half of the budget; beyond that a leader refuses new producers. */
+ * uncommitted batches or open transactions are not evicted, and get half of the budget; beyond that a leader refuses
+ * new producers. */
 #ifndef STELE_NODE_PARTITION_PRODUCER_BUDGET_H
 #define STELE_NODE_PARTITION_PRODUCER_BUDGET_H
 
@@ -15,6 +16,7 @@ struct stele_refused_batch {
     const void *origin;
     int64_t producer_id, until_ms;
     int32_t sequence;
+    bool is_over_budget;
 };
 enum { STELE_REFUSED_BATCHES = 8 };
 
@@ -24,7 +26,11 @@ void stele_producer_budget_enforce(struct stele_shard *shard, const char *cause)
 /** The same after an open partition has learned producers from its files or from its leader. */
 void stele_producer_budget_replayed(struct stele_partition *partition);
 /** Whether a leader may accept a batch of a producer that it does not know. Such a producer may begin at any
- * sequence, so after a refusal the batches that it has sent behind that one are refused too. */
-bool stele_producer_budget_admits(struct stele_partition *partition, const struct stele_produce_op *produce);
+ * sequence, so after a refusal the batches that it has sent behind that one are refused too. Sets
+ * `produce->is_over_budget`. */
+bool stele_producer_budget_admits(struct stele_partition *partition, struct stele_produce_op *produce);
+/** Remembers a refused batch for that. */
+void stele_producer_note_refusal(struct stele_partition *partition, const struct stele_produce_op *produce,
+                                 bool is_over_budget);
 
 #endif

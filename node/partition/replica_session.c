@@ -1,6 +1,7 @@
 #include "node/partition/replica_session.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 #include "node/core/context.h"
 #include "node/partition/partition_struct.h"
 #include "storage/log/log_compaction.h"
@@ -234,17 +235,27 @@ static void offer_gap(struct look *look)
         look->answer.gap_end_offset = gap_end;
 }
 
+/* A full follower that the high watermark waits for gets the log up to its last transaction marker. */
+static int64_t read_end_of(const struct stele_replica_part *part, const struct look *look)
+{
+    const struct stele_partition *partition = look->entry->partition;
+    if (!look->entry->entry.line.is_disk_full)
+        return look->answer.read_end_offset;
+    if (!STELE_GUARD(257) || !stele_node_set_has(&partition->replica.leader.isr, part->question.node_id))
+        return 0;
+    return stele_min_i64(look->answer.read_end_offset, partition->txns.marker_end_offset);
+}
+
 static void read(struct stele_replica_part *part, struct look *look, int64_t bytes_left, bool is_first)
 {
     struct stele_replica_entry *entry = look->entry;
     struct stele_partition *partition = entry->partition;
     const struct stele_fetch_line *line = &entry->entry.line;
     struct stele_read in = {.offset = read_offset(entry),
-                            .bound = look->answer.read_end_offset,
+                            .bound = read_end_of(part, look),
                             .max_bytes = (size_t)stele_max_i64(stele_min_i64(entry->entry.max_bytes, bytes_left), 0),
                             .min_one = is_first};
-    if (line->fetch_offset >= look->answer.read_end_offset || line->is_disk_full || entry->awaits_line ||
-        entry->is_loading)
+    if (line->fetch_offset >= in.bound || entry->awaits_line || entry->is_loading)
         return;
     look->is_put_off = (in.max_bytes == 0 && !is_first) || is_held_back(part, partition);
     if (look->is_put_off || is_cold(entry, in.max_bytes))

@@ -24,6 +24,7 @@ struct stele_scrubber {
     struct stele_job job;
     struct stele_log_scrub step;
     int64_t step_began_us;
+    struct stele_txn_check *check; /* ends the step that finishes a segment with transactions; NULL: none runs */
 };
 
 static struct stele_partition *partition_at(struct stele_list *link)
@@ -140,18 +141,46 @@ static bool is_ready(const struct stele_partition *partition)
            partition->truncation.op == NULL;
 }
 
+static void check_work(struct stele_job *job)
+{
+    struct stele_scrubber *scrubber = STELE_CONTAINER_OF(job, struct stele_scrubber, job);
+    scrubber->step.bytes += stele_txn_check_work(scrubber->check);
+}
+
+/* Runs what is left of the check of a transaction index, if there is one, and ends the step. */
+static void end_step(struct stele_job *job)
+{
+    struct stele_scrubber *scrubber = STELE_CONTAINER_OF(job, struct stele_scrubber, job);
+    struct stele_partition *partition = scrubber->partition;
+    if (scrubber->check != NULL) {
+        if (is_ready(partition) && !scrubber->shard->is_stopping &&
+            stele_txn_check_step(partition->log, scrubber->check)) {
+            scrubber->job = (struct stele_job){.work = check_work, .done = end_step};
+            scrubber->shard->env->ops->job(scrubber->shard->env, &scrubber->job);
+            stele_partition__check_log(partition); /* the step may have met damage */
+            return;
+        }
+        STELE_METRIC_ADD(scrubber->shard->env->metrics, scrub_errors, stele_txn_check_has_rebuilt(scrubber->check));
+        take_result(scrubber, partition, stele_txn_check_end(scrubber->check));
+        scrubber->check = NULL;
+    }
+    scrubber->partition = NULL;
+    wait_for_rate(scrubber);
+    stele_partition__job_done(partition);
+}
+
 static void step_done(struct stele_job *job)
 {
     struct stele_scrubber *scrubber = STELE_CONTAINER_OF(job, struct stele_scrubber, job);
     struct stele_partition *partition = scrubber->partition;
-    scrubber->partition = NULL;
     STELE_METRIC_ADD(scrubber->shard->env->metrics, scrub_bytes, scrubber->step.bytes);
     if (is_ready(partition))
         take_result(scrubber, partition, stele_log_scrub_end(partition->log, &scrubber->step));
     else
         stele_slice_release(&scrubber->step.doubt.slice);
-    wait_for_rate(scrubber);
-    stele_partition__job_done(partition);
+    if (scrubber->step.check_base >= 0 && is_ready(partition))
+        scrubber->check = stele_txn_check_new(partition->log, scrubber->step.check_base, STEP_BYTES_MAX);
+    end_step(job);
 }
 
 static void begin_step(struct stele_scrubber *scrubber, struct stele_partition *partition)
@@ -267,6 +296,7 @@ void stele_scrubber_free(struct stele_shard *shard)
         return;
     stele_scrubber_stop(shard);
     stele_slice_release(&shard->scrubber->step.doubt.slice);
+    (void)stele_txn_check_end(shard->scrubber->check);
     stele_mem_free(shard->env->mem, shard->scrubber);
     shard->scrubber = NULL;
 }

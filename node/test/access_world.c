@@ -55,8 +55,8 @@ struct access_world access_world_new(int shards, const char *setting, const char
     access.admin = access_greet(&access, "admin");
     assert_ok(node_conn_create_topic(access.admin, "t", 1, &access.topic_id));
     assert_ok(node_conn_produce(access.admin, &access.topic_id, 0)->err);
-    (void)access_ask(access.admin,
-                     (struct stele_request){.header.api = STELE_API_FIND_COORDINATOR, .body.find_coordinator = {"g"}});
+    (void)access_ask(access.admin, (struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                                          .body.find_coordinator.group_id = "g"});
     node_world_pass(access.world, 100);
     struct stele_response response = access_ask(
         access.admin, (struct stele_request){.header.api = STELE_API_OFFSET_COMMIT,

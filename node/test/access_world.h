@@ -9,6 +9,7 @@
 struct access_world {
     struct node_world *world;
     struct node_conn *admin;
+    int64_t producer_id; /* set by a test that begins a transaction */
     struct stele_uuid topic_id;
 };
 

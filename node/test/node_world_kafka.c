@@ -1,5 +1,7 @@
 #include "node/test/node_world_kafka.h"
 
+#include "proto/record_batch.h"
+
 #include "base/cursor.h"
 
 #include <string.h>
@@ -38,4 +40,16 @@ union kafka_response node_kafka_call(struct node_conn *conn, enum kafka_api_key 
     node_kafka_send(conn, key, version, request);
     assert_true(node_kafka_poll(conn, key, version, &response));
     return response;
+}
+
+void node_batch_join_transaction(struct stele_buf *batch, int64_t producer_id, int16_t epoch, int32_t sequence)
+{
+    struct stele_batch_header header;
+    assert_ok(stele_batch_header_read(batch->bytes, batch->count, &header));
+    header.attributes |= STELE_BATCH_TRANSACTIONAL;
+    header.producer_id = producer_id;
+    header.producer_epoch = epoch;
+    header.base_sequence = sequence;
+    stele_batch_header_write(&header, batch->bytes);
+    stele_batch_restamp_time(batch->bytes, batch->count, header.attributes, header.max_timestamp);
 }

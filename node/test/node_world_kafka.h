@@ -12,4 +12,7 @@ bool node_kafka_poll(struct node_conn *conn, enum kafka_api_key key, int version
 union kafka_response node_kafka_call(struct node_conn *conn, enum kafka_api_key key, int version,
                                      const union kafka_request *request);
 
+/** Makes a batch of node_world_batch one of a transaction. */
+void node_batch_join_transaction(struct stele_buf *batch, int64_t producer_id, int16_t epoch, int32_t sequence);
+
 #endif

@@ -20,7 +20,7 @@ struct access_case {
     const char *label;
     bool is_kafka;
     int api;
-    struct right rights[3];
+    struct right rights[4];
     struct outcome (*send)(const struct access_world *access, const char *user, const struct stele_buf *batch);
 };
 
@@ -84,6 +84,10 @@ static struct stele_buf *encode_kafka(struct node_world *world, int api, int ver
     {                                                                                                                  \
         STELE_OPERATION_##operation, STELE_RESOURCE_GROUP, "g"                                                         \
     }
+#define TXN(operation)                                                                                                 \
+    {                                                                                                                  \
+        STELE_OPERATION_##operation, STELE_RESOURCE_TRANSACTIONAL_ID, "x"                                              \
+    }
 #define CLUSTER(operation)                                                                                             \
     {                                                                                                                  \
         STELE_OPERATION_##operation, STELE_RESOURCE_CLUSTER, STELE_CLUSTER_RESOURCE                                    \
@@ -122,9 +126,36 @@ static void test_every_api_has_a_case(void **state)
 #include "node/kafka/kafka_handlers.def"
 }
 
+static bool is_transactional(const struct access_case *of)
+{
+    return of->rights->type == STELE_RESOURCE_TRANSACTIONAL_ID;
+}
+
+static struct access_world world_for(const struct access_case *of)
+{
+    struct access_world access = access_world_new(1, "transaction.state.log.num.partitions", "1");
+    if (!is_transactional(of))
+        return access;
+    struct stele_request request = {.header.api = STELE_API_FIND_COORDINATOR,
+                                    .body.find_coordinator.transactional_id = "x"};
+    assert_ok(access_ask(access.admin, request).body.find_coordinator.err);
+    node_world_pass(access.world, 100);
+    request = (struct stele_request){.header.api = STELE_API_INIT_TRANSACTIONS,
+                                     .body.init_transactions = {"x", 60000, -1, -1}};
+    access.producer_id = access_ask(access.admin, request).body.init_transactions.producer_id;
+    request = (struct stele_request){
+        .header.api = STELE_API_ADD_PARTITIONS_TO_TXN,
+        .body.add_partitions_to_txn = {"x", access.producer_id, 0,
+                                       ONE(partitions, partition_count, group_partition, "t", 0)}};
+    assert_ok(access_ask(access.admin, request).body.add_partitions_to_txn.err);
+    return access;
+}
+
 static struct outcome try_as(const struct access_world *access, const struct access_case *of, const char *user)
 {
     struct stele_buf *batch = node_world_batch(access->world, &(struct node_shape){.count = 1, .value_bytes = 16}, 7);
+    if (is_transactional(of))
+        node_batch_join_transaction(batch, access->producer_id, 0, 0);
     struct outcome outcome = of->send(access, user, batch);
     stele_buf_unref(batch);
     node_world_run(access->world);
@@ -196,6 +227,8 @@ static void grant_all_but(const struct access_world *access, const char *princip
             missing->operation == STELE_OPERATION_DESCRIBE
                 ? operation <= STELE_OPERATION_ALTER && operation != STELE_OPERATION_CREATE
                 : missing->operation == STELE_OPERATION_DESCRIBE_CONFIGS && operation == STELE_OPERATION_ALTER_CONFIGS;
+        if (missing->operation == STELE_OPERATION_ALTER && operation == STELE_OPERATION_CLUSTER_ACTION)
+            implies = of->api == (of->is_kafka ? KAFKA_WRITE_TXN_MARKERS : (int)STELE_API_ABORT_HANGING_TXN);
         if (operation != (int)missing->operation && !implies)
             grant(access, principal, &(struct right){(enum stele_operation)operation, missing->type, missing->name});
     }
@@ -203,15 +236,15 @@ static void grant_all_but(const struct access_world *access, const char *princip
 
 static void check_case(const struct access_case *of)
 {
-    struct access_world access = access_world_new(1, NULL, NULL);
+    struct access_world access = world_for(of);
     const int allowed = error_as(&access, of, "admin");
     if (stele_is_denial((enum stele_err)allowed))
         fail_msg("%s: a super user got error %d", of->label, allowed);
     node_world_free(access.world);
 
-    access = access_world_new(1, NULL, NULL);
+    access = world_for(of);
     for (const struct right *right = of->rights; right->operation != STELE_OPERATION_UNKNOWN; right++) {
-        const char *principal = right == of->rights ? "User:first" : "User:second";
+        const char *principal = (const char *[]){"User:first", "User:second", "User:third"}[right - of->rights];
         grant(&access, "User:exact", right);
         grant_all_but(&access, principal, of, right);
         expect_denial(&access, of, principal + strlen("User:"), right);
@@ -238,16 +271,21 @@ static void test_every_case_needs_exactly_its_rights(void **state)
         check_case(&cases[i]);
 }
 
-/* The user has the case's rights on groups and the cluster, but none on the topic. A topic id is not a secret. */
+/* The user has the case's rights on groups, transactional ids and the cluster, but none on the topic. A topic id is not
+ * a secret. */
 static void test_a_response_does_not_tell_whether_a_topic_exists(void **state)
 {
     int compared = 0;
     (void)state;
     for (const struct access_case *of = cases; of < cases + STELE_ARRAY_LEN(cases); of++) {
-        const struct right *last = &of->rights[of->rights[1].operation != STELE_OPERATION_UNKNOWN];
+        const struct right *last = of->rights;
+        while (last[1].operation != STELE_OPERATION_UNKNOWN)
+            last++;
         if (last->type != STELE_RESOURCE_TOPIC || of->rights->type == STELE_RESOURCE_CLUSTER)
             continue;
-        struct access_world access = access_world_new(1, NULL, NULL);
+        struct access_world access = world_for(of);
+        for (const struct right *right = of->rights; is_transactional(of) && right < last; right++)
+            grant(&access, "User:u", right);
         if (of->rights->type == STELE_RESOURCE_GROUP) {
             struct stele_uuid other; /* keeps the group alive */
             grant(&access, "User:u", of->rights);

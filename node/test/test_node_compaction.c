@@ -294,8 +294,10 @@ static void test_full_disk_is_freed(void **unused)
     }
 }
 
-static enum stele_err count_record(void *count, const struct stele_record *record)
+static enum stele_err count_record(void *count, const struct stele_batch_header *header,
+                                   const struct stele_record *record)
 {
+    (void)header;
     (void)record;
     ++*(int *)count;
     return STELE_OK;

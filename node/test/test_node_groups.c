@@ -1,12 +1,16 @@
 /* The coordinator runtime and the group handlers on one node with two data shards. */
 #include "coordinator/groups.h"
+#include "node/coordinator/group_markers.h"
+#include "node/core/txn_admission.h"
 #include "node/node_struct.h"
+#include "node/partition/internal_log.h"
 #include "node/test/node_world.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #define OFFSETS STELE_OFFSETS_TOPIC_NAME
+#define TXN_STATE STELE_TXN_TOPIC_NAME
 
 static struct node_world *world;
 static struct node_conn *conn;
@@ -223,6 +227,87 @@ static void test_old_level_and_a_users_topic_of_the_name(void **state)
     assert_int_equal(node_world_check_partition(conn, &id, 0, false), 1);
     assert_ok(delete_offsets_topic());
     assert_ok(find("g").err);
+    end();
+}
+
+static struct stele_request find_txn_request(const char *id)
+{
+    return (struct stele_request){.header.api = STELE_API_FIND_COORDINATOR,
+                                  .body.find_coordinator.transactional_id = id};
+}
+
+static struct stele_find_coordinator_response find_txn(const char *id)
+{
+    return call(find_txn_request(id)).body.find_coordinator;
+}
+
+static enum stele_err delete_txn_topic(void)
+{
+    return call((struct stele_request){.header.api = STELE_API_DELETE_TOPIC, .body.delete_topic.name = TXN_STATE})
+        .body.delete_topic.err;
+}
+
+static const char *txn_topic_setting(const char *name)
+{
+    const struct stele_describe_settings_response response =
+        call((struct stele_request){.header.api = STELE_API_DESCRIBE_SETTINGS,
+                                    .body.describe_settings = {.kind = STELE_SUBJECT_TOPIC, .subject = TXN_STATE}})
+            .body.describe_settings;
+    for (size_t i = 0; i < response.setting_count; i++)
+        if (strcmp(response.settings[i].name, name) == 0)
+            return response.settings[i].value;
+    return "";
+}
+
+static void test_the_first_producers_create_a_protected_transaction_topic(void **state)
+{
+    (void)state;
+    struct stele_uuid id;
+    static char long_id[INT16_MAX + 2];
+    begin_without_groups(1);
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.num.partitions", "4"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.segment.bytes", "2048"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.replication.factor", "3"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "unclean.leader.election.enable", "true"));
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "offsets.topic.delete.enable", "true"));
+    assert_int_equal(node_conn_create_topic(conn, TXN_STATE, 1, &id), STELE_INVALID_TOPIC_EXCEPTION);
+    assert_int_equal(find_txn("").err, STELE_INVALID_REQUEST);
+    assert_int_equal(find_txn("\xff").err, STELE_INVALID_REQUEST);
+    assert_int_equal(find_txn(memset(long_id, 'x', sizeof(long_id) - 1)).err, STELE_INVALID_REQUEST);
+    assert_non_null(strstr(find_txn("a").message, "transaction.state.log.replication.factor"));
+
+    assert_ok(alter(STELE_SUBJECT_CLUSTER, "", "transaction.state.log.replication.factor", NULL));
+    struct node_conn *other = node_world_greet(world, STELE_SHARD_DATA);
+    struct stele_request request = find_txn_request("b");
+    (void)node_conn_send(other, &request, NULL, 0);
+    assert_int_equal(find_txn("c").partition, 'c' % 4);
+    assert_int_equal(take(other).body.find_coordinator.partition, 'b' % 4);
+    assert_int_equal(offsets_topic().err, STELE_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_string_equal(txn_topic_setting("cleanup.policy"), "compact");
+    assert_string_equal(txn_topic_setting("segment.bytes"), "2048");
+    assert_string_equal(txn_topic_setting("unclean.leader.election.enable"), "false");
+    assert_int_equal(alter(STELE_SUBJECT_TOPIC, TXN_STATE, "cleanup.policy", "delete"), STELE_INVALID_CONFIG);
+    assert_int_equal(delete_txn_topic(), STELE_INVALID_TOPIC_EXCEPTION);
+    end();
+}
+
+static void test_transactions_need_level_6_and_spare_a_users_topic(void **state)
+{
+    (void)state;
+    struct stele_uuid id;
+    begin_without_groups(2);
+    world->node->control.mlog.image.level = 5;
+    assert_ok(node_conn_create_topic(conn, TXN_STATE, 1, &id));
+    assert_int_equal(find_txn("a").err, STELE_UNSUPPORTED_VERSION);
+    assert_non_null(strstr(find_txn("a").message, "stele cluster level 6"));
+
+    assert_ok(call((struct stele_request){.header.api = STELE_API_UPDATE_LEVEL, .body.update_level.level = 6})
+                  .body.update_level.err);
+    assert_non_null(strstr(find_txn("a").message, "stele topic delete " TXN_STATE));
+    assert_ok(node_conn_produce(conn, &id, 0)->err);
+    assert_int_equal(node_world_check_partition(conn, &id, 0, false), 1);
+    assert_ok(delete_txn_topic());
+    assert_ok(find_txn("a").err);
     end();
 }
 
@@ -580,16 +665,269 @@ static void test_lag_is_described_and_exported(void **state)
     end();
 }
 
+/* Offsets in a transaction, with a transaction coordinator that admits whatever the test says. */
+
+static struct {
+    struct stele_task task;
+    struct stele_txn_admission *admission;
+    enum stele_err err;
+    int64_t ticket_offset;
+    int count;
+    bool is_v1; /* of the next request only */
+    bool is_held;
+} admitter;
+
+static struct stele_group_marker marker;
+
+static void admission_done(struct stele_task *task)
+{
+    (void)task;
+    admitter.admission->done(admitter.admission);
+}
+
+/* Each ticket is one higher than the last. */
+static void admit(struct stele_txn_admission *admission)
+{
+    admission->error.err = admitter.err;
+    admission->ticket = (struct stele_txn_ticket){1, admitter.ticket_offset++};
+    admitter.admission = admission;
+    admitter.count++;
+    admitter.task.run = admission_done;
+    if (!admitter.is_held)
+        admission->shard->env->ops->post(admission->shard->env, &admitter.task);
+}
+
+static void send_pending(int16_t epoch, int64_t ticket_offset, int64_t offset)
+{
+    const struct stele_commit_partition partition = {.topic = "t", .offset = offset, .leader_epoch = -1};
+    struct stele_request request = {.header.api = STELE_API_TXN_OFFSET_COMMIT,
+                                    .body.txn_offset_commit = {.transactional_id = "x",
+                                                               .producer_id = 7,
+                                                               .producer_epoch = epoch,
+                                                               .is_txn_v1 = admitter.is_v1,
+                                                               .group_id = "g",
+                                                               .member_epoch = -1,
+                                                               .partitions = &partition,
+                                                               .partition_count = 1}};
+    world->node->context.shards[conn->shard].admit_transaction = admit;
+    admitter.ticket_offset = ticket_offset;
+    admitter.count = 0;
+    admitter.is_v1 = false;
+    (void)node_conn_send(conn, &request, NULL, 0);
+}
+
+static enum stele_err pend(int16_t epoch, int64_t ticket_offset, int64_t offset)
+{
+    send_pending(epoch, ticket_offset, offset);
+    struct stele_txn_offset_commit_response response = take(conn).body.txn_offset_commit;
+    return response.err != STELE_OK ? response.err : response.results[0].err;
+}
+
+static void marked(struct stele_group_marker *done)
+{
+    done->done = NULL;
+}
+
+static void prepare_marker(int16_t epoch, int64_t ticket_offset, bool is_commit)
+{
+    marker = (struct stele_group_marker){.home = &world->node->context.shards[STELE_SHARD_DATA],
+                                         .key = {offsets_topic().topic_id, stele_group_partition("g", 3)},
+                                         .leader_epoch = -1,
+                                         .marker = {7, epoch, is_commit, .ticket = {1, ticket_offset}},
+                                         .done = marked};
+}
+
+static void submit_marker(void)
+{
+    world->poster = STELE_SHARD_DATA;
+    stele_group_marker_submit(&marker);
+}
+
+static enum stele_err mark(int16_t epoch, int64_t ticket_offset, bool is_commit)
+{
+    prepare_marker(epoch, ticket_offset, is_commit);
+    submit_marker();
+    node_world_run(world);
+    assert_true(marker.done == NULL);
+    return marker.err;
+}
+
+/* The admission has a ticket of the next transaction, which has the same epoch. */
+static void test_offsets_of_an_aborted_transaction_do_not_join_the_next(void **state)
+{
+    (void)state;
+    begin(24);
+    assert_ok(commit("g", 1));
+    admitter.is_v1 = admitter.is_held = true;
+    prepare_marker(0, 2, false);
+    send_pending(0, 3, 5);
+    node_world_run(world);
+    submit_marker();
+    node_world_run(world);
+    assert_true(marker.done == NULL && marker.err == STELE_OK);
+    admitter.is_held = false;
+    admitter.admission->shard->env->ops->post(admitter.admission->shard->env, &admitter.task);
+    assert_int_equal(take(conn).body.txn_offset_commit.err, STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_ok(mark(0, 4, true));
+    assert_int_equal(committed("g"), 1);
+    admitter.is_v1 = true;
+    assert_ok(pend(0, 5, 6)); /* in the same millisecond as the marker before it */
+    end();
+}
+
+static struct node_conn *send_stable_fetch(int shard)
+{
+    struct node_conn *reader = node_world_greet(world, shard);
+    struct stele_request fetch = fetch_request("g");
+    fetch.body.offset_fetch.require_stable = true;
+    (void)node_conn_send(reader, &fetch, NULL, 0);
+    return reader;
+}
+
+static void test_a_stable_fetch_waits_for_the_committed_marker(void **state)
+{
+    (void)state;
+    for (int shard = STELE_SHARD_DATA; shard < STELE_SHARD_DATA + 2; shard++) {
+        begin(20);
+        assert_ok(commit("g", 1));
+        assert_ok(pend(0, 1, 5));
+        assert_int_equal(committed("g"), 1);
+        assert_int_equal(describe("g").offsets[0].offset, 1);
+        struct node_conn *reader = send_stable_fetch(shard);
+        node_world_pass(world, 450);
+        assert_false(has_response(reader));
+        node_world_pass(world, 100);
+        assert_true(take(reader).body.offset_fetch.offsets[0].is_unstable);
+
+        struct stele_request next = fetch_request("g");
+        reader = send_stable_fetch(shard);
+        assert_false(has_response(reader));
+        (void)node_conn_send(reader, &next, NULL, 0);
+        assert_true(take(reader).body.offset_fetch.offsets[0].is_unstable);
+
+        reader = send_stable_fetch(shard);
+        assert_false(has_response(reader));
+        prepare_marker(1, 2, true);
+        world->holds_jobs = true;
+        submit_marker();
+        node_world_pass(world, 1000);
+        assert_false(has_response(reader) || marker.done == NULL);
+        world->holds_jobs = false;
+        assert_int_equal(take(reader).body.offset_fetch.offsets[0].offset, 5);
+        assert_true(marker.done == NULL && marker.err == STELE_OK);
+        expect_no_reload();
+        end();
+    }
+}
+
+static void test_transactions_are_loaded_with_their_outcome_and_epochs(void **state)
+{
+    (void)state;
+    begin(21);
+    assert_ok(pend(0, 1, 5));
+    assert_ok(mark(1, 2, true));
+    assert_ok(pend(1, 3, 6));
+    assert_ok(mark(2, 4, false));
+    node_world_crash(world, SIM_DISK_ADVERSARIAL);
+    start();
+    assert_int_equal(pend(1, 9, 7), STELE_INVALID_PRODUCER_EPOCH);
+    assert_int_equal(mark(1, 9, true), STELE_INVALID_PRODUCER_EPOCH);
+    assert_ok(pend(2, 10, 8));
+    node_world_crash(world, SIM_DISK_ADVERSARIAL);
+    start();
+    assert_ok(mark(2, 4, false));
+    assert_int_equal(committed("g"), 5);
+    assert_ok(mark(3, 11, true));
+    assert_int_equal(committed("g"), 8);
+
+    assert_ok(pend(3, 12, 9));
+    assert_ok(pend(4, 13, 10));
+    assert_int_equal(world->traces[STELE_TRACE_TXN_HANGING_ABORTED], 1);
+    prepare_marker(5, 14, true);
+    marker.leader_epoch = 1000;
+    submit_marker();
+    node_world_run(world);
+    assert_int_equal(marker.err, STELE_UNKNOWN_LEADER_EPOCH);
+    assert_int_equal(committed("g"), 8);
+    assert_int_equal(world->traces[STELE_TRACE_COORDINATOR_FAILED], 0);
+    end();
+}
+
+static void test_the_cleaner_does_not_change_the_outcome_of_transactions(void **state)
+{
+    enum { ROUNDS = 40 };
+    (void)state;
+    begin(24);
+    for (int16_t epoch = 0; epoch < ROUNDS; epoch++) {
+        assert_ok(pend(epoch, 2 * epoch + 1, epoch));
+        assert_ok(mark((int16_t)(epoch + 1), 2 * epoch + 2, epoch < ROUNDS / 4));
+    }
+    assert_ok(pend(ROUNDS, 100, 100));
+    node_world_pass(world, 60000);
+    const struct stele_shard *shard = stele_shard_of(&world->node->context, &marker.key.topic_id, marker.key.number);
+    assert_true(stele_internal_log_of(shard, &marker.key).gaps_below > ROUNDS);
+    assert_ok(node_world_stop(world));
+    start();
+    assert_int_equal(committed("g"), ROUNDS / 4 - 1);
+    assert_ok(mark(ROUNDS + 1, 101, true));
+    assert_int_equal(committed("g"), 100);
+    end();
+}
+
+static void test_an_outdated_or_failed_admission_is_retriable(void **state)
+{
+    (void)state;
+    begin(22);
+    assert_ok(mark(0, 10, false));
+    assert_int_equal(pend(0, 1, 5), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_ok(pend(0, 10, 5));
+    assert_int_equal(admitter.count, 2);
+    assert_int_equal(pend(-1, 20, 5), STELE_INVALID_REQUEST);
+    admitter.err = STELE_NOT_ENOUGH_REPLICAS;
+    assert_int_equal(pend(0, 20, 5), STELE_COORDINATOR_LOAD_IN_PROGRESS);
+    admitter.err = STELE_TRANSACTION_ABORTABLE;
+    assert_int_equal(pend(0, 20, 5), STELE_TRANSACTION_ABORTABLE);
+    admitter.err = STELE_OK;
+    end();
+}
+
+static void test_a_marker_uses_the_reserve_of_a_full_disk(void **state)
+{
+    (void)state;
+    begin(23);
+    assert_ok(pend(0, 1, 5));
+    prepare_marker(1, 2, true);
+    sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk));
+    sim_disk_break(world->disk, "*" OFFSETS "*", SIM_DISK_BIT(SIM_DISK_WRITE), STELE_NO_SPACE, 0);
+    submit_marker();
+    node_world_pass(world, 1000);
+    assert_true(marker.done != NULL);
+    sim_disk_mend(world->disk, "*" OFFSETS "*");
+    sim_disk_set_quota(world->disk, sim_disk_used_bytes(world->disk) + 8192);
+    node_world_pass(world, 300);
+    assert_true(marker.done == NULL && marker.err == STELE_OK);
+    assert_int_equal(commit("g", 6), STELE_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(committed("g"), 5);
+    expect_no_reload();
+    sim_disk_set_quota(world->disk, INT64_MAX / 2);
+    end();
+}
+
 static void send_traffic(void)
 {
     struct stele_request requests[] = {describe_request("h"), {.header.api = STELE_API_LIST_GROUPS}};
     struct node_conn *member = node_world_greet(world, STELE_SHARD_DATA + 1);
     struct node_conn *leaver = node_world_greet(world, STELE_SHARD_DATA + 1);
     assert_ok(commit("h", 1));
+    assert_ok(pend(0, 1, 5));
+    prepare_marker(0, 2, true);
+    (void)send_stable_fetch(STELE_SHARD_DATA + 1);
     (void)join(leaver, "b");
     send_heartbeat(member, "a", join(member, "a"), 3000);
     node_conn_drop(leaver);
+    submit_marker();
     send_commit("h", 2);
+    send_pending(1, 3, 6);
     for (size_t i = 0; i < STELE_ARRAY_LEN(requests); i++)
         (void)node_conn_send(conn, &requests[i], NULL, 0);
 }
@@ -643,6 +981,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_first_use_creates_a_protected_topic),
         cmocka_unit_test(test_old_level_and_a_users_topic_of_the_name),
+        cmocka_unit_test(test_the_first_producers_create_a_protected_transaction_topic),
+        cmocka_unit_test(test_transactions_need_level_6_and_spare_a_users_topic),
         cmocka_unit_test(test_a_pattern_that_release_0_4_refuses_needs_level_6),
         cmocka_unit_test(test_nothing_is_served_while_loading),
         cmocka_unit_test(test_a_commit_and_a_read_of_it_wait_for_the_high_watermark),
@@ -654,6 +994,12 @@ int main(void)
         cmocka_unit_test(test_offsets_beyond_the_memory_limit_are_loaded_listed_and_deleted),
         cmocka_unit_test(test_many_groups_are_listed_in_slices),
         cmocka_unit_test(test_lag_is_described_and_exported),
+        cmocka_unit_test(test_offsets_of_an_aborted_transaction_do_not_join_the_next),
+        cmocka_unit_test(test_a_stable_fetch_waits_for_the_committed_marker),
+        cmocka_unit_test(test_transactions_are_loaded_with_their_outcome_and_epochs),
+        cmocka_unit_test(test_the_cleaner_does_not_change_the_outcome_of_transactions),
+        cmocka_unit_test(test_an_outdated_or_failed_admission_is_retriable),
+        cmocka_unit_test(test_a_marker_uses_the_reserve_of_a_full_disk),
         cmocka_unit_test(test_stop_or_crash_at_any_step),
         cmocka_unit_test(test_every_allocation_may_fail),
     };

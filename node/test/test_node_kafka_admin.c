@@ -161,7 +161,7 @@ static void test_api_versions_has_the_feature_level(void **state)
     (void)state;
     const struct kafka_api_versions_response response =
         node_kafka_call(conn, KAFKA_API_VERSIONS, 3, &(union kafka_request){.api_versions = {"", ""}}).api_versions;
-    assert_int_equal(response.finalized_features_count, 1);
+    assert_int_equal(response.finalized_features_count, 2);
     assert_in_range(response.finalized_features->max_version_level, 4, response.supported_features->max_version);
 }
 

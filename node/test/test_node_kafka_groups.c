@@ -27,6 +27,8 @@ static void begin(uint64_t seed)
     assert_ok(node_conn_create_topic(node_world_greet(world, STELE_SHARD_DATA), "t", 2, &topic_id));
     conn = node_world_connect(world, STELE_SHARD_DATA + (int)(seed % 2));
     assert_int_equal(CALL(heartbeat, HEARTBEAT, 0, "g", 1, "m", NULL).error_code, STELE_NOT_COORDINATOR);
+    assert_int_equal(CALL(offset_fetch, OFFSET_FETCH, 2, .group_id = "g").error_code,
+                     STELE_COORDINATOR_LOAD_IN_PROGRESS);
     assert_ok(CALL(find_coordinator, FIND_COORDINATOR, 0, .key = "g").error_code);
     node_world_pass(world, 100);
 }
@@ -480,7 +482,7 @@ static void test_groups_beyond_one_response_are_described_by_the_next(void **sta
     end();
 }
 
-static void test_only_groups_have_coordinators(void **state)
+static void test_share_groups_have_no_coordinator(void **state)
 {
     (void)state;
     char long_id[ID_BYTES + 1] = {0};
@@ -489,9 +491,8 @@ static void test_only_groups_have_coordinators(void **state)
     struct kafka_find_coordinator_response found = CALL(find_coordinator, FIND_COORDINATOR, 4, NULL, 0, keys, 2);
     assert_ok(found.coordinators[0].error_code);
     assert_int_equal(found.coordinators[1].error_code, STELE_INVALID_GROUP_ID);
-    for (int8_t type = 1; type <= 2; type++)
-        assert_int_equal(CALL(find_coordinator, FIND_COORDINATOR, 6, NULL, type, keys, 2).coordinators[1].error_code,
-                         STELE_UNSUPPORTED_VERSION);
+    assert_int_equal(CALL(find_coordinator, FIND_COORDINATOR, 6, NULL, 2, keys, 2).coordinators[1].error_code,
+                     STELE_UNSUPPORTED_VERSION);
     end();
 }
 
@@ -509,7 +510,7 @@ int main(void)
         cmocka_unit_test(test_a_static_member_restarts_while_the_disk_is_full),
         cmocka_unit_test(test_the_policy_decides_whether_a_live_group_changes_its_protocol),
         cmocka_unit_test(test_groups_beyond_one_response_are_described_by_the_next),
-        cmocka_unit_test(test_only_groups_have_coordinators),
+        cmocka_unit_test(test_share_groups_have_no_coordinator),
     };
     return cmocka_run_group_tests_name("node_kafka_groups", tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 
 enum { COUNT = 4000, PARTITIONS = 100, FIXED_BYTES = 512 << 10, TIMES_FRAME = 160 };
 
-/* "t" is a topic, a group with large commit metadata, and a resource with configs. */
+/* "t" is a topic, a group with large commit metadata, a transactional id, and a resource with configs. */
 enum shape {
     SAME_NAME,       /* "t", COUNT times */
     SHORT_NAMES,     /* COUNT names of two bytes that do not exist and are no legal topic names */
@@ -22,7 +22,7 @@ static const char *names[COUNT];
 static int32_t numbers[COUNT];
 static size_t name_count, number_count;
 static struct stele_mem_source source;
-static int64_t peak_bytes;
+static int64_t peak_bytes, producer_id;
 
 static void *watch(void *ctx, void *ptr, size_t bytes)
 {
@@ -89,6 +89,30 @@ static bool fill(int key, union kafka_request *out)
     case KAFKA_OFFSET_DELETE:
         out->offset_delete.group_id = "other";
         NAMED(out->offset_delete.topics, name, NUMBERED(one->partitions, partition_index));
+        return true;
+    case KAFKA_ADD_PARTITIONS_TO_TXN:
+        out->add_partitions_to_txn.v3_and_below_transactional_id = "t";
+        out->add_partitions_to_txn.v3_and_below_producer_id = producer_id;
+        NAMED(out->add_partitions_to_txn.v3_and_below_topics, name, NUMBERS(one->partitions));
+        return true;
+    case KAFKA_TXN_OFFSET_COMMIT:
+        out->txn_offset_commit.transactional_id = "t";
+        out->txn_offset_commit.producer_id = producer_id;
+        out->txn_offset_commit.group_id = "other";
+        NAMED(out->txn_offset_commit.topics, name, NUMBERED(one->partitions, partition_index));
+        return true;
+    case KAFKA_WRITE_TXN_MARKERS:
+        FILL(out->write_txn_markers.markers, 1, marker, m,
+             NAMED(marker->topics, name, NUMBERS(one->partition_indexes)));
+        return true;
+    case KAFKA_DESCRIBE_PRODUCERS:
+        NAMED(out->describe_producers.topics, name, NUMBERS(one->partition_indexes));
+        return true;
+    case KAFKA_DESCRIBE_TRANSACTIONS:
+        NAMES(out->describe_transactions.transactional_ids);
+        return true;
+    case KAFKA_LIST_TRANSACTIONS:
+        NAMES(out->list_transactions.state_filters);
         return true;
     case KAFKA_FIND_COORDINATOR:
         NAMES(out->find_coordinator.coordinator_keys);
@@ -184,6 +208,16 @@ static void commit_much_metadata(struct node_conn *conn)
     assert_ok(node_kafka_call(conn, KAFKA_OFFSET_COMMIT, 8, &request).offset_commit.topics->partitions->error_code);
 }
 
+static void init_transactions(struct node_conn *conn)
+{
+    union kafka_request request = {.find_coordinator = {.key = "t", .key_type = 1}};
+    assert_ok(node_kafka_call(conn, KAFKA_FIND_COORDINATOR, 1, &request).find_coordinator.error_code);
+    node_world_pass(world, 100);
+    request = (union kafka_request){.init_producer_id = {"t", 60000, -1, -1}};
+    producer_id = node_kafka_call(conn, KAFKA_INIT_PRODUCER_ID, 5, &request).init_producer_id.producer_id;
+    assert_true(producer_id >= 0);
+}
+
 static int begin(void **state)
 {
     (void)state;
@@ -192,9 +226,11 @@ static int begin(void **state)
     source = world->mem.mem.source;
     world->mem.mem.source.resize = watch;
     node_world_set(world, "offsets.topic.num.partitions", "1");
+    node_world_set(world, "transaction.state.log.num.partitions", "1");
     node_world_start(world);
     assert_ok(node_conn_create_topic(node_world_greet(world, STELE_SHARD_DATA), "t", PARTITIONS, &topic_id));
     commit_much_metadata(node_world_connect(world, STELE_SHARD_DATA));
+    init_transactions(node_world_connect(world, STELE_SHARD_DATA));
     return 0;
 }
 

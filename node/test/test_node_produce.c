@@ -157,7 +157,7 @@ static void test_refusals(void **state)
     }
 }
 
-/* Refused with and without a producer id, and also when a job validates the batch. */
+/* Without a transactional id: refused with and without a producer id, and also when a job validates the batch. */
 static void test_transactional_batch(void **state)
 {
     static const struct node_shape shapes[] = {
@@ -181,8 +181,10 @@ static void test_transactional_batch(void **state)
     for (size_t i = 0; i < STELE_ARRAY_LEN(shapes); i++) {
         (void)node_conn_put(conn, &topic_id, 0, &shapes[i]);
         node_conn_take(conn, &answer);
-        assert_int_equal(node_world_enter(world, conn, &answer)->err, STELE_INVALID_RECORD);
-        assert_non_null(strstr(answer.response.body.produce.results[0].message, "transactions are not supported"));
+        assert_int_equal(node_world_enter(world, conn, &answer)->err,
+                         shapes[i].producer_id == 0 ? STELE_INVALID_RECORD
+                                                    : STELE_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+        assert_non_null(strstr(answer.response.body.produce.results[0].message, "a transactional batch needs"));
     }
     assert_int_equal(node_world_check_partition(conn, &topic_id, 0, false), 0);
     assert_ok(node_world_stop(world));

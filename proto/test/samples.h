@@ -360,6 +360,7 @@ static const struct stele_slow_request sample_slow_request[] = {{.time_ms = 1930
 #include "proto/test/samples_group.h"
 #include "proto/test/samples_peer.h"
 #include "proto/test/samples_sasl.h"
+#include "proto/test/samples_txn.h"
 
 /* The samples give only the first fields of a request header. */
 #pragma GCC diagnostic ignored "-Wmissing-field-initializers"
@@ -483,6 +484,7 @@ static const struct sample_request sample_requests[] = {
     {"alter_quota_request", {{STELE_API_ALTER_QUOTA, 1, 49, "admin"}, {.alter_quota = {"alice", "", 1024, 0, true}}}},
     SAMPLE_GROUP_REQUESTS,
     SAMPLE_ACL_REQUESTS,
+    SAMPLE_TXN_REQUESTS,
     SAMPLE_PEER_REQUESTS};
 
 static const struct stele_quota_record sample_quotas[] = {{"alice", NULL, 1024, 5000000000}};
@@ -603,6 +605,7 @@ static const struct sample_response sample_responses[] = {
      {{STELE_API_ALTER_QUOTA, 1, 49, 0, 0, false}, {.alter_quota = {STELE_INVALID_REQUEST, "no entity"}}}},
     SAMPLE_GROUP_RESPONSES,
     SAMPLE_ACL_RESPONSES,
+    SAMPLE_TXN_RESPONSES,
     SAMPLE_PEER_RESPONSES};
 
 static const struct stele_voter sample_voters[] = {{1, SAMPLE_ID, "node-1.example", 7836}, {2, {{0}}, "::1", 1}};

@@ -198,6 +198,20 @@ static void test_refill_after_an_unclean_election(void **state)
     assert_int_equal(receive(&it, 30, 100, 0).refill, STELE_REFILL_NONE);
 }
 
+static void test_refill_if_the_election_may_have_lost_a_marker(void **state)
+{
+    (void)state;
+    for (int64_t first_offset = 99; first_offset <= 100; first_offset++) {
+        const enum stele_refill_reason expected = first_offset < 100 ? STELE_REFILL_UNCLEAN : STELE_REFILL_NONE;
+        struct following it = after_unclean_election(150, 100);
+        it.log.open_count = 150 - first_offset;
+        assert_int_equal(receive(&it, 150, 0, 0).refill, expected);
+        it = after_unclean_election(150, 0); /* the leader has relied on it */
+        it.log.open_count = 150 - first_offset;
+        assert_int_equal(receive(&it, 150, 100, 0).refill, expected);
+    }
+}
+
 /* The leader may have a corrupt batch that nobody has read yet, so a needless refill can destroy the last good copy. */
 static void test_a_follower_that_is_only_behind_keeps_its_log(void **state)
 {
@@ -317,6 +331,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_horizon_falls_with_the_leaders),
         cmocka_unit_test(test_horizon_of_a_leader_is_within_its_log),
         cmocka_unit_test(test_refill_after_an_unclean_election),
+        cmocka_unit_test(test_refill_if_the_election_may_have_lost_a_marker),
         cmocka_unit_test(test_a_follower_that_is_only_behind_keeps_its_log),
         cmocka_unit_test(test_cleaned_records_count_as_committed),
         cmocka_unit_test(test_every_assigned_replica_holds_tombstones),

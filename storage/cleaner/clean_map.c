@@ -72,7 +72,7 @@ enum stele_err stele_clean__map(struct stele_clean_pass *pass)
         source->is_simple = source->segment.base_offset >= pass->rules.dirty_offset;
     }
     do {
-        err = stele_clean_reader_next(&pass->reader, &batch);
+        err = stele_clean__next(pass, &batch);
         if (err != STELE_OK)
             break;
         pass->stats.bytes_read += batch.bytes;

@@ -76,6 +76,9 @@ static void release_source(struct stele_clean_pass *pass)
 {
     if (pass->held != NULL)
         stele_cached_file_unpin(pass->held);
+    (void)stele_txn_check_end(pass->txn_check);
+    pass->txn_check = NULL;
+    pass->pending.bytes = 0;
     pass->held = NULL;
     pass->is_source_done = false;
 }
@@ -461,6 +464,26 @@ static bool step_phase(struct stele_clean_pass *pass)
     return false;
 }
 
+/* Copies the aborted transactions for the pending batch. True: a job of a check is due first. */
+static bool step_aborted(struct stele_clean_pass *pass)
+{
+    while (pass->err == STELE_OK && pass->pending.bytes > 0 && !pass->producers.has_aborted) {
+        int64_t check_base = -1;
+        if (pass->txn_check != NULL && stele_txn_check_step(pass->log, pass->txn_check))
+            return true;
+        enum stele_err err = stele_txn_check_end(pass->txn_check);
+        pass->txn_check = NULL;
+        if (err == STELE_OK)
+            err = stele_clean_producers_copy_aborted(&pass->producers, pass->log, &check_base);
+        if (check_base >= 0) {
+            pass->txn_check = stele_txn_check_new(pass->log, check_base, pass->options.step_bytes);
+            err = pass->txn_check == NULL ? STELE_NO_MEMORY : STELE_OK;
+        }
+        (void)stele_clean__fail(pass, err, "tell which transactions were aborted", -1);
+    }
+    return false;
+}
+
 bool stele_cleaner_step(struct stele_clean_pass *pass)
 {
     pass->stats.is_waiting = false;
@@ -474,7 +497,7 @@ bool stele_cleaner_step(struct stele_clean_pass *pass)
         (void)stele_clean__fail(pass, STELE_CANCELLED, "", -1);
     if (pass->phase < STELE_CLEAN_FREEING && stele_log_is_failed(pass->log))
         (void)stele_clean__fail(pass, STELE_OFFLINE, "use the log", -1);
-    bool is_due = false;
+    bool is_due = step_aborted(pass);
     while (!is_due && pass->phase != STELE_CLEAN_OVER) {
         if (pass->err != STELE_OK && pass->phase < STELE_CLEAN_FREEING)
             wind_down(pass);
@@ -500,6 +523,8 @@ static void read_source(struct stele_clean_pass *pass)
     stele_clean_producers_sort(&pass->producers);
     pass->step_bytes = 0;
     enum stele_err err = pass->phase == STELE_CLEAN_MAPPING ? stele_clean__map(pass) : stele_clean__rewrite(pass);
+    if (pass->pending.bytes > 0)
+        return;
     if (err == STELE_CORRUPT && pass->err == STELE_OK)
         pass->stats.corrupt_offset = pass->reader.offset;
     (void)stele_clean__fail(pass, err, "read", base_of(pass, pass->at));
@@ -509,6 +534,10 @@ void stele_cleaner_work(struct stele_clean_pass *pass)
 {
     if (pass->stats.is_waiting)
         return;
+    if (pass->txn_check != NULL) {
+        pass->stats.bytes_read += stele_txn_check_work(pass->txn_check);
+        return;
+    }
     switch (pass->phase) {
     case STELE_CLEAN_MAPPING:
     case STELE_CLEAN_PROBING:

@@ -22,22 +22,47 @@ static void *with_room(struct stele_mem *mem, void *items, size_t item_bytes, si
     return grown;
 }
 
-static enum stele_err copy_aborted(struct stele_clean_producers *producers, struct stele_txn_index *index,
-                                   int64_t end_offset, bool *out_is_complete)
+static enum stele_err copy_aborted(struct stele_clean_producers *producers, const struct stele_aborted_list *list)
 {
-    enum stele_err err = stele_txn_index_load(index);
-    for (int i = 0; err == STELE_OK && i < index->count; i++) {
-        const struct stele_aborted_txn *txn = &index->entries[i];
-        *out_is_complete |= txn->last_stable_offset >= end_offset && txn->last_offset >= end_offset;
-        if (txn->first_offset >= end_offset)
-            continue;
+    for (size_t i = 0; i < list->count; i++) {
         struct stele_aborted_txn *aborted = with_room(producers->mem, producers->aborted, sizeof(*aborted),
                                                       producers->aborted_count, &producers->aborted_capacity);
         if (aborted == NULL)
             return STELE_NO_MEMORY;
         producers->aborted = aborted;
-        aborted[producers->aborted_count++] = *txn;
+        aborted[producers->aborted_count++] = list->txns[i];
     }
+    return STELE_OK;
+}
+
+/* A transaction is listed in the segment of its marker, which may be beyond end_offset. */
+enum stele_err stele_clean_producers_copy_aborted(struct stele_clean_producers *producers, struct stele_log *log,
+                                                  int64_t *out_check_base)
+{
+    enum stele_err err = STELE_OK;
+    int at = 0;
+    *out_check_base = -1;
+    while (err == STELE_OK && !producers->has_aborted) {
+        struct stele_aborted_list list;
+        while (at + 1 < stele_log_segment_count(log) && stele_log_segment(log, at)->base_offset < producers->copied_end)
+            at++;
+        const int64_t base_offset = stele_log_segment(log, at)->base_offset;
+        const bool is_own = base_offset >= producers->copied_end && base_offset < producers->end_offset;
+        if (!is_own && at == 0) { /* retention has deleted all that the pass reads */
+            producers->has_aborted = true;
+            break;
+        }
+        err = stele_log_segment_aborted(log, is_own ? base_offset : base_offset - 1, is_own, &list);
+        if (err != STELE_OK || list.check_base >= 0) {
+            *out_check_base = err == STELE_OK ? list.check_base : -1;
+            break;
+        }
+        err = copy_aborted(producers, &list);
+        stele_mem_free(producers->mem, list.txns);
+        producers->copied_end = base_offset + 1;
+        producers->has_aborted = !is_own;
+    }
+    producers->is_sorted = false;
     return err;
 }
 
@@ -46,8 +71,10 @@ enum stele_err stele_clean_producers_init(struct stele_clean_producers *producer
 {
     const struct stele_producers *state = stele_log_producers(log);
     struct stele_env *env = stele_log_segment(log, 0)->env;
-    *producers = (struct stele_clean_producers){
-        .mem = env->mem, .expired_through_ms = stele_producers_expired_through(state, stele_env_wall_ms(env))};
+    *producers = (struct stele_clean_producers){.mem = env->mem,
+                                                .end_offset = end_offset,
+                                                .expired_through_ms =
+                                                    stele_producers_expired_through(state, stele_env_wall_ms(env))};
     producers->known = stele_mem_array(producers->mem, STELE_MEM_CLEANER, (size_t)stele_producers_count(state),
                                        sizeof(*producers->known));
     if (producers->known == NULL)
@@ -60,16 +87,6 @@ enum stele_err stele_clean_producers_init(struct stele_clean_producers *producer
         producer->is_unsettled = producer->last_offset >= settled_end;
         if (producer->is_unsettled)
             producer->last_offset = -1;
-    }
-
-    /* A transaction is listed in the segment of its marker, which may be beyond end_offset. */
-    bool is_complete = false;
-    for (int i = 0; i < stele_log_segment_count(log) && !is_complete; i++) {
-        struct stele_txn_index *index = &stele_log_segment(log, i)->txns;
-        enum stele_err err = copy_aborted(producers, index, end_offset, &is_complete);
-        if (err != STELE_OK)
-            return stele_error_set(error, err, "cannot clean %s: cannot load %s: %s", stele_log_name(log),
-                                   stele_cached_file_path(index->file), stele_err_text(err));
     }
     return STELE_OK;
 }

@@ -1,9 +1,9 @@
-/* What a pass of the cleaner knows about producers and transactions. It is copied from the log when the pass begins,
- * and then belongs to the pass's jobs. */
+/* What a pass of the cleaner knows about producers and transactions. It is copied from the log, and then belongs to
+ * the pass's jobs: the producers when the pass begins, the aborted transactions when it meets a transactional batch. */
 #ifndef STELE_STORAGE_CLEAN_PRODUCERS_H
 #define STELE_STORAGE_CLEAN_PRODUCERS_H
 
-#include "storage/log/log.h"
+#include "storage/log/log_aborted.h"
 
 struct stele_clean_producer {
     int64_t producer_id, last_offset; /* of its last data batch; -1: none in its present epoch */
@@ -21,14 +21,20 @@ struct stele_clean_producers {
     size_t known_count, aborted_count, open_count;
     size_t aborted_capacity, open_capacity;
     int64_t expired_through_ms; /* an unknown producer with a later timestamp may have been evicted */
+    int64_t end_offset;         /* of the pass: a segment's base */
+    int64_t copied_end;         /* `aborted` has the entries of the segments that begin below it */
+    bool has_aborted;           /* it has all */
     bool is_sorted;
 };
 
-/** Copies the log's producers, and the aborted transactions that begin below `end_offset`. Errors, with a text:
- * CORRUPT (a transaction index), IO, NO_MEMORY. deinit is due in any case. */
+/** Copies the log's producers. Errors, with a text: NO_MEMORY. deinit is due in any case. */
 STELE_MUST_CHECK enum stele_err stele_clean_producers_init(struct stele_clean_producers *producers,
                                                            struct stele_log *log, int64_t end_offset,
                                                            struct stele_error *error);
+/** Copies the aborted transactions that begin below `end_offset`. Unless `*out_check_base` is -1, check that segment
+ * and call it again. Errors: as stele_log_list_aborted. */
+STELE_MUST_CHECK enum stele_err stele_clean_producers_copy_aborted(struct stele_clean_producers *producers,
+                                                                   struct stele_log *log, int64_t *out_check_base);
 void stele_clean_producers_deinit(struct stele_clean_producers *producers);
 /** Due before stele_clean_producers_aborted; in a job, because there may be many. */
 void stele_clean_producers_sort(struct stele_clean_producers *producers);

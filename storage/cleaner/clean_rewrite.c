@@ -181,7 +181,7 @@ enum stele_err stele_clean__rewrite(struct stele_clean_pass *pass)
     if (pass->reader.scan.pos == 0)
         pass->next_ordinal = pass->sources[pass->at].first_ordinal;
     do {
-        err = stele_clean_reader_next(&pass->reader, &batch);
+        err = stele_clean__next(pass, &batch);
         if (err != STELE_OK)
             break;
         pass->stats.bytes_read += batch.bytes;

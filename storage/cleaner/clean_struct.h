@@ -67,7 +67,9 @@ struct stele_clean_pass {
     uint64_t keys_queued, keys_put;
 
     struct stele_clean_producers producers;
-    int64_t *epoch_starts; /* ascending */
+    struct stele_scanned pending;      /* a batch that was read and waits for the aborted transactions; bytes 0: none */
+    struct stele_txn_check *txn_check; /* unless NULL, the next job is of this check */
+    int64_t *epoch_starts;             /* ascending */
     int epoch_count, epoch_at;
     int64_t last_epoch; /* of the batch before; INT64_MIN: there is none */
     struct stele_filter filter;
@@ -98,6 +100,20 @@ static inline enum stele_err stele_clean__fail(struct stele_clean_pass *pass, en
         pass->failed_base = base_offset;
     }
     return err;
+}
+
+/** The next batch of source `at`. Errors: those of the reader; EXISTS (the job must end, so that the loop can copy the
+ * aborted transactions). */
+static inline enum stele_err stele_clean__next(struct stele_clean_pass *pass, struct stele_scanned *out)
+{
+    *out = pass->pending;
+    pass->pending.bytes = 0;
+    const enum stele_err err = out->bytes > 0 ? STELE_OK : stele_clean_reader_next(&pass->reader, out);
+    if (err != STELE_OK || pass->producers.has_aborted ||
+        (out->header.attributes & (STELE_BATCH_TRANSACTIONAL | STELE_BATCH_CONTROL)) == 0)
+        return err;
+    pass->pending = *out;
+    return STELE_EXISTS;
 }
 
 /** The job of MAPPING: goes on in source `at`. A full map lowers rules.end_offset and sets stats.is_map_full. */

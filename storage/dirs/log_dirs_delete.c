@@ -93,24 +93,24 @@ static void hex_of(const struct stele_uuid *uuid, char out_hex[HEX_BYTES])
         (void)snprintf(out_hex + 2 * i, 3, "%02x", uuid->bytes[i]);
 }
 
-/* Where a partition goes before it is deleted. */
-static enum stele_err condemned_path(const char *dir, const char *topic, int32_t partition, const char *hex,
-                                     char out_path[STELE_PATH_BYTES])
+/* DIR/topic-partition.<hex>-<kind> */
+static enum stele_err marked_path(const char *dir, const char *topic, int32_t partition, const char *hex,
+                                  const char *kind, char out_path[STELE_PATH_BYTES])
 {
     char ending[HEX_BYTES + 16], name[STELE_DIR_NAME_BYTES];
-    (void)snprintf(ending, sizeof(ending), ".%s-delete", hex);
+    (void)snprintf(ending, sizeof(ending), ".%s-%s", hex, kind);
     stele_log_dirs__name(topic, partition, ending, name);
     return stele_path_join(out_path, dir, name);
 }
 
-enum stele_err stele_log_dirs__condemn_as(struct stele_log_dirs *dirs, int at, const char *path, const char *topic,
-                                          int32_t partition, const char *hex)
+static enum stele_err mark(struct stele_log_dirs *dirs, int at, const char *path, const char *topic, int32_t partition,
+                           const char *hex, const char *kind)
 {
     struct stele_log_dir *dir = &dirs->dirs[at];
     char to[STELE_PATH_BYTES];
     if (dir->is_offline)
         return STELE_OFFLINE;
-    enum stele_err err = condemned_path(dir->path, topic, partition, hex, to);
+    enum stele_err err = marked_path(dir->path, topic, partition, hex, kind, to);
     if (err == STELE_OK)
         err = vfs_of(dirs)->ops->rename(vfs_of(dirs), path, to);
     if (err == STELE_OK)
@@ -119,14 +119,32 @@ enum stele_err stele_log_dirs__condemn_as(struct stele_log_dirs *dirs, int at, c
     return err == STELE_NOT_FOUND ? STELE_OK : err;
 }
 
-enum stele_err stele_log_dirs_condemn(struct stele_log_dirs *dirs, int at, const char *topic, int32_t partition,
-                                      const struct stele_uuid *topic_id)
+enum stele_err stele_log_dirs__condemn_as(struct stele_log_dirs *dirs, int at, const char *path, const char *topic,
+                                          int32_t partition, const char *hex)
+{
+    return mark(dirs, at, path, topic, partition, hex, "delete");
+}
+
+static enum stele_err mark_live(struct stele_log_dirs *dirs, int at, const char *topic, int32_t partition,
+                                const struct stele_uuid *topic_id, const char *kind)
 {
     char name[STELE_DIR_NAME_BYTES], from[STELE_PATH_BYTES], hex[HEX_BYTES];
     stele_log_dirs__name(topic, partition, "", name);
     hex_of(topic_id, hex);
     enum stele_err err = stele_path_join(from, dirs->dirs[at].path, name);
-    return err == STELE_OK ? stele_log_dirs__condemn_as(dirs, at, from, topic, partition, hex) : err;
+    return err == STELE_OK ? mark(dirs, at, from, topic, partition, hex, kind) : err;
+}
+
+enum stele_err stele_log_dirs_condemn(struct stele_log_dirs *dirs, int at, const char *topic, int32_t partition,
+                                      const struct stele_uuid *topic_id)
+{
+    return mark_live(dirs, at, topic, partition, topic_id, "delete");
+}
+
+enum stele_err stele_log_dirs_mark_stray(struct stele_log_dirs *dirs, int at, const char *topic, int32_t partition,
+                                         const struct stele_uuid *topic_id)
+{
+    return mark_live(dirs, at, topic, partition, topic_id, "stray");
 }
 
 enum stele_err stele_log_dirs_sync(struct stele_log_dirs *dirs, int dir)
@@ -140,7 +158,7 @@ static enum stele_err delete_condemned(struct stele_env *env, const char *dir, c
                                        const char *hex)
 {
     char path[STELE_PATH_BYTES];
-    enum stele_err err = condemned_path(dir, topic, partition, hex, path);
+    enum stele_err err = marked_path(dir, topic, partition, hex, "delete", path);
     if (err == STELE_OK)
         err = remove_partition(env, path);
     return err == STELE_NOT_FOUND ? STELE_OK : err;

@@ -225,6 +225,58 @@ static enum stele_err copy_piece(struct writing *w, const struct stele_salvage_p
     return err;
 }
 
+struct aborting {
+    struct writing *w;
+    int64_t end_offset; /* of the gap */
+    uint8_t *markers;
+    int count;
+};
+
+static void add_abort(void *arg, const struct stele_producer_entry *producer)
+{
+    struct aborting *aborting = arg;
+    struct writing *w = aborting->w;
+    const int64_t offset = stele_log_end_offset(w->log) + aborting->count;
+    const struct stele_control control = {STELE_CONTROL_ABORT, (int32_t)stele_max_i64(producer->coordinator_epoch, 0)};
+    if (producer->txn_first_offset < 0)
+        return;
+    if (offset >= aborting->end_offset) {
+        w->s->report.undecided_txns++;
+        return;
+    }
+    uint8_t *marker = aborting->markers + (size_t)aborting->count++ * STELE_MARKER_BYTES;
+    stele_marker_encode(marker, producer->producer_id, producer->producer_epoch, &control, producer->timestamp);
+    stele_batch_stamp(marker, offset, stele_epoch_cache_latest(stele_log_epochs(w->log)));
+    w->s->report.aborted_txns++;
+}
+
+/* Invariant 7. */
+static enum stele_err abort_open(struct writing *w, const struct stele_salvage_piece *gap)
+{
+    enum stele_err err = w->log == NULL ? STELE_OK : append(w);
+    if (err == STELE_OK && w->log != NULL)
+        err = stele_log_skip_to(w->log, gap->first);
+    if (err != STELE_OK || w->log == NULL || stele_producers_first_unstable(stele_log_producers(w->log)) < 0)
+        return err;
+    const struct stele_producers *producers = stele_log_producers(w->log);
+    struct aborting aborting = {.w = w,
+                                .end_offset = gap->end,
+                                .markers =
+                                    stele_mem_array(w->s->env->mem, STELE_MEM_TOOL,
+                                                    (size_t)stele_producers_count(producers) + 1, STELE_MARKER_BYTES)};
+    if (aborting.markers == NULL)
+        return STELE_NO_MEMORY;
+    stele_producers_each(producers, add_abort, &aborting);
+    struct stele_appended appended;
+    const struct stele_append markers = {.bytes = aborting.markers,
+                                         .count = (size_t)aborting.count * STELE_MARKER_BYTES,
+                                         .origin = STELE_ORIGIN_REPLICATION,
+                                         .leader_epoch = INT32_MAX};
+    err = markers.count > 0 ? stele_log_append(w->log, &markers, &appended) : STELE_OK;
+    stele_mem_free(w->s->env->mem, aborting.markers);
+    return err;
+}
+
 /* The gap lies between two segments, so that a later salvage can tell it from one of compaction. */
 static enum stele_err skip_to(struct writing *w, int64_t offset)
 {
@@ -240,8 +292,12 @@ static enum stele_err write_log(struct stele_salvaging *s, const char *dir)
     if (w.cache == NULL)
         return STELE_NO_MEMORY;
     enum stele_err err = STELE_OK;
-    for (int i = 0; i < s->piece_count && err == STELE_OK; i++)
-        err = s->pieces[i].copy != NULL ? copy_piece(&w, &s->pieces[i]) : skip_to(&w, s->pieces[i].end);
+    for (int i = 0; i < s->piece_count && err == STELE_OK; i++) {
+        const struct stele_salvage_piece *piece = &s->pieces[i];
+        err = piece->copy != NULL ? copy_piece(&w, piece) : abort_open(&w, piece);
+        if (err == STELE_OK && piece->copy == NULL)
+            err = skip_to(&w, piece->end);
+    }
     if (err == STELE_OK)
         err = skip_to(&w, s->report.end_offset);
     if (err == STELE_OK)

@@ -11,7 +11,9 @@
  *     both. The exception is a last batch of a new epoch above the recovery point, whose offsets no other copy has.
  *  4. No batch comes from a copy that may hold a value whose tombstone another source has removed.
  *  5. Records that a replica has deleted from the front stay deleted.
- *  6. Missing offsets become a gap, as compaction leaves it, and are never assigned again. */
+ *  6. Missing offsets become a gap, as compaction leaves it, and are never assigned again.
+ *  7. A transaction that is open at a gap may have lost its marker there, and would end with its producer's next one.
+ *     So the gap's first offsets get ABORT markers, for as many of those transactions as it has offsets. */
 #ifndef STELE_STORAGE_SALVAGE_H
 #define STELE_STORAGE_SALVAGE_H
 
@@ -47,7 +49,8 @@ struct stele_salvage_report {
     int64_t start_offset, end_offset;
     int64_t high_watermark; /* the highest that a checkpoint beside an input has for this history; -1: none */
     int64_t missing_offsets;
-    bool is_compacted; /* an input was compacted */
+    int64_t aborted_txns, undecided_txns; /* open at a gap, with and without room for a marker; 0 without an output */
+    bool is_compacted;                    /* an input was compacted */
 };
 
 /** Missing offsets are no error. Errors, with the cause and the way out in `error`: NOT_FOUND (an input does not exist

@@ -133,7 +133,9 @@ static enum stele_err take_snapshot(struct stele_verifying *v, int64_t offset)
         err = STELE_OK; /* told above, but for a producer that is named twice */
     if (is_good && is_comparable(v, offset))
         err = compare_snapshot(v, path, loaded);
-    if (is_good && v->state != STELE_STATE_KNOWN && v->base_count > 0 && offset >= v->bases[0]) {
+    /* Compaction may have removed the batches or the marker of a transaction that it has open. */
+    const bool is_stale = is_good && offset < v->gaps_below && stele_producers_first_unstable(loaded) >= 0;
+    if (is_good && !is_stale && v->state != STELE_STATE_KNOWN && v->base_count > 0 && offset >= v->bases[0]) {
         struct stele_producers *replayed = v->producers;
         v->producers = loaded;
         loaded = replayed;

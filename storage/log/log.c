@@ -345,9 +345,15 @@ int64_t stele_log_high_watermark(const struct stele_log *log)
     return log->high_watermark;
 }
 
+void stele_log_set_following(struct stele_log *log, bool is_following)
+{
+    log->is_following = is_following;
+}
+
 int64_t stele_log_last_stable_offset(const struct stele_log *log)
 {
-    int64_t unstable = stele_producers_first_unstable(log->producers);
+    int64_t unstable =
+        stele_producers_first_unstable_from(log->producers, log->is_following ? log->log_start_offset : 0);
     if (unstable < 0 || unstable > log->high_watermark)
         return log->high_watermark;
     return stele_max_i64(unstable, log->log_start_offset);

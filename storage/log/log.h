@@ -79,6 +79,10 @@ int64_t stele_log_start_offset(const struct stele_log *log);
 int64_t stele_log_end_offset(const struct stele_log *log);
 int64_t stele_log_high_watermark(const struct stele_log *log);
 int64_t stele_log_last_stable_offset(const struct stele_log *log);
+/** On a follower, an open transaction whose records were all deleted does not hold the last stable offset. If its
+ * marker was lost, a leader that began after those records does not know it, so nobody could abort it. False at first.
+ */
+void stele_log_set_following(struct stele_log *log, bool is_following);
 /** All below it is synced, but for what lies below the log's start: what a producer may be told. It may itself lie
  * below the start, since a deletion syncs nothing. */
 int64_t stele_log_recovery_point(const struct stele_log *log);
@@ -143,6 +147,7 @@ struct stele_slice {
     int64_t pos;
     size_t bytes;
     int64_t base_offset;     /* of the first batch in it; may be below the offset asked for */
+    int64_t bound;           /* of the read */
     int32_t first_bytes;     /* of that batch */
     int32_t readable_end;    /* the position up to which the same read could go with any max_bytes */
     bool has_more;           /* there are records after it that no slice from the same offset can hold */
@@ -187,7 +192,7 @@ STELE_MUST_CHECK enum stele_err stele_log_locate(struct stele_log *log, int64_t 
 STELE_MUST_CHECK enum stele_err stele_slice_load(struct stele_mem *mem, struct stele_file *file, int64_t pos,
                                                  int64_t bytes);
 /** Aborted transactions that a read_committed reader of this slice needs (facts 5.3), into memory of tag LOG that the
- * caller frees. */
+ * caller frees. Blocks for the checks that stele_log_list_aborted asks for (log_aborted.h). */
 STELE_MUST_CHECK enum stele_err stele_log_aborted(struct stele_log *log, int64_t offset,
                                                   const struct stele_slice *slice, struct stele_aborted_txn **out_txns,
                                                   size_t *out_count);
@@ -197,6 +202,7 @@ struct stele_log_cursor {
     int64_t pos, next_offset;
     int64_t gaps_below, bound; /* `bound`: where the segment ends */
     const struct stele_epoch_cache *epochs;
+    int64_t epochs_from; /* a batch around this offset has the epoch of this offset; 0: not checked */
 };
 
 /** A look at a batch whose bytes did not check where they came: the wire may have spoilt them, or they rotted here
@@ -204,6 +210,9 @@ struct stele_log_cursor {
 struct stele_log_doubt {
     int64_t offset, end_offset; /* the batches that hold these are verified */
     int64_t bytes, max_bytes;   /* of those: verified so far, and after which to stop */
+    enum stele_err (*see)(void *arg, const struct stele_scanned *batch); /* called by work for each; may be NULL */
+    void *see_arg;
+    bool has_txns; /* one of them is transactional */
 
     /* the log's */
     int64_t segment_base, cut_count;

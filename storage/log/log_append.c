@@ -9,6 +9,8 @@ enum {
     HEADERS_KEPT = 32,
     SEGMENT_INDEX_ENTRIES = 64, /* take about as much memory as a sealed segment does */
     EARLY_ROLL_ENTRIES_MIN = 1024,
+    TXN_ENTRIES_MAX = 1 << 16, /* of the active segment, which has them in memory */
+    TXN_ENTRY_WEIGHT = 4,      /* the memory of one, in entries of the offset index */
     LATE_ROLL_SEGMENTS_MIN = 64,
     LATE_ROLL_STEP_BYTES = 16 << 10,
     LATE_ROLL_BYTES_MAX = 64 << 20
@@ -178,8 +180,9 @@ static enum stele_reason fit_roll_to_budget(struct stele_log *log, enum stele_re
 {
     const struct stele_segment *seg = stele_log__active(log);
     const int64_t segments = log->segment_count;
-    const bool is_early = reason == STELE_REASON_COUNT &&
-                          seg->offsets.count >= stele_max_i64(EARLY_ROLL_ENTRIES_MIN, segments * SEGMENT_INDEX_ENTRIES);
+    const bool is_early =
+        reason == STELE_REASON_COUNT && seg->offsets.count + (int64_t)seg->txns.count * TXN_ENTRY_WEIGHT >=
+                                            stele_max_i64(EARLY_ROLL_ENTRIES_MIN, segments * SEGMENT_INDEX_ENTRIES);
     const bool is_late = reason != STELE_REASON_COUNT && segments >= LATE_ROLL_SEGMENTS_MIN &&
                          seg->bytes < stele_min_i64(segments * LATE_ROLL_STEP_BYTES, LATE_ROLL_BYTES_MAX);
     if ((!is_early && !is_late) || stele_budget_has_room(log->env->mem, STELE_BUDGET_METADATA, 0))
@@ -211,6 +214,8 @@ static enum stele_err roll_reason(const struct appending *a, enum stele_reason *
         *out_reason = STELE_REASON_TIME_INDEX_FULL;
     if (seg->bytes <= INT32_MAX - (int64_t)a->count)
         *out_reason = fit_roll_to_budget(log, *out_reason);
+    if (*out_reason == STELE_REASON_COUNT && seg->txns.count >= TXN_ENTRIES_MAX)
+        *out_reason = STELE_REASON_OFFSET_INDEX_FULL;
     if (*out_reason == STELE_REASON_COUNT && last - seg->base_offset > INT32_MAX)
         *out_reason = STELE_REASON_OFFSET_RANGE;
     return STELE_OK;
@@ -308,6 +313,8 @@ static enum stele_err roll_to(struct stele_log *log, int64_t base_offset, enum s
         return undone == STELE_OK ? err : stele_log__fail(log, undone, "a roll that could not be undone");
     }
     log->has_new_names = true;
+    old->txns.stable_offset = stele_log__stable_at(log, base_offset);
+    stele_txn_index_retire(&old->txns);
     /* A base above the end is a hole of the leader's log; should the append fail, the next one must not go below it. */
     log->log_end_offset = stele_max_i64(log->log_end_offset, base_offset);
     stele_log__note(log, STELE_HISTORY_ROLL, base_offset, old_bytes, reason);
@@ -430,6 +437,7 @@ static enum stele_err apply_batches(struct appending *a)
         const struct stele_batch_header *header = &log->headers[i];
         const struct stele_control *control = has_control(header) ? &log->controls[i] : NULL;
         struct stele_completed_txn txn;
+        log->has_txns = log->has_txns || (header->attributes & STELE_BATCH_TRANSACTIONAL) != 0;
         if (stele_producers_apply(log->producers, header, control, &txn) && txn.is_aborted) {
             struct stele_aborted_txn aborted = {.producer_id = txn.producer_id,
                                                 .first_offset = txn.first_offset,

@@ -51,6 +51,7 @@ enum stele_err stele_log_succeed(struct stele_log *copy, struct stele_log *log)
     copy->producers = log->producers;
     log->producers = producers;
     copy->cut_count = log->cut_count + 1; /* a lookup under way begins anew */
+    copy->txn_generation = log->txn_generation;
     stele_log_set_high_watermark(copy, log->high_watermark);
     err = stele_log_set_start_offset(copy, stele_min_i64(log->log_start_offset, copy->high_watermark));
     STELE_ASSERT(err == STELE_OK);

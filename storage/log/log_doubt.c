@@ -13,9 +13,10 @@ bool stele_log__advance(void *arg, const struct stele_batch_header *header)
 {
     struct stele_log_cursor *cursor = arg;
     const struct stele_batch_order order = {cursor->next_offset, cursor->gaps_below, -1};
-    if (stele_batch_place(&order, header) != STELE_BATCH_FOLLOWS || stele_batch_last_offset(header) >= cursor->bound ||
-        (STELE_GUARD(129) &&
-         stele_epoch_cache_contradicts(cursor->epochs, header->base_offset, header->partition_leader_epoch)))
+    if (stele_batch_place(&order, header) != STELE_BATCH_FOLLOWS || stele_batch_last_offset(header) >= cursor->bound)
+        return false;
+    const int64_t offset = stele_batch_offset_near(header, cursor->epochs_from);
+    if (STELE_GUARD(129) && stele_epoch_cache_contradicts(cursor->epochs, offset, header->partition_leader_epoch))
         return false;
     cursor->next_offset = stele_batch_last_offset(header) + 1;
     cursor->pos += STELE_BATCH_PREFIX_BYTES + header->length;
@@ -31,7 +32,8 @@ enum stele_err stele_log__seek_before(struct stele_log *log, int at, int64_t pos
     *cursor = (struct stele_log_cursor){.next_offset = seg->base_offset,
                                         .gaps_below = log->compaction.state.gaps_below,
                                         .bound = stele_log__bound(log, at),
-                                        .epochs = &log->epochs};
+                                        .epochs = &log->epochs,
+                                        .epochs_from = stele_log__epochs_from(log)};
     enum stele_err err = stele_offset_index_at_pos(&seg->offsets, pos, &entry);
     for (int64_t below = entry.offset; err == STELE_OK || err == STELE_END || err == STELE_CORRUPT;
          below = entry.offset) {
@@ -95,7 +97,8 @@ static enum stele_err skip_damage(struct stele_log *log, int at, struct stele_sc
     struct stele_scanned batch;
     enum stele_err err = stele_scan_start(scan, scan->file, cursor->pos, scan->end);
     while (err == STELE_OK) {
-        struct stele_log_cursor behind = {0, cursor->next_offset + 1, INT64_MAX, cursor->bound, cursor->epochs};
+        struct stele_log_cursor behind = {
+            0, cursor->next_offset + 1, INT64_MAX, cursor->bound, cursor->epochs, cursor->epochs_from};
         err = stele_scan_next(scan, &batch);
         if (err == STELE_OK)
             tolerate_epoch(log, at, &batch);
@@ -280,7 +283,12 @@ void stele_log_doubt_work(struct stele_log_doubt *doubt)
         err = stele_scan_next(&scan, &batch);
         if (err == STELE_OK && !stele_log__advance(cursor, &batch.header))
             err = STELE_CORRUPT;
-        doubt->bytes += err == STELE_OK && cursor->next_offset > doubt->offset ? batch.bytes : 0;
+        if (err != STELE_OK || cursor->next_offset <= doubt->offset)
+            continue;
+        doubt->bytes += batch.bytes;
+        doubt->has_txns = doubt->has_txns || (batch.header.attributes & STELE_BATCH_TRANSACTIONAL) != 0;
+        if (doubt->see != NULL)
+            err = doubt->see(doubt->see_arg, &batch);
     }
     cursor->epochs = NULL;
     stele_scan_deinit(&scan);

@@ -1,4 +1,4 @@
-/* Reads and aborted transactions (facts 5.3). */
+/* Reads (facts 5.3). */
 #include "base/check.h"
 #include "base/guard.h"
 #include "storage/log/log_struct.h"
@@ -66,6 +66,7 @@ static enum stele_err end_of_reading(struct stele_log *log, int at, int64_t from
 struct header_walk {
     struct stele_log_cursor cursor;
     int64_t certain_pos; /* the cursor's, or that of the last batch if it left a gap */
+    bool has_txns;
 };
 
 /* A base offset that has grown looks like a legal gap, until the next batch overlaps it. */
@@ -73,6 +74,7 @@ static bool follow_header(void *arg, const struct stele_batch_header *header)
 {
     struct header_walk *walk = arg;
     const struct stele_log_cursor before = walk->cursor;
+    walk->has_txns = walk->has_txns || (header->attributes & STELE_BATCH_TRANSACTIONAL) != 0;
     if (!stele_log__advance(&walk->cursor, header))
         return false;
     walk->certain_pos = header->base_offset > before.next_offset ? before.pos : walk->cursor.pos;
@@ -91,12 +93,14 @@ static enum stele_err check_headers(struct stele_log *log, int at, const struct 
         .next_offset = stele_min_i64(slice->base_offset, stele_max_i64(read->offset, seg->base_offset)),
         .gaps_below = log->compaction.state.gaps_below,
         .bound = stele_log__bound(log, at),
-        .epochs = &log->epochs};
+        .epochs = &log->epochs,
+        .epochs_from = stele_log__epochs_from(log)};
     const int64_t second = slice->pos + slice->first_bytes;
     const int64_t end = stele_max_i64(slice->pos + *inout_bytes, second + !is_examined);
     int64_t pos = slice->pos;
     enum stele_err err =
         stele_segment_walk(seg, &pos, stele_min_i64(end, sound_bytes(log, seg, pos)), follow_header, &walk);
+    log->has_txns = log->has_txns || (walk.has_txns && STELE_GUARD(264));
     if (err == STELE_CORRUPT)
         pos = stele_min_i64(pos, walk.certain_pos);
     if (err == STELE_OK && second == seg->bytes &&
@@ -112,7 +116,7 @@ static enum stele_err make_slice(struct stele_log *log, int at, const struct ste
                                  const struct stele_batch_header *header, bool is_examined, struct stele_slice *out)
 {
     struct stele_segment *seg = log->segments[at];
-    struct stele_slice slice = {.pos = pos, .base_offset = header->base_offset};
+    struct stele_slice slice = {.pos = pos, .base_offset = header->base_offset, .bound = read->bound};
     struct stele_file *file = NULL;
     int64_t end = 0, first = (int64_t)header->length + STELE_BATCH_PREFIX_BYTES;
     enum stele_err err = end_of_reading(log, at, pos, read->bound, &end);
@@ -295,54 +299,4 @@ void stele_slice_release(struct stele_slice *slice)
         stele_cached_file_unpin(slice->file);
     slice->file = NULL;
     slice->bytes = 0;
-}
-
-/* The first offset that the slice surely does not reach. */
-static enum stele_err upper_bound(struct stele_log *log, int at, const struct stele_slice *slice, int64_t *out_offset)
-{
-    int64_t offset = 0;
-    enum stele_err err = stele_segment_offset_after(log->segments[at], slice->pos + (int64_t)slice->bytes, &offset);
-    if (err != STELE_OK && err != STELE_END)
-        return err;
-    *out_offset = err == STELE_OK ? offset : stele_log__bound(log, at);
-    return STELE_OK;
-}
-
-enum stele_err stele_log_aborted(struct stele_log *log, int64_t offset, const struct stele_slice *slice,
-                                 struct stele_aborted_txn **out_txns, size_t *out_count)
-{
-    struct stele_aborted_txn *txns = NULL;
-    size_t count = 0;
-    int64_t upper = 0;
-    bool is_done = false;
-    int at = stele_log__floor(log, slice->base_offset);
-    enum stele_err err = stele_log__usable(log);
-    if (err == STELE_OK)
-        err = upper_bound(log, at, slice, &upper);
-    for (; at < log->segment_count && err == STELE_OK && !is_done; at++) {
-        struct stele_txn_index *index = &log->segments[at]->txns;
-        err = stele_txn_index_load(index);
-        if (err != STELE_OK || index->count == 0)
-            continue;
-        struct stele_aborted_txn *grown =
-            stele_mem_resize(log->env->mem, STELE_MEM_LOG, txns, (count + (size_t)index->count) * sizeof(*txns));
-        if (grown == NULL) {
-            err = STELE_NO_MEMORY;
-            break;
-        }
-        txns = grown;
-        for (int i = 0; i < index->count && !is_done; i++) {
-            const struct stele_aborted_txn *txn = &index->entries[i];
-            if (txn->last_offset >= offset && txn->first_offset < upper)
-                txns[count++] = *txn;
-            is_done = txn->last_stable_offset >= upper;
-        }
-    }
-    if (err != STELE_OK) {
-        stele_mem_free(log->env->mem, txns);
-        return err == STELE_OFFLINE || err == STELE_CLOSED ? err : stele_log__settle_read(log, err);
-    }
-    *out_txns = txns;
-    *out_count = count;
-    return STELE_OK;
 }

@@ -149,6 +149,7 @@ static enum stele_err forget(struct recheck *recheck)
     }
     const struct stele_damaged_range *end = log->damaged + log->damaged_count--;
     memmove(recheck->range, recheck->range + 1, (size_t)(end - recheck->range - 1) * sizeof(range));
+    stele_log__distrust_txns(log); /* checks have skipped the range */
     stele_trace(log->env, STELE_TRACE_LOG_READABLE, log->name, stele_cached_file_path(recheck->seg->file),
                 range.first_offset, range.last_offset, 0);
     return STELE_OK;

@@ -8,6 +8,7 @@ enum stele_err stele_log_scrub_begin(struct stele_log *log, struct stele_log_scr
     if (err != STELE_OK)
         return err;
     scrub->bytes = 0;
+    scrub->check_base = -1;
     scrub->offset = stele_max_i64(scrub->offset, log->log_start_offset);
     if (scrub->offset >= stele_min_i64(scrub->end_offset, log->log_end_offset)) {
         scrub->offset = stele_max_i64(scrub->offset, scrub->end_offset);
@@ -46,5 +47,8 @@ enum stele_err stele_log_scrub_end(struct stele_log *log, struct stele_log_scrub
                                                 .pos = doubt->err == STELE_OK ? doubt->cursor.pos : 0};
     const int64_t least = scrub->offset + (err == STELE_OK); /* also if nothing was wrong where the job stopped */
     scrub->offset = doubt->err == STELE_END ? doubt->cursor.bound : stele_max_i64(doubt->cursor.next_offset, least);
+    log->has_txns = log->has_txns || doubt->has_txns;
+    if (log->has_txns && scrub->offset >= stele_min_i64(doubt->cursor.bound, scrub->end_offset))
+        scrub->check_base = doubt->segment_base;
     return err;
 }

@@ -11,7 +11,8 @@ struct stele_log_scrub {
     int64_t end_offset; /* exclusive */
     int64_t max_bytes;  /* the step ends with the batch that reaches it */
 
-    int64_t bytes; /* that work verified */
+    int64_t bytes;      /* that work verified */
+    int64_t check_base; /* set by end: the transaction index of this segment is due for a check; -1: none is */
 
     /* The log's. */
     struct stele_log_doubt doubt; /* its slice must be released if end is never called */

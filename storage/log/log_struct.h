@@ -32,7 +32,8 @@ struct stele_log {
     int64_t opened_point;     /* what the checkpoint said when the log was opened */
     int64_t last_snapshot;    /* offset of the newest producer snapshot; -1 none */
     bool is_failed, is_closed;
-    bool is_replicated;        /* when it was opened */
+    bool is_replicated; /* when it was opened */
+    bool is_following;
     void (*failed)(void *arg); /* may be NULL */
     void *failed_arg;
     bool has_lost_file; /* it failed because a file was missing or too short */
@@ -55,6 +56,9 @@ struct stele_log {
     int64_t swap_end;           /* end offset of the open swap; 0: none */
 
     int64_t cut_count; /* truncations and swaps: what a step-wise lookup knows from before is void */
+
+    bool has_txns;          /* it has a transaction index, or a transactional batch was appended or read */
+    int64_t txn_generation; /* counts the calls of stele_log__distrust_txns */
 
     struct stele_unlink_due *unlinks; /* renamed files that wait, oldest first */
     int unlink_count, unlink_capacity;
@@ -115,6 +119,12 @@ bool stele_log__header_before(const struct stele_log *log, int at, int64_t pos, 
                               struct stele_batch_header *out);
 /** The same for the header at `pos`, where a batch ends; also in the next segment. */
 bool stele_log__header_after(const struct stele_log *log, int at, int64_t pos, struct stele_batch_header *out);
+/** The epoch cache begins at the log start offset, which may be inside a batch. Without other replicas, the cache can
+ * be wrong about that batch (stele_epoch_cache_tolerate). */
+static inline int64_t stele_log__epochs_from(const struct stele_log *log)
+{
+    return log->is_replicated ? log->log_start_offset : 0;
+}
 /** Moves a struct stele_log_cursor over the batch if its offsets and its epoch are right there. */
 bool stele_log__advance(void *cursor, const struct stele_batch_header *header);
 /** The last place at or before position `pos` of segment `at` whose offset is certain: a batch that agrees with its
@@ -140,6 +150,8 @@ STELE_MUST_CHECK enum stele_err stele_log__pin_range(struct stele_segment *seg, 
                                                      struct stele_slice *out);
 /** Replays producer state up to `offset` from the newest snapshot at or below it and the batches after. */
 STELE_MUST_CHECK enum stele_err stele_log__rebuild_producers(struct stele_log *log, int64_t offset);
+/** Whether `producers`, the snapshot at `offset`, has an open transaction whose marker the cleaner may have removed. */
+bool stele_log__is_snapshot_stale(const struct stele_log *log, const struct stele_producers *producers, int64_t offset);
 /** The first record of a whole control batch that has one. */
 STELE_MUST_CHECK enum stele_err stele_log__read_control(struct stele_env *env, const uint8_t *batch,
                                                         const struct stele_batch_header *header,
@@ -147,6 +159,13 @@ STELE_MUST_CHECK enum stele_err stele_log__read_control(struct stele_env *env, c
 /** Rolls to a base above the log end offset. Errors: as stele_log_skip_to. */
 STELE_MUST_CHECK enum stele_err stele_log__roll_over_gap(struct stele_log *log, int64_t base_offset,
                                                          enum stele_reason reason);
+
+/* log_aborted.c */
+
+/** Every transaction index has to be checked again. Only entries of later appends count without that. */
+void stele_log__distrust_txns(struct stele_log *log);
+/** The first offset of the open transactions, or `end_offset` if there are none. */
+int64_t stele_log__stable_at(const struct stele_log *log, int64_t end_offset);
 
 /* log_compaction.c */
 

@@ -55,9 +55,21 @@ static enum stele_err apply_scanned(struct stele_log *log, const struct stele_sc
     return err;
 }
 
-static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, const struct stele_segment *seg,
-                             int64_t from, int64_t to)
+/* The state is wrong without the batch at the scan's position, so that becomes damage. The replay goes on behind it.
+ * If it is among deleted records, the open transactions are too, and may have lost their markers with it. */
+static enum stele_err skip_corrupt(struct stele_log *log, struct stele_scan *scan, int at)
 {
+    const enum stele_err err = STELE_GUARD(265) ? stele_log__examine(log, at, scan->pos, scan->pos) : STELE_OK;
+    if (err != STELE_OK && err != STELE_DAMAGED_RANGE)
+        return err;
+    if (stele_producers_map_end(log->producers) < log->log_start_offset)
+        stele_producers_clear(log->producers, log->log_start_offset);
+    return stele_scan_resync(scan, log->segments[at]->base_offset);
+}
+
+static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, int at, int64_t to)
+{
+    const struct stele_segment *seg = log->segments[at];
     struct stele_file *file = NULL;
     struct stele_scanned batch;
     enum stele_err err = stele_cached_file_pin(seg->file, &file);
@@ -65,36 +77,47 @@ static enum stele_err replay(struct stele_log *log, struct stele_scan *scan, con
         return err;
     err = stele_scan_start(scan, file, 0, seg->bytes);
     while (err == STELE_OK) {
-        err = stele_segment_scan_next(seg, scan, &batch);
+        err = stele_scan_next(scan, &batch);
+        if (err == STELE_CORRUPT) {
+            err = skip_corrupt(log, scan, at);
+            continue;
+        }
         if (err != STELE_OK || batch.header.base_offset >= to)
             break;
-        if (stele_batch_last_offset(&batch.header) >= from) /* the log may start inside a batch */
+        if (stele_batch_last_offset(&batch.header) >= stele_producers_map_end(log->producers))
             err = apply_scanned(log, &batch);
     }
     stele_cached_file_unpin(seg->file);
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
 }
 
+bool stele_log__is_snapshot_stale(const struct stele_log *log, const struct stele_producers *producers, int64_t offset)
+{
+    return STELE_GUARD(266) && offset < log->compaction.state.tombstone_horizon && log->segment_count > 0 &&
+           offset < stele_log__active(log)->base_offset && stele_producers_first_unstable(producers) >= 0;
+}
+
+/* A snapshot below the log start offset counts too: that offset may fall back after a crash. */
 static enum stele_err rebuild_producers(struct stele_log *log, int64_t offset)
 {
     struct snapshot_search search = {.log = log, .target = offset, .best = -1};
     struct stele_scan scan;
     enum stele_err err = log->env->vfs->ops->list(log->env->vfs, log->dir, see_name, &search);
-    int64_t from = log->log_start_offset;
+    int64_t from = log->segments[0]->base_offset;
     if (err != STELE_OK)
         return err;
-    if (search.best >= from) {
-        err = load_snapshot(log, search.best);
-        if (err == STELE_OK)
-            from = search.best;
-        else if (err != STELE_CORRUPT && err != STELE_NOT_FOUND)
-            return err;
-    }
+    err = search.best >= from ? load_snapshot(log, search.best) : STELE_NOT_FOUND;
+    if (err != STELE_OK && err != STELE_CORRUPT && err != STELE_NOT_FOUND)
+        return err;
+    if (err == STELE_OK && !stele_log__is_snapshot_stale(log, log->producers, search.best))
+        from = search.best;
+    else
+        stele_producers_clear(log->producers, from);
     log->last_snapshot = search.best;
     stele_scan_init(&scan, log->env->mem);
     err = STELE_OK;
     for (int at = stele_log__floor(log, from); at < log->segment_count && err == STELE_OK; at++)
-        err = replay(log, &scan, log->segments[at], from, offset);
+        err = replay(log, &scan, at, offset);
     stele_scan_deinit(&scan);
     stele_producers_set_map_end(log->producers, offset);
     stele_producers_on_high_watermark(log->producers, log->high_watermark);

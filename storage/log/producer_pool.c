@@ -92,6 +92,12 @@ void stele_producers__touch(struct stele_known_producer *producer)
     set_uncommitted(producer, true);
 }
 
+void stele_producers__protect(struct stele_known_producer *producer)
+{
+    if (producer->owner->pool != NULL)
+        set_uncommitted(producer, true);
+}
+
 static void release_below(struct stele_producers *producers, int64_t offset)
 {
     struct stele_known_producer *producer = first_of(&producers->uncommitted);
@@ -137,6 +143,8 @@ void stele_producers_join(struct stele_producers *producers, struct stele_produc
         pool->added++;
         if (at->txn_first_offset < 0)
             stele_producers__touch(at);
+        else
+            stele_producers__protect(at);
     }
     stele_producers__commit(producers);
 }

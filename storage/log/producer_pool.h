@@ -29,7 +29,7 @@ struct stele_producer_pool {
     int64_t added;                                  /* producers that entered; the owner may reset it */
     int64_t shed;                      /* evicted by logs while they were outside the pool; the owner may reset it */
     _Atomic int64_t bytes;             /* of its logs' producer state */
-    _Atomic int64_t uncommitted_bytes; /* the part of `bytes` that waits for a high watermark */
+    _Atomic int64_t uncommitted_bytes; /* the part of `bytes` that waits for a high watermark or a marker */
     _Atomic int64_t next_rank_ms;      /* of the next producer to evict, lowest first; INT64_MAX: there is none */
 };
 
@@ -40,9 +40,9 @@ void stele_producer_pool_evict(struct stele_producer_pool *pool);
 /** Adds a log's producers, which count as having written just now. From here on the table belongs to the pool's shard.
  * Freeing the table takes it out again. */
 void stele_producers_join(struct stele_producers *producers, struct stele_producer_pool *pool);
-/** How many producers of a log in a pool wait for the high watermark. */
+/** How many producers of a log in a pool wait for the high watermark or have an open transaction. */
 int64_t stele_producers_uncommitted(const struct stele_producers *producers);
-/** Lets the pool evict those too. */
+/** Lets the pool evict those too, unless they have an open transaction. */
 void stele_producers_unprotect(struct stele_producers *producers);
 
 #endif

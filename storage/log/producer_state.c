@@ -278,9 +278,11 @@ static void open_txn(struct stele_producers *producers, struct stele_known_produ
     struct stele_list *at = &producers->open;
     stele_producers__unlink(producer);
     producer->txn_first_offset = first_offset;
+    producer->txn_timestamp = producer->last_timestamp;
     while (at->prev != &producers->open && of_open(at->prev)->txn_first_offset > first_offset)
         at = at->prev;
     stele_list_push(at, &producer->link);
+    stele_producers__protect(producer);
 }
 
 /* Before a data batch is applied, or with the last batch of a snapshot's entry. */
@@ -302,7 +304,9 @@ static void apply_data(struct stele_producers *producers, struct stele_known_pro
     set_epoch(producer, header->producer_epoch);
     add_batch(producer, header);
     producer->last_timestamp = header->max_timestamp;
-    if ((header->attributes & STELE_BATCH_TRANSACTIONAL) != 0 && producer->txn_first_offset < 0)
+    /* Only compaction empties a batch, and only of an ended transaction, whose marker another replica may lack. */
+    if ((header->attributes & STELE_BATCH_TRANSACTIONAL) != 0 && producer->txn_first_offset < 0 &&
+        header->record_count > 0)
         open_txn(producers, producer, header->base_offset);
 }
 
@@ -313,6 +317,8 @@ static bool apply_marker(struct stele_producers *producers, struct stele_known_p
     bool was_open = producer->txn_first_offset >= 0;
     set_epoch(producer, header->producer_epoch);
     producer->coordinator_epoch = control->coordinator_epoch;
+    if (producer->class == STELE_PRODUCER_ONE_SHOT) /* its epochs fence late batches, so it outlasts a flood */
+        producer->class = STELE_PRODUCER_REPEATED;
     producer->last_timestamp = header->max_timestamp;
     if (was_open) {
         *out_txn = (struct stele_completed_txn){.producer_id = producer->id,
@@ -398,7 +404,17 @@ void stele_producers_set_map_end(struct stele_producers *producers, int64_t offs
 
 int64_t stele_producers_first_unstable(const struct stele_producers *producers)
 {
-    int64_t first = first_open(producers);
+    return stele_producers_first_unstable_from(producers, 0);
+}
+
+int64_t stele_producers_first_unstable_from(const struct stele_producers *producers, int64_t offset)
+{
+    int64_t first = INT64_MAX;
+    for (struct stele_list *at = producers->open.next; at != &producers->open && first == INT64_MAX; at = at->next) {
+        const struct stele_known_producer *producer = of_open(at);
+        if (producer->batch_count == 0 || producer->batches[producer->batch_count - 1].last_offset >= offset)
+            first = producer->txn_first_offset;
+    }
     for (int i = 0; i < producers->done_count; i++)
         first = stele_min_i64(first, producers->done[i].first_offset);
     return first == INT64_MAX ? -1 : first;
@@ -494,6 +510,46 @@ static void entry_of(const struct stele_known_producer *producer, struct stele_p
         .coordinator_epoch = producer->coordinator_epoch,
         .txn_first_offset = producer->txn_first_offset,
     };
+}
+
+struct stele_producer_entry stele_producers_get(const struct stele_producers *producers, int64_t producer_id)
+{
+    const struct stele_known_producer *producer = find(producers, producer_id);
+    struct stele_producer_entry entry = {.producer_id = producer_id,
+                                         .producer_epoch = -1,
+                                         .last_sequence = -1,
+                                         .last_offset = -1,
+                                         .timestamp = -1,
+                                         .coordinator_epoch = -1,
+                                         .txn_first_offset = -1};
+    if (producer != NULL)
+        entry_of(producer, &entry);
+    return entry;
+}
+
+bool stele_producers_oldest_open(const struct stele_producers *producers, struct stele_producer_entry *out_entry,
+                                 int64_t *out_timestamp)
+{
+    if (stele_list_is_empty(&producers->open))
+        return false;
+    entry_of(of_open(producers->open.next), out_entry);
+    *out_timestamp = of_open(producers->open.next)->txn_timestamp;
+    return true;
+}
+
+void stele_producers_visit(const struct stele_producers *producers, bool only_open,
+                           void (*each)(void *arg, const struct stele_producer_entry *entry), void *arg)
+{
+    struct stele_producer_entry entry;
+    for (struct stele_list *at = producers->open.next; at != &producers->open; at = at->next) {
+        entry_of(of_open(at), &entry);
+        each(arg, &entry);
+    }
+    for (const struct stele_known_producer *at = producers->table; at != NULL && !only_open; at = at->hh.next) {
+        entry_of(at, &entry);
+        if (!at->is_new && at->txn_first_offset < 0)
+            each(arg, &entry);
+    }
 }
 
 static int by_id(const struct stele_known_producer *a, const struct stele_known_producer *b)

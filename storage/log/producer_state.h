@@ -68,6 +68,8 @@ int64_t stele_producers_map_end(const struct stele_producers *producers);
 void stele_producers_set_map_end(struct stele_producers *producers, int64_t offset);
 /** -1 when nothing is unstable. */
 int64_t stele_producers_first_unstable(const struct stele_producers *producers);
+/** The same without the open transactions whose records are all below `offset`. */
+int64_t stele_producers_first_unstable_from(const struct stele_producers *producers, int64_t offset);
 /** Forgets completed transactions whose marker is below the new high watermark. */
 void stele_producers_on_high_watermark(struct stele_producers *producers, int64_t high_watermark);
 void stele_producers_on_log_start(struct stele_producers *producers, int64_t log_start_offset);
@@ -94,6 +96,15 @@ struct stele_producer_entry {
     int64_t txn_first_offset;  /* -1 none */
 };
 
+/** Of a producer that is not known, every field but the id is -1 or 0. */
+struct stele_producer_entry stele_producers_get(const struct stele_producers *producers, int64_t producer_id);
+/** The producer of the oldest open transaction, and the timestamp of that transaction's first batch, or of a later one
+ * if it was loaded from a snapshot. False: none is open. */
+bool stele_producers_oldest_open(const struct stele_producers *producers, struct stele_producer_entry *out_entry,
+                                 int64_t *out_timestamp);
+/** Calls `each` in no particular order. With `only_open` it costs nothing for the other producers. */
+void stele_producers_visit(const struct stele_producers *producers, bool only_open,
+                           void (*each)(void *arg, const struct stele_producer_entry *entry), void *arg);
 /** Calls `each` in ascending producer id. */
 void stele_producers_each(const struct stele_producers *producers,
                           void (*each)(void *arg, const struct stele_producer_entry *entry), void *arg);

@@ -35,7 +35,10 @@ struct stele_known_producer {
     int64_t first_timestamp, last_timestamp;
     int64_t txn_first_offset; /* -1: no open transaction */
     int64_t offset;           /* of its last batch or marker */
-    int64_t rank_ms;          /* in an idle list: monotonic time at which it entered, plus the credit of its class */
+    union {
+        int64_t rank_ms;       /* in an idle list: monotonic time at which it entered, plus the credit of its class */
+        int64_t txn_timestamp; /* in the open list */
+    };
     struct stele_producer_batch batches[STELE_PRODUCER_BATCHES_MAX];
     int32_t coordinator_epoch;
     enum stele_producer_class class;
@@ -43,7 +46,7 @@ struct stele_known_producer {
     uint8_t batch_count;
     bool lacks_batches;  /* of its epoch, before the first of `batches`: a snapshot holds only one */
     bool is_new;         /* reserved, not yet applied */
-    bool is_uncommitted; /* it is in that list */
+    bool is_uncommitted; /* it is in that list, or in a pool and in the open list */
     struct stele_list link;
     UT_hash_handle hh;
 };
@@ -81,6 +84,8 @@ void stele_producers__free(struct stele_producers *producers, void *block, size_
 void stele_producers__unlink(struct stele_known_producer *producer);
 /** The producer, which has no open transaction, has written the log's last batch or is about to. */
 void stele_producers__touch(struct stele_known_producer *producer);
+/** The producer has entered the open list: it counts as uncommitted until it is unlinked. */
+void stele_producers__protect(struct stele_known_producer *producer);
 /** The high watermark has changed. */
 void stele_producers__commit(struct stele_producers *producers);
 /** Before a producer is added: a table outside a pool limits itself. No reservation may be outstanding. */

@@ -26,6 +26,7 @@ struct stele_swap {
     int64_t *sources; /* base offsets */
     int source_count;
     int64_t source_bytes;
+    int64_t txn_generation; /* of the log at the beginning */
     int64_t gaps_below, tombstone_horizon;
 
     struct stele_compaction_file first_state; /* to be written before; generation 0: the log has a file */
@@ -72,6 +73,7 @@ enum stele_err stele_swap_begin(struct stele_log *log, const struct stele_swap_r
     }
     *swap = (struct stele_swap){.log = log,
                                 .writer = {.env = log->env, .dir = log->dir, .config = log->config, .range = *range},
+                                .txn_generation = log->txn_generation,
                                 .sources = sources,
                                 .source_count = count};
     swap->writer.config.preallocate = false;
@@ -223,6 +225,23 @@ static void forget_damage(struct stele_log *log, const struct stele_swap_range *
     log->damaged_count = kept;
 }
 
+/* The outputs' transaction indexes have the sources' entries, so they need no check if those needed none. */
+static void inherit_checks(struct stele_swap *swap, int first, int next)
+{
+    const struct stele_log *log = swap->log;
+    const struct stele_swap_writer *writer = &swap->writer;
+    if (swap->txn_generation != log->txn_generation)
+        return;
+    for (int at = first; at < next; at++) {
+        const struct stele_txn_index *source = &log->segments[at]->txns;
+        if (source->checked_from > source->base_offset || source->undecided_end > 0)
+            return;
+    }
+    for (int i = 0; i < writer->count; i++)
+        writer->outputs[i].segment->txns.checked_from = writer->outputs[i].entry.base_offset;
+    writer->outputs[writer->count - 1].segment->txns.stable_offset = log->segments[next - 1]->txns.stable_offset;
+}
+
 static void replace_segments(struct stele_swap *swap)
 {
     struct stele_log *log = swap->log;
@@ -235,6 +254,7 @@ static void replace_segments(struct stele_swap *swap)
                                         .end_offset = writer->range.end_offset,
                                         .bytes_before = swap->source_bytes};
     STELE_ASSERT(log->segments[next]->base_offset == writer->range.end_offset);
+    inherit_checks(swap, first, next);
     for (int at = first; at < next; at++)
         stele_segment_free(log->segments[at]);
     memmove(log->segments + first + writer->count, log->segments + next,
@@ -244,6 +264,7 @@ static void replace_segments(struct stele_swap *swap)
         struct stele_segment *seg = writer->outputs[i].segment;
         writer->outputs[i].segment = NULL;
         stele_segment_attach(seg, log->cache);
+        stele_txn_index_retire(&seg->txns);
         log->segments[first + i] = seg;
         event.bytes += seg->bytes;
     }

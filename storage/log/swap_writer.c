@@ -81,6 +81,10 @@ static enum stele_err seal_output(struct stele_swap_writer *writer, int64_t next
         err = sync_file(vfs, seg->txns.file);
     if (err == STELE_OK)
         err = stele_segment_successor(seg, &writer->config, has_txn_index, &output->segment);
+    if (err == STELE_OK) {
+        stele_txn_index_adopt(&output->segment->txns, seg->txns.entries, seg->txns.count, true);
+        seg->txns.entries = NULL;
+    }
     close_open(writer);
     return err;
 }

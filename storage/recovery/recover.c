@@ -129,6 +129,23 @@ static bool are_neighbours_right(const struct stele_log *log, int64_t offset)
            !stele_epoch_cache_contradicts(&log->epochs, other.base_offset, other.partition_leader_epoch);
 }
 
+/* A file that was restored from a backup together with its checksum lacks the later epochs. Then the last batch below
+ * `end` has such an epoch, and an adjacent batch confirms it. */
+static bool are_epochs_outdated(const struct stele_log *log, int64_t end)
+{
+    const int at = stele_log__floor(log, end - 1);
+    const int32_t latest = stele_epoch_cache_latest(&log->epochs);
+    struct stele_batch_header header, other;
+    int64_t pos = 0;
+    if (stele_segment_find(log->segments[at], end - 1, &pos, &header) != STELE_OK ||
+        header.partition_leader_epoch <= latest)
+        return false;
+    return (stele_log__header_before(log, at, pos, header.base_offset, &other) &&
+            other.partition_leader_epoch > latest) ||
+           (stele_log__header_after(log, at, pos + STELE_BATCH_PREFIX_BYTES + header.length, &other) &&
+            other.partition_leader_epoch == header.partition_leader_epoch);
+}
+
 /* Compares the epochs with the batches on both sides of each entry, and with the first and the last batch below `end`.
  * The first entry starts where the log began when the file was written, which the checkpoint may not have recorded. */
 static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, bool *out_are_wrong)
@@ -136,6 +153,8 @@ static enum stele_err are_epochs_wrong(struct stele_recovery *rec, int64_t end, 
     struct stele_epoch_cache *epochs = &rec->log->epochs;
     enum stele_err err = STELE_OK;
     *out_are_wrong = false;
+    if (rec->epochs.count > 0 && rec->open->is_replicated && end > rec->start && are_epochs_outdated(rec->log, end))
+        stele_epoch_cache_clear(&rec->epochs);
     if (rec->epochs.count > 0 && epochs->count > 0 && epochs->entries[0].start_offset <= rec->start)
         return STELE_OK; /* a batch that contradicts a file with the right checksum is corrupt itself */
     if (rec->epochs.count > 0 && epochs->count > 0 && !rec->open->is_replicated && end > rec->start) {
@@ -279,6 +298,7 @@ static enum stele_err heal_sealed(struct stele_recovery *rec, int *inout_first, 
             err = stele_recovery_overlaps(rec, at, &overlaps);
         if (err != STELE_OK)
             return err;
+        stele_txn_index_retire(&seg->txns);
         if (overlaps || has_healed(rec, at)) {
             *inout_first = at;
             *inout_is_clean = false;
@@ -309,6 +329,9 @@ static enum stele_err load_clean(struct stele_recovery *rec, bool *out_is_clean)
     if (err != STELE_OK)
         return err;
     *out_is_clean = is_sound;
+    const struct stele_txn_index *txns = &log->segments[last]->txns;
+    if (is_sound && stele_aborted_txn_find(txns->entries, txns->count, rec->end) < txns->count)
+        *out_is_clean = is_sound = false; /* no later entry could follow one that is beyond the end */
     if (is_sound)
         return stele_recovery_state_at(rec, log->producers, rec->end);
     err = stele_recovery_scan_from(rec, last);
@@ -565,6 +588,37 @@ static enum stele_err recover(struct stele_recovery *rec, bool *out_is_clean)
     return err == STELE_OK ? err : stele_recovery_fail(rec, err, NULL, "the log cannot be opened");
 }
 
+/* The scan has derived the entries of its segments, unless it has met damage, or has kept some without their batches.
+ */
+static void settle_txns(struct stele_log *log)
+{
+    for (int at = 0; at < log->segment_count; at++) {
+        struct stele_txn_index *txns = &log->segments[at]->txns;
+        log->has_txns = log->has_txns || txns->exists;
+        if (log->damaged_count > 0 || txns->base_offset < log->compaction.state.gaps_below)
+            stele_txn_index_distrust(txns);
+        if (at + 1 < log->segment_count)
+            stele_txn_index_retire(txns);
+        else
+            txns->checked_from = stele_min_i64(txns->checked_from, log->log_end_offset);
+    }
+}
+
+/* Producer state that has skipped a batch is wrong, so that batch must be known as damage. */
+static enum stele_err examine_skipped(struct stele_recovery *rec)
+{
+    struct stele_log *log = rec->log;
+    const int at = stele_log__floor(log, rec->skipped_base), known = log->damaged_count;
+    if (rec->skipped_pos < 0 || log->segments[at]->base_offset != rec->skipped_base || !STELE_GUARD(265))
+        return STELE_OK;
+    const enum stele_err err = stele_log__examine(log, at, rec->skipped_pos, rec->skipped_pos);
+    for (int i = known; i < log->damaged_count; i++) {
+        log->damaged[i].is_of_recovery = rec->report.found_damage = true;
+        log->is_as_closed = false;
+    }
+    return err == STELE_DAMAGED_RANGE ? STELE_OK : err;
+}
+
 static enum stele_err open_log(struct stele_recovery *rec)
 {
     bool is_clean = false;
@@ -585,6 +639,10 @@ static enum stele_err open_log(struct stele_recovery *rec)
     if (err != STELE_OK)
         return stele_recovery_fail(rec, err, NULL, "the log cannot be opened");
     settle_offsets(rec, is_clean);
+    err = examine_skipped(rec);
+    if (err != STELE_OK)
+        return stele_recovery_fail(rec, err, NULL, "the log cannot be opened");
+    settle_txns(rec->log);
     stele_log_check(rec->log);
     return STELE_OK;
 }
@@ -601,6 +659,7 @@ enum stele_err stele_log_open(const struct stele_log_open *open, struct stele_lo
         .start = open->log_start_offset,
         .point = stele_max_i64(stele_max_i64(open->recovery_point, open->high_watermark), open->written_end),
         .last_epoch = -1,
+        .skipped_pos = -1,
         .known = STELE_LOG_STATE_NONE,
     };
     stele_found_files_init(&rec.files, open->env, open->dir);

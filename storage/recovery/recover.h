@@ -14,20 +14,21 @@ struct stele_recovery {
     struct stele_scan scan;
     struct stele_recovery_report report;
     struct stele_error *error;
-    int64_t start;                /* log start: the checkpoint's or the first base, whichever is larger */
-    int64_t point;                /* what lies below is never cut: max(recovery point, high watermark, written end) */
-    int64_t end;                  /* after the last sound batch so far */
-    int64_t known_end;            /* the same, sound batches behind damage in the last segment included */
-    int64_t damage_pos;           /* where, when it ends in damage */
-    int32_t last_epoch;           /* of the last batch read, -1 */
-    struct stele_log_state known; /* of earlier runs; log->state collects what this open finds */
-    bool is_migrated;             /* `known` was rebuilt from the history */
-    bool is_foreign;              /* an older release has run since the state file was written */
-    int64_t imported_below;       /* Kafka may have compacted the log below it, so any gap there is legal */
-    struct stele_epoch_cache epochs; /* the file's, if its checksum is known and right; otherwise empty */
-    bool is_mixed;                   /* segments of two copies overlap */
-    bool has_lost_state;             /* the compaction file is missing, corrupt or older than the log */
-    bool ends_in_damage;             /* the last segment does */
+    int64_t start;      /* log start: the checkpoint's or the first base, whichever is larger */
+    int64_t point;      /* what lies below is never cut: max(recovery point, high watermark, written end) */
+    int64_t end;        /* after the last sound batch so far */
+    int64_t known_end;  /* the same, sound batches behind damage in the last segment included */
+    int64_t damage_pos; /* where, when it ends in damage */
+    int64_t skipped_base, skipped_pos; /* the first invalid batch that a replay of producers has met; pos -1: none */
+    int32_t last_epoch;                /* of the last batch read, -1 */
+    struct stele_log_state known;      /* of earlier runs; log->state collects what this open finds */
+    bool is_migrated;                  /* `known` was rebuilt from the history */
+    bool is_foreign;                   /* an older release has run since the state file was written */
+    int64_t imported_below;            /* Kafka may have compacted the log below it, so any gap there is legal */
+    struct stele_epoch_cache epochs;   /* the file's, if its checksum is known and right; otherwise empty */
+    bool is_mixed;                     /* segments of two copies overlap */
+    bool has_lost_state;               /* the compaction file is missing, corrupt or older than the log */
+    bool ends_in_damage;               /* the last segment does */
     bool had_epochs;         /* the epoch file had entries: a directory without a segment is then not a new one */
     bool has_error;          /* `error` is filled */
     bool is_changed;         /* names or sizes changed on disk: one sync of the directory is due */

@@ -91,6 +91,10 @@ static enum stele_err apply_producer(struct stele_recovery *rec, struct stele_pr
     struct stele_control control;
     if (next <= stele_producers_map_end(producers))
         return STELE_OK;
+    /* Deleted batches are missing without being damage. The open transactions may have lost their markers with them. */
+    const int64_t map_end = stele_producers_map_end(producers);
+    if (map_end < rec->start && header->base_offset > stele_max_i64(map_end, rec->log->compaction.state.gaps_below))
+        stele_producers_clear(producers, map_end);
     /* A control batch without a record is what compaction leaves of a marker. */
     if (header->producer_id != STELE_NO_PRODUCER_ID && !(is_control && header->record_count == 0)) {
         struct stele_completed_txn txn;
@@ -132,7 +136,8 @@ static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele
     const struct stele_log_extent *committed = &rec->open->expected;
     const int64_t last = committed->high_watermark - 1;
     const int32_t epoch = header->partition_leader_epoch;
-    const bool contradicts_file = stele_epoch_cache_contradicts(&rec->epochs, header->base_offset, epoch);
+    const int64_t offset = stele_batch_offset_near(header, rec->open->is_replicated ? rec->start : 0);
+    const bool contradicts_file = stele_epoch_cache_contradicts(&rec->epochs, offset, epoch);
     if (epoch < 0)
         return epoch != -1;
     /* What lies beyond the end of a closed log was copied in, and the file knows nothing of it. */
@@ -141,8 +146,8 @@ static bool has_wrong_epoch(const struct stele_recovery *rec, const struct stele
         return contradicts_file;
     if (!rec->open->is_replicated || committed->epoch < 0 || header->base_offset > last || !STELE_GUARD(134))
         return false;
-    if (rec->open->unclean_epoch > committed->epoch && epoch >= rec->open->unclean_epoch && STELE_GUARD(136))
-        return false; /* that election may have given the offsets to other records */
+    if (rec->open->unclean_epoch > committed->epoch && epoch > committed->epoch && STELE_GUARD(136))
+        return false; /* that election, or one before it, may have given the offsets to other records */
     return epoch > committed->epoch || (epoch < committed->epoch && stele_batch_last_offset(header) >= last) ||
            (contradicts_file && stele_epoch_cache_epoch_at(&rec->epochs, last) == committed->epoch);
 }
@@ -177,6 +182,14 @@ static bool has_moved(const struct segment_scan *scan, const struct stele_scanne
                                              : end >= scan->rec->point;
 }
 
+/* Like a gap, a batch with fewer records than offsets shows a cleaning whose state is lost. A partition's only replica
+ * keeps it, because it cannot refetch. */
+static bool is_unknown_cleaning(const struct stele_recovery *rec, const struct stele_batch_header *header)
+{
+    return rec->open->is_replicated && header->record_count <= header->last_offset_delta &&
+           header->base_offset >= rec->log->compaction.state.gaps_below;
+}
+
 /* What a batch must be to follow the last one. It must also be of no older epoch: bytes of an earlier life of the file,
  * before a truncation, may lie behind a lost write. */
 static bool follows(const struct segment_scan *scan, const struct stele_batch_header *header, int32_t epoch_before)
@@ -185,6 +198,7 @@ static bool follows(const struct segment_scan *scan, const struct stele_batch_he
                                             .gaps_below = scan->rec->log->compaction.state.gaps_below,
                                             .epoch = epoch_before};
     return stele_batch_place(&order, header) == STELE_BATCH_FOLLOWS && !has_wrong_epoch(scan->rec, header) &&
+           !is_unknown_cleaning(scan->rec, header) &&
            stele_batch_last_offset(header) - scan->seg->base_offset <= INT32_MAX;
 }
 
@@ -707,6 +721,8 @@ static enum stele_err scan_main(struct stele_recovery *rec, int at, enum join *o
         return err;
     STELE_METRIC_ADD(rec->env->metrics, log_recoveries, 1);
     rec->end = scan.expected;
+    scan.seg->txns.checked_from = scan.seg->base_offset;
+    scan.seg->txns.stable_offset = at + 1 < log->segment_count ? stele_log__stable_at(log, rec->end) : 0;
     rec->known_end = stele_max_i64(rec->known_end, rec->end);
     return scan.bad_pos < 0 ? STELE_OK : settle_bad(&scan, out_join);
 }
@@ -775,8 +791,8 @@ enum stele_err stele_recovery_scan_from(struct stele_recovery *rec, int first)
     return STELE_OK;
 }
 
-/* Applies the batches of one segment that lie in [map end, target). It stops at what does not check, as a scan does,
- * and leaves the judgement to a scan. */
+/* Applies the batches of one segment that lie in [map end, target). It goes on behind an invalid batch, and notes
+ * where the first one is. */
 static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_producers *producers,
                                      const struct stele_segment *seg, int64_t target)
 {
@@ -788,6 +804,14 @@ static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_pr
     err = stele_scan_start(&rec->scan, file, 0, seg->bytes);
     while (err == STELE_OK) {
         err = stele_segment_scan_next(seg, &rec->scan, &batch);
+        if (err == STELE_CORRUPT) {
+            if (rec->skipped_pos < 0) {
+                rec->skipped_base = seg->base_offset;
+                rec->skipped_pos = rec->scan.pos;
+            }
+            err = stele_scan_resync(&rec->scan, seg->base_offset);
+            continue;
+        }
         if (err != STELE_OK || batch.header.base_offset >= target)
             break;
         err = apply_producer(rec, producers, &batch, NULL);
@@ -796,18 +820,23 @@ static enum stele_err replay_segment(struct stele_recovery *rec, struct stele_pr
     return err == STELE_END || err == STELE_CORRUPT ? STELE_OK : err;
 }
 
-/* Loads the newest good snapshot in [start, target]; a bad one is deleted. */
+/* Loads the newest good snapshot up to `target`; a bad one is deleted. Batches below the log start offset count too:
+ * that offset may fall back, and the snapshots that are written from now on must know their transactions. */
 static enum stele_err load_snapshot(struct stele_recovery *rec, struct stele_producers *producers, int64_t target)
 {
+    const bool counts_deleted = rec->log->segment_count > 0 && STELE_GUARD(267);
+    const int64_t first = counts_deleted ? rec->log->segments[0]->base_offset : rec->start;
     for (int i = rec->files.snapshot_count - 1; i >= 0; i--) {
         int64_t offset = rec->files.snapshots[i];
         char name[STELE_SEGMENT_NAME_BYTES], path[STELE_PATH_BYTES];
-        if (offset > target || offset < rec->start)
+        if (offset > target || offset < first)
             continue;
         stele_segment_name(offset, ".snapshot", name);
         enum stele_err err = stele_path_join(path, rec->open->dir, name);
         if (err == STELE_OK)
             err = stele_producers_load_file(producers, rec->env->vfs, path, offset);
+        if (err == STELE_OK && stele_log__is_snapshot_stale(rec->log, producers, offset))
+            continue;
         if (err != STELE_CORRUPT && err != STELE_TOO_LARGE && err != STELE_NOT_FOUND)
             return err;
         stele_trace(rec->env, STELE_TRACE_LOG_SNAPSHOT_BAD, rec->open->name, stele_err_text(err), offset, 0, 0);
@@ -816,8 +845,7 @@ static enum stele_err load_snapshot(struct stele_recovery *rec, struct stele_pro
             return err;
         rec->is_changed = true;
     }
-    int64_t first = rec->log->segment_count == 0 ? rec->start : rec->log->segments[0]->base_offset;
-    stele_producers_clear(producers, stele_max_i64(rec->start, first));
+    stele_producers_clear(producers, first);
     return STELE_OK;
 }
 

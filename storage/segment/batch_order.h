@@ -30,4 +30,10 @@ static inline enum stele_batch_place stele_batch_place(const struct stele_batch_
     return STELE_BATCH_FOLLOWS;
 }
 
+/** The offset of the batch that is nearest to `offset`. */
+static inline int64_t stele_batch_offset_near(const struct stele_batch_header *header, int64_t offset)
+{
+    return stele_max_i64(header->base_offset, stele_min_i64(offset, stele_batch_last_offset(header)));
+}
+
 #endif

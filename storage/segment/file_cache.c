@@ -12,7 +12,7 @@ struct stele_file_cache {
     int open_max, open_count;
     int configured_max, descriptors; /* open_max is the smaller of these */
     int pinned_count;
-    struct stele_map_budget maps;
+    struct stele_map_budget maps, txn_indexes;
     struct stele_list idle;
 };
 
@@ -35,8 +35,10 @@ struct stele_file_cache *stele_file_cache_new(struct stele_env *env, int open_ma
                                        .open_max = open_max,
                                        .configured_max = open_max,
                                        .descriptors = INT32_MAX,
-                                       .maps.bytes_max = map_bytes_max};
+                                       .maps.bytes_max = map_bytes_max,
+                                       .txn_indexes.bytes_max = STELE_TXN_INDEX_CACHE_BYTES};
     stele_list_init(&cache->maps.maps);
+    stele_list_init(&cache->txn_indexes.maps);
     stele_list_init(&cache->idle);
     return cache;
 }
@@ -52,6 +54,11 @@ void stele_file_cache_free(struct stele_file_cache *cache)
 struct stele_map_budget *stele_file_cache_maps(struct stele_file_cache *cache)
 {
     return &cache->maps;
+}
+
+struct stele_map_budget *stele_file_cache_txn_indexes(struct stele_file_cache *cache)
+{
+    return &cache->txn_indexes;
 }
 
 int stele_file_cache_open_count(const struct stele_file_cache *cache)

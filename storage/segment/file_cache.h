@@ -57,6 +57,9 @@ struct stele_map_budget {
     int64_t bytes, bytes_max;
 };
 struct stele_map_budget *stele_file_cache_maps(struct stele_file_cache *cache);
+enum { STELE_TXN_INDEX_CACHE_BYTES = 8 << 20 };
+/** The same for the loaded transaction indexes of sealed segments. */
+struct stele_map_budget *stele_file_cache_txn_indexes(struct stele_file_cache *cache);
 
 int stele_file_cache_open_count(const struct stele_file_cache *cache);
 

@@ -171,6 +171,7 @@ static enum stele_err create_files(struct stele_segment *seg, struct stele_file_
     seg->mtime_ms = seg->created_ms;
     enum stele_err err = set_up_files(seg, cache, config, &(struct naming){.state = state, .is_new = true});
     if (err == STELE_OK) {
+        seg->txns.checked_from = seg->base_offset;
         err = create_log_file(seg, stele_cached_file_path(seg->file), config);
         /* Empty, and yet there: after a crash Kafka scans a segment without them before the older ones, and takes its
          * first batch for the start of its leader epoch. */
@@ -262,7 +263,7 @@ void stele_segment_attach(struct stele_segment *seg, struct stele_file_cache *ca
     stele_cached_file_attach(seg->file, cache);
     stele_index_attach(&seg->offsets, cache);
     stele_index_attach(&seg->times, cache);
-    stele_cached_file_attach(seg->txns.file, cache);
+    stele_txn_index_attach(&seg->txns, cache);
 }
 
 void stele_segment_free(struct stele_segment *seg)
@@ -553,11 +554,11 @@ enum stele_err stele_segment_restart_indexes(struct stele_segment *seg)
 
 enum stele_err stele_segment_sync_begin(struct stele_segment *seg, struct stele_segment_sync *out_sync)
 {
-    struct stele_segment_sync sync = {.dir = seg->dir,
-                                      .cached = {seg->file, seg->offsets.file, seg->times.file, seg->txns.file}};
     enum stele_err err = stele_txn_index_write(&seg->txns);
     if (err != STELE_OK)
         return err;
+    struct stele_segment_sync sync = {.dir = seg->dir,
+                                      .cached = {seg->file, seg->offsets.file, seg->times.file, seg->txns.file}};
     /* The indexes of an active segment are in memory and written when it is sealed: a start after a crash reads it
      * whole and makes them anew, and a sync of each would cost as much as that of the log. */
     if (seg->offsets.is_active)

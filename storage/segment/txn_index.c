@@ -1,6 +1,7 @@
 #include "storage/segment/txn_index.h"
 
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "base/cursor.h"
 #include "storage/files/resync.h"
 
@@ -12,13 +13,136 @@ enum stele_err stele_txn_index_init(struct stele_txn_index *index, struct stele_
                                     struct stele_file_cache *cache, const char *path, int64_t base_offset, bool exists)
 {
     *index = (struct stele_txn_index){.env = env, .base_offset = base_offset, .exists = exists, .is_loaded = !exists};
+    index->cache = cache;
+    stele_list_init(&index->link);
+    stele_txn_index_distrust(index);
     return stele_cached_file_new(env, cache, path, &index->file);
+}
+
+void stele_txn_index_distrust(struct stele_txn_index *index)
+{
+    index->checked_from = index->undecided_from = INT64_MAX;
+    index->stable_offset = index->undecided_end = 0;
+}
+
+uint32_t stele_txn_index_crc(const struct stele_txn_index *index)
+{
+    return index->count == 0 ? 0 : stele_crc32c(0, index->entries, (size_t)index->count * sizeof(*index->entries));
+}
+
+int stele_aborted_txn_find(const struct stele_aborted_txn *entries, int count, int64_t offset)
+{
+    int low = 0;
+    while (low < count) {
+        const int middle = low + (count - low) / 2;
+        if (entries[middle].last_offset < offset)
+            low = middle + 1;
+        else
+            count = middle;
+    }
+    return low;
+}
+
+static int64_t loaded_bytes(const struct stele_txn_index *index)
+{
+    return (int64_t)index->capacity * (int64_t)sizeof(*index->entries);
+}
+
+static void leave_budget(struct stele_txn_index *index)
+{
+    if (stele_list_is_empty(&index->link))
+        return;
+    stele_file_cache_txn_indexes(index->cache)->bytes -= loaded_bytes(index);
+    stele_list_remove(&index->link);
+}
+
+static void drop_carried(struct stele_txn_index *index)
+{
+    stele_mem_free(index->env->mem, index->carried);
+    index->carried = NULL;
+    index->carried_count = 0;
+}
+
+/* False: the entries have to stay. */
+static bool evict(struct stele_txn_index *index)
+{
+    size_t carried = 0;
+    if (index->unwritten > 0 || index->is_replace_due)
+        return false;
+    for (int i = 0; i < index->count; i++)
+        carried += index->entries[i].first_offset < index->base_offset;
+    if (carried > 0) {
+        index->carried = stele_mem_array(index->env->mem, STELE_MEM_INDEX, carried, sizeof(*index->carried));
+        if (index->carried == NULL)
+            return false;
+        for (int i = 0; i < index->count; i++) {
+            if (index->entries[i].first_offset < index->base_offset)
+                index->carried[index->carried_count++] = index->entries[i];
+        }
+    }
+    leave_budget(index);
+    index->evicted_count = index->count;
+    index->evicted_crc = stele_txn_index_crc(index);
+    stele_mem_free(index->env->mem, index->entries);
+    index->entries = NULL;
+    index->count = index->capacity = 0;
+    index->is_loaded = false;
+    return true;
+}
+
+void stele_txn_index_retire(struct stele_txn_index *index)
+{
+    if (index->count == 0)
+        return;
+    if (index->cache == NULL) {
+        (void)evict(index);
+        return;
+    }
+    struct stele_map_budget *budget = stele_file_cache_txn_indexes(index->cache);
+    leave_budget(index);
+    stele_list_push(&budget->maps, &index->link);
+    budget->bytes += loaded_bytes(index);
+    for (struct stele_list *at = budget->maps.next; at != &index->link && budget->bytes > budget->bytes_max;) {
+        struct stele_txn_index *oldest = STELE_CONTAINER_OF(at, struct stele_txn_index, link);
+        at = at->next;
+        (void)evict(oldest);
+    }
+}
+
+void stele_txn_index_touch(struct stele_txn_index *index)
+{
+    if (stele_list_is_empty(&index->link))
+        return;
+    stele_list_remove(&index->link);
+    stele_list_push(&stele_file_cache_txn_indexes(index->cache)->maps, &index->link);
+}
+
+void stele_txn_index_adopt(struct stele_txn_index *index, struct stele_aborted_txn *entries, int count, bool is_as_file)
+{
+    leave_budget(index);
+    drop_carried(index);
+    stele_mem_free(index->env->mem, index->entries);
+    index->entries = entries;
+    index->count = index->capacity = count;
+    index->is_loaded = true;
+    index->is_file_stale = !is_as_file;
+    index->is_replace_due = index->is_replace_due || (!is_as_file && index->unwritten > 0);
+}
+
+void stele_txn_index_attach(struct stele_txn_index *index, struct stele_file_cache *cache)
+{
+    leave_budget(index);
+    index->cache = cache;
+    stele_cached_file_attach(index->file, cache);
 }
 
 void stele_txn_index_close(struct stele_txn_index *index)
 {
     if (index->env == NULL)
         return;
+    leave_budget(index);
+    drop_carried(index);
+    stele_mem_free(index->env->mem, index->opens);
     stele_mem_free(index->env->mem, index->entries);
     stele_cached_file_unref(index->file);
     memset(index, 0, sizeof(*index));
@@ -95,8 +219,19 @@ enum stele_err stele_txn_index_load(struct stele_txn_index *index)
     stele_mem_free(index->env->mem, bytes);
     if (err != STELE_OK && err != STELE_NOT_FOUND)
         return err;
+    if (index->count != index->evicted_count || stele_txn_index_crc(index) != index->evicted_crc)
+        stele_txn_index_distrust(index);
+    drop_carried(index);
     index->is_loaded = true;
     return STELE_OK;
+}
+
+/* Before the entries change. */
+static enum stele_err load_to_change(struct stele_txn_index *index)
+{
+    leave_budget(index);
+    index->is_replace_due = index->is_replace_due || (index->is_file_stale && index->is_loaded);
+    return stele_txn_index_load(index);
 }
 
 static enum stele_err create_file(struct stele_txn_index *index)
@@ -114,7 +249,7 @@ static enum stele_err create_file(struct stele_txn_index *index)
 
 enum stele_err stele_txn_index_reserve(struct stele_txn_index *index, int more)
 {
-    enum stele_err err = stele_txn_index_load(index);
+    enum stele_err err = load_to_change(index);
     if (err == STELE_OK)
         err = reserve(index, index->count + more);
     if (err == STELE_OK && !index->exists)
@@ -124,6 +259,8 @@ enum stele_err stele_txn_index_reserve(struct stele_txn_index *index, int more)
 
 void stele_txn_index_restart(struct stele_txn_index *index)
 {
+    drop_carried(index);
+    stele_txn_index_distrust(index);
     index->is_loaded = true;
     index->is_replace_due = index->exists;
     index->count = 0;
@@ -131,7 +268,7 @@ void stele_txn_index_restart(struct stele_txn_index *index)
 }
 
 /* Durable before anything that rests on it: without the corrupt file nothing would tell that entries are missing. */
-static enum stele_err replace(struct stele_txn_index *index)
+static enum stele_err replace_file(struct stele_txn_index *index)
 {
     struct stele_vfs *vfs = index->env->vfs;
     struct stele_mem *mem = index->env->mem;
@@ -144,8 +281,6 @@ static enum stele_err replace(struct stele_txn_index *index)
         enum stele_err gone = vfs->ops->unlink(vfs, path);
         if (gone != STELE_OK && gone != STELE_NOT_FOUND)
             return gone;
-        index->exists = false;
-        index->is_replace_due = false;
         return STELE_OK;
     }
     uint8_t *bytes = stele_mem_array(mem, STELE_MEM_INDEX, (size_t)index->count, STELE_TXN_ENTRY_BYTES);
@@ -156,10 +291,23 @@ static enum stele_err replace(struct stele_txn_index *index)
     enum stele_err err =
         stele_vfs_replace(vfs, dir, name + 1, bytes, (size_t)index->count * (size_t)STELE_TXN_ENTRY_BYTES);
     stele_mem_free(mem, bytes);
+    return err;
+}
+
+enum stele_err stele_txn_index_replace(struct stele_txn_index *index)
+{
+    struct stele_cached_file *file = NULL; /* the present one may hold a descriptor of the old file */
+    enum stele_err err = stele_cached_file_new(index->env, index->cache, stele_cached_file_path(index->file), &file);
     if (err != STELE_OK)
         return err;
+    stele_cached_file_unref(index->file);
+    index->file = file;
+    err = replace_file(index);
+    if (err != STELE_OK)
+        return err;
+    index->exists = index->count > 0;
     index->unwritten = 0;
-    index->is_replace_due = false;
+    index->is_replace_due = index->is_file_stale = false;
     return STELE_OK;
 }
 
@@ -167,7 +315,7 @@ enum stele_err stele_txn_index_write(struct stele_txn_index *index)
 {
     struct stele_file *file = NULL;
     if (index->is_replace_due)
-        return replace(index);
+        return stele_txn_index_replace(index);
     if (index->unwritten == 0)
         return STELE_OK;
     enum stele_err err = stele_cached_file_pin(index->file, &file);
@@ -208,12 +356,20 @@ enum stele_err stele_txn_index_append(struct stele_txn_index *index, const struc
 enum stele_err stele_txn_index_truncate(struct stele_txn_index *index, int64_t offset)
 {
     struct stele_file *file = NULL;
-    enum stele_err err = stele_txn_index_load(index);
-    if (err != STELE_OK)
+    enum stele_err err = load_to_change(index);
+    if (err == STELE_CORRUPT) /* a check derives the entries again */
+        stele_txn_index_restart(index);
+    else if (err != STELE_OK)
         return err;
-    int keep = index->count;
-    while (keep > 0 && index->entries[keep - 1].last_offset >= offset)
-        keep--;
+    const int keep = stele_aborted_txn_find(index->entries, index->count, offset);
+    if (index->undecided_end > offset)
+        stele_txn_index_distrust(index);
+    index->checked_from = stele_min_i64(index->checked_from, offset);
+    index->stable_offset = 0;
+    if (index->is_replace_due) {
+        index->unwritten = index->count = keep;
+        return STELE_OK;
+    }
     if (keep == index->count || !index->exists)
         return STELE_OK;
     if (keep >= index->count - index->unwritten) { /* none of those that go is in the file */

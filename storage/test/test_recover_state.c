@@ -354,8 +354,7 @@ static void test_state_is_durable(void **state)
     world_check_readable(w, 0, 18);
 }
 
-/* A log start inside a segment: what was before it is not looked at for the producers' state, and no transaction is
- * open below it. */
+/* A log start inside a segment: a transaction below it stays open, as it does on a replica that has not restarted. */
 static void test_log_start_inside_a_segment(void **state)
 {
     struct log_world *w = *state;
@@ -370,9 +369,10 @@ static void test_log_start_inside_a_segment(void **state)
     world_reopen(w, 0, 17);
     assert_int_equal(stele_log_start_offset(w->log), 3);
     struct producers producers = producers_of(w);
-    assert_int_equal(producers.count, 1);
-    assert_int_equal(producers.entries[0].producer_id, 9);
-    assert_int_equal(stele_log_last_stable_offset(w->log), 4);
+    assert_int_equal(producers.count, 2);
+    assert_int_equal(producers.entries[0].txn_first_offset, 0);
+    assert_int_equal(producers.entries[1].txn_first_offset, 4);
+    assert_int_equal(stele_log_last_stable_offset(w->log), 3);
     world_check_readable(w, 3, 17);
 }
 

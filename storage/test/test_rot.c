@@ -382,6 +382,51 @@ static void test_doubt_of_what_no_checksum_covers(void **state)
     }
 }
 
+/* A replicated log whose first batch has the offsets 0 to 2, and five more batches. */
+static void fill_with_long_batch(struct log_world *w)
+{
+    struct stele_batch_options options = world_options(STELE_NO_PRODUCER_ID, STELE_NO_SEQUENCE, 0);
+    struct stele_batch_builder *builder = stele_batch_builder_new(w->test.env.mem, &options);
+    struct stele_buf *batch = NULL;
+    for (int i = 0; i < 3; i++)
+        assert_ok(stele_batch_builder_add(builder, &(struct stele_record_in){.timestamp = WORLD_TIME}));
+    assert_ok(stele_batch_builder_finish(builder, &batch));
+    stele_batch_builder_free(builder);
+    w->open.is_replicated = true;
+    world_open(w);
+    assert_ok(world_put(w, batch, STELE_ORIGIN_CLIENT, 3));
+    world_append(w, 5, 3);
+    assert_ok(stele_log_flush(w->log));
+    stele_log_set_high_watermark(w->log, 8);
+}
+
+static void test_cleaned_batch_without_a_compaction_state(void **state)
+{
+    struct log_world *w = *state;
+    uint8_t bytes[200];
+    fill_with_long_batch(w);
+    const size_t count = (size_t)world_pos(w, 3, 0);
+    assert_int_equal(sim_disk_peek(w->disk, world_file(0, ".log").text, bytes, count, 0), count);
+    stele_put_i32(bytes + STELE_BATCH_HEADER_BYTES - 4, 2); /* the record count */
+    stele_batch_restamp_time(bytes, count, 0, WORLD_TIME);
+    world_drop(w);
+    world_write(w, world_file(0, ".log"), bytes, count, 0);
+    world_reopen(w, 0, 8);
+    world_check_damaged(w, 0, 2);
+    world_check_readable(w, 3, 8);
+}
+
+static void test_corrupt_epoch_around_the_log_start(void **state)
+{
+    struct log_world *w = *state;
+    fill_with_long_batch(w);
+    assert_ok(stele_log_set_start_offset(w->log, 1));
+    assert_int_equal(doubt(w, 1), STELE_OK);
+    flip_bit(w, world_file(0, ".log"), (STELE_BATCH_POS_EPOCH + 3) * 8);
+    assert_int_equal(doubt(w, 1), STELE_DAMAGED_RANGE);
+    assert_int_equal(stele_log_damage_offset(w->log), 1);
+}
+
 /* A cut, a deletion or a restart between question and answer: what was looked at is not there any more. */
 static void test_doubt_of_what_is_gone(void **state)
 {
@@ -725,9 +770,10 @@ static void test_checkpoint_from_before_an_unclean_election(void **state)
     world_append(w, 10, 1);
     world_append(w, RECORDS - 10, 3);
     w->open.expected = (struct stele_log_extent){.is_known = true, .high_watermark = 20, .end_offset = 20, .epoch = 1};
-    w->open.unclean_epoch = 3;
-    world_reopen(w, 0, 0);
-    assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+    for (w->open.unclean_epoch = 3; w->open.unclean_epoch < 6; w->open.unclean_epoch += 2) { /* then a second one */
+        world_reopen(w, 0, 0);
+        assert_int_equal(stele_log_end_offset(w->log), RECORDS);
+    }
 }
 
 /* Above the recovery point, every bit of the epoch of the batches that bound an epoch. */
@@ -770,6 +816,28 @@ static void test_outdated_epochs_are_no_damage(void **state)
     stele_log_set_high_watermark(w->log, RECORDS);
     w->open.expected = stele_log_extent(w->log, INT64_MAX);
     world_reopen(w, 0, RECORDS);
+    world_check_readable(w, 0, RECORDS);
+}
+
+static void test_restored_epochs_are_no_damage(void **state)
+{
+    static const char *const names[] = {"leader-epoch-checkpoint", STELE_LOG_STATE_FILE};
+    struct log_world *w = *state;
+    w->open.is_replicated = true;
+    world_open(w);
+    world_append(w, 10, 1);
+    assert_ok(stele_log_flush(w->log));
+    world_copy(w, world_path(names[0]), world_path("0.saved"), 0);
+    world_copy(w, world_path(names[1]), world_path("1.saved"), 0);
+    world_append(w, RECORDS - 10, 3);
+    assert_ok(stele_log_flush(w->log));
+    world_drop(w);
+    for (int i = 0; i < 2; i++) {
+        world_resize(w, world_path(names[i]), 0);
+        world_copy(w, world_path(i == 0 ? "0.saved" : "1.saved"), world_path(names[i]), 0);
+    }
+    world_reopen(w, RECORDS, RECORDS);
+    assert_int_equal(doubt(w, 12), STELE_OK);
     world_check_readable(w, 0, RECORDS);
 }
 
@@ -1144,6 +1212,7 @@ int main(int argc, char **argv)
         CASE(test_checkpoint_from_before_an_unclean_election),
         CASE(test_corrupt_epoch_is_not_adopted),
         CASE(test_outdated_epochs_are_no_damage),
+        CASE(test_restored_epochs_are_no_damage),
         cmocka_unit_test(test_epochs_that_go_down),
         CASE(test_segments_copied_into_a_closed_log),
         CASE(test_a_replica_tolerates_no_other_epochs),
@@ -1158,6 +1227,8 @@ int main(int argc, char **argv)
         CASE(test_mixed_copies_damage_the_whole_log),
         CASE(test_known_hole_at_the_end_keeps_its_size),
         CASE(test_doubt_of_what_no_checksum_covers),
+        CASE(test_cleaned_batch_without_a_compaction_state),
+        CASE(test_corrupt_epoch_around_the_log_start),
         CASE(test_doubt_of_what_is_gone),
         CASE(test_doubt_that_fails),
         CASE(test_a_sector_of_batches),

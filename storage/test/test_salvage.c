@@ -223,6 +223,26 @@ static void test_missing_offsets_become_gaps_and_are_not_assigned_again(void **s
     assert_int_equal(stele_log_start_offset(c->w.log), 0);
 }
 
+static void test_a_missing_marker_does_not_join_two_transactions(void **state)
+{
+    struct clean_world *c = *state;
+    struct stele_aborted_txn *txns = NULL;
+    struct stele_slice slice;
+    size_t count = 0;
+    clean_write(c, "x 3:a 4:b 3- 3:c 3+ 4+");
+    take_copy(c, 0);
+    corrupt(c, 0, 3);
+    const struct outcome outcome = salvage(c, 1, OUT);
+    assert_string_equal(outcome.text, "a0-2 ?3-3 a4-6");
+    assert_true(outcome.report.aborted_txns == 1 && outcome.report.undecided_txns == 1);
+    open_output(c, &outcome);
+    assert_ok(stele_log_read(c->w.log, &(struct stele_read){.bound = 7, .max_bytes = 1 << 20}, &slice));
+    assert_ok(stele_log_aborted(c->w.log, 0, &slice, &txns, &count));
+    assert_true(count == 1 && txns[0].first_offset == 1 && txns[0].last_offset == 3);
+    stele_mem_free(c->w.test.env.mem, txns);
+    stele_slice_release(&slice);
+}
+
 static void test_a_salvaged_log_can_be_completed_later(void **state)
 {
     struct clean_world *c = *state;
@@ -577,7 +597,16 @@ static void damage(struct clean_world *c, struct stele_prng *prng, const struct 
     assert_ok(sim_disk_flip(c->w.disk, place->path.text, place->pos + at, (uint8_t)(1 << stele_prng_below(prng, 8))));
 }
 
-/* Every batch of the output is the original's, and only a batch that is damaged in every copy may be missing. */
+static bool is_added_abort(const struct place *found, const struct place *wanted)
+{
+    struct stele_batch_header header;
+    assert_ok(stele_batch_header_read(found->batch, (size_t)found->bytes, &header));
+    return (header.attributes & STELE_BATCH_CONTROL) != 0 &&
+           (found->bytes != wanted->bytes || memcmp(found->batch, wanted->batch, (size_t)wanted->bytes) != 0);
+}
+
+/* Every batch of the output is the original's. Only a batch that is damaged in every copy may be missing, or may have
+ * an ABORT marker in its place. */
 static void test_random_damage(void **state)
 {
     (void)state;
@@ -601,14 +630,19 @@ static void test_random_damage(void **state)
         const struct outcome outcome = salvage(&c, COPIES, OUT);
         open_output(&c, &outcome);
         struct contents output = read_contents(&c, OUT);
-        int64_t missing = 0;
+        int64_t missing = 0, added = 0;
         for (int i = 0; i < original.count; i++) {
             const struct place *wanted = &original.places[i], *found = find(&output, wanted->base);
+            if (found != NULL && hits[i] == COPIES && is_added_abort(found, wanted)) {
+                found = NULL;
+                added++;
+            }
             if (found == NULL ? hits[i] < COPIES : memcmp(found->batch, wanted->batch, (size_t)wanted->bytes) != 0)
                 fail_msg("seed %d, offset %d: %s", (int)seed, (int)wanted->base, outcome.text);
             missing += found == NULL ? wanted->end - wanted->base : 0;
         }
         assert_int_equal(outcome.report.missing_offsets, missing);
+        assert_true(added <= outcome.report.aborted_txns);
         free_contents(&output);
         free_contents(&original);
         clean_world_deinit(&c);
@@ -655,6 +689,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         WORLD_TEST(test_copies_that_are_damaged_in_different_places_give_the_whole_log),
         WORLD_TEST(test_missing_offsets_become_gaps_and_are_not_assigned_again),
+        WORLD_TEST(test_a_missing_marker_does_not_join_two_transactions),
         WORLD_TEST(test_a_salvaged_log_can_be_completed_later),
         WORLD_TEST(test_a_corrupt_base_offset_or_epoch_is_damage),
         WORLD_TEST(test_a_diverged_tail_never_fills_a_hole),

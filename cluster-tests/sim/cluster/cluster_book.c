@@ -143,7 +143,8 @@ void cluster_book_delivered(struct cluster *run, const struct stele_delivery *de
                        (unsigned long long)delivery->tag, topic->name, delivery->durability);
 }
 
-void cluster_book_read(struct cluster *run, const struct cluster_topic *it, const struct stele_record_view *record)
+void cluster_book_read(struct cluster *run, const struct cluster_topic *it, const struct stele_record_view *record,
+                       bool is_read_committed)
 {
     struct cluster_book *book = &run->book;
     const struct cluster_partition *partition = &it->partitions[record->partition];
@@ -160,6 +161,8 @@ void cluster_book_read(struct cluster *run, const struct cluster_topic *it, cons
                        (long long)tag, (long long)record->offset, it->name, record->partition,
                        record->offset < partition->end_offset ? (long long)partition->tags[record->offset] : -1LL,
                        (long long)partition->end_offset);
+    if (is_read_committed && is_committed)
+        cluster_book_view(run, it, record->partition, record->offset, tag, true);
 }
 
 /* The committed logs. */
@@ -290,6 +293,43 @@ static void place(struct cluster *run, const struct cluster_commit *commit, int6
     cluster_reach(run, CLUSTER_POINT_COMMITTED);
 }
 
+/* The key's first record after `offset`; NULL: none. */
+static struct cluster_keyed *linked_after(const struct cluster_partition *partition, int64_t offset)
+{
+    struct cluster_keyed *after = NULL;
+    for (int64_t at = partition->latest[partition->keyed[offset].key] - 1; at > offset; at = after->previous)
+        after = &partition->keyed[at];
+    return after;
+}
+
+void cluster_book_link(struct cluster_partition *partition, int64_t offset)
+{
+    struct cluster_keyed *keyed = &partition->keyed[offset], *after = linked_after(partition, offset);
+    keyed->is_linked = true;
+    keyed->previous = after != NULL ? after->previous : partition->latest[keyed->key] - 1;
+    if (keyed->previous >= 0)
+        partition->keyed[keyed->previous].is_superseded = true;
+    if (after == NULL) {
+        partition->latest[keyed->key] = offset + 1;
+    } else {
+        after->previous = offset;
+        keyed->is_superseded = true;
+    }
+}
+
+void cluster_book_unlink(struct cluster_partition *partition, int64_t offset)
+{
+    struct cluster_keyed *keyed = &partition->keyed[offset];
+    if (!keyed->is_linked)
+        return;
+    struct cluster_keyed *after = linked_after(partition, offset);
+    keyed->is_linked = false;
+    if (after == NULL)
+        partition->latest[keyed->key] = keyed->previous + 1;
+    else
+        after->previous = keyed->previous;
+}
+
 static void place_keyed(struct cluster *run, struct cluster_partition *it, const struct stele_record *record)
 {
     const int32_t key = run->book.records[it->tags[record->offset]].key;
@@ -300,12 +340,39 @@ static void place_keyed(struct cluster *run, struct cluster_partition *it, const
     it->keyed[record->offset] =
         (struct cluster_keyed){.key = key,
                                .is_tombstone = record->value == NULL,
-                               .previous = it->latest[key] - 1,
+                               .previous = -1,
                                .timestamp = record->timestamp,
                                .committed_us = cluster_book_was_lost(it, record->offset) ? 0 : run->world.now_us};
-    if (it->latest[key] > 0)
-        it->keyed[it->latest[key] - 1].is_superseded = true;
-    it->latest[key] = record->offset + 1;
+    if (it->kinds[record->offset] == CLUSTER_KIND_PLAIN)
+        cluster_book_link(it, record->offset);
+}
+
+static void take_record(struct cluster *run, const struct cluster_commit *commit, const struct stele_record *record,
+                        bool is_lost)
+{
+    struct cluster_partition *it = &commit->topic->partitions[commit->partition];
+    if ((commit->header.attributes & STELE_BATCH_CONTROL) != 0) {
+        if (!is_lost)
+            cluster_book_mark(run, commit, record);
+        return;
+    }
+    const int64_t tag = cluster_book_tag(&run->book, record);
+    const int txn = tag < 0 ? 0 : run->book.records[tag].txn;
+    if (tag < 0 || (txn != 0) != ((commit->header.attributes & STELE_BATCH_TRANSACTIONAL) != 0))
+        sim_world_fail(&run->world, "%s-%d holds at %lld what nobody sent", commit->topic->name, commit->partition,
+                       (long long)record->offset);
+    if (is_lost) {
+        run->book.records[tag].is_lost = true;
+        if (txn != 0)
+            cluster_outcomes_excuse(run->outcomes, txn);
+        return;
+    }
+    place(run, commit, record->offset, tag);
+    if (txn != 0) {
+        it->kinds[record->offset] = CLUSTER_KIND_OPEN;
+        cluster_book_open(run, it, commit->header.producer_id, txn, record->offset);
+    }
+    place_keyed(run, it, record);
 }
 
 /* Goes through the records of a batch: they are committed, or lost. */
@@ -322,18 +389,12 @@ static void take_records(struct cluster *run, const struct cluster_commit *commi
         sim_world_fail(&run->world, "%s-%d holds a batch that is damaged at %lld", topic->name, partition,
                        (long long)offset);
     for (; stele_record_next(&walker, &record) == STELE_OK; offset++) {
-        int64_t tag = cluster_book_tag(&run->book, &record);
         if (commit->is_cleaned)
             offset = stele_max_i64(offset, record.offset);
-        if (tag < 0 || record.offset != offset)
+        if (record.offset != offset)
             sim_world_fail(&run->world, "%s-%d holds at %lld what nobody sent", topic->name, partition,
                            (long long)offset);
-        if (are_lost) {
-            run->book.records[tag].is_lost = true;
-            continue;
-        }
-        place(run, commit, offset, tag);
-        place_keyed(run, &topic->partitions[partition], &record);
+        take_record(run, commit, &record, are_lost);
     }
     stele_record_walker_deinit(&walker);
     if (offset != end_offset && !commit->is_cleaned)
@@ -352,8 +413,11 @@ void cluster_book_commit(struct cluster *run, const struct cluster_commit *commi
                        (long long)header->base_offset);
     it->tags = sim_grow(it->tags, &it->tag_capacity, end_offset, sizeof(*it->tags));
     it->batches = sim_grow(it->batches, &it->capacity, it->count + 1, sizeof(*it->batches));
-    for (int64_t offset = it->end_offset; offset < end_offset; offset++)
+    it->kinds = sim_grow(it->kinds, &it->kind_capacity, end_offset, sizeof(*it->kinds));
+    for (int64_t offset = it->end_offset; offset < end_offset; offset++) {
         it->tags[offset] = -1;
+        it->kinds[offset] = CLUSTER_KIND_PLAIN;
+    }
     take_records(run, commit, false);
     it->batches[it->count++] = (struct cluster_batch){.base_offset = header->base_offset,
                                                       .end_offset = end_offset,
@@ -367,6 +431,8 @@ void cluster_book_commit(struct cluster *run, const struct cluster_commit *commi
 void cluster_book_deposed(struct cluster *run, const struct cluster_commit *commit)
 {
     take_records(run, commit, true);
+    cluster_book_excuse_spans(run, &commit->topic->partitions[commit->partition], commit->header.base_offset,
+                              INT64_MAX);
     cluster_book_note_loss(&commit->topic->partitions[commit->partition], commit->header.base_offset,
                            stele_batch_last_offset(&commit->header) + 1);
 }
@@ -456,9 +522,10 @@ void cluster_book_lose(struct cluster *run, struct cluster_topic *topic, int par
         for (int64_t offset = batch->end_offset - 1; offset >= batch->base_offset; offset--) {
             struct cluster_keyed *keyed = cluster_book_keyed(it, offset);
             if (keyed != NULL) {
-                it->latest[keyed->key] = keyed->previous + 1;
+                cluster_book_unlink(it, offset);
                 keyed->key = 0;
             }
+            it->kinds[offset] = CLUSTER_KIND_PLAIN;
             if (it->tags[offset] < 0)
                 continue;
             struct cluster_record *record = &book->records[it->tags[offset]];
@@ -472,6 +539,7 @@ void cluster_book_lose(struct cluster *run, struct cluster_topic *topic, int par
         }
         it->end_offset = batch->base_offset;
     }
+    cluster_book_truncate_spans(run, it, it->end_offset);
     cluster_book_note_loss(it, stele_min_i64(from_offset, it->end_offset), end_offset);
     for (int64_t i = 0; i < book->producer_count; i++) /* a retry may bring it again */
         book->orders[i].last[topic - book->topics][partition] = -1;
@@ -482,10 +550,14 @@ void cluster_book_drop(struct cluster *run, struct cluster_topic *topic, int par
     struct cluster_book *book = &run->book;
     struct cluster_partition *it = &topic->partitions[partition];
     struct cluster_batch *batch = &it->batches[index];
+    cluster_book_excuse_spans(run, it, batch->base_offset, batch->end_offset);
     for (int64_t offset = batch->base_offset; offset < batch->end_offset; offset++) {
         struct cluster_keyed *keyed = cluster_book_keyed(it, offset);
-        if (keyed != NULL)
+        if (keyed != NULL) {
+            cluster_book_unlink(it, offset);
             keyed->key = 0;
+        }
+        it->kinds[offset] = CLUSTER_KIND_PLAIN;
         if (it->tags[offset] < 0)
             continue;
         struct cluster_record *record = &book->records[it->tags[offset]];
@@ -527,6 +599,8 @@ void cluster_book_free(struct cluster_book *book)
         for (int k = 0; k < CLUSTER_PARTITIONS_MAX; k++) {
             free(book->topics[i].partitions[k].batches);
             free(book->topics[i].partitions[k].tags);
+            free(book->topics[i].partitions[k].kinds);
+            free(book->topics[i].partitions[k].spans);
             free(book->topics[i].partitions[k].keyed);
             free(book->topics[i].partitions[k].latest);
             free(book->topics[i].partitions[k].epochs);

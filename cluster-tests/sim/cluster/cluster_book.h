@@ -25,9 +25,13 @@ enum {
     CLUSTER_DIRS_MAX = 3,
     CLUSTER_PARTITIONS_MAX = 3,
     CLUSTER_VALUE_BYTES_MIN = 16,
+    CLUSTER_VALUE_BYTES_MAX = 1500,
     CLUSTER_KEYS_MAX = 1024,
     CLUSTER_KEY_BYTES = 16
 };
+
+/** The numbers of the internal topics, which follow those of the others. */
+enum cluster_internal { CLUSTER_OFFSETS_TOPIC = CLUSTER_TOPICS_MAX, CLUSTER_TXN_TOPIC, CLUSTER_TARGETS };
 
 struct cluster;
 
@@ -42,6 +46,7 @@ struct cluster_record {
     enum cluster_fate fate;
     bool is_once, is_lost; /* of an idempotent producer; in a range that a forced election lost */
     int64_t offset;        /* where it is committed; -1 */
+    int txn;               /* its transaction (cluster_outcomes.h); 0: none */
 };
 
 struct cluster_batch {
@@ -56,8 +61,11 @@ struct cluster_keyed {
     int32_t key; /* 0: no record is known at this offset */
     bool is_tombstone;
     bool is_in_compared; /* the version of its batch with compared_crc holds it */
-    bool is_superseded;  /* a later record of the key was committed, though an unclean election may have lost it */
-    int64_t previous;    /* offset of the key's record before it; -1: none */
+    /* A later record of the key was committed, or its transaction aborted, though an unclean election may have lost
+     * that. */
+    bool is_superseded;
+    bool is_linked;   /* it is among the key's records: it has no transaction, or that is committed */
+    int64_t previous; /* offset of the key's record before it; -1: none */
     int64_t timestamp, committed_us;
     int64_t removed_us; /* when a replica was first seen without this tombstone; 0: never */
 };
@@ -72,6 +80,22 @@ struct cluster_keys {
     int setting_count;
 };
 
+/** What a committed offset holds. The last three are records of a transaction. */
+enum cluster_kind {
+    CLUSTER_KIND_PLAIN,
+    CLUSTER_KIND_MARKER,
+    CLUSTER_KIND_OPEN,
+    CLUSTER_KIND_COMMITTED,
+    CLUSTER_KIND_ABORTED
+};
+
+/** A transaction in one partition. */
+struct cluster_span {
+    int txn;
+    int64_t producer_id, first_offset;
+    int64_t marker_offset; /* INT64_MAX: it is open */
+};
+
 /** Who led in a leader epoch: node + 1, 0: nobody was seen to. */
 struct cluster_epoch {
     int leader;
@@ -84,6 +108,10 @@ struct cluster_partition {
     int64_t count, capacity;
     int64_t *tags; /* by offset */
     int64_t tag_capacity;
+    uint8_t *kinds; /* by offset: enum cluster_kind */
+    int64_t kind_capacity;
+    struct cluster_span *spans; /* by first offset */
+    int64_t span_count, span_capacity;
     struct cluster_keyed *keyed; /* by offset, of a compacted topic */
     int64_t keyed_capacity;
     int64_t *latest; /* by key: the offset of its last record + 1 */
@@ -159,11 +187,16 @@ size_t cluster_key_text(int32_t key, char out_text[CLUSTER_KEY_BYTES]);
 int64_t cluster_book_tag(const struct cluster_book *book, const struct stele_record *record);
 /** NULL: no committed record of a compacted topic is known there. */
 struct cluster_keyed *cluster_book_keyed(const struct cluster_partition *partition, int64_t offset);
+/** Adds the record at `offset` to the records of its key, which supersede each other. */
+void cluster_book_link(struct cluster_partition *partition, int64_t offset);
+/** Takes it out again, if it is among them. */
+void cluster_book_unlink(struct cluster_partition *partition, int64_t offset);
 int cluster_book_producer(struct cluster *run);
 /** Its tag. */
 int64_t cluster_book_send(struct cluster *run, const struct cluster_record *record);
 void cluster_book_delivered(struct cluster *run, const struct stele_delivery *delivery);
-void cluster_book_read(struct cluster *run, const struct cluster_topic *topic, const struct stele_record_view *record);
+void cluster_book_read(struct cluster *run, const struct cluster_topic *topic, const struct stele_record_view *record,
+                       bool is_read_committed);
 /** NULL: no node's metadata had it. */
 struct cluster_topic *cluster_book_topic(struct cluster *run, const struct stele_uuid *id);
 /** What a node's image calls so, at that offset of the metadata log: NULL: nothing. Returns it. */
@@ -211,5 +244,28 @@ bool cluster_book_is_gap(const struct cluster_partition *partition, int64_t offs
 /** When all is over. */
 void cluster_book_end(struct cluster *run);
 void cluster_book_free(struct cluster_book *book);
+
+/* cluster_book_txn.c */
+
+/** PLAIN also for an offset that is not committed. */
+enum cluster_kind cluster_book_kind(const struct cluster_partition *partition, int64_t offset);
+/** A batch of transaction `txn` is committed at `offset`. */
+void cluster_book_open(struct cluster *run, struct cluster_partition *partition, int64_t producer_id, int txn,
+                       int64_t offset);
+/** The control record of `commit` is committed. */
+void cluster_book_mark(struct cluster *run, const struct cluster_commit *commit, const struct stele_record *record);
+/** Offsets [from, to) are lost, which excuses the transactions that reach into them. */
+void cluster_book_excuse_spans(struct cluster *run, const struct cluster_partition *partition, int64_t from,
+                               int64_t to);
+/** All from `end_offset` on is lost. A transaction that has lost its marker is open again. */
+void cluster_book_truncate_spans(struct cluster *run, struct cluster_partition *partition, int64_t end_offset);
+/** The producer is told that all markers of the transaction are committed. */
+void cluster_book_check_visible(struct cluster *run, int txn);
+/** Whether a consumer may pass the offset without getting a record, because of transactions. */
+bool cluster_book_is_hidden(struct cluster *run, const struct cluster_partition *partition, int64_t offset,
+                            bool is_read_committed);
+/** A read_committed fetch has returned record `tag`, as visible or as aborted. */
+void cluster_book_view(struct cluster *run, const struct cluster_topic *topic, int32_t number, int64_t offset,
+                       int64_t tag, bool is_shown);
 
 #endif

@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
 
+#include <stdio.h>
+
 enum {
     POLL_US = 250000,
     NOTICE_US = 3000000 /* a node needs a few seconds to notice that a file without records is gone */
@@ -17,17 +19,18 @@ static struct cluster_injury *injury_of(const struct cluster_node *node)
 
 struct cluster_topic *cluster_target(struct cluster *run, int number)
 {
-    const bool is_offsets = run->plan.frame.is_strict && number == CLUSTER_TOPICS_MAX;
-    const struct stele_image_topic *offsets = is_offsets ? cluster_offsets_topic(run) : NULL;
-    if (offsets == NULL)
+    const bool is_internal = run->plan.frame.is_strict && number >= CLUSTER_TOPICS_MAX && number < CLUSTER_TARGETS;
+    const struct stele_image_topic *it = is_internal ? cluster_internal_topic(run, number) : NULL;
+    if (it == NULL)
         return cluster_book_last(run, number % run->book.topic_count);
-    run->budget.offsets = (struct cluster_topic){.name = STELE_OFFSETS_TOPIC_NAME,
-                                                 .first = CLUSTER_TOPICS_MAX,
-                                                 .id = offsets->topic_id,
-                                                 .is_seen = true,
-                                                 .keys = {.count = 1},
-                                                 .partition_count = offsets->partition_count};
-    return &run->budget.offsets;
+    struct cluster_topic *topic = &run->budget.internal[number - CLUSTER_TOPICS_MAX];
+    *topic = (struct cluster_topic){.first = number,
+                                    .id = it->topic_id,
+                                    .is_seen = true,
+                                    .keys = {.count = 1},
+                                    .partition_count = it->partition_count};
+    (void)snprintf(topic->name, sizeof(topic->name), "%s", cluster_internal_name(number));
+    return topic;
 }
 
 struct cluster_strict_files cluster_target_files(const struct cluster_topic *topic, int number)
@@ -100,7 +103,7 @@ static bool has_recovered(struct cluster_node *node, const struct stele_image *i
     if (member == NULL || member->is_fenced || member->node_epoch != node->server.node->context.node_epoch ||
         !is_in_isr(image, node->number + 1, node->number + 1))
         return false;
-    for (int target = 0; target <= CLUSTER_TOPICS_MAX; target++) {
+    for (int target = 0; target < CLUSTER_TARGETS; target++) {
         for (int number = 0; number < CLUSTER_PARTITIONS_MAX; number++) {
             if (injury->is_damaged[target][number] && !has_intact_files(node, image, target, number))
                 return false;
@@ -143,7 +146,7 @@ static bool disturbs(const struct cluster_fault *fault, int spared)
     const enum cluster_class class = cluster_fault_class(fault->kind);
     if (cluster_class_is_call(class) || class == CLUSTER_CLASS_CLOCK || class == CLUSTER_CLASS_CLOCK_ERROR ||
         class == CLUSTER_CLASS_DELAY || class == CLUSTER_CLASS_RESET || fault->kind == CLUSTER_BACK_UP ||
-        fault->kind == CLUSTER_AMBUSH)
+        fault->kind == CLUSTER_AMBUSH || fault->kind == CLUSTER_LATE)
         return false;
     const bool is_of_network = class >= CLUSTER_CLASS_DELAY && class <= CLUSTER_CLASS_PARTITION;
     return is_of_network || fault->kind == CLUSTER_KILL_ALL || fault->kind == CLUSTER_POWER_ALL || fault->a != spared;
@@ -176,8 +179,10 @@ void cluster_budget_note_damage(struct cluster_node *node, const struct cluster_
     injury->needs_peers = injury->needs_peers || is_hidden;
     if (is_hidden)
         cluster_reach(node->run, CLUSTER_POINT_HIDDEN_LOSS);
-    if (topic->first == CLUSTER_TOPICS_MAX)
+    if (topic->first == CLUSTER_OFFSETS_TOPIC)
         cluster_reach(node->run, CLUSTER_POINT_OFFSETS_DAMAGED);
+    if (topic->first == CLUSTER_TXN_TOPIC)
+        cluster_reach(node->run, CLUSTER_POINT_TXN_STATE_DAMAGED);
 }
 
 static enum cluster_harm harm_of(const struct cluster_fault *fault)

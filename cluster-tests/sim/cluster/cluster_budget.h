@@ -30,7 +30,7 @@ struct cluster_injury {
     int64_t restart_us;   /* a disk that has failed is replaced by a restart then */
     int64_t armed_starts; /* an armed crash may strike while the node has been started so many times; 0: none */
     bool needs_peers;     /* the other nodes must keep running */
-    bool is_damaged[CLUSTER_TOPICS_MAX + 1][CLUSTER_PARTITIONS_MAX]; /* by topic number, as in cluster_target */
+    bool is_damaged[CLUSTER_TARGETS][CLUSTER_PARTITIONS_MAX]; /* by topic number, as in cluster_target */
 };
 
 struct cluster_budget {
@@ -38,7 +38,7 @@ struct cluster_budget {
     struct cluster_line *waiting[CLUSTER_CLASS_COUNT]; /* the latest line of each class that had to wait */
     int turn;                                          /* the class that goes first */
     struct sim_event poll;
-    struct cluster_topic offsets; /* __consumer_offsets as a target of faults */
+    struct cluster_topic internal[CLUSTER_TARGETS - CLUSTER_TOPICS_MAX]; /* as targets of faults */
 };
 
 void cluster_budget_begin(struct cluster *run);
@@ -57,8 +57,12 @@ bool cluster_budget_allows_hidden_loss(const struct cluster_node *node);
 /** Notes that files of a replica were lost or corrupted. */
 void cluster_budget_note_damage(struct cluster_node *node, const struct cluster_topic *topic, int number,
                                 bool is_hidden);
-/** The current topic of a number. In a strict run, CLUSTER_TOPICS_MAX is __consumer_offsets if that exists. */
+/** The current topic of a number. In a strict run, enum cluster_internal names an internal topic if that exists. */
 struct cluster_topic *cluster_target(struct cluster *run, int number);
+static inline bool cluster_target_is_internal(const struct cluster_topic *topic)
+{
+    return topic->first >= CLUSTER_TOPICS_MAX;
+}
 /** Where the files of a partition are. */
 struct cluster_strict_files cluster_target_files(const struct cluster_topic *topic, int number);
 

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { STEP_MS = 200, VALUE_BYTES_MAX = 1500 };
+enum { STEP_MS = 200 };
 enum { LATE_REQUEST_US = 60000000 }; /* longer than any generated fault holds a request back */
 
 static int64_t draw(struct cluster_client *self, int64_t low, int64_t high)
@@ -219,30 +219,30 @@ static void force_elections(struct cluster_client *self)
 
 /* Producing. */
 
-static struct cluster_strict_topic topic_of(const struct cluster_producer *producer)
+void cluster_note_delivery(struct cluster *run, const struct sim_client *sim, struct stele_uuid topic_id,
+                           const struct stele_delivery *delivery)
 {
-    return cluster_strict_topic_of(producer->client->run->book.topics[producer->topic].name,
-                                   sim_client_writes(producer->producer));
+    const struct cluster_record *record = &run->book.records[delivery->tag];
+    const struct cluster_strict_topic topic = cluster_strict_topic_of(run->book.topics[record->topic].name, topic_id);
+    sim_world_log(&run->world, "%s: record %llu in partition %d of %s: %s, offset %lld, durability %d",
+                  sim->process.name, (unsigned long long)delivery->tag, delivery->partition, topic.id,
+                  delivery->result.code == 0 ? "acknowledged" : delivery->result.text, (long long)delivery->offset,
+                  delivery->durability);
+    /* A lagging node can send a producer back to the id of a deleted topic while a request to the new one is under
+     * way. The report then does not say which topic has the record; D6 below looks in all of that name. */
+    const struct cluster_topic *known = cluster_book_topic(run, &topic_id);
+    if (known == NULL || !known->is_gone)
+        cluster_strict_delivered(run->strict, &topic, delivery);
+    cluster_book_delivered(run, delivery);
+    if (delivery->result.code == 0 && record->acks == -1)
+        cluster_watch_acknowledged(run, (int64_t)delivery->tag);
 }
 
 static void delivered(void *arg, const struct stele_delivery *delivery)
 {
     const struct cluster_producer *producer = arg;
-    struct cluster_client *self = producer->client;
-    const struct cluster_strict_topic topic = topic_of(producer);
-    sim_world_log(&self->run->world, "%s: record %llu in partition %d of %s: %s, offset %lld, durability %d",
-                  name_of(self), (unsigned long long)delivery->tag, delivery->partition, topic.id,
-                  delivery->result.code == 0 ? "acknowledged" : delivery->result.text, (long long)delivery->offset,
-                  delivery->durability);
-    /* A lagging node can send a producer back to the id of a deleted topic while a request to the new one is under
-     * way. The report then does not say which topic has the record; D6 below looks in all of that name. */
-    const struct stele_uuid id = sim_client_writes(producer->producer);
-    const struct cluster_topic *known = cluster_book_topic(self->run, &id);
-    if (known == NULL || !known->is_gone)
-        cluster_strict_delivered(self->run->strict, &topic, delivery);
-    cluster_book_delivered(self->run, delivery);
-    if (delivery->result.code == 0 && self->run->book.records[delivery->tag].acks == -1)
-        cluster_watch_acknowledged(self->run, (int64_t)delivery->tag);
+    cluster_note_delivery(producer->client->run, &producer->client->sim, sim_client_writes(producer->producer),
+                          delivery);
 }
 
 static struct cluster_producer *get_producer(struct cluster_client *self, int number, int topic, bool is_sure)
@@ -287,47 +287,61 @@ static struct cluster_producer *get_producer(struct cluster_client *self, int nu
     return producer;
 }
 
+void cluster_draft_draw(const struct cluster *run, struct stele_prng *prng, struct cluster_draft *draft)
+{
+    struct cluster_record *record = &draft->record;
+    struct stele_message *message = &draft->message;
+    const int64_t bytes_max = stele_prng_chance(prng, 1, 10) ? CLUSTER_VALUE_BYTES_MAX : 200;
+    record->bytes = (int32_t)stele_prng_range(prng, CLUSTER_VALUE_BYTES_MIN, bytes_max);
+    draft->tag = run->book.record_count;
+    cluster_keys_draw_record(run, prng, record);
+    cluster_value(draft->tag, draft->value, (size_t)record->bytes);
+    *message = (struct stele_message){
+        .partition = record->partition, .timestamp = -1, .value = draft->value, .value_bytes = (size_t)record->bytes};
+    if (record->key > 0) {
+        message->key = draft->key;
+        message->key_bytes = cluster_key_text(record->key, draft->key);
+    }
+    if (record->bytes == 0) {
+        draft->header = (struct stele_header){.key = "tag", .value = &draft->tag, .value_bytes = sizeof(draft->tag)};
+        message->value = NULL;
+        message->headers = &draft->header;
+        message->header_count = 1;
+    }
+}
+
+void cluster_draft_sent(struct cluster *run, const struct cluster_draft *draft, struct stele_uuid topic_id)
+{
+    const struct cluster_record *record = &draft->record;
+    const struct cluster_strict_topic topic = cluster_strict_topic_of(run->book.topics[record->topic].name, topic_id);
+    const struct cluster_strict_send send = {.tag = draft->tag,
+                                             .producer = record->producer,
+                                             .key = record->key,
+                                             .txn = record->txn,
+                                             .is_acks_all = record->acks == -1,
+                                             .is_idempotent = record->is_once};
+    cluster_strict_sent(run->strict, &topic, &send, &draft->message);
+    (void)cluster_book_send(run, record);
+}
+
 /* False when the producer takes no more for now. */
 static bool send_one(struct cluster_client *self, struct cluster_producer *producer, int32_t partition)
 {
     struct cluster *run = self->run;
-    uint8_t value[VALUE_BYTES_MAX];
-    struct cluster_record record = {
-        .producer = producer->number,
-        .topic = producer->topic,
-        .acks = producer->acks,
-        .partition = partition,
-        .is_once = producer->is_once,
-        .bytes = (int32_t)draw(self, CLUSTER_VALUE_BYTES_MIN, chance(self, 1, 10) ? VALUE_BYTES_MAX : 200)};
-    int64_t tag = run->book.record_count;
-    char key[CLUSTER_KEY_BYTES];
-    const struct stele_header header = {.key = "tag", .value = &tag, .value_bytes = sizeof(tag)};
-    cluster_keys_draw_record(run, &self->prng, &record);
-    cluster_value(tag, value, (size_t)record.bytes);
-    struct stele_message message = {
-        .partition = record.partition, .timestamp = -1, .value = value, .value_bytes = (size_t)record.bytes};
-    if (record.key > 0) {
-        message.key = key;
-        message.key_bytes = cluster_key_text(record.key, key);
-    }
-    if (record.bytes == 0) {
-        message.value = NULL;
-        message.headers = &header;
-        message.header_count = 1;
-    }
-    const struct cluster_strict_topic topic = topic_of(producer);
-    struct stele_result result = stele_producer_send(producer->producer, &message, (uint64_t)tag);
+    struct cluster_draft draft;
+    draft.record = (struct cluster_record){.producer = producer->number,
+                                           .topic = producer->topic,
+                                           .acks = producer->acks,
+                                           .partition = partition,
+                                           .is_once = producer->is_once};
+    cluster_draft_draw(run, &self->prng, &draft);
+    const struct stele_uuid topic_id = sim_client_writes(producer->producer);
+    struct stele_result result = stele_producer_send(producer->producer, &draft.message, (uint64_t)draft.tag);
     if (result.code == (int)STELE_NO_MEMORY)
         return false;
     if (result.code != 0)
-        sim_world_fail(&run->world, "record %lld is not taken: %d, %s", (long long)tag, result.code, result.text);
-    const struct cluster_strict_send send = {.tag = tag,
-                                             .producer = record.producer,
-                                             .key = record.key,
-                                             .is_acks_all = record.acks == -1,
-                                             .is_idempotent = record.is_once};
-    cluster_strict_sent(run->strict, &topic, &send, &message);
-    (void)cluster_book_send(run, &record);
+        sim_world_fail(&run->world, "record %lld is not taken: %d, %s", (long long)draft.tag, result.code, result.text);
+    cluster_draft_sent(run, &draft, topic_id);
     return true;
 }
 
@@ -422,6 +436,7 @@ static bool get_consumer(struct cluster_client *self, int topic)
     struct stele_setting settings[] = {{"fetch.max.wait.ms", wait},
                                        {"max.partition.fetch.bytes", most},
                                        {"auto.offset.reset", "earliest"},
+                                       {"isolation.level", "read_uncommitted"},
                                        {NULL, NULL},
                                        {NULL, NULL}};
     struct stele_result result;
@@ -430,7 +445,12 @@ static bool get_consumer(struct cluster_client *self, int topic)
         return true;
     if (self->run->plan.frame.has_racks) {
         (void)snprintf(rack, sizeof(rack), "%lld", (long long)draw(self, 1, self->run->node_count));
-        settings[3] = (struct stele_setting){"client.rack", rack};
+        settings[4] = (struct stele_setting){"client.rack", rack};
+    }
+    self->is_read_committed = self->run->txns != NULL && !self->run->is_over && chance(self, 3, 4);
+    if (self->is_read_committed) {
+        settings[1].value = chance(self, 1, 3) ? "200" : most;
+        settings[3].value = "read_committed";
     }
     if (!cluster_topic_make(self->run, &self->sim, topic))
         return false;
@@ -475,7 +495,7 @@ static bool read_one(struct cluster_client *self, int wait_ms)
                        (long long)self->floor[record.partition]);
     self->expected[record.partition]++;
     self->has_read[record.partition] = true;
-    cluster_book_read(self->run, self->life, &record);
+    cluster_book_read(self->run, self->life, &record, self->is_read_committed);
     const struct cluster_keyed *keyed = cluster_book_keyed(&self->life->partitions[record.partition], record.offset);
     if (keyed != NULL)
         self->last_read[record.partition][keyed->key] = record.offset + 1;
@@ -502,6 +522,8 @@ static void act(struct cluster_client *self)
     const struct cluster_frame *frame = &self->run->plan.frame;
     bool is_send = frame->sends_percent > 0 && chance(self, (uint64_t)frame->sends_percent, 100);
     int64_t what = is_send ? 0 : draw(self, 0, 99);
+    if (self->run->txns != NULL && !is_send) /* the transactions work instead */
+        sim_client_pause(&self->sim, draw(self, 1, 700000));
     if (self->run->wants_election) {
         self->run->wants_election = false;
         force_elections(self);

@@ -209,14 +209,16 @@ void cluster_compaction_check_skipped(struct cluster_client *client, int32_t num
     const struct cluster_topic *topic = client->life;
     const struct cluster_partition *partition = &topic->partitions[number];
     while (client->expected[number] < to &&
-           cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, client->expected[number])))
+           (cluster_book_is_hidden(run, partition, client->expected[number], client->is_read_committed) ||
+            cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, client->expected[number]))))
         client->expected[number]++;
     if (topic->keys.count == 0 || to <= client->expected[number])
         return;
     cluster_reach(run, CLUSTER_POINT_GAP_READ);
     for (int64_t offset = client->expected[number]; offset < to; offset++) {
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
-        if (offset < partition->start_offset || (keyed != NULL && keyed->is_superseded))
+        if (offset < partition->start_offset || (keyed != NULL && keyed->is_superseded) ||
+            cluster_book_is_hidden(run, partition, offset, client->is_read_committed))
             continue;
         if (cluster_excuse(run, CLUSTER_EXCUSE_SKIPPED, cluster_book_was_lost(partition, offset)) ||
             cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, offset)))
@@ -227,8 +229,8 @@ void cluster_compaction_check_skipped(struct cluster_client *client, int32_t num
         /* A consumer that is slower than delete.retention.ms may miss a tombstone, but not one that was gone before. */
         const int64_t read = client->last_read[number][keyed->key] - 1;
         const struct cluster_keyed *value = cluster_book_keyed(partition, read);
-        if (value != NULL && !value->is_tombstone && !cluster_book_was_lost(partition, read) && read < offset &&
-            keyed->removed_us > 0 && keyed->removed_us < client->assigned_us[number])
+        if (value != NULL && value->is_linked && !value->is_tombstone && !cluster_book_was_lost(partition, read) &&
+            read < offset && keyed->removed_us > 0 && keyed->removed_us < client->assigned_us[number])
             sim_world_fail(&run->world, "C3: %s read k%d at offset %lld of %s-%d, and not its tombstone at %lld",
                            client->sim.process.name, (int)keyed->key, (long long)read, topic->name, number,
                            (long long)offset);
@@ -267,9 +269,10 @@ static int64_t first_removable(const struct audit *audit)
         if (!audit->holds[offset])
             continue;
         const struct cluster_keyed *keyed = cluster_book_keyed(audit->partition, offset);
-        if (has_later[keyed->key] || (keyed->is_tombstone && purges))
+        const bool is_aborted = cluster_book_kind(audit->partition, offset) == CLUSTER_KIND_ABORTED;
+        if (is_aborted || has_later[keyed->key] || (keyed->is_tombstone && purges))
             first = offset;
-        has_later[keyed->key] = true;
+        has_later[keyed->key] = has_later[keyed->key] || !is_aborted;
     }
     return first;
 }
@@ -337,12 +340,23 @@ static bool has_suspended_node(const struct cluster *run)
     return false;
 }
 
+/* A step that no majority of clocks contradicts also goes into markers, and their segment is then not old yet. */
+static bool has_future_marker(const struct cluster *run, const struct cluster_partition *partition)
+{
+    for (int64_t i = 0; i < partition->count && run->faults[CLUSTER_CLASS_CLOCK] > 0; i++) {
+        if (cluster_book_kind(partition, partition->batches[i].base_offset) == CLUSTER_KIND_MARKER &&
+            partition->batches[i].max_timestamp > sim_wall_ms(&run->world, 0))
+            return true;
+    }
+    return false;
+}
+
 bool cluster_compaction_is_done(struct cluster *run, char *out_why, size_t bytes)
 {
     for (int i = 0; i < run->book.life_count; i++) {
         const struct cluster_topic *topic = &run->book.topics[i];
         for (int k = 0; k < topic->partition_count && topic->must_get_clean && !topic->is_gone; k++) {
-            if (!is_clean(run, topic, k, out_why, bytes))
+            if (!has_future_marker(run, &topic->partitions[k]) && !is_clean(run, topic, k, out_why, bytes))
                 return run->node_count < 3 && has_suspended_node(run);
         }
     }

@@ -17,6 +17,7 @@
     E(RESET, "a reset in a lost range")                                                                                \
     E(SKIPPED, "a consumer skips a lost offset")                                                                       \
     E(UNREAD, "a group skips a lost offset")                                                                           \
+    E(TXN, "a transaction that lost records, markers or its coordinator's state")                                      \
     E(NO_HIDDEN_LOSS, "not injected: a loss without evidence")
 
 enum cluster_excuse {

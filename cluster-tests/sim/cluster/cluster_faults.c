@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { LATE_WAIT_US = 5000000 };
+
 static const struct sim_disk_rates quiet = {.call_us_min = 1, .call_us_max = 10};
 
 static struct cluster_node *node_at(struct cluster *run, int host)
@@ -266,6 +268,37 @@ void cluster_faults_set_aside(struct cluster_node *node, int leader)
     sim_event_after(&node->run->world, &node->sprung.begin, is_in_call ? 0 : when);
 }
 
+/* Late messages. Their senders give up and retry on another connection meanwhile. */
+
+bool cluster_faults_await_message(const struct cluster *run, int host)
+{
+    return host >= 0 && host < run->node_count && run->nodes[host].late != NULL &&
+           run->world.now_us < run->nodes[host].late_until_us;
+}
+
+void cluster_faults_message(struct cluster *run, const struct sim_net_sent *sent, int api)
+{
+    static const struct {
+        int api;
+        bool is_response;
+    } kinds[CLUSTER_LATE_COUNT] = {{STELE_API_TXN_ADMIT, false},   {STELE_API_TXN_ADMIT, true},
+                                   {STELE_API_TXN_MARKERS, false}, {STELE_API_TXN_MARKERS, true},
+                                   {STELE_API_END_TXN, false},     {STELE_API_END_TXN, true},
+                                   {STELE_API_PRODUCE, false}};
+    const int hosts[] = {sent->from, sent->to};
+    for (size_t i = 0; i < STELE_ARRAY_LEN(hosts); i++) {
+        if (!cluster_faults_await_message(run, hosts[i]))
+            continue;
+        const struct cluster_fault *late = run->nodes[hosts[i]].late;
+        const uint64_t kind = (uint64_t)late->arg % CLUSTER_LATE_COUNT;
+        if (kinds[kind].api != api || kinds[kind].is_response != sent->is_answer)
+            continue;
+        run->nodes[hosts[i]].late = NULL;
+        if (sim_net_hold(&run->world, sent->connection, sent->from, late->for_us))
+            cluster_reach(run, CLUSTER_POINT_TXN_HELD);
+    }
+}
+
 /* One line. */
 
 static bool is_lasting(enum cluster_fault_kind kind)
@@ -397,6 +430,13 @@ static void strike(struct cluster *run, const struct cluster_fault *fault)
     case CLUSTER_AMBUSH:
         node->ambush = fault;
         break;
+    case CLUSTER_INDEX_ROT:
+        cluster_rot_index(node, fault);
+        break;
+    case CLUSTER_LATE:
+        node->late = fault;
+        node->late_until_us = run->world.now_us + LATE_WAIT_US;
+        break;
     case CLUSTER_ELECT:
         run->wants_election = true;
         break;
@@ -500,7 +540,7 @@ void cluster_faults_end(struct cluster *run)
     }
     for (int i = 0; i < run->node_count; i++) {
         struct cluster_node *node = &run->nodes[i];
-        node->ambush = NULL;
+        node->ambush = node->late = NULL;
         sim_event_cancel(&run->world, &node->sprung.begin);
         if (!sim_disk_is_stopped(node->server.disk))
             sim_disk_arm(node->server.disk, 0, NULL);

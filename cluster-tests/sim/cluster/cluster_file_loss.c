@@ -19,7 +19,7 @@ void cluster_note_data_loss(struct cluster_node *node)
 
 void cluster_note_replica_loss(struct cluster_node *node, const struct cluster_topic *topic, int number)
 {
-    if (topic != &node->run->budget.offsets)
+    if (!cluster_target_is_internal(topic))
         cluster_past_of(node, topic, number)->sent_at_loss = node->run->book.record_count;
 }
 
@@ -35,10 +35,13 @@ void cluster_check_loss(struct cluster *run, const struct cluster_topic *topic, 
     int losses = 0;
     if (batch == NULL)
         return;
+    int64_t at = batch->base_offset;
+    while (at > 0 && cluster_book_kind(partition, at) == CLUSTER_KIND_MARKER) /* it was written after that record */
+        at--;
+    const int64_t tag = partition->tags[at];
     for (int i = 0; i < run->node_count; i++) {
         struct cluster_node *node = &run->nodes[i];
         const struct cluster_past *past = cluster_past_of(node, topic, number);
-        const int64_t tag = partition->tags[batch->base_offset];
         losses += past->sent_as_replica > tag &&
                   (node->sent_at_loss > tag || past->sent_at_loss > tag || cluster_disk_has_failed(node));
     }
@@ -55,6 +58,10 @@ void cluster_back_up(struct cluster_node *node)
         sim_disk_free(node->backup);
     node->backup = sim_disk_copy(node->server.disk);
     node->may_backup_be_torn = node->server.state != SIM_SERVER_SERVING;
+    for (int i = 0; i < CLUSTER_LIVES_MAX; i++) {
+        for (int k = 0; k < CLUSTER_PARTITIONS_MAX; k++)
+            node->pasts[i][k].backup_rot = node->pasts[i][k].rot;
+    }
 }
 
 /* The first offset from `offset` on that the files do not hold. */
@@ -230,9 +237,13 @@ static void lose_files(struct cluster_node *node, struct cluster_topic *topic, i
         /* So is the torn tail of a crash, once it is restored below the recovery point. */
         if (loss >= SIM_LOSS_OLDER_COPY && node->may_backup_be_torn)
             cluster_note_rot(node, owner, number, anywhere);
+        /* A backup brings back the rot that it was taken with. */
+        if (loss >= SIM_LOSS_OLDER_COPY && !cluster_target_is_internal(topic) &&
+            cluster_past_of(node, owner, number)->backup_rot.to > 0)
+            cluster_note_rot(node, owner, number, cluster_past_of(node, owner, number)->backup_rot);
         remember_disk(node, before);
         cluster_budget_note_damage(node, topic, number, is_hidden);
-        if (topic != &run->budget.offsets) {
+        if (!cluster_target_is_internal(topic)) {
             struct cluster_replica *replica = &node->replicas[owner - run->book.topics][number];
             struct cluster_partition *partition = &owner->partitions[number];
             replica->files = is_owner_open ? CLUSTER_FILES_UNNOTICED : CLUSTER_FILES_REFILLING;

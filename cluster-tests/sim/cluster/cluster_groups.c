@@ -28,10 +28,8 @@ static bool chance(struct cluster_member *self, uint64_t numerator, uint64_t den
 
 bool cluster_plan_has_groups(const struct cluster_plan *plan)
 {
-    for (int i = 0; i < plan->frame.node_setting_count; i++) {
-        if (strcmp(plan->frame.nodes[i].name, "offsets.topic.num.partitions") == 0)
-            return true;
-    }
+    if (cluster_frame_node_setting(&plan->frame, "offsets.topic.num.partitions") != NULL)
+        return true;
     struct stele_prng prng;
     stele_prng_init(&prng, plan->seed, STREAM_HAS_GROUPS);
     return plan->frame.topic_count == 0 && stele_prng_chance(&prng, 1, 3);
@@ -49,7 +47,7 @@ int cluster_groups_draw_node(const struct cluster *run, struct cluster_setting *
         {"group.lag.interval.ms", "20000", "60000"},
         {"group.initial.rebalance.delay.ms", "0", "3000"},
     };
-    if (!cluster_plan_has_groups(&run->plan))
+    if (!cluster_plan_has_groups(&run->plan) && !cluster_plan_has_txns(&run->plan))
         return 0;
     struct stele_prng prng;
     stele_prng_init(&prng, run->plan.seed, STREAM_SETTINGS);
@@ -247,7 +245,7 @@ static void read_records(struct cluster_member *self)
         if (!self->holds[life][record.partition])
             sim_world_fail(&run->world, "G3: %s reads %s-%d, which is not assigned to it", self->sim.process.name,
                            topic, record.partition);
-        cluster_book_read(run, &run->book.topics[life], &record);
+        cluster_book_read(run, &run->book.topics[life], &record, false);
         cluster_groups_note_processed(run, life, record.partition, record.offset);
         self->has_news = true;
     }
@@ -278,7 +276,8 @@ static void describe(struct cluster_member *self)
 static void act(struct cluster_member *self)
 {
     int64_t what = draw(self, 0, 199);
-    if (self->number == 1 && !self->run->groups->is_topic_tuned && cluster_offsets_topic(self->run) != NULL)
+    if (self->number == 1 && !self->run->groups->is_topic_tuned &&
+        cluster_internal_topic(self->run, CLUSTER_OFFSETS_TOPIC) != NULL)
         tune_offsets_topic(self);
     if (what < 4) {
         stop(self, what < 2);

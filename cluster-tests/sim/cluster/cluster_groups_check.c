@@ -421,6 +421,7 @@ static int64_t first_unprocessed(struct cluster *run, int life, int32_t number)
     for (int64_t offset = partition->start_offset; offset < partition->end_offset; offset++) {
         const struct cluster_keyed *keyed = cluster_book_keyed(partition, offset);
         if ((offset >= it->capacity || !it->processed[offset]) &&
+            cluster_book_kind(partition, offset) != CLUSTER_KIND_MARKER &&
             (keyed == NULL || (!keyed->is_superseded && !keyed->is_tombstone)) &&
             !cluster_excuse(run, CLUSTER_EXCUSE_GAP, cluster_book_is_gap(partition, offset)) &&
             !cluster_excuse(run, CLUSTER_EXCUSE_UNREAD, cluster_book_was_lost(partition, offset)))

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/cursor.h"
+#include "cluster-tests/sim/runtime/sim_net_struct.h"
 
 enum { LENGTH_BYTES = 4 };
 
@@ -60,6 +61,12 @@ static bool await(struct cluster_kafka *kafka, bool (*is_ready)(const struct clu
     return false;
 }
 
+void cluster_kafka_hold(struct cluster_kafka *kafka, int64_t us)
+{
+    if (kafka->conn != NULL)
+        (void)sim_net_hold(kafka->sim->world, kafka->conn->link->number, kafka->sim->net.host, us);
+}
+
 void cluster_kafka_close(struct cluster_kafka *kafka)
 {
     if (kafka->conn != NULL)
@@ -76,6 +83,7 @@ bool cluster_kafka_connect(struct cluster_kafka *kafka, const char *address, int
     kafka->is_open = false;
     net->is_kafka = true;
     STELE_ASSERT(net->net.ops->connect(&net->net, address, &handler, kafka, &kafka->conn) == STELE_OK);
+    net->is_kafka = false;
     return await(kafka, is_open, timeout_ms);
 }
 

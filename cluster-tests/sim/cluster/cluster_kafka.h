@@ -24,6 +24,8 @@ bool cluster_kafka_connect(struct cluster_kafka *kafka, const char *address, int
  * connection was lost or the time is up. It is closed then, and the request may still take effect. */
 bool cluster_kafka_call(struct cluster_kafka *kafka, struct stele_arena *arena, int16_t api_key, int16_t version,
                         const union kafka_request *request, int64_t timeout_ms, union kafka_response *out_response);
+/** What is sent on the connection from now on does not arrive for so long, even if the connection is closed. */
+void cluster_kafka_hold(struct cluster_kafka *kafka, int64_t us);
 /** A closed connection is fine. */
 void cluster_kafka_close(struct cluster_kafka *kafka);
 

@@ -125,7 +125,7 @@ static void end_later(struct cluster_operator *self, const struct cluster_fault 
 static void move_partition(struct cluster_operator *self, const struct cluster_fault *fault)
 {
     struct cluster *run = self->run;
-    struct cluster_topic *topic = cluster_book_last(run, fault->a % run->book.topic_count);
+    struct cluster_topic *topic = cluster_target(run, fault->a);
     int32_t partition = (fault->b < 0 ? 0 : fault->b) % topic->partition_count, replicas[CLUSTER_NODES_MAX];
     size_t count = 0;
     char digits[24];
@@ -161,7 +161,7 @@ static void relocate(struct cluster_operator *self, const struct cluster_fault *
         STELE_NO_MEMORY, STELE_THROTTLING_QUOTA_EXCEEDED};
     static const char *const dirs[] = {"a", "b", "c"};
     struct cluster *run = self->run;
-    const struct cluster_topic *topic = cluster_book_last(run, fault->a % run->book.topic_count);
+    const struct cluster_topic *topic = cluster_target(run, fault->a);
     int node = (int)(fault->arg / 10 - 1) % run->node_count;
     struct stele_replica_move move = {.topic = topic->name,
                                       .partition = (fault->b < 0 ? 0 : fault->b) % topic->partition_count,
@@ -264,7 +264,7 @@ static void run_later(struct cluster_operator *self, const struct cluster_fault 
         add_voter(self, fault);
         return;
     }
-    struct cluster_topic *topic = cluster_book_last(run, fault->a % run->book.topic_count);
+    struct cluster_topic *topic = cluster_target(run, fault->a);
     (void)cluster_operator_reassign(self, topic->name, (fault->b < 0 ? 0 : fault->b) % topic->partition_count, NULL, 0);
 }
 

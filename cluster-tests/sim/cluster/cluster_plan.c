@@ -14,6 +14,7 @@ enum {
     STREAM_REPLACEMENT,
     STREAM_COMPACTS,
     STREAM_FLUSH,
+    STREAM_TXNS,
     STREAM_PLAN = 1000
 };
 
@@ -69,7 +70,9 @@ const char *cluster_class_name(enum cluster_class class)
                                                            "policies",
                                                            "rotten headers",
                                                            "unreadable sectors",
-                                                           "refetch faults"};
+                                                           "refetch faults",
+                                                           "late messages",
+                                                           "rotten indexes"};
     return names[class];
 }
 
@@ -204,6 +207,9 @@ static int64_t draw_replicas(struct maker *maker)
 static void draw_call(struct maker *maker, struct cluster_fault *fault, enum cluster_class class)
 {
     fault->a = (int)draw(maker, 0, CLUSTER_TOPICS_MAX - 1);
+    if ((class == CLUSTER_CLASS_MOVES || class == CLUSTER_CLASS_DISK_MOVES) &&
+        cluster_plan_last_target(maker->plan) == CLUSTER_TXN_TOPIC && draw(maker, 0, 2) == 0)
+        fault->a = CLUSTER_TXN_TOPIC;
     if (class == CLUSTER_CLASS_VOTERS) {
         bool is_removal = draw(maker, 0, 1) == 0;
         fault->kind = is_removal ? CLUSTER_REMOVE_VOTER : CLUSTER_READMIT;
@@ -237,7 +243,7 @@ static void draw_file_loss(struct maker *maker, struct cluster_fault *fault)
     fault->kind = draw(maker, 0, 3) == 0 ? CLUSTER_BACK_UP : CLUSTER_LOSE_FILES;
     if (fault->kind == CLUSTER_BACK_UP)
         return;
-    fault->arg = 1000 * draw(maker, 0, CLUSTER_TOPICS_MAX - (maker->plan->frame.is_strict ? 0 : 1));
+    fault->arg = 1000 * draw(maker, 0, cluster_plan_last_target(maker->plan));
     fault->arg += 100 * draw(maker, 0, CLUSTER_PARTITIONS_MAX - 1);
     fault->arg += draw(maker, 0, SIM_LOSS_COUNT - 1);
     fault->for_us = draw(maker, 0, 2) == 0 ? draw_log(maker, SECOND_US / 100, 10 * SECOND_US) : 0;
@@ -292,11 +298,15 @@ static void draw_fault(struct maker *maker, struct cluster_fault *fault, enum cl
     } else if (class == CLUSTER_CLASS_ROT || class == CLUSTER_CLASS_HEADER_ROT) {
         fault->kind = class == CLUSTER_CLASS_ROT ? CLUSTER_BIT_ROT : CLUSTER_HEADER_ROT;
         fault->arg = draw(maker, 0, INT32_MAX);
-    } else if (class == CLUSTER_CLASS_BAD_SECTOR) {
-        fault->kind = CLUSTER_BAD_SECTOR;
+    } else if (class == CLUSTER_CLASS_BAD_SECTOR || class == CLUSTER_CLASS_INDEX_ROT) {
+        fault->kind = class == CLUSTER_CLASS_BAD_SECTOR ? CLUSTER_BAD_SECTOR : CLUSTER_INDEX_ROT;
         fault->arg = draw(maker, 0, INT32_MAX);
     } else if (class == CLUSTER_CLASS_AMBUSH) {
         draw_ambush(maker, fault);
+    } else if (class == CLUSTER_CLASS_LATE) {
+        fault->kind = CLUSTER_LATE;
+        fault->arg = draw(maker, 0, CLUSTER_LATE_COUNT - 1);
+        fault->for_us = draw(maker, SECOND_US / 100, 8 * SECOND_US);
     } else if (class >= CLUSTER_CLASS_DELAY) {
         draw_link(maker, fault, class);
     } else {
@@ -338,7 +348,8 @@ static int64_t draw_mean_us(struct stele_prng *prng, enum cluster_class class)
     bool is_rare = class == CLUSTER_CLASS_CACHE_LOSS || class == CLUSTER_CLASS_POWER || class == CLUSTER_CLASS_CRASH ||
                    class == CLUSTER_CLASS_STOP || class == CLUSTER_CLASS_KILL || class == CLUSTER_CLASS_PARTITION ||
                    class == CLUSTER_CLASS_FULL_DISK || class == CLUSTER_CLASS_DISK || class == CLUSTER_CLASS_DIRECTORY;
-    if (class == CLUSTER_CLASS_DISK_MOVES) /* many ask for what is so already */
+    /* Many ask for what is so already, or wait for a message that does not come. */
+    if (class == CLUSTER_CLASS_DISK_MOVES || class == CLUSTER_CLASS_LATE)
         return 3 * (int64_t)SECOND_US + sim_draw_log(prng, 30 * (int64_t)SECOND_US);
     if (cluster_class_is_call(class))
         return 10 * (int64_t)SECOND_US + sim_draw_log(prng, 100 * (int64_t)SECOND_US);
@@ -362,14 +373,24 @@ void cluster_plan_sort(struct cluster_plan *plan)
     }
 }
 
-const char *cluster_frame_topic_setting(const struct cluster_frame *frame, const char *name)
+static const char *setting_of(const struct cluster_setting *settings, int count, const char *name)
 {
     const char *value = NULL;
-    for (int i = 0; i < frame->topic_setting_count; i++) {
-        if (strcmp(frame->topics[i].name, name) == 0)
-            value = frame->topics[i].value;
+    for (int i = 0; i < count; i++) {
+        if (strcmp(settings[i].name, name) == 0)
+            value = settings[i].value;
     }
     return value;
+}
+
+const char *cluster_frame_topic_setting(const struct cluster_frame *frame, const char *name)
+{
+    return setting_of(frame->topics, frame->topic_setting_count, name);
+}
+
+const char *cluster_frame_node_setting(const struct cluster_frame *frame, const char *name)
+{
+    return setting_of(frame->nodes, frame->node_setting_count, name);
 }
 
 bool cluster_frame_flushes(const struct cluster_frame *frame)
@@ -397,6 +418,23 @@ bool cluster_plan_compacts(const struct cluster_plan *plan)
         return strstr(policy, "compact") != NULL;
     stele_prng_init(&prng, plan->seed, STREAM_COMPACTS);
     return plan->frame.topic_count == 0 && sim_chance(&prng, 1, 3);
+}
+
+bool cluster_plan_has_txns(const struct cluster_plan *plan)
+{
+    struct stele_prng prng;
+    if (cluster_frame_node_setting(&plan->frame, "transaction.state.log.num.partitions") != NULL)
+        return true;
+    stele_prng_init(&prng, plan->seed, STREAM_TXNS);
+    return plan->frame.topic_count == 0 &&
+           cluster_frame_node_setting(&plan->frame, "offsets.topic.num.partitions") == NULL && sim_chance(&prng, 1, 2);
+}
+
+int cluster_plan_last_target(const struct cluster_plan *plan)
+{
+    if (!plan->frame.is_strict)
+        return CLUSTER_TOPICS_MAX - 1;
+    return cluster_plan_has_txns(plan) ? CLUSTER_TXN_TOPIC : CLUSTER_OFFSETS_TOPIC;
 }
 
 void cluster_plan_draw_spares(struct cluster_plan *plan)
@@ -441,6 +479,7 @@ void cluster_plan_make(struct cluster_plan *plan, const struct cluster_plan_fram
         is_on = is_on && ((plan->no_classes >> class) & 1) == 0 && class != CLUSTER_CLASS_REPLACEMENT;
         is_on = is_on && (class != CLUSTER_CLASS_POLICY || cluster_plan_compacts(plan));
         is_on = is_on && (class != CLUSTER_CLASS_HEADER_ROT || is_strict);
+        is_on = is_on && (class < CLUSTER_CLASS_LATE || cluster_plan_has_txns(plan));
         /* Made anew while a node is away, a topic has too few replicas to lose another for good. */
         has_gone = has_gone && !(class == CLUSTER_CLASS_TOPICS && is_on);
         for (int node = 0; node < plan->node_count && is_on && !is_calm; node++) {

@@ -69,7 +69,10 @@
     F(HEADER_ROT, "header-rot", HEADER_ROT) /* strict runs: of its base offset or leader epoch, which no CRC covers */ \
     F(BAD_SECTOR, "bad-sector", BAD_SECTOR) /* as bit-rot, but reads of one sector of the batch fail */                \
     /* Waits until a sets segments aside. arg % 5: enum cluster_ambush; arg / 5: the delay in us, or a crash's arg. */ \
-    F(AMBUSH, "ambush", AMBUSH)
+    F(AMBUSH, "ambush", AMBUSH)                                                                                        \
+    /* Holds the connection of the next message from or to a that is of the kind arg: enum cluster_late. */            \
+    F(LATE, "late", LATE)                                                                                              \
+    F(INDEX_ROT, "index-rot", INDEX_ROT) /* a .txnindex of a is removed, shortened or corrupted; arg: seed */
 
 enum cluster_fault_kind {
 #define F(name, text, class) CLUSTER_##name,
@@ -111,6 +114,8 @@ enum cluster_class {
     CLUSTER_CLASS_HEADER_ROT,
     CLUSTER_CLASS_BAD_SECTOR,
     CLUSTER_CLASS_AMBUSH,
+    CLUSTER_CLASS_LATE, /* from here on, only in runs with transactions */
+    CLUSTER_CLASS_INDEX_ROT,
     CLUSTER_CLASS_COUNT
 };
 
@@ -123,6 +128,17 @@ enum cluster_ambush {
     CLUSTER_AMBUSH_KILL_LEADER,
     CLUSTER_AMBUSH_STOP_LEADER,
     CLUSTER_AMBUSH_COUNT
+};
+
+enum cluster_late {
+    CLUSTER_LATE_ADMIT,
+    CLUSTER_LATE_ADMIT_RESPONSE,
+    CLUSTER_LATE_MARKERS,
+    CLUSTER_LATE_MARKERS_RESPONSE,
+    CLUSTER_LATE_END_TXN,
+    CLUSTER_LATE_END_TXN_RESPONSE,
+    CLUSTER_LATE_PRODUCE,
+    CLUSTER_LATE_COUNT
 };
 
 enum { CLUSTER_FOR_EVER = -1, CLUSTER_NOBODY = -1 };
@@ -169,6 +185,13 @@ bool cluster_frame_flushes(const struct cluster_frame *frame);
 /** Whether the run has compacted topics: as cleanup.policy says, or in a third of the seeds that choose their topics.
  */
 bool cluster_plan_compacts(const struct cluster_plan *plan);
+/** Whether the run has transactions: if transaction.state.log.num.partitions is set, and in half of the seeds that
+ * choose their topics and their groups. */
+bool cluster_plan_has_txns(const struct cluster_plan *plan);
+/** The highest number of a topic whose files faults may hit (cluster_target). */
+int cluster_plan_last_target(const struct cluster_plan *plan);
+/** The value that a script or configuration gives every node; NULL: none. */
+const char *cluster_frame_node_setting(const struct cluster_frame *frame, const char *name);
 /** Makes an empty plan strict. A third of the seeds then have flush.before.ack everywhere. */
 void cluster_plan_make_strict(struct cluster_plan *plan);
 /** What happens in the run of its seed. */

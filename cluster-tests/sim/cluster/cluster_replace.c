@@ -85,12 +85,16 @@ static bool move_replicas(struct cluster_operator *self)
             is_done = partition->has_state && move_partition(self, topic->name, number, &partition->state) && is_done;
         }
     }
-    for (int32_t number = 0;; number++) {
-        const struct stele_image_topic *offsets = cluster_offsets_topic(run);
-        if (offsets == NULL || number >= offsets->partition_count)
-            return is_done;
-        is_done = move_partition(self, STELE_OFFSETS_TOPIC_NAME, number, &offsets->partitions[number].state) && is_done;
+    for (int target = CLUSTER_TOPICS_MAX; target < CLUSTER_TARGETS; target++) {
+        for (int32_t number = 0;; number++) {
+            const struct stele_image_topic *it = cluster_internal_topic(run, target);
+            if (it == NULL || number >= it->partition_count)
+                break;
+            is_done =
+                move_partition(self, cluster_internal_name(target), number, &it->partitions[number].state) && is_done;
+        }
     }
+    return is_done;
 }
 
 static bool retire_founders(struct cluster_operator *self, const struct stele_image *image)

@@ -4,6 +4,7 @@
  * lost. */
 #include "base/check.h"
 #include "cluster-tests/sim/cluster/cluster_run.h"
+#include "cluster-tests/sim/runtime/sim_file_loss.h"
 #include "cluster-tests/sim/runtime/sim_image.h"
 #include "storage/files/checkpoint.h"
 
@@ -95,7 +96,7 @@ static void damage(struct cluster_node *node, const char *path, int64_t at, int6
 void cluster_note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot)
 {
     node->rots++;
-    if (topic == &node->run->budget.offsets)
+    if (cluster_target_is_internal(topic))
         return;
     struct cluster_rot *known = &cluster_past_of(node, topic, number)->rot;
     known->from = known->to == 0 ? rot.from : stele_min_i64(known->from, rot.from);
@@ -301,7 +302,8 @@ void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *faul
     struct stele_batch_header header;
     char dir[STELE_PATH_BYTES], path[STELE_PATH_BYTES + 32];
     stele_prng_init(&prng, run->world.seed, (uint64_t)fault->arg);
-    struct cluster_topic *topic = cluster_target(run, (int)stele_prng_range(&prng, 0, CLUSTER_TOPICS_MAX));
+    struct cluster_topic *topic =
+        cluster_target(run, (int)stele_prng_range(&prng, 0, cluster_plan_last_target(&run->plan)));
     const int number = (int)stele_prng_below(&prng, (uint64_t)topic->partition_count);
     const struct cluster_strict_files files = cluster_target_files(topic, number);
     if (!topic->is_seen || topic->is_gone || !cluster_strict_find(node->server.disk, &files, dir))
@@ -340,4 +342,53 @@ void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *faul
     }
     cluster_budget_note_damage(node, topic, number, rot.to > checkpointed_to);
     note_rot(node, topic, number, rot);
+}
+
+/* Transaction indexes. */
+
+struct index_choice {
+    struct stele_prng *prng;
+    uint64_t count;
+    char name[32];
+};
+
+static void consider_index(void *arg, const char *name)
+{
+    struct index_choice *choice = arg;
+    const char *suffix = strchr(name, '.');
+    if (suffix != NULL && strcmp(suffix, ".txnindex") == 0 && stele_prng_below(choice->prng, ++choice->count) == 0)
+        (void)snprintf(choice->name, sizeof(choice->name), "%.31s", name);
+}
+
+void cluster_rot_index(struct cluster_node *node, const struct cluster_fault *fault)
+{
+    enum { ENTRY_BYTES = 34 };
+    struct cluster *run = node->run;
+    struct sim_disk *disk = node->server.disk;
+    struct stele_prng prng;
+    char dir[STELE_PATH_BYTES], path[STELE_PATH_BYTES + 32];
+    uint8_t bytes[4096];
+    stele_prng_init(&prng, run->world.seed, (uint64_t)fault->arg);
+    const struct cluster_topic *topic =
+        cluster_book_last(run, (int)stele_prng_below(&prng, (uint64_t)run->book.topic_count));
+    const struct cluster_strict_files files =
+        cluster_target_files(topic, (int)stele_prng_below(&prng, (uint64_t)topic->partition_count));
+    struct index_choice choice = {.prng = &prng};
+    if (!topic->is_seen || !cluster_strict_find(disk, &files, dir))
+        return;
+    sim_disk_peek_names(disk, dir, consider_index, &choice);
+    (void)snprintf(path, sizeof(path), "%s/%s", dir, choice.name);
+    const int64_t count = choice.count == 0 ? 0 : (int64_t)sim_disk_peek(disk, path, bytes, sizeof(bytes), 0);
+    if (count == 0)
+        return;
+    const int64_t how = stele_prng_range(&prng, 0, 2), pos = stele_prng_range(&prng, 0, count - 1);
+    if (how == 0)
+        STELE_ASSERT(sim_disk_flip(disk, path, pos, (uint8_t)(1U << stele_prng_below(&prng, 8))) == STELE_OK);
+    else
+        sim_shorten_file(disk, path, how == 1 ? pos - pos % ENTRY_BYTES : -1);
+    cluster_reach(run, CLUSTER_POINT_TXN_INDEX_DAMAGED);
+    sim_world_log(&run->world, "%s: %s is %s", node->server.process.name, path,
+                  how == 0   ? "corrupted"
+                  : how == 1 ? "shortened"
+                             : "removed");
 }

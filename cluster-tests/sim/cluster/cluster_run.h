@@ -15,6 +15,7 @@
 #include "cluster-tests/sim/cluster/cluster_book.h"
 #include "cluster-tests/sim/cluster/cluster_budget.h"
 #include "cluster-tests/sim/cluster/cluster_excuses.h"
+#include "cluster-tests/sim/cluster/cluster_outcomes.h"
 #include "cluster-tests/sim/cluster/cluster_plan.h"
 #include "cluster-tests/sim/cluster/cluster_probe.h"
 #include "cluster-tests/sim/cluster/cluster_watch.h"
@@ -113,11 +114,27 @@ enum {
     P(REBUILT, "compacted prefixes replaced")                                                                          \
     P(REFILLED, "compacted replicas discarded")                                                                        \
     P(POLICY, "cleanup policies changed")                                                                              \
+    P(TXN_COMMIT, "transactions committed")                                                                            \
+    P(TXN_COMMIT_V1, "transactions committed in the first protocol")                                                   \
+    P(TXN_ABORT, "transactions aborted")                                                                               \
+    P(TXN_UNKNOWN, "transactions of unknown outcome")                                                                  \
+    P(TXN_FENCED, "transactional producers fenced")                                                                    \
+    P(TXN_TIMED_OUT, "transactions timed out")                                                                         \
+    P(TXN_RESUMED, "transactions committed after a restart")                                                           \
+    P(TXN_NEW_ID, "producer ids replaced after their last epoch")                                                      \
+    P(TXN_COPY_RESUMED, "copiers resumed at a committed offset")                                                       \
+    P(TXN_HELD, "messages of transactions held back")                                                                  \
+    P(TXN_TRIMMED, "transactions ended after their first record was deleted")                                          \
+    P(TXN_INDEX_DAMAGED, "transaction indexes damaged")                                                                \
+    P(TXN_SHOWN, "committed records shown by read_committed")                                                          \
+    P(TXN_HIDDEN, "aborted records hidden by read_committed")                                                          \
+    P(TXN_FOLLOWER_VIEW, "read_committed fetches from followers")                                                      \
     /* From here on, only strict runs reach them. */                                                                   \
     P(POSTPONED, "faults that waited for the budget")                                                                  \
     P(INTACT_AGAIN, "nodes intact again")                                                                              \
     P(HIDDEN_LOSS, "losses after the last checkpoint")                                                                 \
     P(OFFSETS_DAMAGED, "damaged replicas of __consumer_offsets")                                                       \
+    P(TXN_STATE_DAMAGED, "damaged replicas of __transaction_state")                                                    \
     P(READ_BACK, "acknowledged records read back")                                                                     \
     P(COMPARED, "replicas compared")
 
@@ -167,9 +184,10 @@ struct cluster_rot {
 /** What happened to a replica, in any life of its node. */
 struct cluster_past {
     struct cluster_rot rot;
-    int64_t sent_at_loss;    /* the number of records sent before its files were last lost or corrupted */
-    int64_t sent_as_replica; /* and before the node last was a replica; INT64_MAX: it is one */
-    int64_t rejoined_after;  /* the partition's loss_count when it last was in the ISR of the current history */
+    struct cluster_rot backup_rot; /* the same when the backup was taken */
+    int64_t sent_at_loss;          /* the number of records sent before its files were last lost or corrupted */
+    int64_t sent_as_replica;       /* and before the node last was a replica; INT64_MAX: it is one */
+    int64_t rejoined_after;        /* the partition's loss_count when it last was in the ISR of the current history */
 };
 
 struct cluster_known {
@@ -214,6 +232,8 @@ struct cluster_node {
     bool has_scripted_damage;           /* rot or read-fail, which name files and not a replica */
     const struct cluster_fault *ambush; /* waits for its next set-aside; NULL: none */
     struct cluster_line sprung;         /* the fault that the last one became */
+    const struct cluster_fault *late;   /* waits for its message, until late_until_us; NULL: none */
+    int64_t late_until_us;
     bool wants_remount;
     bool wants_mount;        /* a directory works again, when it is mounted anew */
     bool is_short_of_memory; /* or was, in this life */
@@ -255,8 +275,9 @@ struct cluster_client {
     struct cluster_tuned tuned;
     struct cluster_producer producers[CLUSTER_PRODUCERS_MAX];
     struct stele_consumer *consumer;
-    int reads;                                /* the first topic of the name that the consumer reads, */
-    const struct cluster_topic *life;         /* and the one that it reads */
+    int reads;                        /* the first topic of the name that the consumer reads, */
+    const struct cluster_topic *life; /* and the one that it reads */
+    bool is_read_committed;
     int64_t expected[CLUSTER_PARTITIONS_MAX]; /* its next offsets */
     bool has_read[CLUSTER_PARTITIONS_MAX];    /* since it was assigned */
     int64_t floor[CLUSTER_PARTITIONS_MAX];    /* where all replicas began then; -1: not known, */
@@ -315,14 +336,16 @@ struct cluster {
     int64_t forcing_until_us;      /* one that failed may take effect until then */
     struct cluster_quorum quorum;
     struct cluster_book book;
-    struct cluster_groups *groups;    /* NULL: the run has no consumer group */
-    bool is_calm, is_over, is_ending; /* no faults any more; programs stop; nodes stop */
-    bool is_checked;                  /* the last checks have passed */
-    bool has_changed_voters;          /* somebody tried to */
-    bool is_replacing;                /* replace-voters is in progress */
-    int voter_count;                  /* expected at the end of the run */
-    bool has_no_topics;               /* a cluster that keeps none yet */
-    bool has_retention;               /* some topics delete what is old or too much */
+    struct cluster_groups *groups;     /* NULL: the run has no consumer group */
+    struct cluster_txns *txns;         /* NULL: the run has no transactions */
+    struct cluster_outcomes *outcomes; /* likewise */
+    bool is_calm, is_over, is_ending;  /* no faults any more; programs stop; nodes stop */
+    bool is_checked;                   /* the last checks have passed */
+    bool has_changed_voters;           /* somebody tried to */
+    bool is_replacing;                 /* replace-voters is in progress */
+    int voter_count;                   /* expected at the end of the run */
+    bool has_no_topics;                /* a cluster that keeps none yet */
+    bool has_retention;                /* some topics delete what is old or too much */
     int done_count;
     int64_t reached[CLUSTER_POINT_COUNT], faults[CLUSTER_CLASS_COUNT], excused[CLUSTER_EXCUSE_COUNT];
 };
@@ -392,6 +415,10 @@ void cluster_fault_strike(struct cluster *run, struct cluster_line *line);
 void cluster_fault_mend(struct cluster *run, struct cluster_line *line);
 /** The node is about to set segments aside and refetch them from node number `leader`. */
 void cluster_faults_set_aside(struct cluster_node *node, int leader);
+/** Whether a `late` fault waits for a message from or to the host. */
+bool cluster_faults_await_message(const struct cluster *run, int host);
+/** A request of that API, or a response to one, is being sent. */
+void cluster_faults_message(struct cluster *run, const struct sim_net_sent *sent, int api);
 /** No more; what lasted ends, but for what never does. */
 void cluster_faults_end(struct cluster *run);
 
@@ -418,6 +445,8 @@ void cluster_rot(struct cluster_node *node, const struct cluster_fault *fault);
 /** The same in a strict run: any committed batch of any topic, synced or not, on a node that may be down. Also
  * header-rot. */
 void cluster_rot_any(struct cluster_node *node, const struct cluster_fault *fault);
+/** Damages a .txnindex of the node, or none. The log has all that it says, so this needs no budget and no excuse. */
+void cluster_rot_index(struct cluster_node *node, const struct cluster_fault *fault);
 
 void cluster_note_rot(struct cluster_node *node, const struct cluster_topic *topic, int number, struct cluster_rot rot);
 /** When a replica's log was opened: if its files are valid, no rot excuses it any more. */
@@ -475,8 +504,13 @@ void cluster_states_check(struct cluster_node *node);
 /** The min.insync.replicas that must hold in `state`, computed without the product's code. */
 int32_t cluster_min_isr(const struct cluster_topic *topic, const struct stele_partition_state *state);
 void cluster_states_forget(struct cluster_node *node);
-/** __consumer_offsets in the newest metadata of any running node, valid until the next event; NULL: there is none. */
-const struct stele_image_topic *cluster_offsets_topic(const struct cluster *run);
+/** Of an enum cluster_internal. */
+static inline const char *cluster_internal_name(int number)
+{
+    return number == CLUSTER_OFFSETS_TOPIC ? STELE_OFFSETS_TOPIC_NAME : STELE_TXN_TOPIC_NAME;
+}
+/** That topic in the newest metadata of any running node, valid until the next event; NULL: there is none. */
+const struct stele_image_topic *cluster_internal_topic(const struct cluster *run, int number);
 /** Every partition that is known has a leader. */
 bool cluster_states_are_led(const struct cluster *run);
 /** For who looks for what went wrong. */
@@ -495,6 +529,37 @@ bool cluster_topic_make(struct cluster *run, struct sim_client *sim, int number)
 /** True when a call went well; it may only fail with what may go well later. */
 bool cluster_call_is_done(struct cluster *run, const struct sim_client *sim, const struct stele_result *result,
                           const char *call);
+
+/** A record and the bytes of its message. The message points into the draft. */
+struct cluster_draft {
+    struct cluster_record record;
+    struct stele_message message;
+    int64_t tag;
+    struct stele_header header;
+    char key[CLUSTER_KEY_BYTES];
+    uint8_t value[CLUSTER_VALUE_BYTES_MAX];
+};
+/** Completes a draft whose `record` says who sends it where. No other record may be sent before this one. */
+void cluster_draft_draw(const struct cluster *run, struct stele_prng *prng, struct cluster_draft *draft);
+/** Tells the checkers that it was sent, to the topic with that id. */
+void cluster_draft_sent(struct cluster *run, const struct cluster_draft *draft, struct stele_uuid topic_id);
+/** Tells them how it ended. */
+void cluster_note_delivery(struct cluster *run, const struct sim_client *sim, struct stele_uuid topic_id,
+                           const struct stele_delivery *delivery);
+
+/* cluster_txns.c */
+
+/** Draws up to CLUSTER_SETTINGS_MAX settings of a node, and returns their number. */
+int cluster_txns_draw_node(const struct cluster *run, struct cluster_setting *out_settings);
+/** Sets run->txns if the run has transactions. */
+void cluster_txns_start(struct cluster *run);
+/** A node has applied metadata. An unclean election may cost an internal topic its tail. */
+void cluster_txns_note_elections(struct cluster *run, const struct stele_image *image);
+/** A node has loaded a partition of __transaction_state. */
+void cluster_txns_note_load(struct cluster *run);
+/** After is_over: NULL, or what the producers or the auditor still have to do. */
+const char *cluster_txns_step(const struct cluster *run);
+void cluster_txns_free(struct cluster *run);
 
 /* cluster_operator.c */
 

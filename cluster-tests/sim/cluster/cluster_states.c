@@ -168,6 +168,7 @@ void cluster_states_check(struct cluster_node *node)
     if (mlog == NULL || mlog->applied_offset == node->applied_offset)
         return;
     node->applied_offset = mlog->applied_offset;
+    cluster_txns_note_elections(node->run, &mlog->image);
     for (int i = 0; i < node->run->book.topic_count; i++) {
         const struct stele_image_topic *it = stele_image_topic_named(&mlog->image, node->run->book.topics[i].name);
         struct cluster_topic *topic =
@@ -187,7 +188,7 @@ void cluster_states_forget(struct cluster_node *node)
     memset(node->partition_epochs, 0, sizeof(node->partition_epochs));
 }
 
-const struct stele_image_topic *cluster_offsets_topic(const struct cluster *run)
+const struct stele_image_topic *cluster_internal_topic(const struct cluster *run, int number)
 {
     const struct stele_metadata_log *newest = NULL;
     for (int i = 0; i < run->node_count; i++) {
@@ -195,15 +196,17 @@ const struct stele_image_topic *cluster_offsets_topic(const struct cluster *run)
         if (mlog != NULL && (newest == NULL || mlog->applied_offset > newest->applied_offset))
             newest = mlog;
     }
-    return newest == NULL ? NULL : stele_image_topic_named(&newest->image, STELE_OFFSETS_TOPIC_NAME);
+    return newest == NULL ? NULL : stele_image_topic_named(&newest->image, cluster_internal_name(number));
 }
 
 bool cluster_states_are_led(const struct cluster *run)
 {
-    const struct stele_image_topic *offsets = cluster_offsets_topic(run);
-    for (int32_t i = 0; offsets != NULL && i < offsets->partition_count; i++) {
-        if (offsets->partitions[i].state.leader_id < 1)
-            return false;
+    for (int number = CLUSTER_TOPICS_MAX; number < CLUSTER_TARGETS; number++) {
+        const struct stele_image_topic *topic = cluster_internal_topic(run, number);
+        for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
+            if (topic->partitions[i].state.leader_id < 1)
+                return false;
+        }
     }
     for (int i = 0; i < run->book.life_count; i++) {
         const struct cluster_topic *topic = &run->book.topics[i];
@@ -299,11 +302,11 @@ static bool is_left(const struct cluster *run, const struct cluster_topic *topic
     return false;
 }
 
-static bool is_offsets_topic_whole(const struct cluster *run)
+static bool is_internal_topic_whole(const struct cluster *run, int number)
 {
-    const struct stele_image_topic *offsets = cluster_offsets_topic(run);
-    for (int32_t i = 0; offsets != NULL && i < offsets->partition_count; i++) {
-        const struct stele_partition_state *state = &offsets->partitions[i].state;
+    const struct stele_image_topic *topic = cluster_internal_topic(run, number);
+    for (int32_t i = 0; topic != NULL && i < topic->partition_count; i++) {
+        const struct stele_partition_state *state = &topic->partitions[i].state;
         for (int32_t k = 0; k < state->replicas.count; k++) {
             const int32_t id = state->replicas.ids[k];
             if (state->leader_id < 1 || stele_node_set_has(&state->isr, id) == run->nodes[id - 1].is_gone)
@@ -315,8 +318,8 @@ static bool is_offsets_topic_whole(const struct cluster *run)
 
 bool cluster_states_are_whole(struct cluster *run, const char **out_why)
 {
-    *out_why = "a partition of " STELE_OFFSETS_TOPIC_NAME " has no leader, or not the living replicas in its ISR";
-    if (!is_offsets_topic_whole(run))
+    *out_why = "a partition of an internal topic has no leader, or not the living replicas in its ISR";
+    if (!is_internal_topic_whole(run, CLUSTER_OFFSETS_TOPIC) || !is_internal_topic_whole(run, CLUSTER_TXN_TOPIC))
         return false;
     for (int i = 0; i < run->book.life_count; i++) {
         struct cluster_topic *topic = &run->book.topics[i];

@@ -42,6 +42,7 @@ struct log {
 
 struct cluster_strict {
     struct sim_world *world;
+    const struct cluster_outcomes *outcomes;
     struct name names[NAMES_MAX];
     struct log logs[LOGS_MAX];
     int name_count, log_count, producer_count;
@@ -49,10 +50,11 @@ struct cluster_strict {
     int64_t record_count, record_capacity;
 };
 
-struct cluster_strict *cluster_strict_new(struct sim_world *world)
+struct cluster_strict *cluster_strict_new(struct sim_world *world, const struct cluster_outcomes *outcomes)
 {
     struct cluster_strict *strict = sim_alloc(sizeof(*strict));
     strict->world = world;
+    strict->outcomes = outcomes;
     return strict;
 }
 
@@ -241,12 +243,17 @@ static void check_order(const struct cluster_strict *strict, const struct log *l
         fail(strict, "ST2", log, offset, "an idempotent producer's record is repeated or out of order");
 }
 
+static bool is_aborted(const struct cluster_strict *strict, const struct record *record)
+{
+    return record->send.txn != 0 && cluster_outcomes_of(strict->outcomes, record->send.txn) != CLUSTER_COMMITTED;
+}
+
 /* Sets `out_keys[key]` if a tombstone of the key may be at an offset that no client has seen. */
 static void find_unseen_tombstones(const struct cluster_strict *strict, const struct log *log, bool *out_keys)
 {
     for (int64_t tag = 0; tag < strict->record_count; tag++) {
         const struct record *record = &strict->records[tag];
-        if (record->is_tombstone && record->name == log->name &&
+        if (record->is_tombstone && record->name == log->name && !is_aborted(strict, record) &&
             (record->partition < 0 || record->partition == log->partition) &&
             !(record->was_shown && record->send.is_idempotent))
             out_keys[record->send.key] = true;
@@ -274,6 +281,8 @@ int64_t cluster_strict_check_pass(struct cluster_strict *strict, const struct cl
         if (record == NULL)
             continue;
         const int32_t key = record->send.key;
+        if (key > 0 && is_aborted(strict, record)) /* compaction removes it, and it supersedes nothing */
+            continue;
         const bool may_be_compacted =
             key > 0 && (record->is_tombstone || is_superseded[key] || (has_unseen_offset && has_unseen_tombstone[key]));
         if (!pass->was_read[offset] && !may_be_compacted)

@@ -12,6 +12,7 @@
 #define STELE_CLUSTER_TESTS_SIM_CLUSTER_STRICT_H
 
 #include "client/stele.h"
+#include "cluster-tests/sim/cluster/cluster_outcomes.h"
 #include "cluster-tests/sim/runtime/sim_client.h"
 #include "cluster-tests/sim/runtime/sim_disk.h"
 
@@ -28,10 +29,12 @@ struct cluster_strict_send {
     int64_t tag;
     int producer;
     int32_t key; /* a small number for the message's key; 0: none */
+    int txn;     /* of cluster_outcomes.h; 0: none */
     bool is_acks_all, is_idempotent;
 };
 
-struct cluster_strict *cluster_strict_new(struct sim_world *world);
+/** `outcomes` is borrowed, and NULL without transactions. */
+struct cluster_strict *cluster_strict_new(struct sim_world *world, const struct cluster_outcomes *outcomes);
 void cluster_strict_free(struct cluster_strict *strict);
 
 void cluster_strict_sent(struct cluster_strict *strict, const struct cluster_strict_topic *topic,
@@ -75,8 +78,8 @@ struct cluster_strict_files {
 /** Finds the partition's directory on a disk. False: there is none with this topic id. */
 bool cluster_strict_find(struct sim_disk *disk, const struct cluster_strict_files *files,
                          char out_dir[STELE_PATH_BYTES]);
-/** NULL if both disks hold valid and equal copies: the same bytes, or if compacted the same latest value of each key.
- * Otherwise a static text that says what is wrong. */
+/** NULL if both disks hold valid and equal copies: the same bytes, or if compacted the same latest committed value of
+ * each key. Otherwise a static text that says what is wrong. */
 const char *cluster_strict_compare(const struct cluster_strict_files *files, struct sim_disk *a, struct sim_disk *b);
 
 struct cluster_strict_counts {

@@ -17,6 +17,7 @@ enum { WAIT_US = 60000000, POLL_US = 1000000, READ_MS = 200, UNPACKED_MAX = 1 <<
 struct item {
     uint64_t key, hash;
     int64_t offset;
+    int64_t open_in; /* the producer id of its transaction, until the marker; otherwise -1 */
     bool is_tombstone;
 };
 
@@ -36,8 +37,25 @@ static void add(struct copy *copy, struct item item)
     copy->items[copy->count++] = item;
 }
 
-static void add_records(struct copy *copy, int32_t epoch, const uint8_t *bytes, size_t count)
+static void take_marker(struct copy *copy, int64_t producer_id, const struct stele_record *record)
 {
+    struct stele_control control = {.type = STELE_CONTROL_UNKNOWN};
+    int64_t kept = 0;
+    copy->is_corrupt = stele_control_read(record, &control) != STELE_OK || copy->is_corrupt;
+    for (int64_t i = 0; i < copy->count; i++) {
+        struct item item = copy->items[i];
+        if (item.open_in == producer_id && control.type != STELE_CONTROL_COMMIT)
+            continue;
+        item.open_in = item.open_in == producer_id ? -1 : item.open_in;
+        copy->items[kept++] = item;
+    }
+    copy->count = kept;
+}
+
+static void add_records(struct copy *copy, const struct stele_batch_header *header, const uint8_t *bytes, size_t count)
+{
+    const uint64_t epoch = (uint64_t)header->partition_leader_epoch;
+    const bool is_transactional = (header->attributes & STELE_BATCH_TRANSACTIONAL) != 0;
     struct stele_record_walker walker;
     struct stele_record record;
     if (stele_record_walker_init(&walker, &copy->mem, bytes, count, UNPACKED_MAX) != STELE_OK) {
@@ -45,13 +63,15 @@ static void add_records(struct copy *copy, int32_t epoch, const uint8_t *bytes, 
         return;
     }
     while (stele_record_next(&walker, &record) == STELE_OK) {
-        if (record.offset < copy->files->start)
-            continue;
-        add(copy, (struct item){.key = cluster_strict_hash(0, record.key, (size_t)record.key_bytes),
-                                .hash = cluster_strict_hash((uint64_t)record.timestamp ^ (uint64_t)epoch << 32,
-                                                            record.value, (size_t)record.value_bytes),
-                                .offset = record.offset,
-                                .is_tombstone = record.value == NULL});
+        if ((header->attributes & STELE_BATCH_CONTROL) != 0)
+            take_marker(copy, header->producer_id, &record);
+        else if (record.offset >= copy->files->start)
+            add(copy, (struct item){.key = cluster_strict_hash(0, record.key, (size_t)record.key_bytes),
+                                    .hash = cluster_strict_hash((uint64_t)record.timestamp ^ epoch << 32, record.value,
+                                                                (size_t)record.value_bytes),
+                                    .offset = record.offset,
+                                    .open_in = is_transactional ? header->producer_id : -1,
+                                    .is_tombstone = record.value == NULL});
     }
     stele_record_walker_deinit(&walker);
 }
@@ -75,11 +95,12 @@ static void add_batch(void *arg, const struct stele_batch_header *header, const 
     copy->epoch = header->partition_leader_epoch;
     copy->end = stele_batch_last_offset(header) + 1;
     if (copy->files->is_compacted)
-        add_records(copy, header->partition_leader_epoch, bytes, count);
+        add_records(copy, header, bytes, count);
     else
         add(copy, (struct item){.key = (uint64_t)header->base_offset,
                                 .hash = cluster_strict_hash(0, bytes, count),
-                                .offset = header->base_offset});
+                                .offset = header->base_offset,
+                                .open_in = -1});
 }
 
 static int by_key_and_offset(const void *left, const void *right)
@@ -131,6 +152,10 @@ static const char *hash_copy(const struct cluster_strict_files *files, struct si
         return "a replica still has a set-aside file";
     stele_mem_init(&copy.mem, (struct stele_mem_source){.resize = resize}, 0);
     cluster_log_each(disk, dir, add_batch, &copy);
+    for (int64_t i = 0; i < copy.count; i++) { /* the record of an open transaction supersedes none */
+        if (copy.items[i].open_in >= 0)
+            copy.items[i].key = (uint64_t)copy.items[i].offset;
+    }
     if (copy.count > 0)
         qsort(copy.items, (size_t)copy.count, sizeof(*copy.items), by_key_and_offset);
     for (int64_t i = 0; i < copy.count; i++) {

@@ -418,7 +418,8 @@ static void sent(void *arg, const struct sim_net_sent *sent)
                             .host = sent->from,
                             .other = sent->to,
                             .connection = sent->connection};
-    if (run->watch.watching == 0)
+    if (run->watch.watching == 0 && !cluster_faults_await_message(run, sent->from) &&
+        !cluster_faults_await_message(run, sent->to))
         return;
     stele_arena_init(&arena, &run->mem, STELE_MEM_SIM, 0);
     enum stele_err err = sent->is_answer ? stele_response_decode(&arena, sent->message, sent->bytes, &response)
@@ -426,6 +427,7 @@ static void sent(void *arg, const struct sim_net_sent *sent)
     if (err == STELE_OK) {
         moment.number = (int)(sent->is_answer ? response.header.api : request.header.api);
         happened(run, &moment);
+        cluster_faults_message(run, sent, moment.number);
     }
     stele_arena_deinit(&arena);
 }
@@ -439,7 +441,8 @@ void cluster_watch_begin(struct cluster *run)
         line->it = line->connection = -1;
         sim_event_init(&line->begin, "begins", NULL, run_begin);
         sim_event_init(&line->end, "mended", NULL, run_end);
-        needs_tap = needs_tap || line->fault.words.when.kind != CLUSTER_IF_NOTHING ||
+        needs_tap = needs_tap || line->fault.kind == CLUSTER_LATE ||
+                    line->fault.words.when.kind != CLUSTER_IF_NOTHING ||
                     line->fault.words.what.kind != CLUSTER_IF_NOTHING;
     }
     if (needs_tap)

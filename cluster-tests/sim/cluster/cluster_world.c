@@ -147,6 +147,8 @@ static void dead(struct sim_server *server)
                  cluster_disk_has_failed(node) || node->wants_wipe || node->wants_remount;
     if (loses)
         cluster_note_data_loss(node);
+    if (loses && run->node_count == 1 && run->outcomes != NULL) /* the only replica leads without an election */
+        cluster_outcomes_excuse_producers(run->outcomes);
     if (node->wants_remount) {
         node->wants_remount = false;
         server->mounts++;
@@ -216,6 +218,10 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
         cluster_reach(node->run, CLUSTER_POINT_REFILLED);
         node->refills++;
     }
+    if (event->kind == STELE_TRACE_COORDINATOR_LOADED && strcmp(event->subject, STELE_TXN_TOPIC_NAME) == 0)
+        cluster_txns_note_load(node->run);
+    if (event->kind == STELE_TRACE_TXN_TIMED_OUT)
+        cluster_reach(node->run, CLUSTER_POINT_TXN_TIMED_OUT);
     if (event->kind == STELE_TRACE_MOVE_ENDED)
         cluster_reach(node->run, CLUSTER_POINT_RELOCATED);
     if (event->kind == STELE_TRACE_MOVE_DROPPED || event->kind == STELE_TRACE_MOVE_FAILED)
@@ -269,12 +275,13 @@ static void draw_fetch_limits(struct cluster_node *node)
     set_int(node, "replica.fetch.response.max.bytes", stele_prng_range(&prng, 8000, 40000));
 }
 
-/* The scrubber runs. If every topic has flush.before.ack, so does __consumer_offsets from its creation on. */
+/* The scrubber runs. If every topic has flush.before.ack, so do the internal topics from their creation on. */
 static void set_strict(struct cluster_node *node)
 {
     struct stele_prng prng;
     stele_prng_init(&prng, node->run->plan.seed, STREAM_SCRUBBER);
     set_int(node, "offsets.topic.replication.factor", 3); /* the default is 2 while a voter is removed */
+    set_int(node, "transaction.state.log.replication.factor", 3);
     set_int(node, "log.scrub.initial.delay.ms", stele_prng_range(&prng, 100, 10000));
     set_int(node, "log.scrub.interval.ms", stele_prng_range(&prng, 5000, 20000));
     if (cluster_frame_flushes(&node->run->plan.frame))
@@ -326,6 +333,9 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
         struct cluster_setting groups[CLUSTER_SETTINGS_MAX];
         for (int k = cluster_groups_draw_node(run, groups) - 1; k >= 0; k--)
             set_text(node, groups[k].name, groups[k].value);
+        struct cluster_setting txns[CLUSTER_SETTINGS_MAX];
+        for (int k = cluster_txns_draw_node(run, txns) - 1; k >= 0; k--)
+            set_text(node, txns[k].name, txns[k].value);
         for (int k = 0; k < run->plan.frame.node_setting_count; k++)
             set_text(node, run->plan.frame.nodes[k].name, run->plan.frame.nodes[k].value);
     }
@@ -460,6 +470,18 @@ static void await_group(struct cluster *run)
     }
 }
 
+/* The time starts again with each step, since each may have to wait for a timeout or a repair. */
+static void await_transactions(struct cluster *run)
+{
+    int64_t until_us = 0;
+    for (const char *step, *before = NULL; (step = cluster_txns_step(run)) != NULL; before = step) {
+        if (step != before)
+            until_us = run->world.now_us + CLUSTER_MEND_US;
+        step_until(run, run->world.now_us + LOOK_US);
+        check_late(run, until_us, "ST9, L1: transactions do not come to an end", step);
+    }
+}
+
 static void await_clients(struct cluster *run)
 {
     int64_t until_us = run->world.now_us + CLUSTER_MEND_US;
@@ -542,6 +564,8 @@ static void free_run(struct cluster *run, struct cluster_result *out_result)
         sim_client_deinit(&run->last_client);
     cluster_strict_free(run->strict);
     cluster_groups_free(run);
+    cluster_txns_free(run);
+    cluster_outcomes_free(run->outcomes);
     for (int i = 0; i < run->node_count; i++) {
         sim_event_cancel(&run->world, &run->nodes[i].up);
         if (run->nodes[i].backup != NULL)
@@ -576,8 +600,10 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     sim_net_world_init(&run->world);
     if (run->plan.frame.is_strict && run->voter_count < 3)
         sim_world_fail(&run->world, "a strict run needs at least 3 nodes, because the promise is for three replicas");
+    if (cluster_plan_has_txns(&run->plan))
+        run->outcomes = cluster_outcomes_new(&run->world, &run->excused[CLUSTER_EXCUSE_TXN]);
     if (run->plan.frame.is_strict)
-        run->strict = cluster_strict_new(&run->world);
+        run->strict = cluster_strict_new(&run->world, run->outcomes);
     struct stele_prng *setup = sim_stream(&run->world, SIM_STREAM_SETUP), prng;
     stele_prng_init(&prng, run->plan.seed, STREAM_HAS_RETENTION);
     run->has_retention = sim_chance(&prng, 1, 2) && run->plan.frame.topic_count == 0;
@@ -587,6 +613,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     cluster_clients_start(run);
     cluster_operators_start(run);
     cluster_groups_start(run);
+    cluster_txns_start(run);
     cluster_faults_begin(run);
     cluster_reach(run, CLUSTER_POINT_SEED);
     if (run->node_count == 1)
@@ -601,6 +628,7 @@ void cluster_run(struct cluster_plan *plan, bool is_verbose, void (*failed)(void
     cluster_faults_end(run);
     step_until(run, lasts_us > 0 ? run->world.now_us + CLUSTER_SHORT_LOAD_US : CLUSTER_LOAD_US);
     await_clients(run);
+    await_transactions(run);
     await_agreement(run);
     if (run->groups != NULL)
         await_group(run);

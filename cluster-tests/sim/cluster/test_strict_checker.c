@@ -3,6 +3,7 @@
 #include "cluster-tests/sim/cluster/cluster_strict.h"
 #include "proto/record_batch.h"
 
+#include <ctype.h>
 #include <setjmp.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,7 +13,9 @@ static const struct cluster_strict_topic topic = {.name = "t", .id = "first"};
 struct fixture {
     struct sim_world world;
     struct cluster_strict *strict;
-    int64_t sent;
+    struct cluster_outcomes *outcomes;
+    int64_t sent, excused;
+    int txn; /* of the records that are sent next */
     char failure[256];
     jmp_buf jump;
 };
@@ -28,7 +31,8 @@ static void on_failure(void *arg, const char *text)
 static void produce(struct fixture *fixture, int32_t key, bool is_tombstone, int64_t offset)
 {
     const int64_t tag = fixture->sent++;
-    const struct cluster_strict_send send = {.tag = tag, .key = key, .is_acks_all = true, .is_idempotent = true};
+    const struct cluster_strict_send send = {
+        .tag = tag, .key = key, .txn = fixture->txn, .is_acks_all = true, .is_idempotent = true};
     const struct stele_message message = {.value = is_tombstone ? NULL : &tag,
                                           .value_bytes = is_tombstone ? 0 : sizeof(tag)};
     cluster_strict_sent(fixture->strict, &topic, &send, &message);
@@ -59,7 +63,8 @@ static struct fixture *begin(int32_t key)
 {
     static struct fixture fixture;
     fixture = (struct fixture){.world = {.failed = on_failure, .arg = &fixture}};
-    fixture.strict = cluster_strict_new(&fixture.world);
+    fixture.outcomes = cluster_outcomes_new(&fixture.world, &fixture.excused);
+    fixture.strict = cluster_strict_new(&fixture.world, fixture.outcomes);
     produce(&fixture, key, false, 0);
     produce(&fixture, key, false, 1);
     return &fixture;
@@ -69,6 +74,7 @@ static struct fixture *begin(int32_t key)
 static void end(struct fixture *fixture, const char *expected)
 {
     cluster_strict_free(fixture->strict);
+    cluster_outcomes_free(fixture->outcomes);
     assert_int_equal(fixture->failure[0] != 0, expected[0] != 0);
     assert_non_null(strstr(fixture->failure, expected));
 }
@@ -124,6 +130,120 @@ static void test_no_reset_and_no_unclean_election(void **state)
     HISTORY(0, "ST3", cluster_strict_unclean(it->strict, "t-0"));
 }
 
+/* Transactions. Sessions and transactions are numbered from 1, and all have one id and a timeout of a second. */
+
+static void pass_time(int64_t ms)
+{
+    it->world.now_us += 1000 * ms;
+}
+
+static void start(void)
+{
+    pass_time(1);
+    cluster_outcomes_started(it->outcomes, cluster_outcomes_start(it->outcomes, 0, 1000), 7);
+    pass_time(1);
+}
+
+static void open_txn(int session)
+{
+    it->txn = cluster_outcomes_begin(it->outcomes, session, 7);
+}
+
+static void request(int session)
+{
+    open_txn(session);
+    cluster_outcomes_request_commit(it->outcomes, it->txn);
+}
+
+static void settle(enum cluster_outcome outcome)
+{
+    cluster_outcomes_settle(it->outcomes, it->txn, outcome, outcome == CLUSTER_COMMITTED ? "yes" : "no");
+}
+
+static void copy(int follows, int64_t offset, enum cluster_outcome outcome)
+{
+    request(1);
+    cluster_outcomes_copy(it->outcomes, it->txn, follows, offset, false);
+    settle(outcome);
+}
+
+#define TXN_HISTORY(expected, ...) HISTORY(1, expected, start(), __VA_ARGS__)
+
+static void test_one_outcome(void **state)
+{
+    (void)state;
+    TXN_HISTORY("", request(1), settle(CLUSTER_COMMITTED), settle(CLUSTER_COMMITTED));
+    TXN_HISTORY("", request(1), settle(CLUSTER_ABORTED), settle(CLUSTER_ABORTED));
+    TXN_HISTORY("because yes, and aborted", request(1), settle(CLUSTER_COMMITTED), settle(CLUSTER_ABORTED));
+    TXN_HISTORY("because yes, and aborted", request(1), settle(CLUSTER_ABORTED), settle(CLUSTER_COMMITTED));
+    TXN_HISTORY("ST6", open_txn(1), settle(CLUSTER_COMMITTED));
+    TXN_HISTORY("", open_txn(1), cluster_outcomes_appended(it->outcomes, 1, 1, false));
+    TXN_HISTORY("after its marker", open_txn(1), cluster_outcomes_appended(it->outcomes, 1, 0, true));
+    TXN_HISTORY("", open_txn(1), settle(CLUSTER_ABORTED), cluster_outcomes_stray(it->outcomes, 1),
+                cluster_outcomes_appended(it->outcomes, 1, 0, true));
+    TXN_HISTORY("has no marker", open_txn(1), open_txn(1), cluster_outcomes_appended(it->outcomes, 2, 1, false));
+}
+
+static void test_aborted_records_supersede_nothing(void **state)
+{
+    (void)state;
+    TXN_HISTORY("", request(1), produce(it, 1, false, 2), settle(CLUSTER_ABORTED), pass(it, "-r-"));
+    TXN_HISTORY("is not read back", request(1), produce(it, 1, false, 2), settle(CLUSTER_ABORTED), pass(it, "--r"));
+    TXN_HISTORY("is not read back", request(1), produce(it, 1, true, -1), settle(CLUSTER_ABORTED), pass(it, "---"));
+    TXN_HISTORY("is not read back", request(1), produce(it, 1, false, 2), settle(CLUSTER_COMMITTED), pass(it, "-r-"));
+}
+
+static void test_fencing(void **state)
+{
+    (void)state;
+    TXN_HISTORY("", open_txn(1), start(), cluster_outcomes_appended(it->outcomes, 1, 0, false));
+    TXN_HISTORY("ST7", start(), open_txn(1), cluster_outcomes_appended(it->outcomes, 1, 0, false));
+    TXN_HISTORY("", start(), cluster_outcomes_fenced(it->outcomes, 1, "90"));
+    TXN_HISTORY("ST10", start(), cluster_outcomes_fenced(it->outcomes, 2, "90"));
+    TXN_HISTORY("", open_txn(1), pass_time(1000), cluster_outcomes_fenced(it->outcomes, 1, "90"));
+    TXN_HISTORY("ST10", pass_time(1000), open_txn(1), cluster_outcomes_fenced(it->outcomes, 1, "90"));
+    TXN_HISTORY("", cluster_outcomes_stray(it->outcomes, 1), cluster_outcomes_fenced(it->outcomes, 1, "90"));
+    TXN_HISTORY("ST10", start(), cluster_outcomes_fatal(it->outcomes, 1, "48"));
+}
+
+static void test_a_copier_copies_once(void **state)
+{
+    (void)state;
+    TXN_HISTORY("", copy(0, 5, CLUSTER_COMMITTED), copy(1, 8, CLUSTER_ABORTED), copy(1, 9, CLUSTER_COMMITTED),
+                cluster_outcomes_fetched(it->outcomes, 0, 3, 3, 9), cluster_outcomes_end(it->outcomes));
+    TXN_HISTORY("copies again", copy(0, 5, CLUSTER_COMMITTED), copy(0, 5, CLUSTER_COMMITTED),
+                cluster_outcomes_end(it->outcomes));
+    TXN_HISTORY("skips its input", copy(0, 5, CLUSTER_ABORTED), copy(1, 8, CLUSTER_COMMITTED),
+                cluster_outcomes_end(it->outcomes));
+    TXN_HISTORY("has not copied", copy(-1, 5, CLUSTER_COMMITTED), cluster_outcomes_end(it->outcomes));
+    TXN_HISTORY("ST5", copy(0, 5, CLUSTER_ABORTED), cluster_outcomes_fetched(it->outcomes, 0, 0, 1, 5));
+    TXN_HISTORY("nobody sent", copy(0, 5, CLUSTER_COMMITTED), cluster_outcomes_fetched(it->outcomes, 0, 0, 1, 6));
+    TXN_HISTORY("an earlier offset", copy(0, 5, CLUSTER_COMMITTED),
+                cluster_outcomes_fetched(it->outcomes, 0, cluster_outcomes_last_copy(it->outcomes, 0), 0, -1));
+}
+
+static void see_stable(int32_t leader_epoch, int64_t offset)
+{
+    struct cluster_stable known = {.leader_epoch = 2, .offset = 10};
+    cluster_outcomes_stable(it->outcomes, "t-0", &known, (struct cluster_stable){leader_epoch, offset});
+}
+
+static void test_last_stable_offset(void **state)
+{
+    (void)state;
+    TXN_HISTORY("", see_stable(1, 9), see_stable(2, 10), see_stable(3, 11));
+    TXN_HISTORY("falls", see_stable(2, 9));
+    TXN_HISTORY("falls", see_stable(3, 9));
+    TXN_HISTORY("hangs", open_txn(1), cluster_outcomes_hanging(it->outcomes, "t-0", 1));
+}
+
+static void test_an_excuse_covers_one_transaction(void **state)
+{
+    (void)state;
+    TXN_HISTORY("", open_txn(1), cluster_outcomes_excuse(it->outcomes, 1), settle(CLUSTER_COMMITTED));
+    TXN_HISTORY("ST6", open_txn(1), cluster_outcomes_excuse(it->outcomes, 1), open_txn(1), settle(CLUSTER_COMMITTED));
+}
+
 static void append(struct sim_disk *disk, const char *path, const void *bytes, size_t count)
 {
     struct stele_vfs *vfs = sim_disk_vfs(disk);
@@ -140,7 +260,8 @@ static void append(struct sim_disk *disk, const char *path, const void *bytes, s
 
 static const char segment[] = "a/t-0/00000000000000000000.log";
 
-/* One batch for each character, which is its key and value; '-' is a gap. */
+/* One batch for each character, which is its key and value; '-' is a gap. A capital letter is its small one in a
+ * transaction, which '+' commits and '!' aborts. */
 static struct sim_disk *replica(const char *records)
 {
     struct stele_test_mem mem;
@@ -153,10 +274,19 @@ static struct sim_disk *replica(const char *records)
     for (int64_t i = 0; records[i] != 0; i++) {
         if (records[i] == '-')
             continue;
-        const struct stele_record_in record = {
-            .key = &records[i], .value = &records[i], .key_bytes = 1, .value_bytes = 1};
-        struct stele_batch_builder *builder =
-            stele_batch_builder_new(&mem.mem, &(struct stele_batch_options){.base_offset = i});
+        if (records[i] == '+' || records[i] == '!') {
+            const struct stele_control control = {records[i] == '+' ? STELE_CONTROL_COMMIT : STELE_CONTROL_ABORT, 0};
+            uint8_t marker[STELE_MARKER_BYTES];
+            stele_marker_encode(marker, 0, 0, &control, 0);
+            stele_batch_stamp(marker, i, 0);
+            append(disk, segment, marker, sizeof(marker));
+            continue;
+        }
+        const char key = (char)tolower(records[i]);
+        const struct stele_record_in record = {.key = &key, .value = &key, .key_bytes = 1, .value_bytes = 1};
+        const struct stele_batch_options options = {.base_offset = i,
+                                                    .attributes = key == records[i] ? 0 : STELE_BATCH_TRANSACTIONAL};
+        struct stele_batch_builder *builder = stele_batch_builder_new(&mem.mem, &options);
         struct stele_buf *batch = NULL;
         assert_ok(stele_batch_builder_add(builder, &record));
         assert_ok(stele_batch_builder_finish(builder, &batch));
@@ -200,12 +330,41 @@ static void test_replicas_are_valid_and_equal(void **state)
     sim_disk_free(disk);
 }
 
+static bool are_equal(const char *first, const char *second)
+{
+    const struct cluster_strict_files files = {.topic = topic, .is_compacted = true};
+    struct sim_disk *a = replica(first), *b = replica(second);
+    const char *problem = cluster_strict_compare(&files, a, b);
+    sim_disk_free(a);
+    sim_disk_free(b);
+    return problem == NULL;
+}
+
+static void test_compacted_replicas_have_the_same_committed_values(void **state)
+{
+    (void)state;
+    assert_true(are_equal("aA+", "-A+"));
+    assert_true(are_equal("aA!", "a--"));
+    assert_false(are_equal("aA!", "-A!"));
+    assert_false(are_equal("aA!", "aA-"));
+    assert_false(are_equal("aA", "-A"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_records_are_read_back),        cmocka_unit_test(test_compaction_keeps_the_latest),
-        cmocka_unit_test(test_one_value_once_and_in_order),  cmocka_unit_test(test_no_reset_and_no_unclean_election),
+        cmocka_unit_test(test_records_are_read_back),
+        cmocka_unit_test(test_compaction_keeps_the_latest),
+        cmocka_unit_test(test_one_value_once_and_in_order),
+        cmocka_unit_test(test_no_reset_and_no_unclean_election),
         cmocka_unit_test(test_replicas_are_valid_and_equal),
+        cmocka_unit_test(test_one_outcome),
+        cmocka_unit_test(test_aborted_records_supersede_nothing),
+        cmocka_unit_test(test_fencing),
+        cmocka_unit_test(test_a_copier_copies_once),
+        cmocka_unit_test(test_last_stable_offset),
+        cmocka_unit_test(test_an_excuse_covers_one_transaction),
+        cmocka_unit_test(test_compacted_replicas_have_the_same_committed_values),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

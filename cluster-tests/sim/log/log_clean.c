@@ -202,6 +202,8 @@ void crash_run_compacted(struct crash_world *world, uint64_t seed)
     for (int i = 0; i < LIVES; i++) {
         start(&run);
         live(&run);
+        if (crash_chance(world, 1, 3))
+            crash_rot_txn_index(world);
     }
     start(&run);
     keyed_deinit(&run.model);

@@ -57,6 +57,7 @@
     P(ROT_READ_CAUGHT)                                                                                                 \
     P(ROT_INDEX)                                                                                                       \
     P(ROT_TIME_INDEX)                                                                                                  \
+    P(ROT_TXN_INDEX)                                                                                                   \
     P(ROT_SNAPSHOT)                                                                                                    \
     P(ROT_EPOCHS)                                                                                                      \
     P(ROT_HISTORY)                                                                                                     \
@@ -131,18 +132,19 @@ struct crash_world {
     bool is_gappy;      /* offsets have gaps, as in a compacted log */
     bool is_lossy_mark; /* the high watermark's checkpoint may be ahead of what is synced */
     bool is_verbose;
-    bool is_full;          /* the disk is */
-    bool had_damage;       /* in this run */
-    bool had_rot;          /* in this run */
-    bool had_lost_start;   /* in this run: the checkpoint of the log's start rotted */
-    bool had_bad_epochs;   /* the file of epochs rotted, and no clean stop wrote it anew */
-    bool has_met_error;    /* a call of the last start failed */
-    bool had_lost_line;    /* in this run: a line of history could not be written, or not whole */
-    bool power_was_lost;   /* since the log was last up */
-    bool has_lost_pages;   /* a failed sync left pages in the cache alone */
-    bool has_late_errors;  /* so did a write-back, and maybe no sync told yet */
-    int64_t sync_failures; /* seen */
-    int64_t hung_us;       /* below a millisecond */
+    bool is_full;           /* the disk is */
+    bool had_damage;        /* in this run */
+    bool had_rot;           /* in this run */
+    bool had_bad_txn_index; /* in this run; a clean start may scan for it */
+    bool had_lost_start;    /* in this run: the checkpoint of the log's start rotted */
+    bool had_bad_epochs;    /* the file of epochs rotted, and no clean stop wrote it anew */
+    bool has_met_error;     /* a call of the last start failed */
+    bool had_lost_line;     /* in this run: a line of history could not be written, or not whole */
+    bool power_was_lost;    /* since the log was last up */
+    bool has_lost_pages;    /* a failed sync left pages in the cache alone */
+    bool has_late_errors;   /* so did a write-back, and maybe no sync told yet */
+    int64_t sync_failures;  /* seen */
+    int64_t hung_us;        /* below a millisecond */
     int64_t crashes;
     int64_t reached[POINT_COUNT];
 };
@@ -159,6 +161,8 @@ enum stele_err crash_truncate(struct crash_world *world, int64_t offset);
 void crash_meet_producers(struct crash_world *world);
 /** Damages a file at rest while the log is down, marks what it hit in the model and lowers the promises that fall. */
 void crash_rot(struct crash_world *world);
+/** Flips bits of a transaction index, shortens it or deletes it. */
+void crash_rot_txn_index(struct crash_world *world);
 /** Rot that the point of the checkpoints has left behind since is cut away. */
 void crash_lower_for_rot(struct crash_world *world);
 /** A whole run of a compacted log with its cleaner, in a fresh world (log_clean.c). */

@@ -506,9 +506,24 @@ static void check_epochs(const struct log_model *model, const struct stele_log *
 /* Producer state as a replay of the model builds it, and the transactions that it saw aborted. */
 struct replay {
     struct stele_producers *producers;
-    struct stele_completed_txn aborted[4096];
-    int aborted_count;
 };
+
+/* True for a marker. */
+static bool read_batch(const struct log_model *model, struct stele_mem *mem, const struct model_batch *batch,
+                       struct stele_batch_header *out_header, struct stele_control *out_control)
+{
+    struct stele_record_walker walker;
+    struct stele_record record;
+    MODEL_CHECK(model, stele_batch_header_read(batch->bytes, batch->count, out_header) == STELE_OK, "bad model batch");
+    if ((out_header->attributes & STELE_BATCH_CONTROL) == 0)
+        return false;
+    bool is_ok = stele_record_walker_init(&walker, mem, batch->bytes, batch->count, 1 << 20) == STELE_OK;
+    MODEL_CHECK(model, is_ok, "bad model marker");
+    is_ok = stele_record_next(&walker, &record) == STELE_OK && stele_control_read(&record, out_control) == STELE_OK;
+    stele_record_walker_deinit(&walker);
+    MODEL_CHECK(model, is_ok, "bad model marker");
+    return true;
+}
 
 static void replay_batch(const struct log_model *model, struct replay *replay, struct stele_mem *mem,
                          const struct model_batch *batch)
@@ -516,23 +531,10 @@ static void replay_batch(const struct log_model *model, struct replay *replay, s
     struct stele_batch_header header;
     struct stele_control control;
     struct stele_completed_txn txn;
-    MODEL_CHECK(model, stele_batch_header_read(batch->bytes, batch->count, &header) == STELE_OK, "bad model batch");
-    bool is_control = (header.attributes & STELE_BATCH_CONTROL) != 0;
-    if (is_control) {
-        struct stele_record_walker walker;
-        struct stele_record record;
-        bool is_ok = stele_record_walker_init(&walker, mem, batch->bytes, batch->count, 1 << 20) == STELE_OK;
-        MODEL_CHECK(model, is_ok, "bad model marker");
-        is_ok = stele_record_next(&walker, &record) == STELE_OK && stele_control_read(&record, &control) == STELE_OK;
-        stele_record_walker_deinit(&walker);
-        MODEL_CHECK(model, is_ok, "bad model marker");
-    }
+    const bool is_control = read_batch(model, mem, batch, &header, &control);
     if (header.producer_id >= 0) {
         MODEL_CHECK(model, stele_producers_reserve(replay->producers, header.producer_id, 1) == STELE_OK, "no memory");
-        if (stele_producers_apply(replay->producers, &header, is_control ? &control : NULL, &txn) && txn.is_aborted) {
-            MODEL_CHECK(model, replay->aborted_count < 4096, "too many aborted transactions");
-            replay->aborted[replay->aborted_count++] = txn;
-        }
+        (void)stele_producers_apply(replay->producers, &header, is_control ? &control : NULL, &txn);
     }
     stele_producers_set_map_end(replay->producers, batch->last_offset + 1);
 }
@@ -593,32 +595,52 @@ static void check_producers(const struct log_model *model, const struct stele_lo
     }
 }
 
-static void check_aborted(const struct log_model *model, struct stele_log *log, const struct replay *replay,
-                          int64_t known_from)
+/* Whether the next marker of the producer of batch `at` is an ABORT marker. */
+static bool is_aborted(const struct log_model *model, const struct stele_log *log, int at, int64_t producer_id,
+                       struct stele_mem *mem)
 {
-    int64_t start = stele_log_start_offset(log);
-    for (int i = 0; i < replay->aborted_count; i++) {
-        const struct stele_completed_txn *want = &replay->aborted[i];
-        bool is_found = false;
-        if (want->last_offset < start || want->first_offset < known_from)
-            continue;
-        for (int at = 0; at < stele_log_segment_count(log); at++) {
-            struct stele_txn_index *txns = &stele_log_segment(log, at)->txns;
-            MODEL_CHECK(model, stele_txn_index_load(txns) == STELE_OK, "a transaction index cannot be read");
-            for (int k = 0; k < txns->count; k++)
-                is_found |=
-                    txns->entries[k].producer_id == want->producer_id &&
-                    (txns->entries[k].first_offset == want->first_offset || txns->entries[k].first_offset < start) &&
-                    txns->entries[k].last_offset == want->last_offset;
-        }
-        MODEL_CHECK(model, is_found, "the transaction of %lld aborted at %lld is in no index",
-                    (long long)want->producer_id, (long long)want->last_offset);
+    for (int i = at + 1; i < model->count && model->batches[i].last_offset < stele_log_end_offset(log); i++) {
+        struct stele_batch_header header;
+        struct stele_control control;
+        if (read_batch(model, mem, &model->batches[i], &header, &control) && header.producer_id == producer_id)
+            return control.type == STELE_CONTROL_ABORT;
     }
-    for (int at = 0; at < stele_log_segment_count(log); at++) {
-        const struct stele_segment *seg = stele_log_segment(log, at);
-        for (int k = 0; k < seg->txns.count; k++)
-            MODEL_CHECK(model, seg->txns.entries[k].last_offset < stele_log_end_offset(log),
-                        "a transaction index names %lld, behind the end", (long long)seg->txns.entries[k].last_offset);
+    return false;
+}
+
+/* A reader of each transactional batch is told whether it was aborted. Only damage may keep it from being told. */
+static void check_aborted(const struct log_model *model, struct stele_log *log, struct stele_mem *mem)
+{
+    const int64_t start = stele_log_start_offset(log), end = log_model_sound_end(model, log);
+    for (int i = log_model_find(model, start); i < model->count && model->batches[i].last_offset < end; i++) {
+        const struct model_batch *batch = &model->batches[i];
+        const struct stele_read read = {.offset = stele_max_i64(batch->base_offset, start),
+                                        .bound = batch->last_offset + 1,
+                                        .max_bytes = 1,
+                                        .min_one = true};
+        struct stele_batch_header header;
+        struct stele_control control;
+        struct stele_aborted_txn *txns = NULL;
+        struct stele_slice slice = {.file = NULL};
+        size_t count = 0;
+        bool is_listed = false;
+        if (read_batch(model, mem, batch, &header, &control) || (header.attributes & STELE_BATCH_TRANSACTIONAL) == 0 ||
+            batch->is_rotten)
+            continue;
+        enum stele_err err = stele_log_read(log, &read, &slice);
+        const bool is_read = err == STELE_OK && slice.bytes > 0;
+        if (is_read)
+            err = stele_log_aborted(log, read.offset, &slice, &txns, &count);
+        for (size_t k = 0; k < count; k++)
+            is_listed |= txns[k].producer_id == header.producer_id && txns[k].first_offset <= batch->last_offset;
+        stele_mem_free(mem, txns);
+        stele_slice_release(&slice);
+        if ((err == STELE_DAMAGED_RANGE && stele_log_damaged_count(log) > 0) || (!is_read && batch->is_shadowed))
+            continue;
+        MODEL_CHECK(model, err == STELE_OK, "aborted transactions at %lld: %s", (long long)read.offset,
+                    stele_err_name(err));
+        MODEL_CHECK(model, is_listed == is_aborted(model, log, i, header.producer_id, mem),
+                    "the batch at %lld is wrongly %s", (long long)read.offset, is_listed ? "hidden" : "shown");
     }
 }
 
@@ -634,7 +656,6 @@ static void check_state(const struct log_model *model, struct stele_log *log, co
          i < model->count && model->batches[i].last_offset < end; i++)
         replay_batch(model, replay, expected->env->mem, &model->batches[i]);
     check_producers(model, log, replay, expected->known_from);
-    check_aborted(model, log, replay, expected->known_from);
     stele_producers_free(replay->producers);
     free(replay);
 }
@@ -745,6 +766,7 @@ void log_model_check(const struct log_model *model, struct stele_log *log, const
                 "the log ends at %lld, inside a batch or behind all (%lld)", (long long)end, (long long)model->end);
     check_contents(model, log, expected);
     check_epochs(model, log, expected);
+    check_aborted(model, log, expected->env->mem);
     if (stele_log_damaged_count(log) == 0 &&
         !log_model_has_rot(model, stele_log_start_offset(log), stele_log_end_offset(log)))
         check_state(model, log, expected);

@@ -245,6 +245,32 @@ static void rot_index(struct crash_world *world)
     world->reached[is_time ? POINT_ROT_TIME_INDEX : POINT_ROT_INDEX]++;
 }
 
+void crash_rot_txn_index(struct crash_world *world)
+{
+    struct stele_vfs *vfs = world->test.env.vfs;
+    struct stele_file *opened = NULL;
+    struct rot_file file;
+    size_t pos = 0, end = 0;
+    enum stele_err err = STELE_OK;
+    const bool had_rot = world->had_rot;
+    if (!pick_file(world, ".txnindex", &file))
+        return;
+    draw_range(world, file.count, &pos, &end);
+    if (crash_chance(world, 1, 2)) {
+        damage(world, &file, pos, end);
+    } else if (crash_chance(world, 1, 2)) {
+        err = vfs->ops->unlink(vfs, file.path);
+    } else if ((err = vfs->ops->open(vfs, file.path, STELE_OPEN_WRITE, &opened)) == STELE_OK) {
+        err = vfs->ops->truncate(opened, (int64_t)pos);
+        vfs->ops->close(opened);
+    }
+    MODEL_CHECK(&world->model, err == STELE_OK || err == STELE_NO_SPACE, "%s", stele_err_name(err));
+    stele_mem_free(world->test.env.mem, file.bytes);
+    world->had_rot = had_rot; /* it excuses no error */
+    world->had_bad_txn_index = true;
+    world->reached[POINT_ROT_TXN_INDEX]++;
+}
+
 /* A checkpoint that does not parse counts as absent. Not beside damage in the log: without it that would be cut. */
 static void rot_checkpoint(struct crash_world *world)
 {

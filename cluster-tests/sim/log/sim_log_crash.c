@@ -342,7 +342,8 @@ static void check_start(struct crash_world *world, const struct crash_checkpoint
                 "the log starts at %lld, not in [%lld, %lld]", (long long)start, (long long)before->log_start_offset,
                 (long long)world->start_max);
     MODEL_CHECK(&world->model,
-                !before->is_clean || report->segments_scanned == 0 || world->had_damage || world->had_rot,
+                !before->is_clean || report->segments_scanned == 0 || world->had_damage || world->had_rot ||
+                    world->had_bad_txn_index,
                 "a clean start scanned %d segments", report->segments_scanned);
     MODEL_CHECK(&world->model, point <= world->durable_end, "the recovery point %lld is above what was synced, %lld",
                 (long long)point, (long long)world->durable_end);
@@ -369,8 +370,14 @@ static void heal(struct crash_world *world)
         for (int i = 0; i < stele_log_damaged_count(world->log); i++)
             sound_end = stele_min_i64(sound_end, stele_log_damaged(world->log, i)->first_offset);
         enum stele_err err = crash_truncate(world, sound_end);
-        MODEL_CHECK(&world->model, err == STELE_OK && stele_log_damaged_count(world->log) == 0,
-                    "a truncation to the damage at %lld left it", (long long)sound_end);
+        bool is_left = false; /* the truncation's replay of producers may find earlier rot */
+        for (int i = 0; i < stele_log_damaged_count(world->log); i++) {
+            const struct stele_damaged_range *range = stele_log_damaged(world->log, i);
+            is_left |= range->last_offset >= sound_end ||
+                       !log_model_has_rot(&world->model, range->first_offset, range->last_offset);
+        }
+        MODEL_CHECK(&world->model, err == STELE_OK && !is_left, "a truncation to the damage at %lld left it",
+                    (long long)sound_end);
         check_log(world);
     }
     if (crash_chance(world, 1, 2))
@@ -518,6 +525,8 @@ static void run_life(struct crash_world *world)
         disk_free_space(world);
     if (crash_chance(world, 1, 8))
         crash_rot(world);
+    if (crash_chance(world, 1, 4))
+        crash_rot_txn_index(world);
     start(world);
 }
 
@@ -559,7 +568,7 @@ static void run_begin(struct crash_world *world, uint64_t seed)
     world->point_max = 0;
     world->epoch = 0;
     world->had_damage = world->had_rot = world->had_lost_start = world->has_met_error = false;
-    world->had_bad_epochs = world->had_lost_line = false;
+    world->had_bad_epochs = world->had_lost_line = world->had_bad_txn_index = false;
     world->is_full = world->power_was_lost = false;
     world->hung_us = 0;
     memset(world->producers, 0, sizeof(world->producers)); /* a seed says all */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NAME_DIGITS = 20, BATCHES_MAX = 10000000, READ_BYTES = 16384 };
+enum { NAME_DIGITS = 20, BATCHES_MAX = 10000000, READ_BYTES = 16384, NEIGHBOURS = 4 };
 
 /* The segment with the greatest base that is not above an offset, and the next one behind it. */
 struct pick {
@@ -74,12 +74,19 @@ static bool find_behind(struct sim_disk *disk, const char *path, int64_t *inout_
     return false;
 }
 
-/* The next valid batch begins before this one ends, so one of two base offsets, which no CRC covers, is corrupt. */
+/* A later valid batch begins before this one ends, so a base offset, which no CRC covers, is corrupt. Those of the next
+ * batches may be corrupt too. */
 static bool is_misplaced(struct sim_disk *disk, const char *path, int64_t pos, const struct stele_batch_header *header)
 {
-    struct stele_batch_header next;
-    pos += size_of(header) - 1;
-    return find_behind(disk, path, &pos, INT64_MAX, &next) && next.base_offset <= stele_batch_last_offset(header);
+    struct stele_batch_header next = *header;
+    for (int i = 0; i < NEIGHBOURS; i++) {
+        pos += size_of(&next) - 1;
+        if (!find_behind(disk, path, &pos, INT64_MAX, &next))
+            return false;
+        if (next.base_offset <= stele_batch_last_offset(header))
+            return true;
+    }
+    return false;
 }
 
 /* From `pos` of a segment on. */

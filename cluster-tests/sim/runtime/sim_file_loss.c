@@ -52,6 +52,23 @@ static void halve(struct sim_disk *disk, struct sim_node *file)
     resize(disk, file, file->image.bytes / 2);
 }
 
+void sim_shorten_file(struct sim_disk *disk, const char *path, int64_t bytes)
+{
+    struct sim_node *file = find(disk, path);
+    char pattern[32];
+    bool is_allowed = false;
+    if (bytes < 0) {
+        remove_files(disk, file->parent[SIM_LIVE], strrchr(path, '/') + 1, true);
+        return;
+    }
+    resize(disk, file, bytes);
+    (void)snprintf(pattern, sizeof(pattern), "*%.30s", strrchr(path, '.'));
+    for (int i = 0; i < disk->reads_allowed_count; i++)
+        is_allowed = is_allowed || strcmp(disk->reads_allowed[i], pattern) == 0;
+    if (!is_allowed)
+        sim_disk_allow_unwritten_read(disk, pattern);
+}
+
 static void copy_files(struct sim_disk *disk, const char *dir, const struct sim_node *from)
 {
     const struct sim_entries *entries = &from->entries[SIM_LIVE];

@@ -25,6 +25,9 @@ enum sim_file_loss {
 /** `dir` is a partition's directory and `backup` an earlier sim_disk_copy, or NULL. False, and nothing is changed, if
  * the directory has no segment, or if `loss` needs a backup and there is none with the same topic id. */
 bool sim_lose_files(struct sim_disk *disk, const char *dir, enum sim_file_loss loss, struct sim_disk *backup);
+/** Shortens the file to `bytes`, or removes it if that is -1. A process that appends at the old end leaves a hole, so
+ * the disk's audit then allows reads of unwritten bytes in files with its suffix. */
+void sim_shorten_file(struct sim_disk *disk, const char *path, int64_t bytes);
 /** Replaces the files of `dir`, which is created if its parent exists, by those of a directory of another disk. */
 void sim_replace_files(struct sim_disk *disk, const char *dir, struct sim_disk *from, const char *from_dir);
 

@@ -1,0 +1,65 @@
+/* Transaction markers (struct stele_marker_op). They take their turn with produces. */
+#include "node/partition/partition_produce.h"
+#include "node/partition/partition_struct.h"
+
+static void refuse(struct stele_produce_op *produce, enum stele_err err)
+{
+    if (produce->error.text[0] != 0)
+        produce->message = stele_mem_string(produce->op.shard->env->mem, STELE_MEM_REQUEST, produce->error.text);
+    stele_op__finish(&produce->op, err);
+}
+
+/* Leaves in `produce` what is still to be appended. */
+static enum stele_err prepare(struct stele_partition *partition, struct stele_marker_op *op)
+{
+    const struct stele_txn_marker *marker = &op->marker;
+    const struct stele_control control = {.type = marker->is_commit ? STELE_CONTROL_COMMIT : STELE_CONTROL_ABORT,
+                                          .coordinator_epoch = marker->ticket.coordinator_epoch};
+    enum stele_marker_step step = STELE_MARKER_SKIP;
+    op->produce.count = 0;
+    const enum stele_err err = stele_txns_mark(partition, marker, &step, &op->produce.error);
+    if (err != STELE_OK || step == STELE_MARKER_SKIP)
+        return err;
+    if (marker->is_forced) /* with the log's coordinator epoch: a higher one would fence the coordinator */
+        return stele_produce__abort_hanging(partition, marker->producer_id, "an operator requested it");
+    stele_marker_encode(op->bytes, marker->producer_id, marker->producer_epoch, &control,
+                        stele_partition__clock(partition).timestamp_ms);
+    op->produce.bytes = op->bytes;
+    op->produce.count = sizeof(op->bytes);
+    if (step == STELE_MARKER_ABORT_FIRST)
+        return stele_produce__abort_hanging(partition, marker->producer_id, "its producer commits a later one");
+    return STELE_OK;
+}
+
+static void mark_now(struct stele_op *op)
+{
+    struct stele_marker_op *marker = STELE_CONTAINER_OF(op, struct stele_marker_op, produce.op);
+    struct stele_partition *partition = op->partition;
+    const int64_t producer_id = marker->marker.producer_id;
+    stele_op__begin(op);
+    enum stele_err err = stele_produce__check(&marker->produce);
+    if (err == STELE_OK)
+        err = prepare(partition, marker);
+    if (err == STELE_OK)
+        stele_produce__internal(partition, &marker->produce);
+    else
+        refuse(&marker->produce, err);
+    stele_txns_settle(partition, producer_id);
+}
+
+void stele_partition_mark(struct stele_op *op)
+{
+    struct stele_produce_op *produce = STELE_CONTAINER_OF(op, struct stele_produce_op, op);
+    struct stele_partition *partition = op->partition;
+    produce->error.text[0] = 0;
+    if (partition->is_internal) {
+        refuse(produce, stele_error_set(&produce->error, STELE_INVALID_TOPIC_EXCEPTION,
+                                        "the topic is internal and only its coordinator writes to it"));
+        return;
+    }
+    produce->acks = -1;
+    produce->is_internal = produce->is_marker = true;
+    op->now = mark_now;
+    stele_list_push(&partition->waiters.queue, &op->link);
+    stele_partition__drain(partition);
+}
