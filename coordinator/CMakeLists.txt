@@ -74,8 +74,8 @@ stele_fuzz(test/fuzz_replay.c DEPS stele_group_machine CORPUS test/corpus/replay
 
 # These tests have their own copies of the files with guards, which their argument can switch off.
 add_library(stele_group_guards OBJECT
-    classic_join.c classic_members.c classic_rebalance.c classic_requests.c classic_store.c heartbeat.c markers.c
-    members.c migration.c mixed_requests.c offsets.c ownership.c pending.c)
+    classic_join.c classic_members.c classic_rebalance.c classic_requests.c classic_store.c describe.c heartbeat.c
+    markers.c members.c migration.c mixed_requests.c offsets.c ownership.c pending.c)
 target_compile_definitions(stele_group_guards PUBLIC STELE_MUTATIONS)
 target_link_libraries(stele_group_guards PRIVATE stele_flags stele::proto)
 stele_test(test/test_budgets.c DEPS stele_group_machine)

@@ -858,8 +858,8 @@ static void test_the_cleaner_does_not_change_the_outcome_of_transactions(void **
     enum { ROUNDS = 40 };
     (void)state;
     begin(24);
-    for (int16_t epoch = 0; epoch < ROUNDS; epoch++) {
-        assert_ok(pend(epoch, 2 * epoch + 1, epoch));
+    for (int epoch = 0; epoch < ROUNDS; epoch++) {
+        assert_ok(pend((int16_t)epoch, 2 * epoch + 1, epoch));
         assert_ok(mark((int16_t)(epoch + 1), 2 * epoch + 2, epoch < ROUNDS / 4));
     }
     assert_ok(pend(ROUNDS, 100, 100));
