@@ -3,7 +3,6 @@
 
 import argparse
 import json
-import os
 import shutil
 import signal
 import statistics
@@ -16,13 +15,13 @@ from contextlib import ExitStack
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+import franz  # noqa: E402
 import security  # noqa: E402
 from clusters import PORTS_PER_CLUSTER, Cluster, Kafka, SteleWithLibrdkafka, free_port_base  # noqa: E402
-from harness import BIN, ROOT, TIMEOUT_S, BenchError, Result, cell, log, run  # noqa: E402
+from harness import BIN, ROOT, TIMEOUT_S, BenchError, Result, cell, log  # noqa: E402
 from workloads import jit_share  # noqa: E402
 
-CLIENT = ROOT / "build/bench-txn/bench_txn"
-FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.3"
+CLIENT = ROOT / "build/bench-go/bench_txn"
 SHAPES = [(1, 1), (1, 16), (16, 1), (16, 16)]  # producers, partitions
 ROWS: dict[str, Callable[[Result], float]] = {
     "transactions/s": lambda result: result["transactions"] / result["seconds"],
@@ -30,16 +29,6 @@ ROWS: dict[str, Callable[[Result], float]] = {
     "server CPU, µs per transaction": lambda result: 1e6 * result["server_cpu"] / result["transactions"],
 }
 WARM_JIT_SHARE = 0.05
-
-
-def build_client() -> None:
-    CLIENT.parent.mkdir(parents=True, exist_ok=True)
-    source = shutil.copy(ROOT / "bench/bench_txn.go", CLIENT.parent)
-    (CLIENT.parent / "go.mod").write_text("module bench\n")
-    home = ROOT / "build/compat/gopath"
-    env = os.environ | {"GOPATH": str(home), "GOCACHE": str(home / "cache"), "GOFLAGS": "-modcacherw"}
-    run("go", "-C", CLIENT.parent, "get", FRANZ_GO, env=env, timeout=None)
-    run("go", "-C", CLIENT.parent, "build", "-o", CLIENT, source, env=env, timeout=None)
 
 
 def run_round(cluster: Cluster, shape: tuple[int, int], seconds: float, kills: bool = False) -> Result:
@@ -86,7 +75,7 @@ def print_row(title: str, columns: list[list[float]]) -> None:
 
 
 def compare(options: argparse.Namespace) -> None:
-    build_client()
+    franz.build(CLIENT)
     with ExitStack() as cleanup:
         work = Path(tempfile.mkdtemp(prefix="transactions.", dir=options.dir)).resolve()
         cleanup.callback(shutil.rmtree, work, ignore_errors=True)
