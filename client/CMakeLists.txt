@@ -24,6 +24,7 @@ stele_module(client
         consumer.c
         consumer_fetch.c
         consumer_reset.c
+        consumer_session.c
         consumer_status.c
         coordinator_link.c
         group_commit.c

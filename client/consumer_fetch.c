@@ -66,6 +66,7 @@ void stele_fetcher__close(struct fetcher *fetcher)
     fetcher->is_calling = fetcher->is_resetting = false;
     fetcher->connection.changed = NULL;
     stele_link_close(&fetcher->connection);
+    stele_fetcher__free_session(fetcher);
     stele_list_remove(&fetcher->link);
 }
 
@@ -280,8 +281,11 @@ static void take_result(struct fetcher *fetcher, const struct stele_fetch_result
         !stele_uuid_equal(&result->topic_id, &consumer->topic_id))
         return;
     struct assigned *assigned = consumer->assigned[result->partition];
-    if (!assigned->is_assigned || assigned->asked_by != fetcher || assigned->fetcher != fetcher ||
-        assigned->generation != assigned->asked_generation)
+    if (!assigned->is_assigned || assigned->asked_by != fetcher || assigned->fetcher != fetcher)
+        return;
+    if (result->err == STELE_OK && !assigned->needs_reset) /* a session tells of the end of an error only once */
+        assigned->last_err = STELE_OK;
+    if (assigned->generation != assigned->asked_generation)
         return;
     if (leave_replica(consumer, assigned, result) || is_outdated(consumer, assigned, result))
         return;
@@ -313,8 +317,12 @@ static void fetch_done(struct stele_call *call, enum stele_err err, const struct
     struct fetcher *fetcher = STELE_CONTAINER_OF(call, struct fetcher, call);
     struct stele_consumer *consumer = fetcher->consumer;
     fetcher->is_calling = false;
+    const bool is_incremental = fetcher->session.is_used && fetcher->session.next_epoch > 1;
+    stele_fetcher__take_session(fetcher, err == STELE_OK ? &answer->response->body.fetch : NULL);
     if (err == STELE_OK)
         err = answer->response->body.fetch.err;
+    if (is_incremental && err == STELE_FETCH_SESSION_ID_NOT_FOUND) /* a full request follows at once */
+        return;
     if (err != STELE_OK) {
         stele_refresh__note(&consumer->refresh, err);
         stele_client__wait_before_retry(consumer->client, &fetcher->backoff);
@@ -396,6 +404,8 @@ static void start_fetch(struct fetcher *fetcher, int64_t now_ms)
                        .max_bytes = (int32_t)stele_settings_int(consumer->settings, "fetch.max.bytes"),
                        .isolation = consumer->isolation, .partitions = consumer->asked, .partition_count = count,
                        .rack = rack}};
+    if (deferred == 0)
+        stele_fetcher__use_session(fetcher, &request.body.fetch);
     fetcher->call = (struct stele_call){.done = fetch_done, .may_trickle = true};
     stele_list_init(&fetcher->call.link);
     fetcher->is_calling = true;
@@ -404,6 +414,7 @@ static void start_fetch(struct fetcher *fetcher, int64_t now_ms)
         return;
     }
     fetcher->is_calling = false;
+    stele_fetcher__take_session(fetcher, NULL);
     (void)stele_client__retry(consumer->client, &fetcher->backoff, STELE_NO_MEMORY);
 }
 

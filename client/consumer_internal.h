@@ -1,11 +1,27 @@
-/* The inside of a consumer: consumer.c (the calls of the public header), consumer_fetch.c (fetches), consumer_reset.c
- * (where a partition goes on), consumer_status.c (what keeps it from reading) and records.c (walking what came). */
+/* The inside of a consumer: consumer.c (the calls of the public header), consumer_fetch.c (fetches), consumer_session.c
+ * (fetch sessions), consumer_reset.c (where a partition goes on), consumer_status.c (what keeps it from reading) and
+ * records.c (walking what came). */
 #ifndef STELE_CLIENT_CONSUMER_INTERNAL_H
 #define STELE_CLIENT_CONSUMER_INTERNAL_H
 
 #include "client/client_internal.h"
 #include "client/refresh.h"
 #include "proto/record_batch.h"
+
+struct held_partition {
+    int64_t fetch_offset;
+    int32_t partition, max_bytes, current_leader_epoch, last_fetched_epoch;
+};
+
+/* A fetch session, as the node holds it after the latest request. */
+struct fetcher_session {
+    int32_t id; /* 0: none, or the response is outstanding */
+    int32_t next_epoch;
+    bool is_used;                        /* by the pending request */
+    struct held_partition *held, *spare; /* by partition number */
+    struct stele_forgotten_partition *forgotten;
+    size_t count, capacity; /* of `held`; of each array */
+};
 
 /* The way to a node from which partitions are read. */
 struct fetcher {
@@ -15,6 +31,7 @@ struct fetcher {
     struct stele_link connection; /* for fetches alone */
     struct stele_call call;
     bool is_calling;
+    struct fetcher_session session;
     struct stele_backoff backoff;
     size_t deferred_max;          /* deferred partitions in one request */
     struct stele_call reset_call; /* looks up the offsets of its partitions that need a reset */
@@ -145,6 +162,15 @@ void stele_fetcher__init(struct fetcher *fetcher, struct stele_consumer *consume
 void stele_fetcher__close(struct fetcher *fetcher);
 void stele_consumer__tick(struct stele_client_part *part, int64_t now_ms);
 int64_t stele_consumer__deadline(const struct stele_client_part *part);
+
+/* consumer_session.c */
+
+/** Makes a full request open or continue the session. Its partitions are the consumer's `asked`, sorted by number.
+ * Without memory it stays as it is. */
+void stele_fetcher__use_session(struct fetcher *fetcher, struct stele_fetch_request *request);
+/** At the end of every fetch. `response` NULL: none came. */
+void stele_fetcher__take_session(struct fetcher *fetcher, const struct stele_fetch_response *response);
+void stele_fetcher__free_session(struct fetcher *fetcher);
 
 /* consumer_status.c */
 

@@ -5,6 +5,7 @@ stele_module(node
         access/access_guard.c
         access/quota_gate.c
         api/auto_create.c
+        api/consumer_session.c
         api/dispatch.c
         api/failover_wait.c
         api/forward_call.c
@@ -119,7 +120,6 @@ stele_module(node
         kafka/kafka_dispatch.c
         kafka/kafka_errors.c
         kafka/kafka_fetch.c
-        kafka/kafka_fetch_session.c
         kafka/kafka_group_members.c
         kafka/kafka_group_offsets.c
         kafka/kafka_groups.c
@@ -164,6 +164,7 @@ stele_module(node
         observe/samples.c
         partition/clean_queue.c
         partition/fetch_hold.c
+        partition/fetch_watch.c
         partition/internal_log.c
         partition/isr_wish.c
         partition/partition_check.c
@@ -250,7 +251,7 @@ if(STELE_DCHECKS AND NOT STELE_SANITIZE)
     endforeach()
     target_compile_definitions(stele_guarded PRIVATE STELE_MUTATIONS)
     target_link_libraries(stele_guarded PRIVATE stele_flags stele::node)
-    foreach(test node node_partition_txn)
+    foreach(test node node_fetch node_partition_txn)
         add_executable(node_${test}_guarded test/test_${test}.c)
         target_compile_definitions(node_${test}_guarded PRIVATE STELE_MUTATIONS)
         target_link_libraries(node_${test}_guarded PRIVATE stele_flags stele_guarded stele_node_world)

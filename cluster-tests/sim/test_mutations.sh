@@ -255,6 +255,13 @@ table='
 254 partition_txn     1    quick
 255 partition_txn     1    quick
 256 partition_txn     1    quick
+295 node_fetch        1    quick
+296 node_fetch        1    quick
+297 node_fetch        1    quick
+298 node_fetch        1    quick
+299 node_fetch        1    quick
+300 node_fetch        1    quick
+301 node_fetch        1    quick
 257 disks             1    quick
 '
 
@@ -298,6 +305,7 @@ off() {
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
     membership_model | log_choice) "$bin/replication_$program" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
+    node_fetch) "$bin/node_node_fetch_guarded" "$guard" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
@@ -334,6 +342,7 @@ on() {
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
     membership_model | log_choice) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
+    node_fetch) [ -e "$work/$program" ] || { "$bin/node_node_fetch_guarded" && touch "$work/$program"; } ;;
     partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     aborted | set_aside | rot | txn_service) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;

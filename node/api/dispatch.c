@@ -1,4 +1,5 @@
 #include "node/access/quota_gate.h"
+#include "node/api/consumer_session.h"
 #include "node/api/failover_wait.h"
 #include "node/api/services.h"
 #include "node/core/route.h"
@@ -57,6 +58,14 @@ static void pass_on(struct stele_server_call *call, const struct stele_route *ro
         handle(call);
 }
 
+/* The guard checks the partitions that a fetch session adds to its request too. False: the call has ended. */
+static bool admit(struct stele_server_call *call)
+{
+    if (call->request.header.api == STELE_API_FETCH && call->parent == NULL && !stele_consumer_session_plan(call))
+        return false;
+    return !call->shard->node->access.is_on || stele_access_guard(call);
+}
+
 static void route_call(struct stele_server_call *call, const struct stele_route *route)
 {
     if (has_too_many_entries(call)) {
@@ -73,7 +82,7 @@ static void route_call(struct stele_server_call *call, const struct stele_route 
         stele_forward_refuse(call);
     else if (!is_ready && (route->flags & STELE_ROUTE_EARLY) == 0)
         stele_server_call_fail(call, "the node is not ready to serve yet");
-    else if (!call->shard->node->access.is_on || stele_access_guard(call))
+    else if (admit(call))
         pass_on(call, route, is_ready);
 }
 

@@ -1,12 +1,21 @@
 /* Fetch: a read of every partition; then the answer, or, when there is less than min_bytes, a wait until one of them
  * has more, the time is over or the next request of the connection came, and a read again.
  *
+ * In a session, the request lists only the partitions that are due (node/api/consumer_session.h). Others join the fetch
+ * when they become due during its wait, and those that turn out to be idle leave it.
+ *
  * States of a fetch: READING -> answered | PARKED, PARKED -> CANCELLING (woken, timer, hurried) -> READING. */
 #include "base/check.h"
+#include "base/guard.h"
+#include "base/sort.h"
+#include "node/access/access_filters.h"
 #include "node/access/quota_gate.h"
+#include "node/api/consumer_session.h"
 #include "node/api/services.h"
 #include "node/core/route.h"
+#include "node/metadata/metadata_view.h"
 #include "node/partition/fetch_hold.h"
+#include "node/partition/fetch_watch.h"
 #include "node/partition/operation.h"
 
 #include <string.h>
@@ -17,15 +26,29 @@ struct fetch_part {
     struct stele_read_op read;
     struct fetch *all;
     struct stele_fetch_hold *hold;
+    const struct stele_fetch_partition *in;
+    struct stele_fetch_target *target; /* NULL: the call has no plan */
+};
+
+/* A part that joins during the wait. */
+struct late_part {
+    struct fetch_part part;
+    struct stele_fetch_partition in;
+    struct stele_fetch_due due;
 };
 
 struct fetch {
     struct stele_server_call *call;
-    struct fetch_part *parts;
-    size_t count, pending;
+    struct stele_fetch_plan *plan; /* NULL: none */
+    struct fetch_part **parts;
+    size_t count, capacity, pending;
     enum fetch_state state;
+    bool is_reshaped;               /* parts have joined or left */
+    int64_t share;                  /* the bytes by which a partition must grow to end the wait */
+    int64_t idle_waiters;           /* its share of the shard's */
     int64_t deadline_ms, parked_us; /* monotonic */
     struct stele_timer timer;
+    struct stele_task wake_task;
 };
 
 /* Its range is given up before it was in an answer. */
@@ -39,7 +62,7 @@ static void revoked(struct stele_fetch_hold *hold)
 static void free_lists(struct fetch *all)
 {
     for (size_t i = 0; i < all->count; i++) {
-        struct stele_read_op *read = &all->parts[i].read;
+        struct stele_read_op *read = &all->parts[i]->read;
         stele_mem_free(all->call->shard->env->mem, read->aborted);
         stele_mem_free(all->call->shard->env->mem, read->prune);
         read->aborted = NULL;
@@ -48,18 +71,35 @@ static void free_lists(struct fetch *all)
     }
 }
 
+static void release_part(struct fetch_part *part)
+{
+    stele_slice_release(&part->read.slice); /* only when the node ends in the middle */
+    stele_fetch_watch_unref(part->read.watch);
+    part->hold->pending = NULL;
+    stele_fetch_hold_unref(part->hold);
+}
+
+static void set_idle_waiters(struct fetch *all, int64_t count)
+{
+    all->call->shard->idle_waiters += count - all->idle_waiters;
+    all->idle_waiters = count;
+}
+
+static void stop_waiting(struct fetch *all)
+{
+    stele_timer_cancel(all->call->shard->wheel, &all->timer);
+    set_idle_waiters(all, 0);
+    if (all->plan != NULL)
+        stele_consumer_session_wait(all->plan, NULL);
+}
+
 static void release(struct stele_server_call *call)
 {
     struct fetch *all = call->state;
-    stele_timer_cancel(call->shard->wheel, &all->timer);
+    stop_waiting(all);
     free_lists(all);
-    for (size_t i = 0; i < all->count; i++) {
-        stele_slice_release(&all->parts[i].read.slice); /* only when the node ends in the middle */
-        if (all->parts[i].hold == NULL)
-            continue;
-        all->parts[i].hold->pending = NULL;
-        stele_fetch_hold_unref(all->parts[i].hold);
-    }
+    for (size_t i = 0; i < all->count; i++)
+        release_part(all->parts[i]);
 }
 
 /* The answer. */
@@ -74,12 +114,12 @@ static void cut_to_budget(struct fetch *all)
     if (!is_first)
         left = 0;
     for (size_t i = 0; i < all->count; i++) {
-        struct stele_read_op *read = &all->parts[i].read;
+        struct stele_read_op *read = &all->parts[i]->read;
         if (read->op.err != STELE_OK || read->slice.bytes == 0)
             continue;
         int64_t bytes = (int64_t)read->slice.bytes;
         if (!is_first)
-            bytes = stele_min_i64(bytes, stele_min_i64(left, request->partitions[i].max_bytes));
+            bytes = stele_min_i64(bytes, stele_min_i64(left, all->parts[i]->in->max_bytes));
         if (bytes < read->slice.first_bytes)
             bytes = 0;
         is_first = false;
@@ -168,8 +208,54 @@ static size_t pieces_max(const struct fetch *all)
 {
     size_t count = all->count;
     for (size_t i = 0; i < all->count; i++)
-        count += (size_t)hole_count(&all->parts[i].read);
+        count += (size_t)hole_count(&all->parts[i]->read);
     return count;
+}
+
+static int by_turn(const void *left, const void *right)
+{
+    const struct fetch_part *const *a = left, *const *b = right;
+    return ((*a)->target->turn > (*b)->target->turn) - ((*a)->target->turn < (*b)->target->turn);
+}
+
+/* Puts the parts in turn, and makes the request and the plan list them. False: no memory. */
+static bool reshape(struct fetch *all)
+{
+    struct stele_server_call *call = all->call;
+    struct stele_fetch_partition *partitions = stele_arena_array(&call->arena, all->count, sizeof(*partitions));
+    struct stele_fetch_target *targets = stele_arena_array(&call->arena, all->count, sizeof(*targets));
+    if (partitions == NULL || targets == NULL)
+        return false;
+    if (STELE_GUARD(301))
+        stele_sort(all->parts, all->count, sizeof(struct fetch_part *), by_turn);
+    for (size_t i = 0; i < all->count; i++) {
+        partitions[i] = *all->parts[i]->in;
+        targets[i] = *all->parts[i]->target;
+        all->parts[i]->target = &targets[i];
+    }
+    call->request.body.fetch.partitions = partitions;
+    call->request.body.fetch.partition_count = all->plan->count = all->count;
+    all->plan->targets = targets;
+    return true;
+}
+
+/* The guard has not seen the parts that joined, and a session must not note as sent what the guard will take out. */
+static void check_rights(struct fetch *all)
+{
+    struct stele_server_call *call = all->call;
+    if (call->access == NULL || call->access->is_super_user || all->plan == NULL || all->plan->session_id == 0)
+        return;
+    const struct stele_metadata_view *view = stele_shard_view(call->shard);
+    if (!all->is_reshaped && view != NULL && view->offset == call->access->view_offset)
+        return;
+    const enum stele_operation operation = stele_access_fetch_operation(&call->request.body.fetch);
+    for (size_t i = 0; i < all->count; i++) {
+        struct stele_read_op *read = &all->parts[i]->read;
+        if (read->op.err == STELE_OK)
+            read->op.err = stele_access_require_id(call, operation, &read->op.topic_id);
+        if (read->op.err != STELE_OK)
+            read->slice.bytes = 0;
+    }
 }
 
 static void answer(struct fetch *all)
@@ -177,20 +263,21 @@ static void answer(struct fetch *all)
     struct stele_server_call *call = all->call;
     struct stele_fetch_result *results = stele_arena_array(&call->arena, all->count, sizeof(*results));
     call->pieces = stele_arena_array(&call->arena, pieces_max(all), sizeof(*call->pieces));
-    bool is_good = results != NULL && call->pieces != NULL;
+    bool is_good = results != NULL && call->pieces != NULL && (!all->is_reshaped || reshape(all));
+    check_rights(all);
     cut_to_budget(all);
     for (size_t i = 0; i < all->count && is_good; i++)
-        is_good = fill(all, &results[i], &all->parts[i].read);
+        is_good = fill(all, &results[i], &all->parts[i]->read);
     for (size_t i = 0; i < all->count; i++) {
         if (call->pieces != NULL) {
-            const uint32_t bytes = take_range(call, &all->parts[i]);
+            const uint32_t bytes = take_range(call, all->parts[i]);
             if (is_good)
                 results[i].records_bytes = bytes;
         } else { /* the hold alone gives it back */
-            all->parts[i].hold->pending = NULL;
-            all->parts[i].hold->owner = all->parts[i].read.op.shard;
-            all->parts[i].hold->slice = all->parts[i].read.slice;
-            all->parts[i].read.slice.file = NULL;
+            all->parts[i]->hold->pending = NULL;
+            all->parts[i]->hold->owner = all->parts[i]->read.op.shard;
+            all->parts[i]->hold->slice = all->parts[i]->read.slice;
+            all->parts[i]->read.slice.file = NULL;
         }
     }
     if (!is_good) {
@@ -198,11 +285,18 @@ static void answer(struct fetch *all)
         return;
     }
     struct stele_hints hints = {.count = 0};
+    for (size_t i = 0; all->plan != NULL && i < all->count; i++)
+        stele_consumer_session_note(all->plan, all->parts[i]->target, &all->parts[i]->read,
+                                    results[i].records_bytes > 0);
     for (size_t i = 0; i < all->count; i++)
         stele_nodes_add_hint(call->shard->nodes, &call->arena, call->session->listener->name,
                              results[i].current_leader_id, &hints);
-    call->response.body.fetch = (struct stele_fetch_response){
-        .results = results, .result_count = all->count, .nodes = hints.items, .node_count = hints.count};
+    call->response.body.fetch =
+        (struct stele_fetch_response){.session_id = all->plan != NULL ? all->plan->session_id : 0,
+                                      .results = results,
+                                      .result_count = all->count,
+                                      .nodes = hints.items,
+                                      .node_count = hints.count};
     stele_quota_settle(call, call->piece_bytes);
     stele_server_call_done(call);
 }
@@ -210,6 +304,19 @@ static void answer(struct fetch *all)
 /* Waiting. */
 
 static void read_all(struct fetch *all);
+static void wake(struct fetch *all);
+static struct late_part *join_due(struct fetch *all);
+
+/* The partitions of the session, of which the parts are some; 0 without one. */
+static size_t session_size(const struct fetch *all)
+{
+    return all->plan != NULL ? stele_consumer_session_size(all->plan) : 0;
+}
+
+static bool has_due(const struct fetch *all)
+{
+    return all->plan != NULL && stele_consumer_session_has_due(all->plan);
+}
 
 /* What the answer may hold bounds what is waited for. */
 static int64_t wanted_bytes(const struct fetch *all)
@@ -231,7 +338,7 @@ static int64_t deadline_of(const struct fetch *all)
 {
     enum { ROUNDING_MS = 2 }; /* the client's wait and the node's clock are both rounded down */
     for (size_t i = 0; i < all->count; i++) {
-        if (is_withheld(all, &all->parts[i].read))
+        if (is_withheld(all, &all->parts[i]->read))
             return all->deadline_ms + ROUNDING_MS;
     }
     return all->deadline_ms;
@@ -241,7 +348,7 @@ static bool is_enough(const struct fetch *all, int64_t *out_bytes)
 {
     int64_t bytes = 0;
     for (size_t i = 0; i < all->count; i++) {
-        const struct stele_read_op *read = &all->parts[i].read;
+        const struct stele_read_op *read = &all->parts[i]->read;
         if (read->op.err != STELE_OK || read->diverging.epoch >= 0 || read->read_replica >= 0)
             return true;
         if (is_withheld(all, read))
@@ -255,22 +362,63 @@ static bool is_enough(const struct fetch *all, int64_t *out_bytes)
            stele_env_mono_ms(all->call->shard->env) >= deadline_of(all);
 }
 
+static void park_part(struct fetch_part *part)
+{
+    part->hold->pending = NULL; /* it goes back */
+    part->read.wake_at_bytes = part->read.seen_bytes + part->all->share;
+    stele_partition_park(&part->read);
+}
+
+static void drop_idle_parts(struct fetch *all)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        struct fetch_part *part = all->parts[i];
+        if (part->read.slice.file == NULL && stele_consumer_session_drop(all->plan, part->target, &part->read))
+            release_part(part);
+        else
+            all->parts[kept++] = part;
+    }
+    all->is_reshaped = all->is_reshaped || kept < all->count;
+    all->count = kept;
+}
+
+/* A partition that has changed is parked as of its last read, and its shard decides whether that ends the wait. Where
+ * any record does, the fetch saves those messages. */
+static void take_due(struct stele_fetch_plan *plan)
+{
+    struct fetch *all = plan->arg;
+    while (all->state == FETCH_PARKED && has_due(all)) {
+        struct late_part *late = join_due(all);
+        if (late == NULL || (all->share == 1 && late->due.has_grown)) {
+            wake(all);
+        } else {
+            set_idle_waiters(all, all->idle_waiters - 1);
+            park_part(&late->part);
+        }
+    }
+}
+
 /* When the sum is to grow by `missing`, one of n must grow by an n-th of it. */
 static void park(struct fetch *all, int64_t bytes)
 {
     struct stele_shard *shard = all->call->shard;
-    int64_t missing = wanted_bytes(all) - bytes;
-    int64_t share = stele_max_i64((missing + (int64_t)all->count - 1) / (int64_t)all->count, 1);
+    const int64_t missing = wanted_bytes(all) - bytes;
+    const int64_t count = stele_max_i64(stele_max_i64((int64_t)all->count, (int64_t)session_size(all)), 1);
+    all->share = stele_max_i64((missing + count - 1) / count, 1);
     all->state = FETCH_PARKED;
     all->parked_us = stele_env_mono_us(shard->env);
     free_lists(all);
     stele_shard_arm(shard, &all->timer, deadline_of(all));
-    for (size_t i = 0; i < all->count; i++) {
-        struct stele_read_op *read = &all->parts[i].read;
-        all->parts[i].hold->pending = NULL; /* it goes back */
-        read->wake_at_bytes = read->seen_bytes + share;
-        stele_partition_park(read);
-    }
+    if (all->plan != NULL)
+        drop_idle_parts(all);
+    for (size_t i = 0; i < all->count; i++)
+        park_part(all->parts[i]);
+    if (all->plan == NULL)
+        return;
+    set_idle_waiters(all, count - (int64_t)all->count);
+    stele_consumer_session_wait(all->plan, take_due);
+    take_due(all->plan);
 }
 
 static void all_read(struct fetch *all)
@@ -282,16 +430,42 @@ static void all_read(struct fetch *all)
         park(all, bytes);
 }
 
+static void cancel_done(struct fetch *all)
+{
+    if (--all->pending > 0)
+        return;
+    while (has_due(all)) {
+        if (join_due(all) == NULL) {
+            stele_server_call_fail(all->call, "memory ran out");
+            return;
+        }
+    }
+    read_all(all);
+}
+
+static void woken(struct stele_task *task)
+{
+    cancel_done(STELE_CONTAINER_OF(task, struct fetch, wake_task));
+}
+
+/* The reads follow a message, so that the changes of one turn of the loop make one response. */
 static void wake(struct fetch *all)
 {
+    struct stele_env *env = all->call->shard->env;
     if (all->state != FETCH_PARKED)
         return;
     all->state = FETCH_CANCELLING;
-    all->call->stages.wait_us += stele_env_mono_us(all->call->shard->env) - all->parked_us;
-    stele_timer_cancel(all->call->shard->wheel, &all->timer);
-    all->pending = all->count;
-    for (size_t i = 0; i < all->count; i++)
-        stele_partition_unpark(&all->parts[i].read);
+    all->call->stages.wait_us += stele_env_mono_us(env) - all->parked_us;
+    stop_waiting(all);
+    all->pending = 1;
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->parts[i]->read.op.shard == NULL) /* it has just joined */
+            continue;
+        all->pending++;
+        stele_partition_unpark(&all->parts[i]->read);
+    }
+    all->wake_task.run = woken;
+    env->ops->post(env, &all->wake_task);
 }
 
 static void part_done(struct stele_op *op)
@@ -317,9 +491,7 @@ static void part_done(struct stele_op *op)
 
 static void part_cancelled(struct stele_read_op *read)
 {
-    struct fetch *all = STELE_CONTAINER_OF(read, struct fetch_part, read)->all;
-    if (--all->pending == 0)
-        read_all(all);
+    cancel_done(STELE_CONTAINER_OF(read, struct fetch_part, read)->all);
 }
 
 static void timer_fired(struct stele_timer *timer)
@@ -332,54 +504,115 @@ static void hurry(struct stele_server_call *call)
     wake(call->state);
 }
 
+/* Parts. */
+
+static void reset_read(struct fetch_part *part)
+{
+    const struct stele_server_call *call = part->all->call;
+    const struct stele_fetch_request *request = &call->request.body.fetch;
+    const int64_t bytes_max = stele_min_i64(request->max_bytes, call->shard->node->limits.fetch_bytes_max);
+    const struct stele_fetch_partition *in = part->in;
+    struct stele_read_op *read = &part->read;
+    read->op = (struct stele_op){.home = call->shard,
+                                 .origin = call->session,
+                                 .topic_id = in->topic_id,
+                                 .number = in->partition,
+                                 .leader_epoch = in->current_leader_epoch,
+                                 .may_follow = request->rack[0] != 0,
+                                 .run = stele_partition_read,
+                                 .done = part_done};
+    read->offset = in->fetch_offset;
+    read->max_bytes = (size_t)stele_max_i64(stele_min_i64(in->max_bytes, bytes_max), 0);
+    read->isolation = request->isolation;
+    read->rack = request->rack;
+    read->listener = call->session->listener->name;
+    read->last_fetched_epoch = in->last_fetched_epoch;
+    read->doubted_offset = in->doubted_offset;
+    read->is_of_repair = request->replica_id == STELE_REPAIRING_NODE && call->session->is_of_node;
+    read->is_of_consumer = !read->is_of_repair;
+    read->diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
+    read->read_replica = STELE_NO_NODE;
+    read->cancelled = part_cancelled;
+    part->hold->pending = NULL;
+}
+
 static void read_all(struct fetch *all)
 {
-    const struct stele_server_call *call = all->call;
-    const struct stele_fetch_request *request = &call->request.body.fetch;
-    int64_t bytes_max = stele_min_i64(request->max_bytes, call->shard->node->limits.fetch_bytes_max);
     all->state = FETCH_READING;
     all->pending = all->count + 1; /* one for this function: a read may end at once */
     for (size_t i = 0; i < all->count; i++) {
-        const struct stele_fetch_partition *in = &request->partitions[i];
-        struct stele_read_op *read = &all->parts[i].read;
-        read->op = (struct stele_op){.home = call->shard,
-                                     .origin = call->session,
-                                     .topic_id = in->topic_id,
-                                     .number = in->partition,
-                                     .leader_epoch = in->current_leader_epoch,
-                                     .may_follow = request->rack[0] != 0,
-                                     .run = stele_partition_read,
-                                     .done = part_done};
-        read->offset = in->fetch_offset;
-        read->max_bytes = (size_t)stele_max_i64(stele_min_i64(in->max_bytes, bytes_max), 0);
-        read->isolation = request->isolation;
-        read->rack = request->rack;
-        read->listener = all->call->session->listener->name;
-        read->last_fetched_epoch = in->last_fetched_epoch;
-        read->doubted_offset = in->doubted_offset;
-        read->is_of_repair = request->replica_id == STELE_REPAIRING_NODE && call->session->is_of_node;
-        read->is_of_consumer = !read->is_of_repair;
-        read->diverging = (struct stele_epoch_end){STELE_EPOCH_NONE, STELE_OFFSET_NONE};
-        read->read_replica = STELE_NO_NODE;
-        read->cancelled = part_cancelled;
-        all->parts[i].hold->pending = NULL;
-        stele_op_submit(&read->op);
+        struct fetch_part *part = all->parts[i];
+        reset_read(part);
+        stele_fetch_watch_unref(part->read.watch);
+        part->read.watch =
+            all->plan != NULL ? stele_consumer_session_watch(all->plan, part->target, &part->read.op) : NULL;
+        stele_op_submit(&part->read.op);
     }
     if (--all->pending == 0)
         all_read(all);
 }
 
+/* This and the next return false without memory. */
+static bool reserve_parts(struct fetch *all, size_t count)
+{
+    if (count <= all->capacity)
+        return true;
+    const size_t capacity = count > 2 * all->capacity ? count : 2 * all->capacity;
+    struct fetch_part **parts = stele_arena_array(&all->call->arena, capacity, sizeof(struct fetch_part *));
+    if (parts == NULL)
+        return false;
+    for (size_t i = 0; i < all->count; i++)
+        parts[i] = all->parts[i];
+    all->parts = parts;
+    all->capacity = capacity;
+    return true;
+}
+
+static bool init_part(struct fetch *all, struct fetch_part *part)
+{
+    part->all = all;
+    part->hold = stele_fetch_hold_new(all->call->shard);
+    if (part->hold == NULL)
+        return false;
+    part->hold->revoked = revoked;
+    part->hold->arg = part;
+    part->hold->session_id = all->call->session->id;
+    return true;
+}
+
+/* NULL: no memory; the partition stays due. */
+static struct late_part *join_due(struct fetch *all)
+{
+    struct stele_server_call *call = all->call;
+    struct late_part *late = stele_arena_alloc(&call->arena, sizeof(*late));
+    if (late == NULL || !reserve_parts(all, all->count + 1) || !init_part(all, &late->part))
+        return NULL;
+    if (!stele_consumer_session_take_due(all->plan, &call->arena, &late->due, &late->part.read)) {
+        release_part(&late->part);
+        return NULL;
+    }
+    late->in = stele_fetch_target_partition(&late->due.target, &late->due.topic_id);
+    late->part.in = &late->in;
+    late->part.target = &late->due.target;
+    reset_read(&late->part);
+    all->parts[all->count++] = &late->part;
+    all->is_reshaped = true;
+    stele_server_call_charge(call, sizeof(struct stele_fetch_hold));
+    return late;
+}
+
 static bool prepare(struct fetch *all)
 {
-    for (; all->count < all->call->request.body.fetch.partition_count; all->count++) {
-        struct fetch_part *part = &all->parts[all->count];
-        part->all = all;
-        part->hold = stele_fetch_hold_new(all->call->shard);
-        if (part->hold == NULL)
+    const struct stele_fetch_request *request = &all->call->request.body.fetch;
+    struct fetch_part *parts = stele_arena_array(&all->call->arena, request->partition_count, sizeof(*parts));
+    if (parts == NULL || !reserve_parts(all, request->partition_count))
+        return false;
+    for (size_t i = 0; i < request->partition_count; i++) {
+        if (!init_part(all, &parts[i]))
             return false;
-        part->hold->revoked = revoked;
-        part->hold->arg = part;
-        part->hold->session_id = all->call->session->id;
+        parts[i].in = &request->partitions[i];
+        parts[i].target = all->plan != NULL ? &all->plan->targets[i] : NULL;
+        all->parts[all->count++] = &parts[i];
     }
     return true;
 }
@@ -396,13 +629,14 @@ void stele_handle_fetch(struct stele_server_call *call)
         return;
     }
     struct fetch *all = stele_arena_alloc(&call->arena, sizeof(*all));
-    struct fetch_part *parts = stele_arena_array(&call->arena, request->partition_count, sizeof(*parts));
-    if (all == NULL || parts == NULL) {
+    if (all == NULL) {
         stele_server_call_fail(call, "memory ran out");
         return;
     }
     all->call = call;
-    all->parts = parts;
+    all->plan = call->fetch_plan;
+    if (all->plan != NULL)
+        all->plan->arg = all;
     stele_timer_init(&all->timer, timer_fired);
     call->state = all;
     call->release = release;
@@ -413,7 +647,7 @@ void stele_handle_fetch(struct stele_server_call *call)
     stele_server_call_charge(call, all->count * sizeof(struct stele_fetch_hold));
     all->deadline_ms = stele_env_mono_ms(call->shard->env) + stele_max_i64(request->max_wait_ms, 0);
     call->hurry = hurry;
-    if (all->count == 0)
+    if (all->count == 0 && session_size(all) == 0)
         answer(all);
     else
         read_all(all);

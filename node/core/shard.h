@@ -130,7 +130,9 @@ struct stele_shard {
 
     struct stele_slowlog *slowlog; /* of a data shard */
 
-    struct stele_list holds; /* ranges that its connections send (handle_fetch.c) */
+    struct stele_list holds;   /* ranges that its connections send (handle_fetch.c) */
+    struct stele_list watches; /* of its connections (node/partition/fetch_watch.h) */
+    int64_t idle_waiters;      /* idle partitions of the sessions whose fetch waits (node/api/consumer_session.h) */
 
     /* read them with stele_shard_view (node/metadata/metadata_view.h) */
     struct stele_metadata_view *view;

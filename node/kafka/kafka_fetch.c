@@ -1,14 +1,14 @@
 /* Fetch. Whatever replica id it names, it is a consumer's: nodes replicate in the native protocol. */
 #include "base/sort.h"
+#include "node/api/consumer_session.h"
 #include "node/kafka/kafka_deposed.h"
-#include "node/kafka/kafka_fetch_session.h"
 #include "node/kafka/kafka_refetch.h"
 #include "node/metadata/metadata_view.h"
 #include "proto/record_batch.h"
 
 #include <string.h>
 
-enum { EMPTY_BATCH_VERSION = 5, STORAGE_ERROR_VERSION = 6 };
+enum { EMPTY_BATCH_VERSION = 5, STORAGE_ERROR_VERSION = 6, BY_ID_VERSION = 13 };
 
 static int by_first_offset(const void *left, const void *right)
 {
@@ -18,22 +18,22 @@ static int by_first_offset(const void *left, const void *right)
 
 static bool is_by_id(const struct kafka_call *kafka)
 {
-    return kafka->header.version >= KAFKA_FETCH_BY_ID_VERSION;
+    return kafka->header.version >= BY_ID_VERSION;
 }
 
-static bool is_same_topic(const struct kafka_fetch_target *a, const struct kafka_fetch_target *b)
+static bool is_same_topic(const struct stele_fetch_target *a, const struct stele_fetch_target *b)
 {
     return stele_uuid_equal(&a->topic_id, &b->topic_id) && (a->topic == b->topic || strcmp(a->topic, b->topic) == 0);
 }
 
 /* A deposed leader would say this of an offset that its successor has. One that is told a newer epoch knows better. */
-static bool is_doubtful(const struct kafka_fetch_target *target, const struct stele_fetch_result *result)
+static bool is_doubtful(const struct stele_fetch_target *target, const struct stele_fetch_result *result)
 {
-    return result->err == STELE_OFFSET_OUT_OF_RANGE && target->partition.current_leader_epoch < 0 &&
-           target->partition.fetch_offset > result->high_watermark;
+    return result->err == STELE_OFFSET_OUT_OF_RANGE && target->position.current_leader_epoch < 0 &&
+           target->position.fetch_offset > result->high_watermark;
 }
 
-static struct kafka_partition_error error_of(const struct kafka_call *kafka, const struct kafka_fetch_target *target,
+static struct kafka_partition_error error_of(const struct kafka_call *kafka, const struct stele_fetch_target *target,
                                              const struct stele_fetch_result *result)
 {
     struct kafka_partition_error error =
@@ -51,7 +51,7 @@ static struct kafka_partition_error error_of(const struct kafka_call *kafka, con
     return error;
 }
 
-static bool fill_partition(struct kafka_call *kafka, const struct kafka_fetch_target *target,
+static bool fill_partition(struct kafka_call *kafka, const struct stele_fetch_target *target,
                            const struct stele_fetch_result *result, struct kafka_fetch_response_partitions *out)
 {
     struct kafka_partition_error error = error_of(kafka, target, result);
@@ -106,10 +106,10 @@ static const struct stele_piece *take_records(const struct kafka_call *kafka, co
 /* The native response has the pieces of its results in their order. Neighbours of one topic share an entry. */
 static bool fill_response(struct kafka_call *kafka, const struct stele_server_call *native)
 {
-    const struct kafka_fetch_plan *plan = kafka->state;
+    const struct stele_fetch_plan *plan = kafka->state;
     const struct stele_fetch_result *results = native->response.body.fetch.results;
     const struct stele_piece *piece = native->pieces;
-    const struct kafka_fetch_target *previous = NULL;
+    const struct stele_fetch_target *previous = NULL;
     struct kafka_fetch_response *response = &kafka->response.fetch;
     struct kafka_fetch_response_partitions *out = stele_arena_array(kafka->arena, plan->count, sizeof(*out));
     struct stele_hints hints = {.count = 0};
@@ -119,13 +119,13 @@ static bool fill_response(struct kafka_call *kafka, const struct stele_server_ca
     if (out == NULL || response->responses == NULL)
         return false;
     for (size_t i = 0; i < plan->count; i++) {
-        const struct kafka_fetch_target *target = &plan->targets[i];
+        const struct stele_fetch_target *target = &plan->targets[i];
         if (!fill_partition(kafka, target, &results[i], out))
             return false;
         piece = take_records(kafka, &results[i], piece, &out->records);
         if (out->records.piece != NULL)
             stele_kafka_refetch_note(native->session, &native->request.body.fetch.partitions[i]);
-        if (!stele_kafka_fetch_note(kafka, plan, target, out))
+        if (!target->has_news)
             continue;
         if (previous == NULL || !is_same_topic(previous, target))
             response->responses[response->responses_count++] = (struct kafka_fetch_response_responses){
@@ -146,7 +146,7 @@ static void respond(struct kafka_call *kafka)
 static void fetched(struct stele_server_call *call)
 {
     struct kafka_call *kafka = call->state;
-    const struct kafka_fetch_plan *plan = kafka->state;
+    const struct stele_fetch_plan *plan = kafka->state;
     const struct stele_fetch_result *results = stele_subcall_next(call, NULL)->response.body.fetch.results;
     for (size_t i = 0; i < plan->count; i++) {
         if (is_doubtful(&plan->targets[i], &results[i])) {
@@ -158,7 +158,7 @@ static void fetched(struct stele_server_call *call)
 }
 
 /* Only ids of the view pass, so the metadata log cannot be named. */
-static struct stele_uuid resolve(const struct kafka_call *kafka, const struct kafka_fetch_target *target)
+static struct stele_uuid resolve(const struct kafka_call *kafka, const struct stele_fetch_target *target)
 {
     struct stele_shard *shard = kafka->call->shard;
     if (!is_by_id(kafka))
@@ -167,7 +167,12 @@ static struct stele_uuid resolve(const struct kafka_call *kafka, const struct ka
     return is_known ? target->topic_id : (struct stele_uuid){.bytes = {0}};
 }
 
-static bool add_native(struct kafka_call *kafka, const struct kafka_fetch_plan *plan)
+static enum stele_isolation isolation_of(const struct kafka_fetch_request *request)
+{
+    return request->isolation_level != 0 ? STELE_READ_COMMITTED : STELE_READ_UNCOMMITTED;
+}
+
+static bool add_native(struct kafka_call *kafka, struct stele_fetch_plan *plan)
 {
     const struct kafka_fetch_request *request = &kafka->request.fetch;
     struct stele_server_call *native = stele_subcall_new(kafka->call, STELE_API_FETCH);
@@ -175,36 +180,77 @@ static bool add_native(struct kafka_call *kafka, const struct kafka_fetch_plan *
     if (native == NULL || partitions == NULL)
         return false;
     for (size_t i = 0; i < plan->count; i++) {
-        const struct kafka_fetch_target *target = &plan->targets[i];
+        const struct stele_fetch_target *target = &plan->targets[i];
         struct stele_fetch_partition *out = &partitions[i];
-        *out = (struct stele_fetch_partition){STELE_FETCH_PARTITION_OF_CONSUMER};
-        out->topic_id = i > 0 && is_same_topic(target - 1, target) ? out[-1].topic_id : resolve(kafka, target);
-        out->partition = target->partition.partition;
-        out->fetch_offset = target->partition.fetch_offset;
-        out->max_bytes = target->partition.partition_max_bytes;
-        out->current_leader_epoch = target->partition.current_leader_epoch;
-        out->last_fetched_epoch = target->partition.last_fetched_epoch;
+        const struct stele_uuid topic_id =
+            i > 0 && is_same_topic(target - 1, target) ? out[-1].topic_id : resolve(kafka, target);
+        *out = stele_fetch_target_partition(target, &topic_id);
         if (stele_kafka_is_refetch(native->session, out))
             out->doubted_offset = out->fetch_offset;
     }
-    native->request.body.fetch = (struct stele_fetch_request){
-        STELE_FETCH_OF_CONSUMER,
-        .max_wait_ms = request->max_wait_ms,
-        .min_bytes = request->min_bytes,
-        .max_bytes = request->max_bytes,
-        .isolation = request->isolation_level != 0 ? STELE_READ_COMMITTED : STELE_READ_UNCOMMITTED,
-        .partitions = partitions,
-        .partition_count = plan->count,
-        .cluster_id = "",
-        .rack = request->rack_id};
+    native->fetch_plan = plan;
+    native->request.body.fetch = (struct stele_fetch_request){STELE_FETCH_OF_CONSUMER,
+                                                              .max_wait_ms = request->max_wait_ms,
+                                                              .min_bytes = request->min_bytes,
+                                                              .max_bytes = request->max_bytes,
+                                                              .isolation = isolation_of(request),
+                                                              .partitions = partitions,
+                                                              .partition_count = plan->count,
+                                                              .cluster_id = "",
+                                                              .rack = request->rack_id};
     return true;
+}
+
+/* False: no memory. */
+static bool list_requested(struct kafka_call *kafka, struct stele_fetch_plan *plan)
+{
+    const struct kafka_fetch_request *request = &kafka->request.fetch;
+    size_t count = 0;
+    for (size_t i = 0; i < request->topics_count; i++)
+        count += request->topics[i].partitions_count;
+    plan->targets = stele_arena_array(kafka->arena, count, sizeof(*plan->targets));
+    for (size_t i = 0; plan->targets != NULL && i < request->topics_count; i++) {
+        const struct kafka_fetch_request_topics *topic = &request->topics[i];
+        for (size_t k = 0; k < topic->partitions_count; k++) {
+            const struct kafka_fetch_request_partitions *in = &topic->partitions[k];
+            plan->targets[plan->count++] =
+                (struct stele_fetch_target){.topic = topic->topic,
+                                            .topic_id = topic->topic_id,
+                                            .partition = in->partition,
+                                            .position = {in->fetch_offset, -1, in->partition_max_bytes,
+                                                         in->current_leader_epoch, in->last_fetched_epoch}};
+        }
+    }
+    return plan->targets != NULL;
+}
+
+/* Applies the request to the connection's session, and lists what to read. False: no memory. */
+static bool make_plan(struct kafka_call *kafka, struct stele_fetch_plan *plan)
+{
+    const struct kafka_fetch_request *request = &kafka->request.fetch;
+    const struct stele_session_request header = {request->session_id, request->session_epoch, is_by_id(kafka),
+                                                 isolation_of(request), request->rack_id};
+    if (!list_requested(kafka, plan))
+        return false;
+    stele_consumer_session_apply(kafka->call, &header, plan);
+    if (!plan->is_incremental)
+        return true;
+    for (size_t i = 0; i < request->forgotten_topics_data_count; i++) {
+        const struct kafka_fetch_request_forgotten_topics_data *topic = &request->forgotten_topics_data[i];
+        struct stele_fetch_target target = {.topic = topic->topic, .topic_id = topic->topic_id};
+        for (size_t k = 0; k < topic->partitions_count; k++) {
+            target.partition = topic->partitions[k];
+            stele_consumer_session_forget(plan, &target);
+        }
+    }
+    return stele_consumer_session_list(plan, kafka->arena);
 }
 
 void stele_kafka_fetch(struct kafka_call *kafka)
 {
-    struct kafka_fetch_plan *plan = stele_arena_alloc(kafka->arena, sizeof(*plan));
+    struct stele_fetch_plan *plan = stele_arena_alloc(kafka->arena, sizeof(*plan));
     kafka->state = plan;
-    if (plan == NULL || !stele_kafka_fetch_plan(kafka, plan) || (plan->error_code == 0 && !add_native(kafka, plan))) {
+    if (plan == NULL || !make_plan(kafka, plan) || (plan->error_code == 0 && !add_native(kafka, plan))) {
         stele_kafka_respond(kafka, false);
     } else if (plan->error_code != 0) {
         kafka->response.fetch.error_code = plan->error_code;

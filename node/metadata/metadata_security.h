@@ -40,6 +40,7 @@ struct stele_acl_index;
 struct stele_security {
     struct stele_mem *mem;
     _Atomic int32_t refs;
+    int64_t offset; /* of the first view that had this copy */
     struct stele_security_tables tables;
     struct stele_acl_index *acl_index; /* node/metadata/authorizer.h */
 };

@@ -99,11 +99,14 @@ struct stele_metadata_view *stele_metadata_view_new(struct stele_image *image, s
     view->index = (void *)&view->topics[count];
     view->id_index = view->index + slots;
     view->index_mask = slots - 1;
+    const bool is_security_new = image->security.copy == NULL;
     view->security = stele_image_security_share(&image->security, image->mem);
     if (view->security == NULL) {
         stele_metadata_view_unref(view);
         return NULL;
     }
+    if (is_security_new)
+        view->security->offset = offset;
     for (struct stele_image_topic *topic = image->by_name; topic != NULL; topic = topic->by_name.next) {
         if (topic->copy == NULL)
             topic->copy = copy_topic(image->mem, topic);

@@ -9,6 +9,7 @@
 #include "proto/codec.h"
 
 struct stele_access;
+struct stele_fetch_plan;
 struct stele_session;
 
 struct stele_server_call;
@@ -47,7 +48,8 @@ struct stele_server_call {
 
     int64_t came_us, done_us; /* monotonic */
     struct stele_stages stages;
-    struct stele_quota_ticket quota; /* of a produce or fetch */
+    struct stele_quota_ticket quota;     /* of a produce or fetch */
+    struct stele_fetch_plan *fetch_plan; /* node/api/consumer_session.h; NULL: none */
 
     bool is_understood; /* it was decoded */
     bool is_produce;    /* it is a Produce request of either protocol, so it ends without its client */

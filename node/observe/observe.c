@@ -215,6 +215,7 @@ static void take_data(struct stele_observation *observation, struct stele_shard 
     for (struct stele_list *at = shard->sessions.next; at != &shard->sessions; at = at->next)
         views->requests_open += STELE_CONTAINER_OF(at, struct stele_session, link)->call_count;
     stele_partitions_visit(shard, take_partition, observation);
+    views->fetch_waiters += shard->idle_waiters;
     stele_observe__groups(observation, shard);
     stele_observe__transactions(observation, shard);
     take_scrubber(views, shard);

@@ -53,6 +53,7 @@ void stele_partition_check(const struct stele_partition *partition)
     STELE_ASSERT(partition->replica.line == NULL || partition->replica.role == STELE_REPLICA_FOLLOWER);
     if (partition->owner.events != 0)
         return;
+    STELE_ASSERT(stele_partition__unreported(partition) == 0);
     if (partition->state == STELE_PARTITION_OPEN) {
         check_open(partition);
         return;

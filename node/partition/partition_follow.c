@@ -481,6 +481,8 @@ void stele_replica__read_from(struct stele_partition *partition)
 
 static void look_for_readers(struct stele_partition *partition)
 {
+    if (!stele_list_is_empty(&partition->waiters.watches.armed)) /* a session does not read an idle partition */
+        partition->replica.read_ms = stele_env_mono_ms(partition->shard->env);
     if (partition->replica.follower.is_read_from &&
         stele_env_mono_ms(partition->shard->env) - partition->replica.read_ms > READERS_MS)
         set_read_from(partition, false);

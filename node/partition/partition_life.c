@@ -62,6 +62,7 @@ static void take_events(struct stele_partition *partition, unsigned events)
     }
     if ((events & STELE_EVENT_TRIMMED) != 0) /* followers hear where it starts also when nothing is appended any more */
         stele_replica_watchers_wake(partition);
+    stele_partition__report_changes(partition);
     stele_partition__flush_if_wanted(partition);
 }
 
@@ -122,6 +123,7 @@ static void init_parts(struct stele_partition *partition, const struct stele_par
     stele_list_init(&partition->waiters.written_acks);
     stele_list_init(&partition->waiters.trims);
     stele_list_init(&partition->waiters.reads);
+    stele_list_init(&partition->waiters.watches.armed);
     stele_list_init(&partition->scrub.link);
     stele_list_init(&partition->txn_checking.reads);
     stele_replica__init(partition, &setup->state);

@@ -96,6 +96,7 @@ static void note_log(struct stele_partition *partition, struct stele_read_op *re
     read->gaps_below = stele_log_compaction(log)->gaps_below;
     read->tombstone_horizon = stele_log_compaction(log)->tombstone_horizon;
     read->seen_bytes = partition->waiters.visible_bytes;
+    read->last_epoch = stele_epoch_cache_latest(stele_log_epochs(log));
     read->was_following = partition->replica.role == STELE_REPLICA_FOLLOWER;
 }
 
@@ -417,6 +418,8 @@ static void read_now(struct stele_op *op)
     read->file = NULL;
     read->is_empty_tail = false;
     enum stele_err err = stele_op__check(op);
+    if (err == STELE_OK && read->watch != NULL)
+        stele_partition__watch(partition, read->watch);
     if (err == STELE_OK && partition->replica.role == STELE_REPLICA_FOLLOWER)
         stele_replica__read_from(partition);
     if (err == STELE_OK && read->doubted_offset >= 0 && !is_doubt_deferred(partition, read)) {

@@ -217,12 +217,14 @@ void stele_partition__wake_reads(struct stele_partition *partition)
         if (is_to_wake(partition, read))
             wake_read(read);
     }
+    stele_partition__report_changes(partition);
 }
 
 void stele_partition__wake_all_reads(struct stele_partition *partition)
 {
     while (!stele_list_is_empty(&partition->waiters.reads))
         wake_read(STELE_CONTAINER_OF(partition->waiters.reads.next, struct stele_read_op, op.link));
+    stele_partition__fire_watches(partition);
 }
 
 static void park_arrived(struct stele_task *task)
@@ -243,6 +245,7 @@ static void park_arrived(struct stele_task *task)
 
 void stele_partition_park(struct stele_read_op *read)
 {
+    read->op.shard = stele_shard_of(read->op.home->node, &read->op.topic_id, read->op.number);
     read->op.task.run = park_arrived;
     stele_shard_send(read->op.home, read->op.shard, &read->op.task);
 }

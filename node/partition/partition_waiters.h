@@ -2,6 +2,7 @@
 #ifndef STELE_NODE_PARTITION_PARTITION_WAITERS_H
 #define STELE_NODE_PARTITION_PARTITION_WAITERS_H
 
+#include "node/partition/fetch_watch.h"
 #include "node/partition/operation.h"
 
 struct stele_waiters {
@@ -10,6 +11,7 @@ struct stele_waiters {
     struct stele_list written_acks; /* those that wait for this replica alone */
     struct stele_list trims;        /* deletions that wait for the other replicas */
     struct stele_list reads;        /* parked */
+    struct stele_watches watches;   /* of fetch sessions */
     int64_t visible_bytes;          /* appended since the start and below the high watermark; only grows */
     int describe_count;             /* descriptions whose job runs */
 };
@@ -43,7 +45,7 @@ void stele_partition__refuse_beyond(struct stele_partition *partition, int64_t o
 void stele_partition__refuse_acks(struct stele_partition *partition, enum stele_err err);
 /** Answers the deletions that every replica has made, or that this node can no longer answer as the leader. */
 void stele_partition__look_at_trims(struct stele_partition *partition);
-/** Wakes the parked reads that have enough or wait in vain; or all of them. */
+/** Wakes the parked reads that have enough or wait in vain; or all of them. Likewise for the watches. */
 void stele_partition__wake_reads(struct stele_partition *partition);
 void stele_partition__wake_all_reads(struct stele_partition *partition);
 

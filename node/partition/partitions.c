@@ -44,6 +44,7 @@ void stele_partitions_init(struct stele_shard *shard)
     stele_list_init(&shard->unnamed_first);
     stele_list_init(&shard->cold);
     stele_list_init(&shard->holds);
+    stele_list_init(&shard->watches);
     stele_list_init(&shard->wishes);
     stele_list_init(&shard->replica_sessions);
     stele_replica_fetchers_init(shard);
@@ -60,6 +61,7 @@ void stele_partitions_free(struct stele_node_context *node)
         stele_replica_sessions_free(&node->shards[i]);
         stele_partition_forget_all(&node->shards[i]);
         stele_fetch_holds_free(&node->shards[i]);
+        stele_fetch_watches_free(&node->shards[i]);
     }
     while (!stele_list_is_empty(&node->partitions))
         stele_partition_free(stele_partition_next(node, NULL));

@@ -1,6 +1,10 @@
 /* Fetches: waiting for more and what ends it, how much one answer holds, what a reader may see. */
-#include "node/test/node_world.h"
+#include "base/budget.h"
+#include "base/guard.h"
+#include "node/node_struct.h"
+#include "node/test/access_world.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum { SEEDS = 24, PARTITIONS = 4 };
@@ -500,14 +504,325 @@ static void test_refusal_opens_no_file(void **state)
     node_world_free(world);
 }
 
-int main(void)
+/* Sessions. */
+
+enum { SESSION_PARTITIONS_MAX = 64 };
+
+/* A native consumer with a session, and what the responses have told it. */
+struct consumer {
+    struct node_conn *conn;
+    struct stele_fetch_request request; /* the next one, without its partitions */
+    size_t count;
+    struct stele_fetch_partition at[SESSION_PARTITIONS_MAX];
+    bool is_unsent[SESSION_PARTITIONS_MAX];
+    struct stele_fetch_result told[SESSION_PARTITIONS_MAX];
+};
+
+static void send_changes(struct consumer *consumer)
 {
+    struct stele_fetch_partition parts[SESSION_PARTITIONS_MAX];
+    struct stele_request request = {.header.api = STELE_API_FETCH, .body.fetch = consumer->request};
+    request.body.fetch.partitions = parts;
+    for (size_t i = 0; i < consumer->count; i++) {
+        if (consumer->is_unsent[i])
+            parts[request.body.fetch.partition_count++] = consumer->at[i];
+        consumer->is_unsent[i] = false;
+    }
+    consumer->request.session_epoch++;
+    (void)node_conn_send(consumer->conn, &request, NULL, 0);
+}
+
+/* Records are taken to reach the high watermark. */
+static void take_response(struct consumer *consumer, const struct stele_fetch_response *response)
+{
+    assert_ok(response->err);
+    assert_int_not_equal(response->session_id, 0);
+    consumer->request.session_id = response->session_id;
+    for (size_t i = 0; i < response->result_count; i++) {
+        const struct stele_fetch_result *result = &response->results[i];
+        consumer->told[result->partition] = *result;
+        if (result->records_bytes > 0) {
+            consumer->at[result->partition].fetch_offset = result->high_watermark;
+            consumer->is_unsent[result->partition] = true;
+        }
+    }
+}
+
+static struct stele_fetch_response await_response(struct consumer *consumer)
+{
+    struct node_answer answer;
+    node_conn_take(consumer->conn, &answer);
+    take_response(consumer, &answer.response.body.fetch);
+    return answer.response.body.fetch;
+}
+
+static struct stele_fetch_response fetch_changes(struct consumer *consumer)
+{
+    send_changes(consumer);
+    return await_response(consumer);
+}
+
+static void open_session(struct consumer *consumer, struct node_conn *conn, const struct stele_uuid *topic_id,
+                         size_t count)
+{
+    *consumer = (struct consumer){
+        .conn = conn, .request = {.replica_id = -1, .min_bytes = 1, .max_bytes = 1 << 20}, .count = count};
+    for (size_t i = 0; i < count; i++) {
+        consumer->at[i] = node_fetch_at(topic_id, (int32_t)i, 0);
+        consumer->is_unsent[i] = true;
+    }
+    assert_int_equal(fetch_changes(consumer).result_count, count);
+}
+
+/* Every read and every produce is counted once when its partition begins with it. */
+static int64_t operations(const struct node_world *world)
+{
+    int64_t count = 0;
+    for (int i = 0; i < world->shard_count; i++) {
+        for (int k = 0; k < STELE_METRIC_BUCKETS; k++)
+            count += world->shards[i].metrics.request_queue.buckets[k];
+    }
+    return count;
+}
+
+static void test_a_session_reads_only_what_changed(void **state)
+{
+    struct stele_uuid topic_id;
+    struct consumer consumer;
+    struct node_answer answer;
+    struct node_world *world = node_world_new(1, 3);
+    (void)state;
+    node_world_start(world);
+    struct node_conn *writer = node_world_greet(world, 1);
+    assert_ok(node_conn_create_topic(writer, "t", SESSION_PARTITIONS_MAX, &topic_id));
+    open_session(&consumer, node_world_greet(world, 2), &topic_id, SESSION_PARTITIONS_MAX);
+    consumer.request.max_wait_ms = 500;
+    int64_t before = operations(world);
+    for (int32_t i = 0; i < 12; i++) {
+        send_changes(&consumer);
+        node_world_run(world);
+        assert_int_equal(world->node->context.shards[2].idle_waiters, SESSION_PARTITIONS_MAX);
+        assert_ok(node_conn_produce(writer, &topic_id, i % 6)->err);
+        assert_int_equal(await_response(&consumer).result_count, 1);
+        assert_int_equal(consumer.at[i % 6].fetch_offset, 1 + i / 6);
+        consumer.at[i % 6].last_fetched_epoch = 0;
+    }
+    assert_int_equal(operations(world) - before, 12 * 2); /* a produce and a read */
+
+    /* Records below a partition's share of min_bytes are read when the wait ends. */
+    before = operations(world);
+    consumer.request.min_bytes = 1 << 19;
+    send_changes(&consumer);
+    for (int32_t i = 0; i < 30; i++)
+        assert_ok(node_conn_produce(writer, &topic_id, i % 10)->err);
+    node_world_pass(world, 499);
+    assert_false(node_conn_poll(consumer.conn, &answer));
+    node_world_pass(world, 1);
+    assert_int_equal(await_response(&consumer).result_count, 10);
+    assert_int_equal(operations(world) - before, 30 + 10);
+
+    consumer.request.min_bytes = 1 << 14; /* and above it they end the wait */
+    send_changes(&consumer);
+    (void)node_conn_put(writer, &topic_id, 20, &(struct node_shape){.count = 1, .value_bytes = 1 << 14, .acks = -1});
+    assert_int_equal(await_response(&consumer).results[0].partition, 20);
+
+    node_conn_drop(consumer.conn);
+    node_world_run(world);
+    assert_int_equal(stele_budget_used(&world->mem.mem, STELE_BUDGET_SESSIONS), 0);
+    assert_int_equal(world->node->context.shards[2].idle_waiters, 0);
+    node_world_free(world);
+}
+
+static void send_trim(struct node_conn *conn, const struct stele_uuid *topic_id, int32_t partition, int64_t offset)
+{
+    struct stele_request request = {.header.api = STELE_API_DELETE_RECORDS,
+                                    .body.delete_records = {ONE(partitions, partition_count, delete_records_partition,
+                                                                *topic_id, partition, -1, offset),
+                                                            .timeout_ms = 1000}};
+    (void)node_conn_send(conn, &request, NULL, 0);
+}
+
+/* Produces, deletions and fetches, pipelined ones too, overlap in an order that the seed draws. Whenever all is quiet,
+ * the consumer must know what a full fetch would say. The node may end at any step. */
+static void session_race(uint64_t seed)
+{
+    struct stele_uuid topic_id;
+    struct consumer consumer;
+    struct node_answer answer;
+    struct node_world *world = world_with_topic(seed, 3, &topic_id);
+    struct node_conn *writer = node_world_greet(world, 1);
+    int64_t ends[PARTITIONS] = {0}, starts[PARTITIONS] = {0};
+    open_session(&consumer, node_world_greet(world, 2), &topic_id, PARTITIONS);
+    for (int round = 0; round < 12; round++) {
+        const int fetches = (int)stele_prng_range(&world->prng, 1, 2);
+        const int32_t trimmed = (int32_t)stele_prng_range(&world->prng, 0, 3 * PARTITIONS);
+        consumer.request.max_wait_ms = stele_prng_chance(&world->prng, 1, 2) ? 10 : 0;
+        consumer.request.min_bytes = stele_prng_chance(&world->prng, 1, 4) ? 1000 : 1;
+        if (trimmed < PARTITIONS) {
+            starts[trimmed] = ends[trimmed];
+            send_trim(writer, &topic_id, trimmed, starts[trimmed]);
+        }
+        for (int32_t i = 0; i < PARTITIONS; i++) {
+            consumer.at[i].current_leader_epoch = round % 2 - 1; /* which has it read */
+            consumer.is_unsent[i] = stele_prng_chance(&world->prng, 1, 2) || consumer.is_unsent[i];
+            if (stele_prng_chance(&world->prng, 1, 2)) {
+                (void)node_conn_put(writer, &topic_id, i, &(struct node_shape){.acks = -1});
+                ends[i]++;
+            }
+        }
+        for (int i = 0; i < fetches; i++) {
+            send_changes(&consumer);
+            for (int64_t k = stele_prng_range(&world->prng, 0, 20); k > 0; k--)
+                (void)node_world_step(world);
+        }
+        if (round == 11)
+            break;
+        node_world_pass(world, 10);
+        for (int i = 0; i < fetches; i++)
+            (void)await_response(&consumer);
+        while (node_conn_poll(writer, &answer))
+            continue;
+        consumer.request.max_wait_ms = 0;
+        (void)fetch_changes(&consumer);
+        for (int32_t i = 0; i < PARTITIONS; i++) {
+            assert_ok(consumer.told[i].err);
+            assert_int_equal(consumer.at[i].fetch_offset, ends[i]);
+            assert_int_equal(consumer.told[i].high_watermark, ends[i]);
+            assert_int_equal(consumer.told[i].log_start_offset, starts[i]);
+        }
+    }
+    if (seed % 2 == 0)
+        node_conn_drop(consumer.conn);
+    if (seed % 3 == 0)
+        assert_ok(node_world_stop(world));
+    node_world_free(world);
+}
+
+static void test_incremental_responses_add_up(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < SEEDS; seed++)
+        session_race(seed);
+}
+
+/* One batch fits into a response. The partition that has waited longest gets it, whichever changed first. */
+static void test_partitions_that_join_a_wait_take_turns(void **state)
+{
+    struct stele_uuid topic_id;
+    struct consumer consumer;
+    struct node_world *world = world_with_topic(1, 2, &topic_id);
+    struct node_conn *writer = node_world_greet(world, 1);
+    (void)state;
+    open_session(&consumer, node_world_greet(world, 2), &topic_id, PARTITIONS);
+    assert_ok(node_conn_produce(writer, &topic_id, 0)->err);
+    (void)fetch_changes(&consumer);
+    consumer.request.max_wait_ms = 500;
+    consumer.request.max_bytes = consumer.request.min_bytes = (int32_t)consumer.told[0].records_bytes + 1;
+    send_changes(&consumer);
+    assert_ok(node_conn_produce(writer, &topic_id, 0)->err);
+    assert_ok(node_conn_produce(writer, &topic_id, 3)->err);
+    (void)await_response(&consumer);
+    assert_int_equal(consumer.at[3].fetch_offset, 1);
+    assert_int_equal(consumer.at[0].fetch_offset, 1);
+    consumer.request.min_bytes = 1;
+    (void)fetch_changes(&consumer);
+    assert_int_equal(consumer.at[0].fetch_offset, 2);
+    node_world_free(world);
+}
+
+static void test_an_idle_partition_is_read_when_the_request_changes(void **state)
+{
+    struct stele_uuid topic_id;
+    struct consumer consumer;
+    struct node_world *world = world_with_topic(1, 2, &topic_id);
+    (void)state;
+    assert_ok(node_conn_produce(node_world_greet(world, 1), &topic_id, 0)->err);
+    open_session(&consumer, node_world_greet(world, 1), &topic_id, PARTITIONS);
+    assert_int_equal(fetch_changes(&consumer).result_count, 0);
+
+    int64_t before = operations(world);
+    consumer.at[0].last_fetched_epoch = 7; /* only the log can tell whether that diverges */
+    consumer.is_unsent[0] = true;
+    (void)fetch_changes(&consumer);
+    assert_int_equal(operations(world) - before, 1);
+
+    consumer.request.isolation = STELE_READ_COMMITTED;
+    assert_int_equal(fetch_changes(&consumer).result_count, PARTITIONS);
+    consumer.request.rack = "r";
+    assert_int_equal(fetch_changes(&consumer).result_count, PARTITIONS);
+
+    consumer.at[1].current_leader_epoch = 7;
+    consumer.is_unsent[1] = true;
+    for (int i = 0; i < 2; i++) { /* an error is repeated */
+        assert_int_equal(fetch_changes(&consumer).result_count, 1);
+        assert_int_equal(consumer.told[1].err, STELE_UNKNOWN_LEADER_EPOCH);
+    }
+    consumer.request.forgotten = &(struct stele_forgotten_partition){topic_id, 1};
+    consumer.request.forgotten_count = 1;
+    assert_int_equal(fetch_changes(&consumer).result_count, 0);
+
+    consumer.request.max_wait_ms = 500;
+    send_changes(&consumer);
+    (void)access_ask(node_world_greet(world, 2),
+                     (struct stele_request){.header.api = STELE_API_DELETE_TOPIC, .body.delete_topic.name = "t"});
+    assert_int_equal(await_response(&consumer).results[0].err, STELE_UNKNOWN_TOPIC_ID);
+    assert_int_equal(fetch_changes(&consumer).result_count, PARTITIONS - 1);
+    node_world_free(world);
+}
+
+static void test_an_idle_partition_loses_a_revoked_right(void **state)
+{
+    struct access_world access = access_world_new(2, NULL, NULL);
+    const struct stele_acl_binding read = access_acl("User:u", STELE_OPERATION_READ, STELE_RESOURCE_TOPIC, "t");
+    struct consumer consumer;
+    (void)state;
+    access_add(&access, access_acl("User:u", STELE_OPERATION_DESCRIBE, STELE_RESOURCE_TOPIC, "t"));
+    access_add(&access, read);
+    open_session(&consumer, access_greet(&access, "u"), &access.topic_id, 1);
+    assert_int_equal(fetch_changes(&consumer).result_count, 0);
+    access_remove(&access, read);
+    (void)fetch_changes(&consumer);
+    assert_int_equal(consumer.told[0].err, STELE_TOPIC_AUTHORIZATION_FAILED);
+    access_add(&access, read);
+    (void)fetch_changes(&consumer);
+    assert_ok(consumer.told[0].err);
+
+    consumer.request.max_wait_ms = 60000;
+    send_changes(&consumer);
+    node_world_run(access.world);
+    access_remove(&access, read);
+    assert_ok(node_conn_produce(access.admin, &access.topic_id, 0)->err);
+    (void)await_response(&consumer);
+    assert_int_equal(consumer.told[0].err, STELE_TOPIC_AUTHORIZATION_FAILED);
+    assert_int_equal(consumer.told[0].records_bytes, 0);
+    node_world_free(access.world);
+}
+
+/* The argument is the guard to switch off. */
+int main(int argc, char **argv)
+{
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_parked),         cmocka_unit_test(test_race),
-        cmocka_unit_test(test_no_lost_wake),   cmocka_unit_test(test_min_bytes),
-        cmocka_unit_test(test_budget),         cmocka_unit_test(test_errors),
-        cmocka_unit_test(test_high_watermark), cmocka_unit_test(test_cold),
-        cmocka_unit_test(test_diverging),      cmocka_unit_test(test_refusal_opens_no_file),
+        cmocka_unit_test(test_an_idle_partition_is_read_when_the_request_changes),
+        cmocka_unit_test(test_an_idle_partition_loses_a_revoked_right),
+        cmocka_unit_test(test_partitions_that_join_a_wait_take_turns),
+        cmocka_unit_test(test_incremental_responses_add_up),
+        cmocka_unit_test(test_a_session_reads_only_what_changed),
+        cmocka_unit_test(test_parked),
+        cmocka_unit_test(test_race),
+        cmocka_unit_test(test_no_lost_wake),
+        cmocka_unit_test(test_min_bytes),
+        cmocka_unit_test(test_budget),
+        cmocka_unit_test(test_errors),
+        cmocka_unit_test(test_high_watermark),
+        cmocka_unit_test(test_cold),
+        cmocka_unit_test(test_diverging),
+        cmocka_unit_test(test_refusal_opens_no_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -225,6 +225,42 @@ static void test_a_fetch_session_sends_only_news(void **state)
     }
 }
 
+static int64_t queued_operations(void)
+{
+    int64_t count = 0;
+    for (int i = 0; i < world->shard_count; i++) {
+        for (int k = 0; k < STELE_METRIC_BUCKETS; k++)
+            count += world->shards[i].metrics.request_queue.buckets[k];
+    }
+    return count;
+}
+
+static void test_a_fetch_session_follows_a_name_to_a_new_topic(void **state)
+{
+    enum { VERSION = 12 };
+    struct stele_request deletion = {.header.api = STELE_API_DELETE_TOPIC, .body.delete_topic.name = "t"};
+    struct node_answer answer;
+    (void)state;
+    begin(6);
+    struct node_conn *admin = node_world_greet(world, STELE_SHARD_DATA);
+    const int32_t id = fetch(VERSION, fetch_of(0, 0, 0, PARTITIONS, 0)).session_id;
+    for (int32_t epoch = 1; epoch < 13; epoch += 3) {
+        (void)node_conn_send(admin, &deletion, NULL, 0);
+        node_conn_take(admin, &answer);
+        assert_ok(node_conn_create_topic(admin, "t", PARTITIONS, &topic_id));
+        (void)fetch(VERSION, fetch_of(id, epoch, 0, 0, 0));
+        const int64_t before = queued_operations();
+        assert_int_equal(fetch(VERSION, fetch_of(id, epoch + 1, 0, 0, 0)).responses_count, 0);
+        produce(1);
+        const struct kafka_fetch_response response = fetch(VERSION, fetch_of(id, epoch + 2, 0, 0, 0));
+        assert_int_equal(queued_operations() - before, 2); /* the produce, and one read */
+        assert_string_equal(response.responses->topic, "t");
+        assert_int_equal(response.responses->partitions_count, 1);
+        assert_int_not_equal(response.responses->partitions->records.count, 0);
+    }
+    end();
+}
+
 static void test_metadata_by_name_and_id(void **state)
 {
     (void)state;
@@ -397,6 +433,7 @@ int main(void)
         cmocka_unit_test(test_a_refused_batch_names_its_invalid_records),
         cmocka_unit_test(test_acks_0_has_no_response_and_closes_on_an_error),
         cmocka_unit_test(test_a_fetch_session_sends_only_news),
+        cmocka_unit_test(test_a_fetch_session_follows_a_name_to_a_new_topic),
         cmocka_unit_test(test_metadata_by_name_and_id),
         cmocka_unit_test(test_offsets_by_time_and_epoch),
         cmocka_unit_test(test_a_malformed_request_closes_only_its_connection),
