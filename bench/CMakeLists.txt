@@ -11,6 +11,10 @@ endforeach()
 add_dependencies(bench_fetch steled)
 add_dependencies(bench_requests steled)
 
+# The bare replicating program of vs_kafka.py.
+add_executable(bench_floor bench_floor.c)
+target_link_libraries(bench_floor PRIVATE stele_flags stele_bench)
+
 # The page cache of files, for cold-reads.sh.
 add_executable(bench_cache bench_cache.c)
 target_link_libraries(bench_cache PRIVATE stele_flags)

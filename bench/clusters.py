@@ -340,7 +340,7 @@ class Nats(ChildCluster):
         return [str(self.SERVER), "--config", str(home / "nats.conf")]
 
 
-def free_port_base() -> int:
+def free_port_base(nodes: int = 3) -> int:
     """Node i of cluster c listens on base + c * PORTS_PER_CLUSTER + i, and for its peers PEER_PORT_OFFSET above that.
 
     All are below the ephemeral ports.
@@ -349,6 +349,6 @@ def free_port_base() -> int:
     while True:
         base = random.randrange(15000, 21000)
         with suppress(OSError), ExitStack() as sockets:
-            for port in (base + offset + node for offset in offsets for node in (1, 2, 3)):
+            for port in (base + offset + node for offset in offsets for node in range(1, nodes + 1)):
                 sockets.enter_context(socket.socket()).bind(("127.0.0.1", port))
             return base

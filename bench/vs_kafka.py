@@ -15,7 +15,7 @@ sys.dont_write_bytecode = True
 from clusters import PORTS_PER_CLUSTER, Cluster, Kafka, Nats, Stele, SteleWithLibrdkafka, free_port_base  # noqa: E402
 from harness import BIN, ROOT, BenchError, log, number, run  # noqa: E402
 from vs_kafka_report import Report, failover_row  # noqa: E402
-from workloads import bare_loop, define_workloads, is_noisy, is_warm  # noqa: E402
+from workloads import bare_program, define_workloads, is_noisy, is_warm  # noqa: E402
 
 
 class Comparison:
@@ -61,14 +61,14 @@ class Comparison:
 
     def recycle_pages(self) -> None:
         """Pages that a virtual machine has returned to its host cost several times more than just freed ones."""
-        bare_loop(self.clusters[0].dir, self.options)
+        bare_program(self.clusters[0].dir, self.options)
 
     def measure(self) -> None:
         for index in range(self.options.rounds):
             phase, first = f"round {index + 1}", index % len(self.clusters)
             self.recycle_pages()
-            self.report.bare_loop.append(bare_loop(self.clusters[0].dir, self.options))
-            log(f"{phase}, bare loop: CPU, s per GB {number(self.report.bare_loop[-1])}")
+            self.report.bare_program.append(bare_program(self.clusters[0].dir, self.options))
+            log(f"{phase}, bare program: CPU, s per GB {number(self.report.bare_program[-1])}")
             for topic in self.topics:
                 for cluster in self.clusters[first:] + self.clusters[:first]:
                     if topic == "produce":

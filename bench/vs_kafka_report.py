@@ -42,7 +42,7 @@ class Report:
         self.warm_up_rounds: dict[tuple[str, Cluster], list[Result]] = defaultdict(list)
         self.rounds: dict[tuple[str, Cluster], list[Result]] = defaultdict(list)
         self.other_rows: dict[str, dict[Cluster, list[float]]] = defaultdict(lambda: defaultdict(list))
-        self.bare_loop: list[float] = []
+        self.bare_program: list[float] = []
 
     def values(self, system: type[Cluster], topic: str, label: str) -> list[float]:
         results = self.rounds[topic, self.systems[system]] if system in self.systems else []
@@ -73,7 +73,7 @@ class Report:
         yield "| Stele with librdkafka | Target | Measured | Result |"
         yield "|---|---:|---:|---|"
         yield target_row("Produce: server CPU / Kafka's", against(Kafka, "produce", wl.BULK_CPU), high=1 / 3)
-        yield target_row("Produce: server CPU / the bare loop's", ratio(cpu, self.bare_loop), high=1.2)
+        yield target_row("Produce: server CPU / the bare program's", ratio(cpu, self.bare_program), high=1.2)
         yield target_row("Produce: throughput / Kafka's", against(Kafka, "produce", wl.BULK_RATE), low=3)
         for topic in ("single", "pipelined"):
             label = f"{self.workloads[topic].title}: rate / Kafka's"
@@ -112,7 +112,7 @@ class Report:
         options = self.options
         if options.smoke:
             yield "**Smoke run: these figures are not valid.**"
-        yield f"Bare loop that writes the pages of a produce round: {cell(self.bare_loop)} s of CPU per GB."
+        yield f"A bare program that replicates the bytes of a produce round: {cell(self.bare_program)} s of CPU per GB."
         yield self.machine()
         servers = dict.fromkeys(cluster.version() for cluster in self.clusters)
         libraries = dict.fromkeys(f"{c.library.name} {c.load('-', 'version')}" for c in self.clusters)

@@ -1,16 +1,12 @@
-"""The workloads of vs_kafka.py, its bare loop, and the rule for when a cluster is warm."""
+"""The workloads of vs_kafka.py, its bare program, and the rule for when a cluster is warm."""
 
 import argparse
-import os
 import statistics
-import tempfile
-import time
 from collections.abc import Callable
-from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness import Result, run
+from harness import BIN, Result, run
 
 # A workload is warm when its last AGREEING_ROUNDS rounds are within TOLERANCE of their median, in throughput and in
 # server CPU time per record, and the JIT compiler took at most JIT_SHARE of the server CPU time in these rounds.
@@ -84,21 +80,11 @@ def define_workloads(nodes: int, mb: float, seconds: int) -> dict[str, Workload]
     return {workload.topic: workload for workload in workloads}
 
 
-def bare_loop(directory: Path, options: argparse.Namespace) -> float:
-    """Appends the bytes of a produce round to one new file per replica. Returns the CPU seconds per GB produced.
-
-    The loop only fills page-cache pages: it has no sockets, checksums or write-back.
-    """
-    batch = b"x" * BATCH_BYTES
-    batches: int = options.mb * 10**6 // BATCH_BYTES
-    with ExitStack() as stack:
-        files = [stack.enter_context(tempfile.TemporaryFile(dir=directory)) for _ in range(options.nodes**2)]
-        started = time.thread_time()
-        for index in range(batches * options.nodes):
-            os.write(files[index % len(files)].fileno(), batch)
-        seconds = time.thread_time() - started
+def bare_program(directory: Path, options: argparse.Namespace) -> float:
+    """Replicates the bytes of a produce round with bench_floor. Returns the CPU seconds per GB produced."""
+    seconds = float(run(BIN / "bench_floor", directory, str(options.nodes), str(options.mb)))
     run("sync", "-f", directory)
-    return seconds / (batches * BATCH_BYTES / 1e9)
+    return seconds
 
 
 def jit_share(results: list[Result]) -> float:
