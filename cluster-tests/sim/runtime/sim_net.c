@@ -212,6 +212,30 @@ static size_t draw_chunk(struct sim_world *world, size_t most)
     return stele_min_size(most, 1 + stele_prng_below(sim_stream(world, SIM_STREAM_CHUNKS), limit));
 }
 
+/* Without this, bytes would arrive together with those that were sent a whole delay before them. */
+static void begin_flight(struct stele_conn *conn, size_t bytes)
+{
+    const struct sim_link *link = conn->link;
+    const int64_t delay_us = link->world->net->delay_us[link->hosts[side_of(conn)]][link->hosts[1 - side_of(conn)]];
+    if (bytes == 0 || (delay_us == 0 && conn->flight_count == 0))
+        return;
+    if (conn->flight_count < SIM_FLIGHTS_MAX)
+        conn->flights[conn->flight_count++].bytes = 0;
+    conn->flights[conn->flight_count - 1].bytes += bytes;
+    conn->flights[conn->flight_count - 1].due_us = link->world->now_us + delay_us;
+}
+
+/* How many bytes of the pipe may be handed over now. */
+static size_t end_flights(struct stele_conn *conn)
+{
+    size_t bytes = conn->pipe_count;
+    while (conn->flight_count > 0 && conn->flights[0].due_us <= conn->link->world->now_us)
+        memmove(conn->flights, conn->flights + 1, (size_t)--conn->flight_count * sizeof(conn->flights[0]));
+    for (int i = 0; i < conn->flight_count; i++)
+        bytes -= stele_min_size(bytes, conn->flights[i].bytes);
+    return bytes;
+}
+
 static void run_pump(struct sim_event *event)
 {
     struct stele_conn *conn = STELE_CONTAINER_OF(event, struct stele_conn, pump);
@@ -227,6 +251,7 @@ static void run_pump(struct sim_event *event)
             return;
         }
     }
+    begin_flight(conn, before - conn->queued_bytes);
     if (conn->count > 0)
         sim_world_reach(world, SIM_POINT_SEND_FULL);
     if (!link->is_silent)
@@ -295,7 +320,7 @@ static enum stele_err net_send(struct stele_conn *conn, const struct stele_piece
 static void hand_over(struct stele_conn *from, struct stele_conn *to)
 {
     struct sim_world *world = from->link->world;
-    size_t left = draw_chunk(world, from->pipe_count);
+    size_t left = draw_chunk(world, end_flights(from));
     for (int round = 0; round < ROUNDS_MAX && left > 0 && to->state == SIM_END_OPEN; round++) {
         uint8_t *at = NULL;
         size_t bytes = 0;
@@ -339,8 +364,10 @@ static void run_arrive(struct sim_event *event)
     }
     if (from->count > 0 && pipe_room(from) > 0)
         sim_event_hurry(world, &from->pump, sim_net_latency(world));
-    if (to->state == SIM_END_OPEN && !to->is_reading_paused && (from->pipe_count > 0 || from->is_ended))
-        sim_event_hurry(world, event, sim_net_latency(world));
+    if (to->state != SIM_END_OPEN || to->is_reading_paused || (from->pipe_count == 0 && !from->is_ended))
+        return;
+    const bool must_wait = end_flights(from) == 0 && from->flight_count > 0;
+    sim_event_hurry(world, event, sim_net_latency(world) + (must_wait ? from->flights[0].due_us - world->now_us : 0));
 }
 
 static void net_resume(struct stele_conn *conn)

@@ -6,6 +6,14 @@
 
 enum sim_end_state { SIM_END_CONNECTING, SIM_END_OPEN, SIM_END_MOVING, SIM_END_CLOSING, SIM_END_DEAD };
 
+enum { SIM_FLIGHTS_MAX = 16 };
+
+/* Bytes of a pipe that a delay between the machines still holds back. */
+struct sim_flight {
+    int64_t due_us;
+    size_t bytes;
+};
+
 /* One end, with the pipe that its bytes leave through. */
 struct stele_conn {
     struct sim_link *link;
@@ -20,6 +28,8 @@ struct stele_conn {
     size_t queued_bytes;
     uint8_t *pipe; /* a ring of pipe_bytes */
     size_t pipe_bytes, pipe_head, pipe_count;
+    struct sim_flight flights[SIM_FLIGHTS_MAX]; /* the last bytes of the pipe, oldest first */
+    int flight_count;
     bool is_ended;      /* nothing comes behind what is in the pipe */
     bool arrives_still; /* though the link is silent */
     int64_t stalled_us; /* nothing arrives before */
