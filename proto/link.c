@@ -269,7 +269,7 @@ static void hello_done(struct stele_call *call, enum stele_err err, const struct
 static enum stele_err encode(struct stele_link_group *group, struct stele_call *call, struct stele_request *request,
                              size_t records_bytes)
 {
-    call->correlation_id = group->next_correlation_id++;
+    call->first_correlation_id = call->correlation_id = group->next_correlation_id++;
     call->api = request->header.api;
     call->is_sent = false;
     request->header.version = 1;
@@ -394,12 +394,24 @@ static struct stele_call *call_of(const struct stele_link *link, const struct st
 {
     for (struct stele_list *at = link->calls.next; at != &link->calls; at = at->next) {
         struct stele_call *call = STELE_CONTAINER_OF(at, struct stele_call, link);
-        if (call->correlation_id == header->correlation_id)
+        if (header->correlation_id >= call->first_correlation_id && header->correlation_id <= call->correlation_id)
             return call->is_sent && call->api == header->api ? call : NULL;
         if (!is_unordered(header->api))
             break;
     }
     return NULL;
+}
+
+static void take_response(struct stele_link *link, struct stele_call *call, const struct stele_answer *answer)
+{
+    const struct stele_response *response = answer->response;
+    if (call->responded == NULL || (response->header.correlation_id == call->correlation_id &&
+                                    !(call->api == STELE_API_FETCH && response->body.fetch.has_more))) {
+        finish_call(link, call, STELE_OK, answer);
+        return;
+    }
+    call->deadline_ms = link->active_ms + link->group->request_timeout_ms;
+    call->responded(call, STELE_OK, answer);
 }
 
 static void take_frame(struct stele_link *link)
@@ -422,9 +434,11 @@ static void take_frame(struct stele_link *link)
                                       .records = frame->bytes + link->message_bytes,
                                       .records_bytes = frame->count - link->message_bytes};
         stele_arena_init(&group->arena, group->env->mem, group->tag, ARENA_BYTES_MAX);
-        finish_call(link, call, STELE_OK, &answer);
+        take_response(link, call, &answer);
         send_waiting(link);
-        stele_arena_deinit(&kept);
+        stele_arena_deinit(&group->arena);
+        stele_arena_reset(&kept);
+        group->arena = kept;
     } else {
         stele_arena_reset(&group->arena);
         drop_link(link, err);
@@ -602,6 +616,28 @@ enum stele_err stele_link_call(struct stele_link *link, struct stele_call *call,
     link->may_refuse = link->may_refuse || !is_served(link, call);
     connect_when_needed(link, now_ms);
     send_waiting(link);
+    return STELE_OK;
+}
+
+bool stele_link_may_renew(const struct stele_link *link, const struct stele_call *call)
+{
+    return call->is_sent && link->failure == STELE_OK && link->queued_bytes <= QUEUED_BYTES_MAX;
+}
+
+enum stele_err stele_link_renew(struct stele_link *link, struct stele_call *call, struct stele_request *request)
+{
+    STELE_ASSERT(stele_link_may_renew(link, call) && call->responded != NULL && call->records == NULL);
+    STELE_ASSERT(link->calls.next == &call->link && link->calls.prev == &call->link);
+    struct stele_call next = {.frame = NULL};
+    enum stele_err err = encode(link->group, &next, request, 0);
+    if (err != STELE_OK)
+        return err;
+    stele_buf_unref(call->frame);
+    call->frame = next.frame;
+    call->correlation_id = next.correlation_id;
+    link->sent_count--;
+    link->failure = send_call(link, call);
+    schedule(link);
     return STELE_OK;
 }
 

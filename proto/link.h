@@ -44,6 +44,10 @@ struct stele_call {
     bool may_queue;
     bool may_trickle; /* the request timeout starts again whenever a part of its response arrives */
     stele_call_done done;
+    /* For a fetch that gets several responses, or is renewed: takes each but the last, with OK, and the request timeout
+     * starts again. The last one is to the latest request and lacks has_more. NULL: there is one response. */
+    stele_call_done responded;
+    uint64_t first_correlation_id; /* before any stele_link_renew */
 };
 
 /** The position of each API in proto/api.def. */
@@ -160,6 +164,13 @@ void stele_link_abandon(struct stele_link *link);
  * from now, except with `may_queue`. Errors: NO_MEMORY, TOO_LARGE. */
 STELE_MUST_CHECK enum stele_err stele_link_call(struct stele_link *link, struct stele_call *call,
                                                 struct stele_request *request, struct stele_buf *records);
+/** Whether stele_link_renew can send now. */
+bool stele_link_may_renew(const struct stele_link *link, const struct stele_call *call);
+/** Sends a further request for the link's only call, which has `responded`. The call gets its correlation id and keeps
+ * its deadline. Responses to its earlier requests may still come, or never. Errors: NO_MEMORY, TOO_LARGE; the call is
+ * then unchanged. */
+STELE_MUST_CHECK enum stele_err stele_link_renew(struct stele_link *link, struct stele_call *call,
+                                                 struct stele_request *request);
 /** Gives a queued or sent call another deadline. */
 void stele_link_set_deadline(struct stele_link *link, struct stele_call *call, int64_t deadline_ms);
 /** Forgets a call: `done` is not called any more. A sent one closes its connection, since its answer would come. */

@@ -6,6 +6,7 @@ stele_module(replication
         election.c
         election_scan.c
         fetch_session.c
+        fetch_stream.c
         follower.c
         forced_election.c
         leader.c
@@ -39,6 +40,8 @@ target_sources(replication_compaction PRIVATE compaction.c follower.c leader.c) 
 target_compile_definitions(replication_compaction PRIVATE STELE_MUTATIONS)
 stele_test(test/test_election.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_fetch_session.c DEPS stele::replication)
+target_sources(replication_fetch_session PRIVATE fetch_stream.c) # built anew, with the guards that can be off
+target_compile_definitions(replication_fetch_session PRIVATE STELE_MUTATIONS)
 stele_test(test/test_follower.c DEPS stele::replication)
 stele_test(test/test_election_scan.c DEPS stele_replication_test stele::replication)
 stele_test(test/test_log_choice.c DEPS stele_replication_test stele::replication)
@@ -60,6 +63,7 @@ add_library(partition_world OBJECT
     alter_partition.c
     compaction.c
     election.c
+    fetch_stream.c
     follower.c
     leader.c
     leader_isr.c

@@ -314,8 +314,12 @@ static void believe(struct stele_leader *leader, const struct stele_leader_event
     } else if (line->fetch_offset >= replica->fetch_mark_offset) {
         replica->caught_up_ms = stele_max_i64(replica->caught_up_ms, replica->fetch_mark_ms);
     }
-    replica->fetch_mark_offset = stele_max_i64(replica->fetch_mark_offset, leader_end_offset);
-    replica->fetch_mark_ms = leader->now_ms;
+    /* In a stream, a fetch under load never reaches the end at the fetch before it: that was less than a round trip
+     * ago. */
+    if (!line->continues_stream || line->fetch_offset >= replica->fetch_mark_offset || !STELE_GUARD(287)) {
+        replica->fetch_mark_offset = stele_max_i64(replica->fetch_mark_offset, leader_end_offset);
+        replica->fetch_mark_ms = leader->now_ms;
+    }
     if (synced_offset >= replica->sync_mark_offset) {
         replica->sync_caught_up_ms = stele_max_i64(replica->sync_caught_up_ms, replica->sync_mark_ms);
         replica->sync_mark_offset = leader_end_offset;

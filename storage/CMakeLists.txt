@@ -45,6 +45,7 @@ stele_module(storage
         log/log_flush.c
         log/log_prune.c
         log/log_read.c
+        log/log_slice.c
         log/log_recheck.c
         log/log_retry.c
         log/log_scrub.c

@@ -263,6 +263,17 @@ table='
 300 node_fetch        1    quick
 301 node_fetch        1    quick
 257 disks             1    quick
+280 fetch_limits      1    quick
+280 strict_sim        30   long
+281 fetch_session     1    quick
+282 fetch_session     1    quick
+283 fetch_session     1    quick
+284 fetch_session     1    quick
+285 fetch_session     1    quick
+285 partition_sim     100  quick
+286 fetch_session     1    quick
+287 fetch_limits      1    quick
+288 fetch_limits      1    quick
 '
 
 is_quick=false only='' bin=build/dev/bin
@@ -303,13 +314,13 @@ off() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" "$guard" ;;
     partition_sim) "$bin/partition_sim" --mutation "$guard" --seeds 1 "$seeds" ;;
     quorum_world) "$bin/quorum_world" --mutation "$guard" --seeds "$seeds" --quick ;;
-    membership_model | log_choice) "$bin/replication_$program" "$guard" ;;
+    membership_model | log_choice | fetch_session) "$bin/replication_$program" "$guard" ;;
     node_node) "$bin/node_node_guarded" "$guard" ;;
     node_fetch) "$bin/node_node_fetch_guarded" "$guard" ;;
     partition_txn) "$bin/node_node_partition_txn_guarded" "$guard" ;;
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
-    aborted | set_aside | rot | txn_service) "$bin/${program}_guarded" "$guard" ;;
+    aborted | set_aside | rot | txn_service | fetch_limits) "$bin/${program}_guarded" "$guard" ;;
     transactor) "$bin/client_transactor" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
@@ -340,12 +351,12 @@ on() {
     group_classic | group_membership | group_migration) "$bin/coordinator_${program#group_}" ;;
     partition_sim) "$bin/partition_sim" --seed "$seed" ;;
     quorum_world) "$bin/quorum_world" --first "$seed" --seeds 1 ;;
-    membership_model | log_choice) "$bin/replication_$program" ;;
+    membership_model | log_choice | fetch_session) "$bin/replication_$program" ;;
     node_node) "$bin/node_node_guarded" ;;
     node_fetch) [ -e "$work/$program" ] || { "$bin/node_node_fetch_guarded" && touch "$work/$program"; } ;;
     partition_txn) [ -e "$work/$program" ] || { "$bin/node_node_partition_txn_guarded" && touch "$work/$program"; } ;;
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
-    aborted | set_aside | rot | txn_service) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
+    aborted | set_aside | rot | txn_service | fetch_limits) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
     transactor) "$bin/client_transactor" ;;
     salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
@@ -377,7 +388,7 @@ while read -r guard program seeds when; do
 done <<<"$table"
 
 if ! $is_quick && [ -z "$only" ]; then
-    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 136) $(seq 260 267) $(seq 160 164); do
+    for guard in $(seq 1 39) $(seq 42 47) $(seq 50 65) $(seq 140 145) $(seq 70 77) $(seq 80 89) $(seq 100 115) $(seq 120 136) $(seq 260 267) $(seq 160 164) $(seq 280 288); do
         [[ "$guards " = *" $guard "* ]] || { echo "M$guard has no row" && failed=$((failed + 1)); }
     done
 fi

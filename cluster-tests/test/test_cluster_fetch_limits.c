@@ -1,8 +1,11 @@
-/* Followers catch up on idle partitions whose batches do not fit the limits of a fetch. */
+/* The limits of a replica fetch: batches that do not fit them, and the window of a stream. With guards that can be
+ * switched off, the argument is the number of the one that is off. */
+#include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { TOPICS = 6, BATCHES = 3, BATCH_BYTES = 5000 };
 
@@ -63,11 +66,233 @@ static void test_batches_above_the_rest_of_a_response(void **unused)
     catch_up_with("replica.fetch.response.max.bytes", "16000");
 }
 
-int main(void)
+/* Streams. */
+
+enum { ROUND_TRIP_US = 20000, BULK_RECORDS = 8, BULK_VALUE_BYTES = 62000 };
+
+static int32_t leader;
+
+static struct write {
+    struct stele_produce_partition part;
+    int64_t began_us;
+} writes[CLUSTER_ASKS_MAX];
+static int64_t write_count, total_us;
+
+/* Three replicas, a round trip between any two, and a topic without flush.messages. */
+static void begin_distant(const char *window)
+{
+    static const struct sim_net_rates rates = {
+        .latency_us_min = 20, .latency_us_max = 50, .pipe_bytes_min = 16 << 20, .pipe_bytes_max = 16 << 20};
+    begin_nodes(1, window != NULL ? "replica.fetch.window.bytes" : NULL, window);
+    sim_net_set_rates(&cluster.world, &rates);
+    begin_topic((const int[]){1, 0, 2}, 3, NULL);
+    leader = others[0];
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL));
+    for (int from = 0; from < CLUSTER_NODES; from++) {
+        for (int to = 0; to < CLUSTER_NODES; to++)
+            sim_net_delay(&cluster.world, sim_net_host(&cluster.world, cluster.nodes[from].process.name),
+                          sim_net_host(&cluster.world, cluster.nodes[to].process.name), ROUND_TRIP_US / 2);
+    }
+    cluster_nodes_run(&cluster, SECOND_US / 5);
+    assert_ok(put(-1, 1));
+    write_count = total_us = 0;
+}
+
+static void written(struct cluster_ask *asked)
+{
+    assert_ok(asked->err);
+    assert_ok(asked->response.body.produce.results[0].err);
+    total_us += sim_world_now_us(&cluster.world) - writes[asked - cluster.asks].began_us;
+    write_count++;
+}
+
+static void end_writes(void)
+{
+    for (int i = 0; i < CLUSTER_ASKS_MAX; i++) {
+        if (cluster.asks[i].is_begun && cluster.asks[i].is_done)
+            cluster_ask_end(&cluster.asks[i]);
+    }
+}
+
+static void begin_write(int count, int value_bytes)
+{
+    const struct stele_request request = {.header.api = STELE_API_PRODUCE,
+                                          .body.produce = {.acks = -1, .timeout_ms = 3000, .partition_count = 1}};
+    end_writes();
+    struct cluster_ask *asked = cluster_nodes_send(&cluster, leader, &request);
+    struct write *write = &writes[asked - cluster.asks];
+    asked->records = batch_of(count, value_bytes);
+    asked->request.body.produce.partitions = &write->part;
+    asked->done = written;
+    *write = (struct write){.part = {.topic_id = topic_id, .records_bytes = (uint32_t)asked->records->count},
+                            .began_us = sim_world_now_us(&cluster.world)};
+}
+
+static void await_writes(void)
+{
+    cluster_nodes_until(&cluster, all_answered, "all writes are acknowledged");
+    end_writes();
+}
+
+/* Returns their mean latency. The leader must never count a record that a follower lacks. */
+static int64_t write_steadily(int count, int64_t interval_us)
+{
+    for (int i = 0; i < count; i++) {
+        begin_write(1, 10);
+        cluster_nodes_run(&cluster, interval_us);
+        const struct stele_leader *machine = &replica(leader)->replica.leader;
+        for (int k = 0; k < machine->replicas.count; k++)
+            assert_true(machine->followers[k].end_offset <=
+                        stele_log_end_offset(replica(machine->replicas.ids[k])->log));
+    }
+    await_writes();
+    assert_int_equal(write_count, count);
+    return total_us / count;
+}
+
+/* The load lasts longer than replica.lag.time.max.ms and the scan after it. */
+static void test_write_under_load_takes_one_round_trip(void **unused)
+{
+    (void)unused;
+    begin_distant(NULL);
+    assert_in_range(write_steadily(340, 5000), ROUND_TRIP_US, ROUND_TRIP_US * 115 / 100);
+    assert_int_equal(metric(leader, "stele_isr_shrinks_total"), 0);
+    assert_int_equal(metric(leader, "stele_replica_stream_rewinds_total"), 0);
+    assert_true(metric(leader, "stele_replica_sent_ahead_bytes_total") > 0);
+    end();
+}
+
+/* This is also the exchange with a node of release 0.4. */
+static void test_without_a_window_a_write_waits_for_the_round_before(void **unused)
+{
+    (void)unused;
+    begin_distant("0");
+    assert_in_range(write_steadily(40, 5000), ROUND_TRIP_US * 13 / 10, ROUND_TRIP_US * 22 / 10);
+    assert_int_equal(metric(leader, "stele_replica_sent_ahead_bytes_total"), 0);
+    end();
+}
+
+static void test_flush_messages_is_not_streamed(void **unused)
+{
+    (void)unused;
+    begin_distant(NULL);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", "1"));
+    cluster_nodes_run(&cluster, SECOND_US / 5);
+    assert_ok(put(-1, 1));
+    (void)write_steadily(20, 10000);
+    assert_int_equal(metric(leader, "stele_replica_sent_ahead_bytes_total"), 0);
+    end();
+}
+
+/* 6 MB, of which one response holds 1 MiB. */
+static void test_partition_moves_more_than_one_response_in_a_round_trip(void **unused)
+{
+    (void)unused;
+    begin_distant(NULL);
+    const int64_t began_us = sim_world_now_us(&cluster.world);
+    for (int i = 0; i < 12; i++)
+        begin_write(BULK_RECORDS, BULK_VALUE_BYTES);
+    await_writes();
+    assert_in_range(sim_world_now_us(&cluster.world) - began_us, ROUND_TRIP_US, 2 * ROUND_TRIP_US);
+    assert_int_equal(metric(leader, "stele_replica_stream_rewinds_total"), 0);
+    end();
+}
+
+/* The followers get the window and one response, which ends between two batches. Then they catch up. */
+static void test_window_bounds_what_paused_followers_get(void **unused)
+{
+    enum { WINDOW_BYTES = 30000, RESPONSE_BYTES = 20000, VALUE_BYTES = 6000 };
+    (void)unused;
+    begin_distant("30000");
+    const int64_t before = metric(leader, "stele_replication_sent_bytes_total");
+    sim_process_pause(&cluster.nodes[controller - 1].process, SECOND_US / 2);
+    sim_process_pause(&cluster.nodes[others[1] - 1].process, SECOND_US / 2);
+    for (int i = 0; i < 24; i++) {
+        begin_write(1, VALUE_BYTES);
+        cluster_nodes_run(&cluster, 3000);
+    }
+    int64_t sent = -before;
+    for (int i = 0; i < cluster.nodes[leader - 1].shard_count; i++)
+        sent += cluster.nodes[leader - 1].envs[i].metrics.replication_sent;
+    assert_in_range(sent, 2 * 3 * VALUE_BYTES, 2 * (WINDOW_BYTES + RESPONSE_BYTES));
+    await_writes();
+    assert_true(metric(leader, "stele_replica_window_full_total") >= 2);
+    assert_int_equal(metric(leader, "stele_replica_stream_rewinds_total"), 0);
+    end();
+}
+
+/* Each response is cut at replica.fetch.max.bytes, in the middle of a batch. */
+static void test_catching_up_needs_no_rewind(void **unused)
+{
+    (void)unused;
+    begin_nodes(1, "replica.fetch.max.bytes", "50000");
+    begin_topic((const int[]){1, 0, 2}, 3, NULL);
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL));
+    kill_node(others[1], SIM_DEATH_KILL);
+    cluster_nodes_until(&cluster, lacks_second_other, "the follower has left the ISR");
+    for (int i = 0; i < 60; i++)
+        assert_ok(put_sized(-1, 1 + i % 3, i % 20 == 10 ? 20000 : 1500));
+    cluster_nodes_start(&cluster);
+    cluster_nodes_until(&cluster, is_whole, "the follower is back in the ISR");
+    assert_true(metric(others[0], "stele_replica_sent_ahead_bytes_total") > 100000);
+    assert_int_equal(metric(others[0], "stele_replica_stream_rewinds_total"), 0);
+    end();
+}
+
+static int request_count, response_count;
+
+static void count_message(void *arg, const struct sim_net_sent *sent)
+{
+    struct stele_arena arena;
+    struct stele_request request;
+    struct stele_response response;
+    (void)arg;
+    stele_arena_init(&arena, &cluster.process.mem, STELE_MEM_CLIENT, 0);
+    if (sent->is_answer && stele_response_decode(&arena, sent->message, sent->bytes, &response) == STELE_OK)
+        response_count += response.header.api == STELE_API_FETCH && response.body.fetch.is_streamed;
+    if (!sent->is_answer && stele_request_decode(&arena, sent->message, sent->bytes, &request) == STELE_OK)
+        request_count += request.header.api == STELE_API_FETCH && request.body.fetch.stream_window_bytes > 0;
+    stele_arena_deinit(&arena);
+}
+
+/* For each of two followers, a write and every replica.fetch.wait.max.ms cost one response and one request. */
+static void test_lone_writes_and_idleness_cost_one_exchange(void **unused)
+{
+    (void)unused;
+    begin_distant(NULL);
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = count_message});
+    for (int i = 0; i < 5; i++) {
+        assert_ok(put(-1, 1));
+        cluster_nodes_run(&cluster, SECOND_US / 10);
+    }
+    assert_int_equal(request_count, 2 * 5);
+    assert_int_equal(response_count, 2 * 5);
+    request_count = response_count = 0;
+    cluster_nodes_run(&cluster, 2 * SECOND_US + SECOND_US / 5);
+    assert_int_equal(request_count, 2 * 4);
+    assert_int_equal(response_count, 2 * 4);
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = NULL});
+    end();
+}
+
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_batches_above_the_partition_limit),
         cmocka_unit_test(test_batches_above_the_rest_of_a_response),
+        cmocka_unit_test(test_write_under_load_takes_one_round_trip),
+        cmocka_unit_test(test_without_a_window_a_write_waits_for_the_round_before),
+        cmocka_unit_test(test_flush_messages_is_not_streamed),
+        cmocka_unit_test(test_partition_moves_more_than_one_response_in_a_round_trip),
+        cmocka_unit_test(test_window_bounds_what_paused_followers_get),
+        cmocka_unit_test(test_catching_up_needs_no_rewind),
+        cmocka_unit_test(test_lone_writes_and_idleness_cost_one_exchange),
     };
+#ifdef STELE_MUTATIONS
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
+#else
+    (void)argc;
+    (void)argv;
+#endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -66,6 +66,8 @@ static void move_under(int side, uint64_t seed)
     char list[64];
     begin_nodes(seed, "replica.fetch.max.bytes", "50500");
     begin_topic(replicas, 2, "1");
+    if (seed > 1) /* so that only the throttle keeps the leader from sending ahead */
+        assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL));
     for (int i = 0; i < BATCHES; i++)
         assert_ok(put_sized(-1, 1, BATCH_BYTES));
     const int32_t pair[] = {others[0], others[1]};

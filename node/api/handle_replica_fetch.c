@@ -1,12 +1,21 @@
 /* A fetch of a follower, on the shard of its connection: what is asked of each data shard, the wait, the answer. The
  * parts of the session do the rest (node/partition/replica_session.h).
  *
- * States of a fetch: WAITING (behind another of its connection) -> ASKING (parts have it) -> answered. */
+ * States of a fetch: WAITING (behind another of its connection) -> ASKING (parts have it) -> answered.
+ * In a stream also: ASKING -> (a response with has_more) ASKING -> replaced, without a further response. */
 #include "base/check.h"
 #include "node/api/services.h"
 #include "node/partition/replica_session.h"
 
 #include <string.h>
+
+enum {
+    /* After a response with fewer record bytes, the next waits for the follower's acknowledgement, but only for 1 to 2
+     * ms. On a fast network small writes then share responses, as they do without a stream. */
+    SMALL_RESPONSE_BYTES = 64 << 10,
+    PAUSE_MS = 2,
+    STREAM_ARENA_BYTES_MAX = 4 << 20, /* a request whose responses have taken more gets its last one */
+};
 
 struct stele_replica_fetch {
     struct stele_list link; /* in the session's waiting ones */
@@ -22,13 +31,20 @@ struct stele_replica_fetch {
 };
 
 static void begin_next(struct stele_replica_session *session);
+static void ask_parts(struct stele_replica_fetch *fetch);
 
-/* Only what was sent and what is to be sent is held. */
-static void release(struct stele_server_call *call)
+static int64_t window_of(const struct stele_replica_fetch *fetch)
 {
-    struct stele_replica_fetch *fetch = call->state;
-    stele_timer_cancel(call->shard->wheel, &fetch->timer);
-    stele_list_remove(&fetch->link);
+    return stele_max_i64(fetch->call->request.body.fetch.stream_window_bytes, 0);
+}
+
+static bool is_overdue(const struct stele_replica_fetch *fetch)
+{
+    return stele_env_mono_ms(fetch->call->shard->env) >= fetch->session->respond_by_ms;
+}
+
+static void drop_results(struct stele_replica_fetch *fetch)
+{
     for (size_t i = 0; i < fetch->result_count; i++) {
         struct stele_fetch_hold *hold = fetch->results[i].hold;
         if (hold == NULL)
@@ -36,6 +52,16 @@ static void release(struct stele_server_call *call)
         hold->pending = NULL;
         stele_fetch_hold_unref(hold);
     }
+    fetch->result_count = 0;
+}
+
+/* Only what was sent and what is to be sent is held. */
+static void release(struct stele_server_call *call)
+{
+    struct stele_replica_fetch *fetch = call->state;
+    stele_timer_cancel(call->shard->wheel, &fetch->timer);
+    stele_list_remove(&fetch->link);
+    drop_results(fetch);
     if (fetch->session->current == fetch)
         fetch->session->current = NULL; /* the node ends in the middle */
 }
@@ -52,6 +78,8 @@ static void finish(struct stele_replica_fetch *fetch, enum stele_err err, const 
     /* The parts read and wait on their own shards, so all of a long poll counts as its wait for records. */
     if (call->request.body.fetch.max_wait_ms > 0)
         call->stages.wait_us = stele_env_mono_us(call->shard->env) - call->came_us;
+    if (!call->has_no_answer)
+        session->respond_by_ms = 0;
     call->response.body.fetch.err = err;
     call->response.body.fetch.session_id = session->words.id;
     session->is_finishing = true; /* the call may take the connection with it */
@@ -92,6 +120,70 @@ static void fill(struct stele_fetch_result *out, const struct stele_replica_resu
     }
 }
 
+/* An error or a divergence ends the responses to a request, so that it is not repeated with every append. */
+static bool may_go_on(const struct stele_replica_fetch *fetch)
+{
+    const struct stele_server_call *call = fetch->call;
+    for (size_t i = 0; i < fetch->result_count; i++) {
+        if (fetch->out[i].err != STELE_OK || fetch->out[i].diverging_epoch >= 0)
+            return false;
+    }
+    return fetch->result_count > 0 && !call->is_hurried && call->request.body.fetch.session_epoch > 0 &&
+           call->request.body.fetch.max_wait_ms > 0 && call->session->calls.next == &call->link &&
+           call->arena.total_bytes < STREAM_ARENA_BYTES_MAX;
+}
+
+static void send_and_go_on(struct stele_replica_fetch *fetch)
+{
+    struct stele_replica_session *session = fetch->session;
+    struct stele_server_call *call = fetch->call;
+    call->response.body.fetch.session_id = session->words.id;
+    if (!stele_server_call_send(call)) {
+        finish(fetch, STELE_OK, "memory ran out");
+        return;
+    }
+    const int64_t now_ms = stele_env_mono_ms(call->shard->env);
+    for (int i = 0; i < session->part_count; i++) {
+        struct stele_replica_question *question = &session->parts[i].question;
+        question->line_count = question->forgotten_count = 0;
+        question->haste = STELE_HASTE_NONE;
+        question->is_window_full = false;
+        question->not_before_ms = call->piece_bytes < SMALL_RESPONSE_BYTES ? now_ms + PAUSE_MS : 0;
+    }
+    drop_results(fetch);
+    call->response.body.fetch = (struct stele_fetch_response){.err = STELE_OK};
+    call->piece_count = 0;
+    call->piece_bytes = 0;
+    fetch->is_hurried = false;
+    session->respond_by_ms = now_ms + call->request.body.fetch.max_wait_ms;
+    ask_parts(fetch);
+}
+
+static void answer_in_stream(struct stele_replica_fetch *fetch)
+{
+    struct stele_replica_session *session = fetch->session;
+    struct stele_server_call *call = fetch->call;
+    struct stele_fetch_response *response = &call->response.body.fetch;
+    for (size_t i = 0; i < fetch->result_count; i++) {
+        const struct stele_stream_place *place = &fetch->results[i].place;
+        fetch->out[i].stream_fetch_offset = place->fetch_offset;
+        fetch->out[i].stream_last_fetched_epoch = place->last_fetched_epoch;
+        fetch->out[i].stream_next_offset = place->next_offset;
+    }
+    stele_stream_window_use(&session->window, fetch->result_count, call->piece_bytes);
+    const bool is_open = stele_stream_window_is_open(&session->window, window_of(fetch));
+    STELE_METRIC_ADD(call->shard->env->metrics, replica_window_full, !is_open && call->piece_count > 0);
+    response->is_streamed = true;
+    response->stream_sent_bytes = session->window.sent_bytes;
+    response->has_more = is_open && may_go_on(fetch);
+    call->has_no_answer = fetch->result_count == 0 && call->request.body.fetch.session_epoch > 0 &&
+                          !stele_list_is_empty(&session->waiting) && !is_overdue(fetch);
+    if (response->has_more)
+        send_and_go_on(fetch);
+    else
+        finish(fetch, STELE_OK, NULL);
+}
+
 static void answer(struct stele_replica_fetch *fetch)
 {
     struct stele_server_call *call = fetch->call;
@@ -119,7 +211,10 @@ static void answer(struct stele_replica_fetch *fetch)
     STELE_METRIC_ADD(call->shard->env->metrics, replication_sent, call->piece_bytes);
     call->response.body.fetch.results = fetch->out;
     call->response.body.fetch.result_count = fetch->result_count;
-    finish(fetch, STELE_OK, NULL);
+    if (window_of(fetch) > 0)
+        answer_in_stream(fetch);
+    else
+        finish(fetch, STELE_OK, NULL);
 }
 
 /* Replies. */
@@ -165,16 +260,23 @@ static void take_results(struct stele_replica_fetch *fetch, struct stele_replica
     }
 }
 
+/* Of a fetch that waits no longer. */
+static enum stele_replica_haste haste_of(const struct stele_replica_fetch *fetch)
+{
+    const bool is_replaced = window_of(fetch) > 0 && fetch->call->is_hurried && !is_overdue(fetch);
+    return is_replaced ? STELE_HASTE_REPLACED : STELE_HASTE_RESPOND;
+}
+
 static void hurry_parts(struct stele_replica_fetch *fetch)
 {
     struct stele_replica_session *session = fetch->session;
     fetch->is_hurried = true;
     for (int i = 0; i < session->part_count; i++) {
         struct stele_replica_part *part = &session->parts[i];
-        if (!part->is_asked || part->is_hurried)
+        if (!part->is_asked || part->hurry != STELE_HASTE_NONE)
             continue;
         fetch->pending++;
-        stele_replica_part_hurry(part);
+        stele_replica_part_hurry(part, haste_of(fetch));
     }
 }
 
@@ -263,24 +365,9 @@ static bool share_out(struct stele_replica_fetch *fetch)
     return true;
 }
 
-static void ask(struct stele_replica_fetch *fetch, enum stele_fetch_session_kind kind)
+static void ask_parts(struct stele_replica_fetch *fetch)
 {
     struct stele_replica_session *session = fetch->session;
-    struct stele_server_call *call = fetch->call;
-    const struct stele_fetch_request *request = &call->request.body.fetch;
-    for (int i = 0; i < session->part_count; i++) {
-        session->parts[i].question = (struct stele_replica_question){
-            .node_id = request->replica_id,
-            .node_epoch = request->replica_epoch,
-            .drops_all = kind != STELE_SESSION_INCREMENTAL,
-            .is_full = kind != STELE_SESSION_INCREMENTAL,
-            .is_hurried = call->is_hurried || request->max_wait_ms <= 0,
-            .bytes_max = stele_min_i64(request->max_bytes, call->shard->node->limits.fetch_bytes_max)};
-    }
-    if (!share_out(fetch)) {
-        finish(fetch, STELE_OK, "memory ran out");
-        return;
-    }
     for (int i = 0; i < session->part_count; i++) {
         struct stele_replica_part *part = &session->parts[i];
         if (part->entry_count == 0 && part->question.line_count == 0)
@@ -288,11 +375,41 @@ static void ask(struct stele_replica_fetch *fetch, enum stele_fetch_session_kind
         fetch->pending++;
         stele_replica_part_ask(part);
     }
-    if (fetch->pending == 0 && (call->is_hurried || kind != STELE_SESSION_INCREMENTAL))
+    stele_shard_arm(fetch->call->shard, &fetch->timer, session->respond_by_ms);
+}
+
+static void ask(struct stele_replica_fetch *fetch, enum stele_fetch_session_kind kind)
+{
+    struct stele_replica_session *session = fetch->session;
+    struct stele_server_call *call = fetch->call;
+    const struct stele_fetch_request *request = &call->request.body.fetch;
+    const bool is_full = kind != STELE_SESSION_INCREMENTAL;
+    if (is_full)
+        session->window = (struct stele_stream_window){.sent_bytes = 0};
+    stele_stream_window_ack(&session->window, request->stream_acked_bytes);
+    if (session->respond_by_ms == 0) /* otherwise it replaces a request, and must not put the response off */
+        session->respond_by_ms = stele_env_mono_ms(call->shard->env) + stele_max_i64(request->max_wait_ms, 0);
+    enum stele_replica_haste haste = call->is_hurried ? haste_of(fetch) : STELE_HASTE_NONE;
+    if (is_full || request->max_wait_ms <= 0)
+        haste = STELE_HASTE_RESPOND;
+    for (int i = 0; i < session->part_count; i++) {
+        session->parts[i].question = (struct stele_replica_question){
+            .node_id = request->replica_id,
+            .node_epoch = request->replica_epoch,
+            .drops_all = is_full,
+            .is_full = is_full,
+            .haste = haste,
+            .bytes_max = stele_min_i64(request->max_bytes, call->shard->node->limits.fetch_bytes_max),
+            .window_bytes = window_of(fetch),
+            .is_window_full = window_of(fetch) > 0 && !stele_stream_window_is_open(&session->window, window_of(fetch))};
+    }
+    if (!share_out(fetch)) {
+        finish(fetch, STELE_OK, "memory ran out");
+        return;
+    }
+    ask_parts(fetch);
+    if (fetch->pending == 0 && (call->is_hurried || is_full))
         answer(fetch);
-    else
-        stele_shard_arm(call->shard, &fetch->timer,
-                        stele_env_mono_ms(call->shard->env) + stele_max_i64(request->max_wait_ms, 0));
 }
 
 static void begin(struct stele_replica_fetch *fetch)

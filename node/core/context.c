@@ -75,6 +75,7 @@ static void read_limits(struct stele_node_context *node)
     limits->replica_fetch_wait_ms = (int32_t)bounded_ms(settings, "replica.fetch.wait.max.ms");
     limits->replica_fetch_backoff_ms = (int32_t)bounded_ms(settings, "replica.fetch.backoff.ms");
     limits->replica_fetch_bytes_max = (int32_t)stele_settings_int(settings, "replica.fetch.max.bytes");
+    limits->replica_fetch_window_bytes = (int32_t)stele_settings_int(settings, "replica.fetch.window.bytes");
     limits->replica_fetch_response_bytes_max =
         (int32_t)stele_settings_int(settings, "replica.fetch.response.max.bytes");
     limits->replica_timeout_ms = bounded_ms(settings, "replica.socket.timeout.ms");

@@ -63,6 +63,7 @@ struct stele_node_limits {
     int opening_max; /* partitions that one shard opens at the same time */
     int32_t replica_lag_ms;
     int32_t replica_fetch_bytes_max, replica_fetch_response_bytes_max, replica_fetch_wait_ms, replica_fetch_backoff_ms;
+    int32_t replica_fetch_window_bytes;
     int64_t replica_timeout_ms;
     int metrics_groups_max;
     _Atomic int64_t move_bytes_per_s; /* replica.alter.log.dirs.io.max.bytes.per.second */

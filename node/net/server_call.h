@@ -76,6 +76,9 @@ enum { STELE_CALL_HELD_BYTES_MAX = 256 << 20 };
 /** The response is filled (or has_no_answer is set); it is sent when its turn comes. The call may be gone after this.
  */
 void stele_server_call_done(struct stele_server_call *call);
+/** Sends the response as it is filled now, and the call goes on. Only for the first call of an open connection. False:
+ * the call must fail. */
+bool stele_server_call_send(struct stele_server_call *call);
 /** Counts the call's arena as it is now, and `more` bytes that it holds elsewhere, as memory of its connection, which
  * reads no further request while it holds too much. For a handler that takes much memory and may then wait. */
 void stele_server_call_charge(struct stele_server_call *call, size_t more);

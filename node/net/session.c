@@ -314,6 +314,14 @@ void stele_server_call_done(struct stele_server_call *call)
     }
 }
 
+bool stele_server_call_send(struct stele_server_call *call)
+{
+    STELE_ASSERT(!call->is_done && call->session->conn != NULL && first_call(call->session) == call);
+    const bool is_sent = send_answer(call->session, call);
+    stele_server_call_charge(call, 0);
+    return is_sent;
+}
+
 void stele_server_call_fail(struct stele_server_call *call, const char *why)
 {
     call->close_why = why;

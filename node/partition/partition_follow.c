@@ -434,6 +434,17 @@ static void raise_start_only(struct stele_partition *partition, const struct ste
         raise(partition, &start);
 }
 
+static bool is_throttled(const struct stele_partition *partition)
+{
+    return partition->replica.is_throttled[STELE_THROTTLE_FOLLOWER] &&
+           !stele_node_set_has(&partition->replica.state.isr, partition->shard->node->node_id);
+}
+
+bool stele_replica__may_stream(const struct stele_partition *partition)
+{
+    return !is_throttled(partition) && stele_log_config(partition->log)->flush_messages == INT64_MAX;
+}
+
 bool stele_replica__is_held_back(struct stele_partition *partition)
 {
     struct stele_replica *replica = &partition->replica;
@@ -444,8 +455,7 @@ bool stele_replica__is_held_back(struct stele_partition *partition)
         return true;
     bool has_all =
         replica->leader_end_offset >= 0 && replica->leader_end_offset <= stele_log_end_offset(partition->log);
-    if (!replica->is_throttled[STELE_THROTTLE_FOLLOWER] || has_all ||
-        stele_node_set_has(&replica->state.isr, shard->node->node_id))
+    if (!is_throttled(partition) || has_all)
         return false;
     int64_t delay_ms = stele_throttle_delay(shard, STELE_THROTTLE_FOLLOWER);
     if (delay_ms == 0)

@@ -159,6 +159,8 @@ void stele_replica__lost(struct stele_partition *partition, const struct stele_f
 void stele_replica__follow_synced(struct stele_partition *partition);
 /** The throttle or flush.messages holds its fetch back; it becomes due by itself. */
 bool stele_replica__is_held_back(struct stele_partition *partition);
+/** False if a fetch may be held back, which slows the leader only if it waits for each fetch. */
+bool stele_replica__may_stream(const struct stele_partition *partition);
 /** A consumer reads from this follower: for a while the leader is asked to tell of its high watermark at once. */
 void stele_replica__read_from(struct stele_partition *partition);
 void stele_replica__follow_configured(struct stele_partition *partition, struct stele_follower_settings settings);

@@ -10,24 +10,19 @@
 
 enum { REST_MS = 20 }; /* after a loss, before the next request; connections have a back-off of their own */
 
-struct request {
-    struct stele_call call;
-    struct stele_replica_fetcher *fetcher;
-    struct stele_fetcher_request words;
-    uint64_t number;
-    size_t line_count;
-    bool is_under_way;
-};
-
 struct stele_replica_fetcher {
     struct stele_list all;
     struct stele_shard *shard;
     int32_t node_id; /* of the leaders */
     struct stele_link link;
     struct stele_fetcher session;
-    struct request requests[STELE_FETCHES_IN_FLIGHT];
-    int under_way;
-    uint64_t last_number;
+    struct stele_call call;             /* the numbers of requests are its correlation ids */
+    struct stele_fetcher_request words; /* of the latest request */
+    uint64_t full_number;               /* of the request that began the session */
+    size_t full_line_count;
+    int under_way; /* 0: there is no call. Otherwise requests without a response, or 1 if the leader streams */
+    bool is_streamed;
+    int64_t received_bytes, acked_bytes; /* of the stream's window: as last received, and as last sent back */
     int64_t rest_until_ms;
     struct stele_timer timer;
 
@@ -69,19 +64,6 @@ static void lose(struct stele_replica_fetcher *fetcher)
         at = at->next; /* the partition may fail in the call, and leave */
         if (line->asked[0].request != 0)
             stele_replica__lost(line->partition, &line->asked[0].ticket);
-    }
-}
-
-/* Those that were not sent would come to a new connection with the words of the old session. */
-static void drop_unsent(struct stele_replica_fetcher *fetcher)
-{
-    for (int i = 0; i < STELE_FETCHES_IN_FLIGHT; i++) {
-        struct request *request = &fetcher->requests[i];
-        if (!request->is_under_way || request->call.is_sent)
-            continue;
-        stele_link_cancel(&fetcher->link, &request->call);
-        request->is_under_way = false;
-        fetcher->under_way--;
     }
 }
 
@@ -153,66 +135,105 @@ static struct stele_fetch_answer answer_of(const struct stele_fetch_result *resu
         .epoch_end_offset = result->epoch_end_offset};
 }
 
-static void take_result(struct stele_replica_fetcher *fetcher, const struct request *request,
-                        const struct stele_fetch_result *result, uint8_t *bytes)
+static void take_streamed(struct stele_replica_line *line, uint64_t number, const struct stele_fetch_result *result,
+                          const struct stele_replica_answer *answer)
+{
+    struct stele_partition *partition = line->partition;
+    const struct stele_stream_place place = {.fetch_offset = result->stream_fetch_offset,
+                                             .last_fetched_epoch = result->stream_last_fetched_epoch,
+                                             .next_offset = result->stream_next_offset};
+    struct stele_follower_ticket ticket;
+    if (!stele_replica__follows(partition) || stele_partition__is_held(partition)) {
+        line->reader.is_in_step = false;
+        stele_replica__answered(partition, &line->asked[0].ticket, answer); /* which takes nothing of it */
+        return;
+    }
+    const struct stele_log_view view = stele_replica__view(partition);
+    if (!stele_stream_reader_ticket(&line->reader, number, &place, &view, &ticket))
+        return;
+    stele_replica__answered(partition, &ticket, answer);
+    if (partition->replica.line == NULL)
+        return;
+    const int64_t end_offset = stele_replica__follows(partition) ? stele_log_end_offset(partition->log) : -1;
+    stele_stream_reader_handled(&partition->replica.line->reader, &place, &answer->answer, end_offset);
+}
+
+static void take_result(struct stele_replica_fetcher *fetcher, uint64_t number, const struct stele_fetch_result *result,
+                        uint8_t *bytes)
 {
     struct stele_partition_key key = {.topic_id = result->topic_id, .number = result->partition};
     struct stele_partition *partition = stele_partition_find(fetcher->shard, &key);
     struct stele_replica_line *line = partition != NULL ? partition->replica.line : NULL;
     if (line == NULL || line->entry.fetcher != &fetcher->session)
         return; /* it left meanwhile */
-    const struct stele_follower_ticket *known = ticket_of(line, request->number);
+    const struct stele_follower_ticket *known = ticket_of(line, fetcher->is_streamed ? UINT64_MAX : number);
     if (known == NULL)
         return;
+    struct stele_replica_answer answer = {.answer = answer_of(result), .bytes = bytes, .count = result->records_bytes};
+    stele_fetcher_touch(&line->entry);
+    if (fetcher->is_streamed) {
+        take_streamed(line, number, result, &answer);
+        return;
+    }
     struct stele_follower_ticket ticket = *known;
     if (result->err != STELE_OK || result->diverging_epoch >= 0 || result->records_bytes > 0 ||
         result->gap_end_offset > 0 || stele_partition__is_held(partition))
-        line->is_used_up = true;
-    struct stele_replica_answer answer = {.answer = answer_of(result), .bytes = bytes, .count = result->records_bytes};
-    stele_fetcher_touch(&line->entry);
+        line->reader.is_in_step = false;
     stele_replica__answered(partition, &ticket, &answer);
 }
 
 /* False when it is not what was asked for. */
-static bool take_answer(struct stele_replica_fetcher *fetcher, const struct request *request,
-                        const struct stele_answer *answer)
+static bool take_answer(struct stele_replica_fetcher *fetcher, uint64_t number, const struct stele_answer *answer)
 {
     const struct stele_fetch_response *response = &answer->response->body.fetch;
     uint64_t bytes = 0;
     for (size_t i = 0; i < response->result_count; i++)
         bytes += response->results[i].records_bytes;
-    if (bytes != answer->records_bytes || (request->words.is_full && response->result_count < request->line_count))
+    if (bytes != answer->records_bytes ||
+        (number == fetcher->full_number && response->result_count < fetcher->full_line_count))
         return false;
+    fetcher->is_streamed = response->is_streamed;
+    fetcher->received_bytes = response->stream_sent_bytes;
     /* The frame is this node's alone: batches are appended from it. */
     uint8_t *at = answer->frame->bytes + (answer->records - answer->frame->bytes);
     for (size_t i = 0; i < response->result_count; i++) {
-        take_result(fetcher, request, &response->results[i], at);
+        take_result(fetcher, number, &response->results[i], at);
         at += response->results[i].records_bytes;
     }
     return true;
 }
 
-static void request_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+static void take_response(struct stele_replica_fetcher *fetcher, enum stele_err err, const struct stele_answer *answer)
 {
-    struct request *request = STELE_CONTAINER_OF(call, struct request, call);
-    struct stele_replica_fetcher *fetcher = request->fetcher;
     const struct stele_fetch_response *response = answer->response != NULL ? &answer->response->body.fetch : NULL;
-    enum stele_err told = err == STELE_OK ? response->err : err;
-    bool was_broken = fetcher->session.is_broken;
-    request->is_under_way = false;
-    fetcher->under_way--;
-    bool is_good =
-        stele_fetcher_answered(&fetcher->session, &request->words, told, response != NULL ? response->session_id : 0);
-    if (is_good && !take_answer(fetcher, request, answer)) {
-        (void)stele_fetcher_answered(&fetcher->session, &request->words, STELE_UNKNOWN_SERVER_ERROR, 0);
-    }
+    const uint64_t number = response != NULL ? answer->response->header.correlation_id : UINT64_MAX;
+    const bool was_broken = fetcher->session.is_broken;
+    kick(fetcher);
+    if (number < fetcher->full_number)
+        return; /* of the session before */
+    const bool is_good =
+        stele_fetcher_answered(&fetcher->session, &fetcher->words, response != NULL ? response->err : err,
+                               response != NULL ? response->session_id : 0);
+    if (is_good && !take_answer(fetcher, number, answer))
+        (void)stele_fetcher_answered(&fetcher->session, &fetcher->words, STELE_UNKNOWN_SERVER_ERROR, 0);
     if (fetcher->session.is_broken && err != STELE_CANCELLED)
         STELE_METRIC_ADD(fetcher->shard->env->metrics, replica_fetches_failed, 1);
-    if (fetcher->session.is_broken && !was_broken) {
-        drop_unsent(fetcher);
+    if (fetcher->session.is_broken && !was_broken)
         lose(fetcher);
-    }
-    kick(fetcher);
+}
+
+static void responded(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+{
+    struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(call, struct stele_replica_fetcher, call);
+    fetcher->under_way -= fetcher->under_way > 1;
+    take_response(fetcher, err, answer);
+}
+
+static void call_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
+{
+    struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(call, struct stele_replica_fetcher, call);
+    fetcher->under_way = 0;
+    take_response(fetcher, err, answer);
 }
 
 /* Requests. */
@@ -240,10 +261,17 @@ static bool is_same_ticket(const struct stele_follower_ticket *a, const struct s
 static bool is_said(const struct stele_replica_line *line, const struct stele_follower_question *question)
 {
     const struct stele_fetch_line *a = &line->sent, *b = &question->line;
-    return line->entry.is_known && !line->is_used_up && is_same_ticket(&line->asked[0].ticket, &question->ticket) &&
-           a->synced_offset == b->synced_offset && a->log_start_offset == b->log_start_offset &&
-           a->damaged_offset == b->damaged_offset && a->known_high_watermark == b->known_high_watermark &&
-           a->cleaned_offset == b->cleaned_offset && a->is_disk_full == b->is_disk_full;
+    return line->entry.is_known && line->reader.is_in_step &&
+           is_same_ticket(&line->asked[0].ticket, &question->ticket) && a->synced_offset == b->synced_offset &&
+           a->log_start_offset == b->log_start_offset && a->damaged_offset == b->damaged_offset &&
+           a->known_high_watermark == b->known_high_watermark && a->cleaned_offset == b->cleaned_offset &&
+           a->is_disk_full == b->is_disk_full && a->may_stream == b->may_stream;
+}
+
+/* Of the request that is being made. */
+static uint64_t next_number(const struct stele_replica_fetcher *fetcher)
+{
+    return fetcher->link.group->next_correlation_id;
 }
 
 static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica_line *line)
@@ -257,10 +285,12 @@ static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica
         return;
     if (stele_partition__is_refetching(partition) && STELE_GUARD(144)) /* invariant 3 of refetch.h */
         question.line.damaged_offset = question.line.fetch_offset;
+    question.line.may_stream = stele_replica__may_stream(partition) || !STELE_GUARD(288);
     if (is_said(line, &question))
         return;
+    line->reader.is_in_step = line->reader.is_in_step && line->entry.is_known;
+    question.line.continues_stream = stele_stream_reader_fetch(&line->reader, next_number(fetcher), &question.ticket);
     line->sent = question.line;
-    line->is_used_up = false;
     fetcher->lines[fetcher->line_count++] =
         (struct stele_fetch_partition){.topic_id = line->key.topic_id,
                                        .partition = line->key.number,
@@ -274,10 +304,12 @@ static void add_line(struct stele_replica_fetcher *fetcher, struct stele_replica
                                        .damaged_offset = question.line.damaged_offset,
                                        .cleaned_offset = question.line.cleaned_offset,
                                        .is_disk_full = question.line.is_disk_full,
+                                       .may_stream = question.line.may_stream,
+                                       .continues_stream = question.line.continues_stream,
                                        .doubted_offset = stele_replica__doubted_offset(partition)};
     for (int i = STELE_FETCHES_IN_FLIGHT - 1; i > 0; i--)
         line->asked[i] = line->asked[i - 1];
-    line->asked[0].request = fetcher->last_number;
+    line->asked[0].request = next_number(fetcher);
     line->asked[0].ticket = question.ticket;
     stele_fetcher_sent(&line->entry);
 }
@@ -319,16 +351,7 @@ static bool collect(struct stele_replica_fetcher *fetcher, bool is_full)
     }
 }
 
-static struct request *free_request(struct stele_replica_fetcher *fetcher)
-{
-    for (int i = 0; i < STELE_FETCHES_IN_FLIGHT; i++) {
-        if (!fetcher->requests[i].is_under_way)
-            return &fetcher->requests[i];
-    }
-    return NULL;
-}
-
-static enum stele_err call_leader(struct stele_replica_fetcher *fetcher, struct request *request)
+static enum stele_err call_leader(struct stele_replica_fetcher *fetcher)
 {
     struct stele_shard *shard = fetcher->shard;
     const struct stele_node_limits *limits = &shard->node->limits;
@@ -341,45 +364,55 @@ static enum stele_err call_leader(struct stele_replica_fetcher *fetcher, struct 
                                                    .partition_count = fetcher->line_count,
                                                    .cluster_id = shard->node->cluster_id,
                                                    .replica_epoch = shard->node->node_epoch,
-                                                   .session_id = request->words.id,
-                                                   .session_epoch = request->words.epoch,
+                                                   .session_id = fetcher->words.id,
+                                                   .session_epoch = fetcher->words.epoch,
                                                    .forgotten = fetcher->forgotten,
                                                    .forgotten_count = fetcher->forgotten_count,
-                                                   .rack = ""}};
-    request->call.done = request_done;
-    return stele_link_call(&fetcher->link, &request->call, &message, NULL);
+                                                   .rack = "",
+                                                   .stream_window_bytes = limits->replica_fetch_window_bytes,
+                                                   .stream_acked_bytes = fetcher->received_bytes}};
+    fetcher->acked_bytes = fetcher->received_bytes;
+    if (fetcher->under_way > 0)
+        return stele_link_renew(&fetcher->link, &fetcher->call, &message);
+    return stele_link_call(&fetcher->link, &fetcher->call, &message, NULL);
+}
+
+static bool has_room_for_request(const struct stele_replica_fetcher *fetcher)
+{
+    return fetcher->under_way == 0 ||
+           (fetcher->under_way < STELE_FETCHES_IN_FLIGHT && stele_link_may_renew(&fetcher->link, &fetcher->call));
 }
 
 /* False when there is nothing to ask. */
 static bool ask(struct stele_replica_fetcher *fetcher)
 {
     struct stele_fetcher *session = &fetcher->session;
-    struct request *request = free_request(fetcher);
     bool is_full = session->is_broken;
-    bool waits = fetcher->under_way == 0 && session->count > 0;
-    if (request == NULL || session->is_opening || !(stele_fetcher_is_due(session) || waits) ||
+    /* Even without a partition to name, the leader needs a request to respond to, and room in its window. */
+    bool waits = (fetcher->under_way == 0 || fetcher->acked_bytes != fetcher->received_bytes) && session->count > 0;
+    if (!has_room_for_request(fetcher) || session->is_opening || !(stele_fetcher_is_due(session) || waits) ||
         (is_full && session->count == 0))
         return false;
-    fetcher->last_number++;
-    if (is_full)
-        request->words = stele_fetcher_begin(session);
+    if (is_full) {
+        fetcher->words = stele_fetcher_begin(session);
+        fetcher->full_number = next_number(fetcher);
+        fetcher->is_streamed = false;
+        fetcher->received_bytes = 0;
+    }
     bool is_collected = collect(fetcher, is_full);
     if (is_collected && !is_full && !waits && fetcher->line_count == 0 && fetcher->forgotten_count == 0)
         return false;
-    if (!is_full)
-        request->words = stele_fetcher_begin(session);
-    request->fetcher = fetcher;
-    request->number = fetcher->last_number;
-    request->line_count = fetcher->line_count;
-    enum stele_err err = is_collected ? call_leader(fetcher, request) : STELE_NO_MEMORY;
+    if (is_full)
+        fetcher->full_line_count = fetcher->line_count;
+    else
+        fetcher->words = stele_fetcher_begin(session);
+    enum stele_err err = is_collected ? call_leader(fetcher) : STELE_NO_MEMORY;
     if (err != STELE_OK) {
-        (void)stele_fetcher_answered(session, &request->words, err, 0);
-        drop_unsent(fetcher);
+        (void)stele_fetcher_answered(session, &fetcher->words, err, 0);
         lose(fetcher);
         return false;
     }
-    request->is_under_way = true;
-    fetcher->under_way++;
+    fetcher->under_way = fetcher->is_streamed ? 1 : fetcher->under_way + 1;
     STELE_METRIC_ADD(fetcher->shard->env->metrics, replica_fetches, 1);
     return true;
 }
@@ -431,6 +464,8 @@ static struct stele_replica_fetcher *fetcher_to(struct stele_shard *shard, int32
     fetcher->node_id = node_id;
     stele_peer_link_init(&fetcher->link, shard, STELE_LANE_REPLICA, node_id);
     fetcher->link.changed = link_changed;
+    fetcher->call.done = call_done;
+    fetcher->call.responded = responded;
     stele_fetcher_init(&fetcher->session);
     stele_timer_init(&fetcher->timer, timer_fired);
     stele_list_push(all, &fetcher->all);
@@ -452,7 +487,8 @@ void stele_replica_fetchers_stop(struct stele_shard *shard)
     shard->fetchers.is_stopped = true;
     for (struct stele_list *at = all->next; at != all; at = at->next) {
         struct stele_replica_fetcher *fetcher = STELE_CONTAINER_OF(at, struct stele_replica_fetcher, all);
-        drop_unsent(fetcher);
+        if (fetcher->under_way > 0 && !fetcher->call.is_sent)
+            stele_link_cancel(&fetcher->link, &fetcher->call);
         stele_link_close(&fetcher->link);
         stele_timer_cancel(shard->wheel, &fetcher->timer);
     }

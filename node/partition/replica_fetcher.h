@@ -1,22 +1,26 @@
 /* Fetches what a shard's partitions follow: one connection to each node that leads some of them, an incremental session
- * on it, a request that waits there for more, and a second one behind it when there is something to tell.
+ * on it, and one call that is renewed whenever there is something to tell. A leader that streams
+ * (replication/fetch_stream.h) responds to a request any number of times, and each response makes a request due. Any
+ * other responds once to each, and gets at most STELE_FETCHES_IN_FLIGHT at a time.
  *
  * Invariants
  *  1. A partition is in the fetcher of its leader, by a line that outlives its stay until the server was told.
- *  2. An answer is of the question that the server knew when it made it: the latest one of that request or before.
+ *  2. An answer that is not streamed is of the question that the server knew when it made it: the latest one of that
+ *     request or before.
  * States: idle -> asking (kick) -> idle (answers), any -> lost (the connection ends) -> idle (a while later). */
 #ifndef STELE_NODE_REPLICA_FETCHER_H
 #define STELE_NODE_REPLICA_FETCHER_H
 
 #include "node/partition/partition_struct.h"
 #include "proto/link.h"
+#include "replication/fetch_stream.h"
 
 struct stele_replica_line {
     struct stele_fetcher_entry entry;
     struct stele_partition *partition; /* NULL: it left */
     struct stele_partition_key key;
-    struct stele_fetch_line sent; /* the latest, in this session */
-    bool is_used_up;              /* its answer is one that the server makes once for a line, or was not taken */
+    struct stele_fetch_line sent;      /* the latest, in this session */
+    struct stele_stream_reader reader; /* out of step also after any answer that a server makes once for a line */
     struct {
         uint64_t request; /* the number of the request that it went with; 0: none */
         struct stele_follower_ticket ticket;

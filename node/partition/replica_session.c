@@ -73,13 +73,32 @@ static struct stele_fetch_answer answer_with(enum stele_err err)
 
 /* A line of which nothing is kept: it comes again. */
 static enum stele_err refuse_line(struct stele_replica_part *part, const struct stele_partition_key *key,
-                                  enum stele_err err)
+                                  const struct stele_fetch_line *line, enum stele_err err)
 {
     if (!reserve_result(part))
         return STELE_NO_MEMORY;
     part->results[part->result_count++] =
-        (struct stele_replica_result){.key = *key, .answer = answer_with(err), .hold = NULL};
+        (struct stele_replica_result){.key = *key,
+                                      .answer = answer_with(err),
+                                      .place = {line->fetch_offset, line->last_fetched_epoch, STELE_OFFSET_NONE}};
     return STELE_OK;
+}
+
+static struct stele_fetch_line predicted_line(const struct stele_replica_entry *entry)
+{
+    return stele_stream_predict(&entry->stream, &entry->entry.line);
+}
+
+static void set_line(struct stele_replica_entry *entry, const struct stele_fetch_line *line)
+{
+    const bool was_ahead = entry->stream.offset > line->fetch_offset;
+    if (stele_stream_take_fetch(&entry->stream, line)) {
+        entry->entry.line = *line; /* the follower has dropped nothing, so nothing needs to be said again */
+        stele_fetch_session_keep(&entry->entry);
+        return;
+    }
+    STELE_METRIC_ADD(entry->part->shard->env->metrics, replica_rewinds, was_ahead && line->may_stream);
+    stele_fetch_session_set(&entry->entry, line);
 }
 
 static enum stele_err take_line(struct stele_replica_part *part, const struct stele_fetch_partition *in)
@@ -93,16 +112,18 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
                                     .damaged_offset = in->damaged_offset,
                                     .known_high_watermark = in->known_high_watermark,
                                     .cleaned_offset = stele_max_i64(in->cleaned_offset, 0),
-                                    .is_disk_full = in->is_disk_full};
+                                    .is_disk_full = in->is_disk_full,
+                                    .may_stream = in->may_stream && part->question.window_bytes > 0,
+                                    .continues_stream = in->continues_stream && part->question.window_bytes > 0};
     struct stele_partition *partition = stele_partition_find(part->shard, &key);
     if (partition == NULL)
-        return refuse_line(part, &key, STELE_UNKNOWN_TOPIC_ID);
+        return refuse_line(part, &key, &line, STELE_UNKNOWN_TOPIC_ID);
     if (stele_nodes_find(part->shard->nodes, part->question.node_id) == NULL)
-        return refuse_line(part, &key, STELE_UNKNOWN_LEADER_EPOCH); /* what says that it is one is on the way */
+        return refuse_line(part, &key, &line, STELE_UNKNOWN_LEADER_EPOCH); /* what says that it is one is on the way */
     struct stele_fetch_session_entry *known = stele_fetch_session_find(&part->entries, &partition->replica.watchers);
     struct stele_replica_entry *entry = known != NULL ? entry_of(known) : NULL;
     if (entry != NULL) {
-        stele_fetch_session_set(&entry->entry, &line);
+        set_line(entry, &line);
     } else {
         entry = stele_mem_alloc(part->shard->env->mem, STELE_MEM_CONNECTION, sizeof(*entry));
         if (entry == NULL)
@@ -111,9 +132,11 @@ static enum stele_err take_line(struct stele_replica_part *part, const struct st
         entry->key = key;
         entry->partition = partition;
         stele_fetch_session_put(&part->entries, &partition->replica.watchers, &entry->entry, &line);
+        (void)stele_stream_take_fetch(&entry->stream, &line);
     }
     entry->entry.max_bytes = in->max_bytes;
-    entry->awaits_line = false;
+    if (!STELE_GUARD(280)) /* invariant 1 of fetch_stream.h */
+        line = predicted_line(entry);
     if (stele_replica__leads(partition)) {
         stele_replica__fetched(partition, part->question.node_id, part->question.node_epoch, &line);
         if (in->doubted_offset >= 0)
@@ -158,7 +181,7 @@ static void load_done(struct stele_job *job)
 /* Who begins with the batch around the log's start gets it by the start. */
 static int64_t read_offset(const struct stele_replica_entry *entry)
 {
-    return stele_max_i64(entry->entry.line.fetch_offset, stele_log_start_offset(entry->partition->log));
+    return stele_max_i64(entry->stream.offset, stele_log_start_offset(entry->partition->log));
 }
 
 /* True when it must be loaded first. */
@@ -169,7 +192,7 @@ static bool is_cold(struct stele_replica_entry *entry, size_t max_bytes)
     struct stele_slice slice = {.file = NULL};
     bool was_loaded = entry->is_loaded;
     entry->is_loaded = false;
-    if (was_loaded || stele_log_is_warm(partition->log, entry->entry.line.fetch_offset))
+    if (was_loaded || stele_log_is_warm(partition->log, entry->stream.offset))
         return false; /* whatever is still cold is read at the loop's cost */
     if (stele_log_locate(partition->log, read_offset(entry), max_bytes, &slice) != STELE_OK)
         return false; /* the read knows what to say */
@@ -190,6 +213,7 @@ static bool is_cold(struct stele_replica_entry *entry, size_t max_bytes)
 
 struct look {
     struct stele_replica_entry *entry;
+    struct stele_fetch_line line; /* the predicted one */
     struct stele_fetch_answer answer;
     struct stele_fetch_hold *hold;
     bool has_reason;
@@ -228,7 +252,7 @@ static void count_throttled(const struct stele_partition *partition, const struc
  * stay within the epoch that it has, or its next fetch would diverge. */
 static void offer_gap(struct look *look)
 {
-    const struct stele_fetch_line *line = &look->entry->entry.line;
+    const struct stele_fetch_line *line = &look->line;
     const struct stele_epoch_end end = stele_replica__epoch_end(look->entry->partition, line->last_fetched_epoch);
     const int64_t gap_end = stele_min_i64(look->answer.read_end_offset, end.end_offset);
     if (gap_end > line->fetch_offset && gap_end <= look->answer.marks.gaps_below)
@@ -239,7 +263,7 @@ static void offer_gap(struct look *look)
 static int64_t read_end_of(const struct stele_replica_part *part, const struct look *look)
 {
     const struct stele_partition *partition = look->entry->partition;
-    if (!look->entry->entry.line.is_disk_full)
+    if (!look->line.is_disk_full)
         return look->answer.read_end_offset;
     if (!STELE_GUARD(257) || !stele_node_set_has(&partition->replica.leader.isr, part->question.node_id))
         return 0;
@@ -250,14 +274,16 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
 {
     struct stele_replica_entry *entry = look->entry;
     struct stele_partition *partition = entry->partition;
-    const struct stele_fetch_line *line = &entry->entry.line;
+    const struct stele_fetch_line *line = &look->line;
     struct stele_read in = {.offset = read_offset(entry),
                             .bound = read_end_of(part, look),
                             .max_bytes = (size_t)stele_max_i64(stele_min_i64(entry->entry.max_bytes, bytes_left), 0),
                             .min_one = is_first};
-    if (line->fetch_offset >= in.bound || entry->awaits_line || entry->is_loading)
+    if (line->fetch_offset >= in.bound || !stele_stream_may_send(&entry->stream, part->question.window_bytes) ||
+        entry->is_loading)
         return;
-    look->is_put_off = (in.max_bytes == 0 && !is_first) || is_held_back(part, partition);
+    look->is_put_off =
+        part->question.is_window_full || (in.max_bytes == 0 && !is_first) || is_held_back(part, partition);
     if (look->is_put_off || is_cold(entry, in.max_bytes))
         return;
     struct stele_fetch_hold *hold = stele_fetch_hold_new_for(part->shard, part->session->home);
@@ -278,7 +304,6 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
         hold->generation = partition->generation;
         hold->session_id = part->session->connection_id;
         look->hold = hold;
-        count_throttled(partition, hold);
         return;
     }
     if (err == STELE_OK && line->fetch_offset >= stele_log_trailing_gap_start(partition->log))
@@ -293,14 +318,17 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
 static struct look look_at(struct stele_replica_part *part, struct stele_replica_entry *entry, int64_t bytes_left,
                            bool is_first)
 {
-    struct look look = {.entry = entry, .answer = answer_with(STELE_UNKNOWN_TOPIC_ID), .has_reason = true};
+    struct look look = {.entry = entry,
+                        .line = predicted_line(entry),
+                        .answer = answer_with(STELE_UNKNOWN_TOPIC_ID),
+                        .has_reason = true};
     const struct stele_fetch_session_entry *in = &entry->entry;
     if (entry->partition == NULL)
         return look;
     look.answer.err = stele_partition__state_error(entry->partition);
     if (look.answer.err != STELE_OK)
         return look;
-    look.answer = stele_replica__look(entry->partition, part->question.node_id, part->question.node_epoch, &in->line,
+    look.answer = stele_replica__look(entry->partition, part->question.node_id, part->question.node_epoch, &look.line,
                                       &look.has_reason);
     if (look.answer.err != STELE_OK || stele_epoch_end_is_known(&look.answer.diverging))
         return look;
@@ -311,13 +339,32 @@ static struct look look_at(struct stele_replica_part *part, struct stele_replica
     return look;
 }
 
+/* Moves the stream past the records of a result. Among compaction's gaps a follower may take only a part of them, so
+ * nothing is sent ahead there. */
+static struct stele_stream_place advance(struct look *look)
+{
+    struct stele_replica_entry *entry = look->entry;
+    struct stele_partition *partition = entry->partition;
+    struct stele_slice *slice = &look->hold->slice;
+    const bool is_predictable = look->line.may_stream && look->line.fetch_offset >= look->answer.marks.gaps_below;
+    const int64_t end_offset = is_predictable ? stele_log_trim_slice(partition->log, slice) : STELE_OFFSET_NONE;
+    const int32_t last_epoch = end_offset > 0
+                                   ? stele_epoch_cache_epoch_at(stele_log_epochs(partition->log), end_offset - 1)
+                                   : STELE_EPOCH_NONE;
+    count_throttled(partition, look->hold);
+    if (entry->stream.offset > entry->entry.line.fetch_offset)
+        STELE_METRIC_ADD(partition->shard->env->metrics, replica_sent_ahead, slice->bytes);
+    return stele_stream_sent(&entry->stream, (int64_t)slice->bytes, end_offset, last_epoch);
+}
+
 /* Of a partition that went nothing is kept any more. */
 static void add_result(struct stele_replica_part *part, struct look *look)
 {
     look->entry->round = part->round;
-    look->entry->awaits_line = look->entry->awaits_line || look->hold != NULL;
-    part->results[part->result_count++] =
-        (struct stele_replica_result){.key = look->entry->key, .answer = look->answer, .hold = look->hold};
+    const struct stele_stream_place place =
+        look->hold != NULL ? advance(look) : stele_stream_place(&look->entry->stream);
+    part->results[part->result_count++] = (struct stele_replica_result){
+        .key = look->entry->key, .answer = look->answer, .place = place, .hold = look->hold};
     if (look->entry->partition == NULL)
         drop(look->entry);
 }
@@ -350,9 +397,9 @@ static void pass(struct stele_replica_part *part, bool wants_reason, int64_t *in
             stele_fetch_session_keep(next);
         if (!is_said && !part->question.is_full)
             continue;
+        add_result(part, &look);
         if (look.hold != NULL)
             *inout_bytes_left -= (int64_t)look.hold->slice.bytes;
-        add_result(part, &look);
     }
     stele_fetch_session_round_end(entries);
 }
@@ -382,14 +429,15 @@ static void reply(struct stele_replica_part *part)
 {
     struct stele_env *env = part->session->home->env;
     part->state = STELE_PART_IDLE;
+    stele_timer_cancel(part->shard->wheel, &part->timer);
     part->entry_count = part->entries.count;
     part->ask_task.run = reply_home;
     env->ops->post(env, &part->ask_task);
 }
 
-static void go_round(struct stele_replica_part *part, bool is_forced)
+static void go_round(struct stele_replica_part *part, enum stele_replica_haste haste)
 {
-    if (make_round(part, is_forced))
+    if (haste == STELE_HASTE_REPLACED || make_round(part, haste == STELE_HASTE_RESPOND))
         reply(part);
     else
         part->state = STELE_PART_PARKED;
@@ -399,9 +447,16 @@ static void wake_arrived(struct stele_task *task)
 {
     struct stele_replica_part *part = STELE_CONTAINER_OF(task, struct stele_replica_part, wake_task);
     part->is_woken = false;
-    if (part->state == STELE_PART_PARKED)
-        go_round(part, false);
+    if (part->state == STELE_PART_PARKED && stele_env_mono_ms(part->shard->env) < part->question.not_before_ms)
+        stele_shard_arm(part->shard, &part->timer, part->question.not_before_ms);
+    else if (part->state == STELE_PART_PARKED)
+        go_round(part, STELE_HASTE_NONE);
     check_ended(part);
+}
+
+static void timer_fired(struct stele_timer *timer)
+{
+    go_round(STELE_CONTAINER_OF(timer, struct stele_replica_part, timer), STELE_HASTE_NONE);
 }
 
 static void ask_arrived(struct stele_task *task)
@@ -424,13 +479,13 @@ static void ask_arrived(struct stele_task *task)
     if (part->err != STELE_OK)
         reply(part);
     else
-        go_round(part, question->is_full || question->is_hurried);
+        go_round(part, question->haste);
 }
 
 void stele_replica_part_ask(struct stele_replica_part *part)
 {
     part->is_asked = true;
-    part->is_hurried = false;
+    part->hurry = STELE_HASTE_NONE;
     part->ask_task.run = ask_arrived;
     part->shard->env->ops->post(part->shard->env, &part->ask_task);
 }
@@ -446,16 +501,16 @@ static void hurry_arrived(struct stele_task *task)
     struct stele_replica_part *part = STELE_CONTAINER_OF(task, struct stele_replica_part, hurry_task);
     struct stele_env *env = part->session->home->env;
     if (part->state == STELE_PART_PARKED)
-        go_round(part, true);
+        go_round(part, part->hurry);
     task->run = hurry_home;
     env->ops->post(env, task);
 }
 
-void stele_replica_part_hurry(struct stele_replica_part *part)
+void stele_replica_part_hurry(struct stele_replica_part *part, enum stele_replica_haste haste)
 {
     STELE_ASSERT(part->is_asked);
-    STELE_ASSERT(!part->is_hurried);
-    part->is_hurried = true;
+    STELE_ASSERT(part->hurry == STELE_HASTE_NONE && haste != STELE_HASTE_NONE);
+    part->hurry = haste;
     part->hurry_task.run = hurry_arrived;
     part->shard->env->ops->post(part->shard->env, &part->hurry_task);
 }
@@ -475,6 +530,8 @@ static void session_free(struct stele_replica_session *session)
 {
     for (int i = 0; i < session->part_count; i++) {
         drop_all(&session->parts[i]);
+        if (stele_timer_is_armed(&session->parts[i].timer)) /* only at the end of the node */
+            stele_timer_cancel(session->parts[i].shard->wheel, &session->parts[i].timer);
         stele_list_remove(&session->parts[i].throttle_wait.link);
         free_results(&session->parts[i]);
     }
@@ -570,6 +627,7 @@ struct stele_replica_session *stele_replica_session_new(struct stele_shard *home
         stele_list_init(&part->homeless);
         stele_list_init(&part->throttle_wait.link);
         part->throttle_wait.again = may_send_again;
+        stele_timer_init(&part->timer, timer_fired);
         stele_list_init(&part->loading);
     }
     return session;

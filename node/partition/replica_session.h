@@ -9,6 +9,9 @@
  * Without one it waits, until a partition wakes it or home asks for whatever there is. The first answer makes home ask
  * the others.
  *
+ * In a stream (replication/fetch_stream.h), home sends that answer and asks the parts again for the same request. The
+ * follower's next request replaces it, and then it needs no answer.
+ *
  * Invariants
  *  1. A part's entries and its state are its shard's alone; its question and its results are home's, except between
  *     `ask` and the reply.
@@ -20,6 +23,7 @@
 
 #include "node/partition/fetch_hold.h"
 #include "replication/fetch_session.h"
+#include "replication/fetch_stream.h"
 
 enum stele_replica_part_state { STELE_PART_IDLE, STELE_PART_PARKED, STELE_PART_ENDED };
 
@@ -30,8 +34,8 @@ struct stele_replica_entry {
     struct stele_replica_part *part;
     struct stele_partition *partition; /* NULL: it went */
     struct stele_partition_key key;
-    uint64_t round;   /* in whose answer it is */
-    bool awaits_line; /* its records are on the way: not the same ones again */
+    uint64_t round; /* in whose answer it is */
+    struct stele_stream stream;
     struct stele_cold cold;
     struct stele_slice slice; /* that a job loads */
     enum stele_err load_err;
@@ -42,7 +46,15 @@ struct stele_replica_entry {
 struct stele_replica_result {
     struct stele_partition_key key;
     struct stele_fetch_answer answer;
+    struct stele_stream_place place;
     struct stele_fetch_hold *hold; /* NULL: no records */
+};
+
+/** When a part replies. */
+enum stele_replica_haste {
+    STELE_HASTE_NONE,     /* when it has a reason */
+    STELE_HASTE_RESPOND,  /* at once, with all that it has to say */
+    STELE_HASTE_REPLACED, /* at once and without results: the next request is waiting, and will get them */
 };
 
 struct stele_replica_question {
@@ -50,8 +62,11 @@ struct stele_replica_question {
     int64_t node_epoch;
     bool drops_all; /* a session begins or ends: forget what was before */
     bool is_full;   /* everything asked for is answered, at once */
-    bool is_hurried;
+    enum stele_replica_haste haste;
     int64_t bytes_max;
+    int64_t window_bytes;  /* 0: no stream */
+    bool is_window_full;   /* no records */
+    int64_t not_before_ms; /* monotonic; a part that is woken earlier waits until then */
     const struct stele_fetch_partition **lines;
     size_t line_count;
     const struct stele_forgotten_partition **forgotten;
@@ -69,6 +84,7 @@ struct stele_replica_part {
     struct stele_list homeless; /* watchers of partitions that went, until that is answered */
     uint64_t round;
     struct stele_throttle_wait throttle_wait;
+    struct stele_timer timer;  /* for not_before_ms; armed only while it is PARKED */
     bool is_woken;             /* wake_task is under way */
     struct stele_list loading; /* entries whose range a job loads, dropped ones too */
 
@@ -78,7 +94,8 @@ struct stele_replica_part {
     size_t result_count, result_capacity;
     int32_t entry_count;
     enum stele_err err; /* NO_MEMORY: the answer would not be what the follower must know */
-    bool is_asked, is_hurried;
+    bool is_asked;
+    enum stele_replica_haste hurry; /* that was sent after the question */
 };
 
 /** `part` replied, or its hurry came back. On home. */
@@ -93,6 +110,8 @@ struct stele_replica_session {
     int64_t connection_id;
     struct stele_fetch_session words; /* id and epochs alone */
     int32_t last_id;
+    struct stele_stream_window window;
+    int64_t respond_by_ms;     /* monotonic; set by the first request since the last response. 0: there is none */
     struct stele_list waiting; /* requests behind the one with the parts */
     struct stele_replica_fetch *current;
     const struct stele_replica_session_owner *owner;
@@ -112,7 +131,7 @@ void stele_replica_session_end(struct stele_replica_session *session);
 void stele_replica_sessions_free(struct stele_shard *home);
 
 void stele_replica_part_ask(struct stele_replica_part *part);
-void stele_replica_part_hurry(struct stele_replica_part *part);
+void stele_replica_part_hurry(struct stele_replica_part *part, enum stele_replica_haste haste);
 
 /* On the partition's shard (replica_watchers.c). */
 

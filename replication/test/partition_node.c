@@ -102,20 +102,29 @@ static struct stele_leader_event fetch_event(struct pw_world *world, struct pw_n
     };
 }
 
-static void fill_records(struct pw_world *world, struct pw_node *node, struct pw_event *event)
+/* Where the batches end that an answer to this line holds; -1: it holds none. */
+static int64_t records_end(const struct pw_log *log, const struct stele_fetch_line *line,
+                           const struct stele_fetch_answer *answer)
 {
-    const struct stele_fetch_line *line = &event->question.line;
-    event->record_count = 0;
-    if (event->answer.err != STELE_OK || stele_epoch_end_is_known(&event->answer.diverging) ||
-        line->fetch_offset >= node->log.end) {
-        return;
+    if (answer->err != STELE_OK || stele_epoch_end_is_known(&answer->diverging) || line->fetch_offset >= log->end) {
+        return -1;
     }
-    const struct pw_log *log = &node->log;
     int64_t base = log->records[line->fetch_offset].batch_base;
     int64_t end = base;
     while (end < log->end && log->records[end].batch_end - base <= PW_FETCH_MAX) {
         end = log->records[end].batch_end;
     }
+    return end;
+}
+
+static void fill_records(struct pw_world *world, struct pw_node *node, struct pw_event *event, int64_t end)
+{
+    event->record_count = 0;
+    if (end < 0) {
+        return;
+    }
+    const struct pw_log *log = &node->log;
+    int64_t base = log->records[event->question.line.fetch_offset].batch_base;
     event->base_offset = base;
     event->record_count = (int)(end - base);
     event->is_lazy = (int)pw_draw(world, 0, 99) < world->config.lazy;
@@ -125,6 +134,15 @@ static void fill_records(struct pw_world *world, struct pw_node *node, struct pw
 static void answer_fetch(struct pw_world *world, struct pw_node *node, int to, const struct pw_parked *fetch,
                          const struct stele_fetch_answer *answer)
 {
+    struct stele_stream *stream = &node->streams[to];
+    int64_t end = records_end(&node->log, &fetch->question.line, answer);
+    struct stele_stream_place place = stele_stream_place(stream);
+    if (world->config.window > 0 && !stele_stream_may_send(stream, world->config.window)) {
+        end = -1;
+    } else if (world->config.window > 0 && end >= 0) {
+        world->stats.sent_ahead += stream->offset > node->parked[to].question.line.fetch_offset;
+        place = stele_stream_sent(stream, end - stream->offset, end, node->log.records[end - 1].epoch);
+    }
     int copies = pw_chance(world, world->config.duplicates) ? 2 : 1;
     for (int i = 0; i < copies; i++) {
         int64_t delay = 0;
@@ -138,7 +156,28 @@ static void answer_fetch(struct pw_world *world, struct pw_node *node, int to, c
         event->number = fetch->fetch_id;
         event->question = fetch->question;
         event->answer = *answer;
-        fill_records(world, node, event);
+        event->place = place;
+        fill_records(world, node, event, end);
+    }
+}
+
+/* The fetch stays parked for as long as its answers have records. */
+static void stream_to(struct pw_world *world, struct pw_node *node, int to, bool is_over)
+{
+    struct pw_parked *parked = &node->parked[to];
+    while (parked->is_parked) {
+        struct pw_parked predicted = *parked;
+        struct stele_fetch_line *line = &predicted.question.line;
+        *line = stele_stream_predict(&node->streams[to], line);
+        struct stele_leader_event event = fetch_event(world, node, to, parked->fetcher_epoch, line);
+        struct stele_fetch_answer answer = stele_leader_look(&node->leader, &event);
+        parked->is_parked = records_end(&node->log, line, &answer) >= 0 &&
+                            stele_stream_may_send(&node->streams[to], world->config.window);
+        if (!parked->is_parked && !is_over && !stele_leader_wakes_fetch(&node->leader, &event)) {
+            parked->is_parked = true;
+            return;
+        }
+        answer_fetch(world, node, to, &predicted, &answer);
     }
 }
 
@@ -148,6 +187,10 @@ static void look_at_parked(struct pw_world *world, struct pw_node *node, int onl
     for (int i = 0; i < world->config.node_count; i++) {
         struct pw_parked *parked = &node->parked[i];
         if (!parked->is_parked || (only >= 0 && only != i)) {
+            continue;
+        }
+        if (world->config.window > 0) {
+            stream_to(world, node, i, is_over);
             continue;
         }
         struct stele_leader_event event = fetch_event(world, node, i, parked->fetcher_epoch, &parked->question.line);
@@ -223,6 +266,12 @@ static void take_fetch(struct pw_world *world, struct pw_node *node, const struc
         .fetch_id = event->number,
         .from_incarnation = event->from_incarnation,
     };
+    if (world->config.window > 0) {
+        struct stele_stream *stream = &node->streams[event->from];
+        const bool was_ahead = stream->offset > event->question.line.fetch_offset;
+        node->parked[event->from].is_parked = false; /* it is replaced */
+        world->stats.rewinds += !stele_stream_take_fetch(stream, &event->question.line) && was_ahead;
+    }
     look_at_parked(world, node, event->from, true); /* one connection: what is parked is answered first */
     struct stele_leader_event step = fetch_event(world, node, event->from, event->fetcher_epoch, &event->question.line);
     struct stele_leader_update update;
@@ -231,7 +280,8 @@ static void take_fetch(struct pw_world *world, struct pw_node *node, const struc
         node->fetched_in_epoch[event->from] = true;
     }
     leader_step(world, node, &step, &update);
-    if (update.answer.err != STELE_OK || stele_epoch_end_is_known(&update.answer.diverging)) {
+    if (world->config.window == 0 &&
+        (update.answer.err != STELE_OK || stele_epoch_end_is_known(&update.answer.diverging))) {
         answer_fetch(world, node, event->from, &fetch, &update.answer);
         return;
     }
@@ -370,6 +420,9 @@ static void try_fetch(struct pw_world *world, struct pw_node *node, bool is_repo
         question.line.damaged_offset = node->damaged_offset;
     }
     node->pending_fetch = ++node->fetch_id;
+    question.line.continues_stream =
+        world->config.window > 0 &&
+        stele_stream_reader_fetch(&node->reader, (uint64_t)node->fetch_id, &question.ticket);
     struct pw_event *lost = post_own(world, node, PW_FETCH_LOST, pw_draw(world, 80, 200));
     lost->number = node->fetch_id;
     lost->question = question;
@@ -463,6 +516,9 @@ static void carry_follower(struct pw_world *world, struct pw_node *node, const s
         start_sync(world, node);
     }
     pw_check_node(world, node);
+    if (world->config.window > 0 && event != NULL && event->kind == PW_FETCH_ANSWER) {
+        stele_stream_reader_handled(&node->reader, &event->place, &event->answer, node->log.end);
+    }
     if (update->deadline_ms != INT64_MAX && update->deadline_ms > pw_node_now(world, node)) {
         (void)post_own(world, node, PW_FOLLOWER_DUE, until(world, node, update->deadline_ms));
     }
@@ -479,6 +535,21 @@ static void follower_step(struct pw_world *world, struct pw_node *node, struct s
     carry_follower(world, node, &update, event);
 }
 
+/* Gives the answer its ticket. False: it is ignored. Every answer with records is acknowledged. */
+static bool take_streamed(struct pw_world *world, struct pw_node *node, struct pw_event *event)
+{
+    const struct stele_log_view view = pw_log_view(&node->log);
+    if (!stele_stream_reader_ticket(&node->reader, (uint64_t)event->number, &event->place, &view,
+                                    &event->question.ticket)) {
+        try_fetch(world, node, false);
+        return false;
+    }
+    if (event->record_count > 0) {
+        node->pending_fetch = 0;
+    }
+    return true;
+}
+
 static void take_answer(struct pw_world *world, struct pw_node *node, struct pw_event *event)
 {
     if (event->kind == PW_FETCH_LOST && node->pending_fetch != event->number) {
@@ -488,6 +559,11 @@ static void take_answer(struct pw_world *world, struct pw_node *node, struct pw_
         node->pending_fetch = 0;
     }
     if (node->leads || !node->has_replica) {
+        return;
+    }
+    if (event->kind == PW_FETCH_LOST) {
+        node->reader.is_in_step = false; /* a new connection begins a new session */
+    } else if (world->config.window > 0 && !take_streamed(world, node, event)) {
         return;
     }
     struct stele_follower_event step = {
@@ -635,6 +711,8 @@ void pw_node_stop(struct pw_world *world, int id, bool is_power, bool is_clean)
     node->leader_tick = 0;
     node->last_alter_arrival = 0;
     memset(node->parked, 0, sizeof node->parked);
+    memset(node->streams, 0, sizeof node->streams);
+    node->reader = (struct stele_stream_reader){.first_request = 0};
     if (is_power) {
         node->has_lost_tail = true;
         pw_log_recover(world, &node->log, true);

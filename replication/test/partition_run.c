@@ -191,6 +191,9 @@ void pw_draw_config(uint64_t seed, struct pw_config *out_config)
     if (stele_prng_chance(&prng, 1, 2)) {
         config->min_isr = 2;
     }
+    if (stele_prng_chance(&prng, 1, 3)) {
+        config->window = stele_prng_range(&prng, 1, stele_prng_chance(&prng, 1, 2) ? 8 : 200);
+    }
 }
 
 /* Everything that the last seed wrote. */

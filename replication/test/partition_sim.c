@@ -66,6 +66,8 @@ static void add(struct pw_stats *sum, const struct pw_stats *one)
     sum->reassigns += one->reassigns;
     sum->unclean += one->unclean;
     sum->restarts += one->restarts;
+    sum->sent_ahead += one->sent_ahead;
+    sum->rewinds += one->rewinds;
     sum->leader_reached |= one->leader_reached;
     sum->follower_reached |= one->follower_reached;
 }
@@ -102,12 +104,13 @@ static void print(const struct pw_stats *sum, uint64_t seeds, uint64_t median)
     printf(
         "%llu seeds, %llu events, %llu records acknowledged (median %llu a seed), %llu elections (%llu unclean), "
         "%llu cuts, %llu changes of the set in sync, %llu kills, %llu power losses, %llu disks lost, %llu partitions "
-        "of the net, %llu reassignments, %llu starts\n",
+        "of the net, %llu reassignments, %llu starts, %llu answers sent ahead, %llu streams rewound\n",
         (unsigned long long)seeds, (unsigned long long)sum->events, (unsigned long long)sum->acked,
         (unsigned long long)median, (unsigned long long)sum->elections, (unsigned long long)sum->unclean,
         (unsigned long long)sum->cuts, (unsigned long long)sum->isr_changes, (unsigned long long)sum->kills,
         (unsigned long long)sum->powers, (unsigned long long)sum->wipes, (unsigned long long)sum->partitions,
-        (unsigned long long)sum->reassigns, (unsigned long long)sum->restarts);
+        (unsigned long long)sum->reassigns, (unsigned long long)sum->restarts, (unsigned long long)sum->sent_ahead,
+        (unsigned long long)sum->rewinds);
 }
 
 /* Within how many seeds each mutation must be noticed: a few times what it took. */
@@ -184,7 +187,8 @@ int main(int argc, char **argv)
     int missing = 0;
     if (options.count >= 1500 && stele_mutation == 0) {
         missing = unreached("leader", sum.leader_reached | LEADER_NOT_HERE, STELE_LEADER_REACHED_COUNT) +
-                  unreached("follower", sum.follower_reached | FOLLOWER_NOT_HERE, STELE_FOLLOWER_REACHED_COUNT);
+                  unreached("follower", sum.follower_reached | FOLLOWER_NOT_HERE, STELE_FOLLOWER_REACHED_COUNT) +
+                  unreached("stream", (uint64_t)(sum.sent_ahead > 0) | (uint64_t)(sum.rewinds > 0) << 1, 2);
     }
     if (options.keeps_on) {
         printf("%llu of %llu seeds failed\n", (unsigned long long)failures, (unsigned long long)options.count);

@@ -12,6 +12,7 @@
 
 #include "base/prng.h"
 #include "replication/alter_partition.h"
+#include "replication/fetch_stream.h"
 #include "replication/follower.h"
 #include "replication/leader.h"
 
@@ -85,6 +86,7 @@ struct pw_event {
     struct stele_follower_question question;
     int64_t fetcher_epoch;
     struct stele_fetch_answer answer;
+    struct stele_stream_place place; /* of a streamed answer */
     struct pw_record records[PW_FETCH_MAX];
     int64_t base_offset; /* of the records */
     int record_count;
@@ -130,6 +132,8 @@ struct pw_node {
     int wait_count;
     bool is_evaluating;
     struct pw_parked parked[PW_NODES_MAX];
+    struct stele_stream streams[PW_NODES_MAX];
+    struct stele_stream_reader reader;
     int64_t fetch_id, pending_fetch; /* 0: none */
     bool is_syncing;
     int64_t sync_target;
@@ -195,11 +199,12 @@ struct pw_config {
     bool has_kill, has_power, has_wipe, has_partition, has_clean, has_reassign, has_retention, has_alter_trouble,
         has_drift, has_burst, has_damage, has_rebalance;
     int64_t record_limit;
+    int64_t window; /* of a stream, in records; 0: one answer to each fetch */
 };
 
 struct pw_stats {
     uint64_t events, acked, elections, cuts, isr_changes, kills, powers, wipes, partitions, reassigns, unclean,
-        restarts;
+        restarts, sent_ahead, rewinds;
     uint64_t leader_reached, follower_reached;
 };
 

@@ -1,6 +1,12 @@
-/* Fetch sessions, both sides. */
+/* Fetch sessions and their streams, both sides. The argument is the number of a guard that is off. */
+#include "base/guard.h"
 #include "base/test/support.h"
 #include "replication/fetch_session.h"
+#include "replication/fetch_stream.h"
+
+#include <stdlib.h>
+
+int stele_mutation;
 
 enum { PARTITIONS = 6 };
 
@@ -424,7 +430,122 @@ static void test_pieces_make_the_whole(void **state)
     }
 }
 
-int main(void)
+/* Streams. */
+
+static struct stele_fetch_line line_at(int64_t offset, bool continues)
+{
+    return (struct stele_fetch_line){
+        .leader_epoch = 5, .last_fetched_epoch = 3, .fetch_offset = offset, .continues_stream = continues};
+}
+
+/* It began at 10, and has sent up to 20 in epoch 4. */
+static struct stele_stream stream_ahead(void)
+{
+    struct stele_stream stream = {.is_begun = false};
+    const struct stele_fetch_line line = line_at(10, true);
+    assert_false(stele_stream_take_fetch(&stream, &line));
+    const struct stele_stream_place place = stele_stream_sent(&stream, 100, 20, 4);
+    assert_true(place.fetch_offset == 10 && place.last_fetched_epoch == 3 && place.next_offset == 20);
+    return stream;
+}
+
+static void assert_stream_after(struct stele_fetch_line line, int64_t offset, int32_t epoch)
+{
+    struct stele_stream stream = stream_ahead();
+    assert_int_equal(stele_stream_take_fetch(&stream, &line), offset != line.fetch_offset);
+    const struct stele_fetch_line predicted = stele_stream_predict(&stream, &line);
+    assert_int_equal(predicted.fetch_offset, offset);
+    assert_int_equal(predicted.last_fetched_epoch, epoch);
+}
+
+static void test_stream_goes_on_only_after_an_acknowledgement(void **state)
+{
+    (void)state;
+    struct stele_fetch_line of_next_epoch = line_at(15, true);
+    of_next_epoch.leader_epoch++;
+    assert_stream_after(line_at(15, true), 20, 4);
+    assert_stream_after(line_at(15, false), 15, 3);
+    assert_stream_after(line_at(25, true), 25, 3);
+    assert_stream_after(of_next_epoch, 15, 3);
+}
+
+static void test_stream_waits_for_fetches(void **state)
+{
+    (void)state;
+    const struct stele_fetch_line ack = line_at(10, true), rewind = line_at(20, false);
+    struct stele_stream stream = stream_ahead();
+    assert_true(stele_stream_may_send(&stream, 100));
+    assert_false(stele_stream_may_send(&stream, 99));
+    assert_true(stele_stream_take_fetch(&stream, &ack));
+    assert_true(stele_stream_may_send(&stream, 0));
+    assert_int_equal(stele_stream_sent(&stream, 1, STELE_OFFSET_NONE, 4).next_offset, STELE_OFFSET_NONE);
+    assert_true(stele_stream_take_fetch(&stream, &ack));
+    assert_false(stele_stream_may_send(&stream, 100));
+    assert_false(stele_stream_take_fetch(&stream, &rewind));
+    assert_true(stele_stream_may_send(&stream, 100));
+}
+
+static void test_window_counts_what_is_unacknowledged(void **state)
+{
+    (void)state;
+    struct stele_stream_window window = {.sent_bytes = 0};
+    assert_true(stele_stream_window_is_open(&window, 1));
+    stele_stream_window_use(&window, 2, 500);
+    const int64_t used = 2 * STELE_STREAM_RESULT_BYTES + 500;
+    assert_true(stele_stream_window_is_open(&window, used + 1));
+    assert_false(stele_stream_window_is_open(&window, used));
+    stele_stream_window_ack(&window, used + 1);
+    assert_false(stele_stream_window_is_open(&window, used));
+    stele_stream_window_ack(&window, used);
+    stele_stream_window_ack(&window, -1);
+    assert_true(stele_stream_window_is_open(&window, 1));
+}
+
+static const struct stele_follower_ticket TICKET = {
+    .leader_epoch = 5, .generation = 1, .fetch_offset = 10, .last_fetched_epoch = 3};
+static const struct stele_fetch_answer GOOD = {.diverging = {STELE_EPOCH_NONE, STELE_OFFSET_NONE}};
+
+static void test_reader_takes_results_for_its_own_fetch(void **state)
+{
+    (void)state;
+    const struct stele_stream_place place = {.fetch_offset = 20, .last_fetched_epoch = 4, .next_offset = 30};
+    struct stele_log_view log = {.end_offset = 20, .last_epoch = 4};
+    struct stele_stream_reader reader = {.first_request = 0};
+    struct stele_follower_ticket ticket, after_cut = TICKET;
+    assert_false(stele_stream_reader_ticket(&reader, 7, &place, &log, &ticket));
+    assert_false(stele_stream_reader_fetch(&reader, 7, &TICKET));
+    assert_true(stele_stream_reader_fetch(&reader, 8, &TICKET));
+    assert_true(stele_stream_reader_ticket(&reader, 7, &place, &log, &ticket));
+    assert_true(ticket.generation == 1 && ticket.fetch_offset == 20 && ticket.last_fetched_epoch == 4);
+    after_cut.generation++;
+    assert_false(stele_stream_reader_fetch(&reader, 9, &after_cut));
+    assert_false(stele_stream_reader_ticket(&reader, 8, &place, &log, &ticket));
+    assert_true(stele_stream_reader_fetch(&reader, 10, &after_cut));
+    log.last_epoch = 3;
+    assert_false(stele_stream_reader_ticket(&reader, 10, &place, &log, &ticket));
+    assert_false(stele_stream_reader_fetch(&reader, 11, &after_cut));
+}
+
+static bool continues_after(struct stele_fetch_answer answer, int64_t next_offset, int64_t log_end_offset)
+{
+    struct stele_stream_reader reader = {.first_request = 0};
+    (void)stele_stream_reader_fetch(&reader, 1, &TICKET);
+    stele_stream_reader_handled(&reader, &(struct stele_stream_place){10, 3, next_offset}, &answer, log_end_offset);
+    return stele_stream_reader_fetch(&reader, 2, &TICKET);
+}
+
+static void test_reader_rewinds_unless_it_took_everything(void **state)
+{
+    (void)state;
+    assert_true(continues_after(GOOD, 20, 20));
+    assert_false(continues_after(GOOD, 20, 15));
+    assert_false(continues_after(GOOD, STELE_OFFSET_NONE, 20));
+    assert_false(continues_after((struct stele_fetch_answer){.diverging = {2, 8}}, 10, 10));
+    assert_false(
+        continues_after((struct stele_fetch_answer){.err = STELE_DAMAGED_RANGE, .diverging = {-1, -1}}, 10, 10));
+}
+
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_session_takes_only_the_next_request),
@@ -435,6 +556,12 @@ int main(void)
         cmocka_unit_test(test_fetcher_begins_anew_after_an_error),
         cmocka_unit_test(test_fetcher_forgets),
         cmocka_unit_test(test_pieces_make_the_whole),
+        cmocka_unit_test(test_stream_goes_on_only_after_an_acknowledgement),
+        cmocka_unit_test(test_stream_waits_for_fetches),
+        cmocka_unit_test(test_window_counts_what_is_unacknowledged),
+        cmocka_unit_test(test_reader_takes_results_for_its_own_fetch),
+        cmocka_unit_test(test_reader_rewinds_unless_it_took_everything),
     };
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

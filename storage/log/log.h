@@ -168,6 +168,9 @@ struct stele_read {
 STELE_MUST_CHECK enum stele_err stele_log_read(struct stele_log *log, const struct stele_read *read,
                                                struct stele_slice *out_slice);
 void stele_slice_release(struct stele_slice *slice);
+/** Shortens a slice that stele_log_read has just returned to whole batches, and returns the offset after the last. Only
+ * for a slice above the log's compaction gaps. -1: the headers could not be read, and the slice is unchanged. */
+int64_t stele_log_trim_slice(struct stele_log *log, struct stele_slice *slice);
 /** A pinned slice could not be read. Verifies its batches, which blocks, and records the damage. The log is FAILED only
  * if the disk takes no writes either. */
 void stele_log_slice_unreadable(struct stele_log *log, const struct stele_slice *slice);

@@ -56,6 +56,9 @@ enum {
     P(ISR_CHANGE, "in-sync sets changed")                                                                              \
     P(ELR, "replicas left eligible")                                                                                   \
     P(CUT, "cuts of a replica")                                                                                        \
+    P(SENT_AHEAD, "records streamed ahead of a fetch")                                                                 \
+    P(WINDOW_FULL, "replication windows filled")                                                                       \
+    P(REWOUND, "replication streams rewound")                                                                          \
     P(TAIL_LOST, "records of acks=1 that went")                                                                        \
     P(ONLY_LOST, "tails lost by the only replica")                                                                     \
     P(FORCED, "forced elections that lost something")                                                                  \
@@ -213,6 +216,7 @@ struct cluster_node {
     int64_t wipes;
     bool may_be_readmitted, is_readmitted; /* with the disk that it has now */
     bool has_served;                       /* in this life */
+    int64_t stream_counts[3];              /* its metrics of replication streams, as last seen */
     bool is_amnesiac;                      /* what its disk had not synced was lost when this life began */
     bool has_disk_trouble, had_full_disk;  /* in this life */
     int64_t step_ms;                       /* the part of its wall clock's error that comes from step faults */

@@ -16,7 +16,8 @@ enum {
     STREAM_DIRS,
     STREAM_FETCH_LIMITS,
     STREAM_SCRUBBER,
-    STREAM_LAST_CLIENT
+    STREAM_LAST_CLIENT,
+    STREAM_WINDOW = 900 /* plus the number of the node */
 };
 
 const char *cluster_point_text(enum cluster_point point)
@@ -228,6 +229,25 @@ static void traced(struct sim_server *server, const struct stele_trace_event *ev
         cluster_reach(node->run, CLUSTER_POINT_RELOCATE_FAILED);
 }
 
+/* The metrics begin at 0 in each life. */
+static void note_streams(struct cluster_node *node)
+{
+    static const enum cluster_point points[] = {CLUSTER_POINT_SENT_AHEAD, CLUSTER_POINT_WINDOW_FULL,
+                                                CLUSTER_POINT_REWOUND};
+    int64_t counts[STELE_ARRAY_LEN(points)] = {0};
+    for (int i = STELE_SHARD_DATA; i < node->server.shard_count; i++) {
+        const struct stele_metrics *metrics = &node->server.envs[i].metrics;
+        counts[0] += metrics->replica_sent_ahead;
+        counts[1] += metrics->replica_window_full;
+        counts[2] += metrics->replica_rewinds;
+    }
+    for (size_t i = 0; i < STELE_ARRAY_LEN(points); i++) {
+        if (counts[i] > node->stream_counts[i])
+            cluster_reach(node->run, points[i]);
+        node->stream_counts[i] = counts[i];
+    }
+}
+
 static void stepped(struct sim_server *server)
 {
     struct cluster_node *node = server->arg;
@@ -237,6 +257,7 @@ static void stepped(struct sim_server *server)
     cluster_states_check(server->arg);
     cluster_replicas_check(server->arg);
     cluster_groups_check(node);
+    note_streams(node);
     cluster_watch_look(node->run);
 }
 
@@ -273,6 +294,16 @@ static void draw_fetch_limits(struct cluster_node *node)
         return;
     set_int(node, "replica.fetch.max.bytes", stele_prng_range(&prng, 2000, 20000));
     set_int(node, "replica.fetch.response.max.bytes", stele_prng_range(&prng, 8000, 40000));
+}
+
+/* Each node draws its own window: none as in release 0.4, one response, a few, or the default. */
+static void draw_window(struct cluster_node *node)
+{
+    struct stele_prng prng;
+    stele_prng_init(&prng, node->run->plan.seed, STREAM_WINDOW + (uint64_t)node->number);
+    const int64_t choice = stele_prng_range(&prng, 0, 7);
+    if (choice < 4)
+        set_int(node, "replica.fetch.window.bytes", choice < 2 ? choice : stele_prng_range(&prng, 1100, 12000));
 }
 
 /* The scrubber runs. If every topic has flush.before.ack, so do the internal topics from their creation on. */
@@ -317,6 +348,7 @@ static void init_nodes(struct cluster *run, struct stele_prng *setup)
         set_int(node, "metadata.log.max.record.bytes.between.snapshots", snapshot_bytes);
         set_int(node, "num.network.threads", node->server.shard_count - STELE_SHARD_DATA);
         draw_fetch_limits(node);
+        draw_window(node);
         if (run->plan.frame.is_strict)
             set_strict(node);
         if (run->plan.frame.topic_count == 0 && run->plan.seed % 2 == 0)
