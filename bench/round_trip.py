@@ -17,18 +17,19 @@ import sys
 import tempfile
 import time
 from collections import deque
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from multiprocessing.sharedctypes import Synchronized
 from pathlib import Path
 
-from clusters import BROKER, CLUSTERS_MAX, PORTS_PER_CLUSTER, SteleWithLibrdkafka
-from harness import BIN, BenchError, cell, log, run
+from clusters import BROKER, SteleWithLibrdkafka
+from harness import BIN, BenchError, Result, cell, log, run
 from workloads import BATCHED, IN_FLIGHT, LATENCY_RATE, PIPELINED, Workload
 
 INSIDE = "STELE_ROUND_TRIP_INSIDE"
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
 NEAR, FAR = "10.88.0.1", "10.88.0.2"  # nodes listen on NEAR, and reach each other at FAR
-FIRST_PORT = 15000
+PORT = 15000
 PEER_PORTS = 50  # above a node's client port
 LONE_RATE = 10
 
@@ -83,32 +84,47 @@ class DistantStele(SteleWithLibrdkafka):
         return command + [word for setting in settings for word in ("--set", setting)]
 
 
-def measure(cluster: DistantStele, one_way_s: "Synchronized[float]", options: argparse.Namespace) -> dict[str, float]:
-    def produce(round_trip_ms: float, arguments: list[str]) -> dict[str, float]:
+@contextmanager
+def running_cluster(programs: Path, options: argparse.Namespace) -> Iterator[DistantStele]:
+    with tempfile.TemporaryDirectory(prefix="round-trip.", dir=options.dir) as work:
+        cluster = DistantStele(Path(work), PORT, options, programs)
+        try:
+            cluster.start()
+            yield cluster
+        finally:
+            cluster.kill_all()
+
+
+def measure(programs: Path, one_way_s: "Synchronized[float]", options: argparse.Namespace) -> dict[str, float]:
+    """Each delay gets a new cluster, because TCP's congestion control remembers a connection's shortest round trip."""
+
+    def produce(cluster: DistantStele, arguments: list[str]) -> Result:
         with cluster.temporary_topic("distant", 1) as topic:
             cluster.leader_with_full_isr(topic)
-            one_way_s.value = round_trip_ms / 2000
             timed = [*arguments, "--size=1024", f"--ms={options.seconds * 1000}"]
-            result = cluster.measure(topic, Workload(topic, "", "produce", 1, timed, {}))
-            one_way_s.value = 0
-        return result
+            return cluster.measure(topic, Workload(topic, "", "produce", 1, timed, {}))
 
-    def round_trips(rate: int) -> float:
+    def round_trips(cluster: DistantStele, rate: int) -> float:
         paced = [*PIPELINED, f"--rate={rate}", f"--records={rate * options.seconds}"]
-        return float(produce(options.ms, paced)["p50_ms"] / options.ms)
+        return float(produce(cluster, paced)["p50_ms"] / options.ms)
 
-    def megabytes_per_second(round_trip_ms: float) -> float:
-        result = produce(round_trip_ms, [*BATCHED, f"{IN_FLIGHT}=16", "--window=24576"])
+    def megabytes_per_second(cluster: DistantStele) -> float:
+        result = produce(cluster, [*BATCHED, f"{IN_FLIGHT}=16", "--window=24576"])
         return result["records"] * 1024 / 1e6 / result["seconds"]
 
-    near, far = megabytes_per_second(0), megabytes_per_second(options.ms)
-    return {
-        "median latency of a lone write, round trips": round_trips(LONE_RATE),
-        f"median latency at {LATENCY_RATE} writes/s, round trips": round_trips(LATENCY_RATE),
-        "one partition without delay, MB/s": near,
-        "one partition with delay, MB/s": far,
-        "with delay against without, %": 100 * far / near,
-    }
+    one_way_s.value = 0
+    with running_cluster(programs, options) as cluster:
+        near = megabytes_per_second(cluster)
+    one_way_s.value = options.ms / 2000
+    with running_cluster(programs, options) as cluster:
+        far = megabytes_per_second(cluster)
+        return {
+            "median latency of a lone write, round trips": round_trips(cluster, LONE_RATE),
+            f"median latency at {LATENCY_RATE} writes/s, round trips": round_trips(cluster, LATENCY_RATE),
+            "one partition without delay, MB/s": near,
+            "one partition with delay, MB/s": far,
+            "with delay against without, %": 100 * far / near,
+        }
 
 
 def parse_options() -> argparse.Namespace:
@@ -121,8 +137,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--dir", default=tempfile.gettempdir(), help="where the nodes keep their data")
     parser.set_defaults(nodes=3, topic_config=[])
     options = parser.parse_args()
-    if options.ms <= 0 or options.seconds < 1 or options.rounds < 1 or len(options.programs) > CLUSTERS_MAX:
-        parser.error(f"--ms, --seconds and --rounds must be positive, and at most {CLUSTERS_MAX} programs be given")
+    if options.ms <= 0 or options.seconds < 1 or options.rounds < 1:
+        parser.error("--ms, --seconds and --rounds must be positive")
     return options
 
 
@@ -135,17 +151,11 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with ExitStack() as cleanup:
         one_way_s = start_link(cleanup)
-        clusters = []
-        for index, programs in enumerate(options.programs):
-            work = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="round-trip.", dir=options.dir)))
-            clusters.append(DistantStele(work, FIRST_PORT + index * PORTS_PER_CLUSTER, options, programs))
-            cleanup.callback(clusters[-1].kill_all)
-            clusters[-1].start()
-        results: list[list[dict[str, float]]] = [[] for _ in clusters]
+        results: list[list[dict[str, float]]] = [[] for _ in options.programs]
         for _ in range(options.rounds):
-            for cluster, rounds in zip(clusters, results):
-                rounds.append(measure(cluster, one_way_s, options))
-                log(f"{cluster.steled}: {', '.join(f'{value:.2f}' for value in rounds[-1].values())}")
+            for programs, rounds in zip(options.programs, results):
+                rounds.append(measure(programs, one_way_s, options))
+                log(f"{programs}: {', '.join(f'{value:.2f}' for value in rounds[-1].values())}")
     print(f"| {options.ms:g} ms round trip | {' | '.join(map(str, options.programs))} |")
     print("|---" * (len(results) + 1) + "|")
     for row in results[0][0]:
