@@ -81,9 +81,11 @@ stele_test(test/test_group_consumer.c DEPS stele_client_peer)
 stele_test(test/test_partitioner.c DEPS stele::client)
 stele_test(test/test_producer.c DEPS stele_client_peer)
 stele_test(test/test_producer_abort.c DEPS stele_client_peer)
-stele_test(test/test_producer_once.c DEPS stele_client_peer)
 
-# This test has its own copies of the files with guards, which its argument can switch off.
+# These tests have their own copies of the files with guards, which their argument can switch off.
+stele_test(test/test_producer_once.c DEPS stele_client_peer)
+target_sources(client_producer_once PRIVATE producer_send.c)
+target_compile_definitions(client_producer_once PRIVATE STELE_MUTATIONS)
 stele_test(test/test_transactor.c DEPS stele_client_peer)
 target_sources(client_transactor PRIVATE admin_blockers.c group_requests.c transactor_offsets.c transactor_steps.c)
 target_compile_definitions(client_transactor PRIVATE STELE_MUTATIONS)

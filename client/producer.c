@@ -73,8 +73,13 @@ static enum stele_err read_settings(struct stele_producer *producer, struct stel
     if (stele_settings_int(settings, "compression.gzip.level") == 0)
         return stele_error_set(error, STELE_INVALID_CONFIG, "compression.gzip.level=0: the value must be -1 or 1 to 9");
     enum stele_err err = settle_idempotence(producer, error);
-    int64_t window = stele_settings_int(settings, "max.in.flight.requests.per.connection");
-    producer->window = producer->is_idempotent ? (int32_t)stele_min_i64(window, WINDOW_MAX) : 1;
+    const char *in_flight = "max.in.flight.requests.per.connection";
+    producer->window = (int32_t)stele_settings_int(settings, in_flight);
+    producer->has_sequences = producer->is_idempotent;
+    if (producer->is_idempotent)
+        producer->window = (int32_t)stele_min_i64(producer->window, WINDOW_MAX);
+    else if (producer->acks == 0 || !stele_settings_is_set(settings, in_flight))
+        producer->window = 1;
     return err;
 }
 

@@ -80,6 +80,7 @@ struct stele_producer {
     bool is_ending;   /* nothing is told or sent any more */
 
     bool is_idempotent;
+    bool has_sequences;       /* it is idempotent, or has a producer id to keep several batches in order */
     struct identity identity; /* the newest */
     bool wants_identity;
     struct stele_call identity_call;

@@ -5,14 +5,19 @@
  * accept that sequence any more, nobody can say whether the records are there: they fail. Only a batch that certainly
  * was not written gets a new sequence under a new epoch; so no record is in the log twice.
  *
+ * A producer without idempotence that may pipeline uses sequences too, but only for order: the log refuses the batches
+ * behind one that it refused. It gets its producer id when a batch first has to wait for another. Any of its batches
+ * may go again under a new epoch, so its window is not bound by what a log remembers.
+ *
  * Invariants
  *  1. The batches of a queue are in the order of their records, and those that are under way were sent in that order:
  *     a batch is sent only while all in front of it are under way or acknowledged and none behind it is.
  *  2. Deliveries come in that order: a batch is told of when it is the first.
- *     The batch that goes and those in front of it are no more than a log remembers, so that it knows each again.
- *  3. Without idempotence one batch of a queue is under way at a time, so that a retry never overtakes.
+ *     With idempotence, the batch that goes and those in front of it are no more than a log remembers, so that it
+ *     knows each again.
+ *  3. Without sequences one batch of a queue is under way at a time, so that a retry never overtakes.
  *  4. A batch is out of its queue before its records are told of: the callback may send.
- *  5. A doubtful batch keeps its producer id, epoch and sequence.
+ *  5. With idempotence, a doubtful batch keeps its producer id, epoch and sequence.
  *  6. Several batches of a queue are under way only while the log is known to have the producer's state: without it a
  *     log takes any sequence, so that a batch could overtake one that was refused. It is known by an answer of the
  *     connection of now: a node that is started anew forgets whom it holds no record of.
@@ -23,6 +28,7 @@
 #include "client/transactor_internal.h"
 
 #include "base/check.h"
+#include "base/guard.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -100,7 +106,7 @@ static void settle(struct part_queue *queue, enum stele_err err, const char *tex
                           : stele_client__failure(err, "%.200s-%d: %.250s", producer->topic, queue->partition, text);
     if (err == STELE_OK)
         delivery.durability = (int)sealed->acked_durability;
-    else if (producer->is_idempotent && sealed->is_stamped)
+    else if (producer->has_sequences && sealed->is_stamped)
         queue->is_broken = true; /* its sequences stay unused */
     if (err == STELE_OK && queue->last_error != NULL)
         set_last_error(queue, NULL);
@@ -174,12 +180,18 @@ static bool is_identity_error(enum stele_err err)
            err == STELE_PRODUCER_FENCED;
 }
 
-/* Those that certainly were not written get new sequences when they are sent (invariant 5). */
+/* Invariant 5. */
+static bool keeps_sequence(const struct sealed *sealed)
+{
+    return sealed->is_doubtful && sealed->queue->producer->is_idempotent;
+}
+
+/* The batches that may get new sequences get them when they are sent. */
 static void unstamp(struct part_queue *queue)
 {
     for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next) {
         struct sealed *sealed = sealed_of(at);
-        if (sealed->is_doubtful || sealed->is_acked || !sealed->is_stamped)
+        if (keeps_sequence(sealed) || sealed->is_acked || !sealed->is_stamped)
             continue;
         STELE_ASSERT(!sealed->is_calling);
         sealed->is_stamped = false;
@@ -191,8 +203,8 @@ static void unstamp(struct part_queue *queue)
 static bool mend_identity(struct sealed *sealed, enum stele_err err)
 {
     struct part_queue *queue = sealed->queue;
-    if (!queue->producer->is_idempotent || queue->producer->transactor != NULL || !is_identity_error(err) ||
-        sealed->is_doubtful)
+    if (!queue->producer->has_sequences || queue->producer->transactor != NULL || !is_identity_error(err) ||
+        keeps_sequence(sealed))
         return false;
     queue->is_broken = true;
     queue->needs_identity = queue->needs_identity || err == STELE_INVALID_PRODUCER_EPOCH;
@@ -212,8 +224,10 @@ static void fail_first(struct sealed *sealed, enum stele_err err, const char *te
     }
     bool is_mended = mend_identity(sealed, err);
     bool may_retry = is_mended || (stele_client__may_retry(err) && !is_identity_error(err));
-    if (may_retry && stele_client__now_ms(client) < sealed->deadline_ms &&
-        queue->backoff.attempts < queue->producer->retries_max) {
+    /* Without idempotence the application has not asked for sequences, so `retries` does not limit their repair. */
+    bool has_retry =
+        queue->backoff.attempts < queue->producer->retries_max || (is_mended && !queue->producer->is_idempotent);
+    if (may_retry && has_retry && stele_client__now_ms(client) < sealed->deadline_ms) {
         set_last_error(queue, text);
         stele_client__wait_before_retry(client, &queue->backoff);
         return;
@@ -318,8 +332,9 @@ static void produce_done(struct stele_call *call, enum stele_err err, const stru
         sealed->acked_offset = result == NULL ? -1 : result->base_offset;
         sealed->acked_durability = result == NULL ? STELE_DURABILITY_NONE : result->durability;
         queue->acked_count++;
-        /* An answer may be of a topic that was made anew since. */
-        queue->has_footing = result != NULL && stele_uuid_equal(&result->topic_id, &producer->topic_id);
+        /* The batch may be from before the producer had sequences, or the answer of a topic that was made anew. */
+        queue->has_footing = (sealed->is_stamped || !STELE_GUARD(305)) && result != NULL &&
+                             stele_uuid_equal(&result->topic_id, &producer->topic_id);
         queue->acked_ms = stele_client__now_ms(producer->client);
         settle_acked(queue);
         return;
@@ -342,6 +357,20 @@ static void produce_done(struct stele_call *call, enum stele_err err, const stru
 
 /* Identities */
 
+/* A producer without idempotence has got its first id. A batch that is under way has no sequence. */
+static void begin_sequences(struct stele_producer *producer)
+{
+    producer->has_sequences = true;
+    for (int32_t i = 0; i < producer->queue_count; i++) {
+        struct part_queue *queue = producer->queues[i];
+        queue->identity = producer->identity;
+        queue->has_footing = false;
+        queue->unstamped_count = queue->sealed_count;
+        for (struct stele_list *at = queue->sealed.next; at != &queue->sealed; at = at->next)
+            sealed_of(at)->is_stamped = false;
+    }
+}
+
 static void identity_done(struct stele_call *call, enum stele_err err, const struct stele_answer *answer)
 {
     struct stele_producer *producer = STELE_CONTAINER_OF(call, struct stele_producer, identity_call);
@@ -349,6 +378,10 @@ static void identity_done(struct stele_call *call, enum stele_err err, const str
     if (err == STELE_OK)
         err = answer->response->body.init_producer_id.err;
     if (err != STELE_OK) {
+        if (!producer->has_sequences && !stele_client__may_retry(err)) { /* it can do without */
+            producer->window = 1;
+            producer->wants_identity = false;
+        }
         stele_client__wait_before_retry(producer->client, &producer->identity_backoff);
         return;
     }
@@ -357,6 +390,8 @@ static void identity_done(struct stele_call *call, enum stele_err err, const str
     producer->wants_identity = false;
     producer->scan_ms = 0;
     producer->identity_backoff = (struct stele_backoff){0};
+    if (!producer->has_sequences)
+        begin_sequences(producer);
 }
 
 static void ask_identity(struct stele_producer *producer)
@@ -427,7 +462,8 @@ static enum stele_err stamp(struct sealed *sealed)
 /* How many batches may be under way (invariants 3 and 6). */
 static int32_t window_of(const struct part_queue *queue)
 {
-    return queue->is_broken || !queue->has_footing ? 1 : queue->producer->window;
+    const bool keeps_order = queue->producer->has_sequences || !STELE_GUARD(306);
+    return !keeps_order || queue->is_broken || !queue->has_footing ? 1 : queue->producer->window;
 }
 
 /* The next batch that may go (invariants 1 and 3); NULL: none before an answer comes. */
@@ -449,7 +485,7 @@ static enum stele_err start_call(struct sealed *sealed)
 {
     struct part_queue *queue = sealed->queue;
     struct stele_producer *producer = queue->producer;
-    if (producer->is_idempotent && !sealed->is_stamped) {
+    if (producer->has_sequences && !sealed->is_stamped) {
         enum stele_err err = stamp(sealed);
         if (err != STELE_OK)
             return err;
@@ -486,11 +522,11 @@ enum stele_err stele_producer__seal(struct part_queue *queue)
     int32_t count = stele_batch_builder_count(queue->builder);
     size_t plain_bytes = stele_batch_builder_bytes(queue->builder);
     bool is_stamped =
-        !producer->is_idempotent || (queue->unstamped_count == 0 && !queue->is_broken && !queue->needs_identity);
+        !producer->has_sequences || (queue->unstamped_count == 0 && !queue->is_broken && !queue->needs_identity);
     struct sealed *sealed = stele_mem_alloc(mem, STELE_MEM_CLIENT, sizeof(*sealed));
     if (sealed == NULL)
         return STELE_NO_MEMORY;
-    if (producer->is_idempotent && is_stamped) {
+    if (producer->has_sequences && is_stamped) {
         options.producer_id = queue->identity.producer_id;
         options.producer_epoch = queue->identity.epoch;
         options.base_sequence = queue->next_sequence;
@@ -512,7 +548,7 @@ enum stele_err stele_producer__seal(struct part_queue *queue)
     stele_list_push(&queue->sealed, &sealed->link);
     queue->sealed_count++;
     queue->unstamped_count += !is_stamped;
-    if (producer->is_idempotent && is_stamped)
+    if (producer->has_sequences && is_stamped)
         queue->next_sequence = stele_sequence_add(queue->next_sequence, count);
     if (producer->sticky == queue->partition)
         producer->sticky = (queue->partition + 1) % producer->partitions;
@@ -530,13 +566,20 @@ static void send_next(struct part_queue *queue, int64_t now_ms)
 {
     for (struct sealed *next = next_to_send(queue); next != NULL && now_ms >= queue->backoff.at_ms;
          next = next_to_send(queue)) {
-        if ((queue->is_broken || queue->needs_identity) && !next->is_doubtful && !renew_identity(queue))
+        if ((queue->is_broken || queue->needs_identity) && !keeps_sequence(next) && !renew_identity(queue))
             return;
         if (start_call(next) != STELE_OK) { /* out of memory */
             stele_client__wait_before_retry(queue->producer->client, &queue->backoff);
             return;
         }
     }
+}
+
+/* Whether a batch is due while another one is under way. */
+static bool is_held_back(const struct part_queue *queue, int64_t now_ms)
+{
+    return queue->calling_count > 0 &&
+           (queue->sealed_count > 1 || (stele_batch_builder_count(queue->builder) > 0 && now_ms >= queue->linger_ms));
 }
 
 void stele_producer__drive(struct part_queue *queue, int64_t now_ms)
@@ -549,6 +592,8 @@ void stele_producer__drive(struct part_queue *queue, int64_t now_ms)
     }
     if (follow_leader(queue, now_ms))
         send_next(queue, now_ms);
+    if (!queue->producer->has_sequences && queue->producer->window > 1 && is_held_back(queue, now_ms))
+        queue->producer->wants_identity = true;
 }
 
 static void settle_expired(struct part_queue *queue)
@@ -615,7 +660,7 @@ static int64_t queue_deadline(const struct part_queue *queue)
     if (waits_for_node && queue->calling_count > 0 && queue->producer->retries_max > 0)
         deadline = stele_min_i64(deadline, stele_link_stall_ms(&queue->node->links[STELE_FOR_PRODUCE], 0));
     if (next != NULL && !waits_for_node &&
-        (!waits_for_identity || next->is_doubtful || !queue->producer->wants_identity))
+        (!waits_for_identity || keeps_sequence(next) || !queue->producer->wants_identity))
         deadline = stele_min_i64(deadline, queue->backoff.at_ms);
     return deadline;
 }

@@ -24,7 +24,7 @@ static struct stele_batch_options half_options(const struct sealed *whole, const
                                                int32_t from)
 {
     struct stele_batch_options options = whole->queue->producer->options;
-    if (!whole->is_stamped || !whole->queue->producer->is_idempotent)
+    if (!whole->is_stamped || !whole->queue->producer->has_sequences)
         return options;
     options.producer_id = walker->header.producer_id;
     options.producer_epoch = walker->header.producer_epoch;

@@ -686,9 +686,9 @@ struct stele_delivery {
  * With idempotence no record is in the log twice, and up to 5 batches of a partition are under way. When a request ends
  * without an answer and the log cannot say any more whether it wrote the records (code 45 or 47), they fail instead of
  * being sent again. It needs acks=all and retries; unless it was set by name it gives way to other values of those.
- * Without it one batch of a partition is under way, and one of unknown fate is sent again: a record may be there twice.
- * Order within a partition is kept in both cases. With acks=0 a record counts as delivered, at offset -1, once it was
- * handed to the system. Polls. */
+ * Without it one batch of a partition is under way, or up to max.in.flight.requests.per.connection if that was set, and
+ * one of unknown fate is sent again: a record may be there twice. Order within a partition is kept in both cases. With
+ * acks=0 a record counts as delivered, at offset -1, once it was handed to the system. Polls. */
 STELE_EXPORT struct stele_producer *
 stele_producer_new(struct stele_client *client, const char *topic, const struct stele_setting *settings,
                    void (*delivered)(void *arg, const struct stele_delivery *delivery), void *arg,

@@ -2,12 +2,17 @@
 #include "client/test/producer_world.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+int stele_mutation;
 
 #define ONCE                                                                                                           \
     {                                                                                                                  \
         "enable.idempotence", "true"                                                                                   \
     }
+
+#define IN_FLIGHT "max.in.flight.requests.per.connection"
 
 struct once_case {
     const char *codec, *batch_bytes, *in_flight;
@@ -184,18 +189,20 @@ static void test_forgotten_while_idle(void **state)
 }
 
 /* Five batches of a partition may be under way, or as many as the connection; but one before the first answer, since a
- * log that knows nothing of a producer takes any sequence; and one without idempotence. */
+ * log that knows nothing of a producer takes any sequence; and without idempotence as many as were set, or else one. */
 static void test_window(void **state)
 {
     static const struct {
         const char *once, *in_flight;
         int first, later;
-    } windows[] = {{"true", "5", 1, 5}, {"true", "3", 1, 3}, {"true", "100", 1, 5}, {"false", "5", 1, 1}};
+    } windows[] = {{"true", "5", 1, 5},  {"true", "3", 1, 3},  {"true", "100", 1, 5},
+                   {"false", "7", 1, 7}, {"false", "1", 1, 1}, {"false", NULL, 1, 1}};
     struct producer_world *world = *state;
     for (size_t i = 0; i < STELE_ARRAY_LEN(windows); i++) {
-        const struct stele_setting client_settings[] = {{"max.in.flight.requests.per.connection", windows[i].in_flight},
-                                                        {"request.timeout.ms", "600"},
-                                                        {NULL, NULL}};
+        const struct stele_setting client_settings[] = {
+            {"request.timeout.ms", "600"},
+            {windows[i].in_flight != NULL ? IN_FLIGHT : NULL, windows[i].in_flight},
+            {NULL, NULL}};
         const struct stele_setting settings[] = {
             {"enable.idempotence", windows[i].once}, {"batch.size", "0"}, {NULL, NULL}};
         struct peer *peer = &world->peer;
@@ -223,6 +230,122 @@ static void test_window(void **state)
         assert_int_equal(stele_producer_flush(producer, -1).code, 0);
         assert_int_equal(world->told.failed, 0);
         peer_check_once(peer, 20);
+        stele_producer_free(producer);
+        stele_client_free(client);
+    }
+}
+
+static struct stele_producer *pipelined(struct producer_world *world, const char *acks, const char *retries,
+                                        struct stele_client **out_client)
+{
+    const struct stele_setting settings[] = {{"enable.idempotence", "false"},
+                                             {IN_FLIGHT, "64"},
+                                             {"acks", acks},
+                                             {"retries", retries},
+                                             {"batch.size", "0"},
+                                             {"linger.ms", "0"},
+                                             {NULL, NULL}};
+    peer_deinit(&world->peer);
+    peer_init(&world->peer);
+    memset(&world->told, 0, sizeof(world->told));
+    *out_client = peer_client(&world->peer, settings);
+    return world_producer(world, *out_client, NULL);
+}
+
+/* Records 0 to count - 1 are in partition 0, one in a batch, and none is stored before all earlier ones are. Returns
+ * the number of duplicates. */
+static int64_t check_first_copies(struct peer *peer, int count)
+{
+    int next = 0;
+    for (int64_t offset = 0; offset < peer->logs[0].end_offset; offset++) {
+        char value[16];
+        int number = next;
+        for (; number >= 0; number--) {
+            (void)snprintf(value, sizeof(value), "v%d", number);
+            if (peer_has(peer, 0, offset, value))
+                break;
+        }
+        if (number < 0)
+            fail_msg("the record at offset %lld has overtaken record %d", (long long)offset, next);
+        next += number == next;
+    }
+    assert_int_equal(next, count);
+    return peer->logs[0].end_offset - count;
+}
+
+/* Without idempotence a retry may duplicate, but nothing overtakes it, also with more batches in flight than a log
+ * remembers. */
+static void test_pipelined_order(void **state)
+{
+    enum { SEEDS = 40, COUNT = 120 };
+    struct producer_world *world = *state;
+    int64_t duplicates = 0;
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        struct stele_client *client;
+        struct stele_producer *producer = pipelined(world, seed % 2 == 0 ? "all" : "1", "1000", &client);
+        stele_prng_init(&world->peer.prng, seed, 3);
+        world->peer.chunk_max = 1 + (size_t)stele_prng_below(&world->peer.prng, 3000);
+        world->peer.fault_percent = 5;
+        for (int at = 0; at < COUNT; at += 30) {
+            world_send(client, producer, 0, at, at + 30);
+            (void)stele_client_poll(client, (int)stele_prng_below(&world->peer.prng, 10));
+        }
+        assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+        assert_int_equal(world->told.failed, 0);
+        world_check_stored(world, COUNT);
+        duplicates += check_first_copies(&world->peer, COUNT);
+        stele_producer_free(producer);
+        stele_client_free(client);
+    }
+    assert_true(duplicates > SEEDS);
+}
+
+/* The response to a batch without a sequence comes after the producer id, so the log does not know the producer yet. */
+static void test_pipelining_begins_with_one_batch(void **state)
+{
+    struct producer_world *world = *state;
+    struct peer *peer = &world->peer;
+    struct stele_client *client;
+    struct stele_producer *producer = pipelined(world, "all", "1000", &client);
+    world_send(client, producer, 0, 0, 1);
+    assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+    assert_int_equal(peer->inits, 0); /* nothing has had to wait */
+    peer->holds_produces = true;
+    world_send(client, producer, 0, 1, 20);
+    for (int n = 0; n < 100; n++)
+        (void)stele_client_poll(client, 1);
+    assert_int_equal(peer->inits, 1);
+    peer->produce_errs[0] = STELE_OK;
+    peer->produce_errs[1] = STELE_NOT_ENOUGH_REPLICAS;
+    peer->produce_err_count = 2;
+    peer->holds_produces = false;
+    assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+    assert_int_equal(peer->produce_err_count, 0);
+    peer_check_once(peer, 20);
+    stele_producer_free(producer);
+    stele_client_free(client);
+}
+
+/* Only the refused batch fails when there are no retries, and a producer that gets no id sends one batch at a time. */
+static void test_pipelining_adds_no_failure(void **state)
+{
+    struct producer_world *world = *state;
+    struct peer *peer = &world->peer;
+    for (int has_id = 0; has_id < 2; has_id++) {
+        struct stele_client *client;
+        struct stele_producer *producer = pipelined(world, "all", "0", &client);
+        peer->init_err = has_id ? STELE_OK : STELE_CLUSTER_AUTHORIZATION_FAILED;
+        world_send(client, producer, 0, 0, 20);
+        assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+        (void)stele_client_poll(client, 5000);
+        peer->produce_errs[0] = STELE_NOT_ENOUGH_REPLICAS;
+        peer->produce_err_count = 1;
+        world_send(client, producer, 0, 20, 60);
+        assert_int_equal(stele_producer_flush(producer, -1).code, 0);
+        assert_int_equal(world->told.failed, 1);
+        assert_int_equal(peer->inits, 1);
+        assert_int_equal(peer->logs[0].producer_count, has_id);
+        peer_check_once(peer, 59);
         stele_producer_free(producer);
         stele_client_free(client);
     }
@@ -547,8 +670,9 @@ static void test_no_allocation_per_record(void **state)
     stele_client_free(client);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_once, producer_world_set_up, producer_world_tear_down),
 #define WORLD_TEST(test) cmocka_unit_test_setup_teardown(test, producer_world_set_up, producer_world_tear_down)
@@ -556,6 +680,9 @@ int main(void)
         WORLD_TEST(test_topic_made_anew),
         WORLD_TEST(test_forgotten_while_idle),
         WORLD_TEST(test_window),
+        WORLD_TEST(test_pipelined_order),
+        WORLD_TEST(test_pipelining_begins_with_one_batch),
+        WORLD_TEST(test_pipelining_adds_no_failure),
         WORLD_TEST(test_unknown_fate),
         WORLD_TEST(test_lost_end),
         WORLD_TEST(test_new_id),
