@@ -58,6 +58,9 @@ if(STELE_SANITIZE)
     add_compile_options(-fsanitize=${STELE_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer)
     add_link_options(-fsanitize=${STELE_SANITIZE})
     target_compile_definitions(stele_flags INTERFACE STELE_SANITIZED)
+    if(STELE_SANITIZE MATCHES address)
+        target_compile_definitions(stele_flags INTERFACE STELE_SANITIZED_ADDRESSES)
+    endif()
     # Instrumented expressions lose what gcc knows of their ranges; the other builds keep these warnings.
     target_compile_options(stele_flags INTERFACE
         "$<$<C_COMPILER_ID:GNU>:-Wno-sign-conversion;-Wno-format-truncation;-Wno-format-overflow;-Wno-maybe-uninitialized>")

@@ -30,15 +30,19 @@ struct stele_mem_source {
     void *ctx;
 };
 
+struct stele_mem_cache;
+
 /** Held by whoever builds a world (host, simulator, test); the core gets a pointer. */
 struct stele_mem {
     struct stele_mem_source source;
+    /* The calling thread's cache (base/mem_cache.h), or NULL if it has none. May be NULL. */
+    struct stele_mem_cache *(*thread_cache)(struct stele_mem *mem);
     _Atomic int64_t limit_bytes; /* over all tags; 0 = none */
     _Atomic int64_t total_bytes;
     _Atomic int64_t stored_bytes; /* a part of total_bytes */
     _Atomic int64_t tag_bytes[STELE_MEM_TAG_COUNT];
     _Atomic int64_t tag_blocks[STELE_MEM_TAG_COUNT];
-    _Atomic int64_t calls; /* allocations and growths ever asked for, also failed ones */
+    _Atomic int64_t calls; /* allocations and growths that no cache served, also failed ones */
     int64_t machine_bytes; /* what the budgets share while there is no limit; 0: nothing */
     struct stele_budget budgets[STELE_BUDGET_COUNT];
 };

@@ -162,6 +162,7 @@ static void apply_budget(struct shard_thread *shard)
     server->slots.pending_max = budget.shard_pending;
     stele_tcp_shed(shard->tcp, &server->slots);
     stele_node_limit_files(server->node, shard->index, budget.shard_files);
+    stele_loop_trim_cache(shard->loop, server->shard_count);
 }
 
 static void budget_fired(evutil_socket_t fd, short what, void *arg)
@@ -747,9 +748,20 @@ static bool load_credentials(struct server *server)
     return false;
 }
 
+/* AddressSanitizer finds a use after free only in a block that went back to the allocator. */
+static void use_caches(struct stele_mem *mem)
+{
+#ifdef STELE_SANITIZED_ADDRESSES
+    (void)mem;
+#else
+    mem->thread_cache = stele_loop_thread_cache;
+#endif
+}
+
 int stele_server_run(const struct stele_server_options *options)
 {
     struct server server = {.options = options, .mem = options->mem, .exit_code = STELE_EXIT_FAILED};
+    use_caches(options->mem);
     raise_descriptors();
     if (take_addresses(&server) != STELE_OK || !plan_descriptors(&server)) {
         tear_down(&server);

@@ -1,4 +1,5 @@
 /* Budgets, and how the limit treats stored memory. */
+#include "base/mem_cache.h"
 #include "base/test/support.h"
 
 #include <stdio.h>
@@ -87,6 +88,80 @@ static void test_the_most_frequent_client_is_named_and_the_log_has_a_rate(void *
     assert_int_equal(stele_budget_clients(&test.env, STELE_BUDGET_GROUPS, clients), 0);
 }
 
+static struct stele_mem_cache cache, *current_cache;
+
+static struct stele_mem_cache *thread_cache(struct stele_mem *mem)
+{
+    (void)mem;
+    return current_cache;
+}
+
+static struct stele_mem *with_cache(struct stele_test_mem *test)
+{
+    stele_test_mem_init(test);
+    test->mem.thread_cache = thread_cache;
+    current_cache = &cache;
+    stele_mem_cache_trim(&test->mem, &cache, 1);
+    return &test->mem;
+}
+
+static void test_a_cached_block_is_counted_and_reused_for_any_size_that_it_holds(void **state)
+{
+    (void)state;
+    struct stele_test_mem test;
+    struct stele_mem *mem = with_cache(&test);
+    for (size_t bytes = 0; bytes <= STELE_MEM_CACHE_BLOCK_BYTES; bytes += 1 + bytes / 50) {
+        uint8_t *block = stele_mem_raw(mem, STELE_MEM_REQUEST, bytes);
+        const size_t counted = (size_t)mem->total_bytes;
+        assert_in_range(counted, bytes, bytes < 64 ? 64 : bytes + bytes / 4);
+        memset(block, 0xff, bytes);
+        stele_mem_free(mem, block);
+        stele_test_mem_fail(&test, 1, true);
+        assert_null(stele_mem_raw(mem, STELE_MEM_WIRE, bytes));
+        assert_null(stele_mem_raw(mem, STELE_MEM_REQUEST, counted + 1));
+        assert_ptr_equal(stele_mem_alloc(mem, STELE_MEM_REQUEST, counted), block);
+        assert_true(block[0] == 0 && block[counted - 1] == 0);
+        stele_test_mem_fail(&test, 0, false);
+        stele_mem_free(mem, block);
+        assert_int_equal(stele_budget_used(mem, STELE_BUDGET_REQUESTS), counted);
+        stele_mem_cache_trim(mem, &cache, 1);
+        assert_int_equal(mem->total_bytes, counted);
+        stele_mem_cache_trim(mem, &cache, 1); /* it was not needed for a whole period */
+        stele_test_mem_check_empty(&test);
+    }
+}
+
+static void test_a_cache_is_bounded_and_takes_no_odd_block(void **state)
+{
+    (void)state;
+    enum { BLOCKS = 600, BYTES = 4096 };
+    struct stele_test_mem test;
+    struct stele_mem *mem = with_cache(&test);
+    void *blocks[BLOCKS];
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < BLOCKS; i++)
+            blocks[i] = stele_mem_raw(mem, STELE_MEM_WIRE, BYTES);
+        for (int i = 0; i < BLOCKS; i++)
+            stele_mem_free(mem, blocks[i]);
+        assert_int_equal(mem->total_bytes, round == 0 ? STELE_MEM_CACHE_BYTES : 8 * BYTES);
+        stele_budget_set(mem, STELE_BUDGET_REQUESTS, (int64_t)32 * 4 * 8 * BYTES, 0);
+        stele_mem_cache_trim(mem, &cache, 4);
+        assert_in_range(mem->total_bytes, 0, 8 * BYTES);
+    }
+    stele_mem_cache_clear(mem, &cache);
+    stele_mem_cache_trim(mem, &cache, 1);
+    void *grown = stele_mem_resize(mem, STELE_MEM_WIRE, stele_mem_raw(mem, STELE_MEM_WIRE, 100), 1000);
+    void *for_a_job = stele_mem_raw(mem, STELE_MEM_WIRE, 100);
+    current_cache = NULL;
+    void *of_a_job = stele_mem_raw(mem, STELE_MEM_WIRE, 100);
+    stele_mem_free(mem, for_a_job);
+    current_cache = &cache;
+    stele_mem_free(mem, of_a_job);
+    stele_mem_free(mem, grown);
+    stele_mem_free(mem, stele_mem_raw(mem, STELE_MEM_CONNECTION, BYTES));
+    stele_test_mem_check_empty(&test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -94,6 +169,8 @@ int main(void)
         cmocka_unit_test(test_compression_leaves_room_for_requests),
         cmocka_unit_test(test_a_budget_sums_its_tags_and_names_its_setting),
         cmocka_unit_test(test_the_most_frequent_client_is_named_and_the_log_has_a_rate),
+        cmocka_unit_test(test_a_cached_block_is_counted_and_reused_for_any_size_that_it_holds),
+        cmocka_unit_test(test_a_cache_is_bounded_and_takes_no_odd_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,7 @@
 /* Memory runs out while a follower cuts its log, which leaves it half cut. Its node goes on, and so does the replica,
- * by itself: the log is opened again, cut again, and in sync again. */
+ * by itself: the log is opened again, cut again, and in sync again.
+ * Also: a warm cluster replicates without calling the allocator. */
+#include "base/mem_cache.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
 
@@ -139,11 +141,78 @@ static void test_restart(void **state)
         fail_msg("only %d logs were left half cut", healed);
 }
 
+static struct stele_mem_cache caches[CLUSTER_NODES][SIM_SHARDS_MAX];
+static struct stele_mem_source sources[CLUSTER_NODES];
+static int allocations;
+
+static struct stele_mem_cache *shard_cache(struct stele_mem *mem)
+{
+    struct sim_server *server = STELE_CONTAINER_OF(mem, struct sim_server, process.mem);
+    for (int i = STELE_SHARD_DATA; i < server->shard_count; i++) {
+        if (cluster.world.running == &server->envs[i])
+            return &caches[server - cluster.nodes][i];
+    }
+    return NULL;
+}
+
+/* Counts on data shards only: the quorum and the heartbeats go on meanwhile. */
+static void *counted_resize(void *ctx, void *ptr, size_t bytes)
+{
+    const struct stele_mem_source *source = ctx;
+    allocations += bytes > 0 && shard_cache(&cluster.nodes[source - sources].process.mem) != NULL;
+    return source->resize(source->ctx, ptr, bytes);
+}
+
+static void test_replication_allocates_nothing_once_warm(void **state)
+{
+    (void)state;
+    enum { WARM = 130, ROUNDS = 180 }; /* in between, no varint of a message and no index grows */
+    const int replicas[] = {1, 2, 0};
+    begin(1, replicas, 3, "2");
+    assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL)); /* a sync allocates */
+    for (int n = 0; n < CLUSTER_NODES; n++) {
+        struct stele_mem *mem = &cluster.nodes[n].process.mem;
+        sources[n] = mem->source;
+        mem->source = (struct stele_mem_source){.resize = counted_resize, .ctx = &sources[n]};
+        mem->thread_cache = shard_cache;
+        for (int i = 0; i < SIM_SHARDS_MAX; i++)
+            stele_mem_cache_trim(mem, &caches[n][i], SIM_SHARDS_MAX);
+    }
+    struct stele_buf *batch = batch_of(1, 20);
+    struct stele_produce_partition part = {.topic_id = topic_id, .records_bytes = (uint32_t)batch->count};
+    const struct stele_request request = {
+        .header.api = STELE_API_PRODUCE,
+        .body.produce = {.acks = -1, .timeout_ms = 3000, .partitions = &part, .partition_count = 1}};
+    struct cluster_ask *asked = cluster_nodes_send(&cluster, partition()->leader_id, &request);
+    asked->records = batch;
+    for (int round = 0; round < ROUNDS; round++) {
+        if (round == WARM) {
+            assert_true(allocations > 0);
+            allocations = 0;
+        }
+        asked->is_done = false;
+        if (round > 0) /* again, on the same connection */
+            sim_event_after(&cluster.world, &asked->send, 1);
+        cluster_nodes_until(&cluster, all_answered, "the batch is answered");
+        assert_ok(asked->err);
+        assert_ok(asked->response.body.produce.results[0].err);
+    }
+    assert_int_equal(allocations, 0);
+    cluster_ask_end(asked);
+    for (int n = 0; n < CLUSTER_NODES; n++) {
+        assert_int_equal(stele_log_end_offset(replica(n + 1)->log), ROUNDS);
+        for (int i = 0; i < SIM_SHARDS_MAX; i++)
+            stele_mem_cache_clear(&cluster.nodes[n].process.mem, &caches[n][i]);
+    }
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_truncation),
         cmocka_unit_test(test_restart),
+        cmocka_unit_test(test_replication_allocates_nothing_once_warm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 #include "host/system/loop.h"
 
 #include "base/check.h"
+#include "base/mem_cache.h"
 #include "base/prng.h"
 #include "host/system/clock.h"
 #include "host/system/crypto.h"
@@ -13,7 +14,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-enum { OWN_TURNS = 4 };
+enum { OWN_TURNS = 8 };
 
 /* Tasks in the order in which they came. */
 struct tasks {
@@ -30,6 +31,8 @@ struct stele_loop {
     struct event *timer, *mail;
     struct stele_loop_core core;
     struct stele_list hooks;
+    struct stele_mem_cache cache;
+    bool skips_reads; /* of timer_fd and mail_fd: their events are edge-triggered, and nobody else polls them */
     int timer_fd;
     int64_t armed_ms; /* when the timer fires, at the latest wanted time or before; INT64_MAX never */
     int64_t busy_us;  /* monotonic, when the iteration's wait ended; 0: it has not */
@@ -70,7 +73,7 @@ static uint64_t env_random(struct stele_env *env)
 static void wake(struct stele_loop *loop)
 {
     uint64_t one = 1;
-    /* The counter cannot overflow: it is read before it could be written 2^64 times. */
+    /* The counter would overflow only after 2^64 writes without a read. */
     ssize_t written = write(loop->mail_fd, &one, sizeof(one));
     STELE_ASSERT(written == (ssize_t)sizeof(one));
 }
@@ -165,25 +168,19 @@ static void note_stall(struct stele_loop *loop)
     loop->busy_us = 0;
 }
 
-static void timer_fired(evutil_socket_t fd, short what, void *arg)
+/* For timer_fd and mail_fd. */
+static void woken(evutil_socket_t fd, short what, void *arg)
 {
     struct stele_loop *loop = arg;
     uint64_t count = 0;
     (void)what;
     stele_loop_woke(loop);
+    if (fd == loop->timer_fd)
+        loop->armed_ms = INT64_MAX;
+    if (loop->skips_reads)
+        return;
     ssize_t got = read((int)fd, &count, sizeof(count));
-    (void)got; /* that it was armed to a time is over, read or not */
-    loop->armed_ms = INT64_MAX;
-}
-
-static void mail_came(evutil_socket_t fd, short what, void *arg)
-{
-    struct stele_loop *loop = arg;
-    uint64_t count = 0;
-    (void)what;
-    stele_loop_woke(loop);
-    ssize_t got = read((int)fd, &count, sizeof(count));
-    (void)got; /* nothing to read: the mailbox decides */
+    (void)got; /* the deadline and the mailbox decide */
 }
 
 static void run_all(struct stele_loop *loop, struct tasks *inout_tasks)
@@ -233,8 +230,8 @@ static bool make_events(struct stele_loop *loop)
     event_config_free(config);
     if (loop->base == NULL)
         return false;
-    loop->timer = event_new(loop->base, loop->timer_fd, EV_READ | EV_PERSIST, timer_fired, loop);
-    loop->mail = event_new(loop->base, loop->mail_fd, EV_READ | EV_PERSIST, mail_came, loop);
+    loop->timer = event_new(loop->base, loop->timer_fd, EV_READ | EV_PERSIST | EV_ET, woken, loop);
+    loop->mail = event_new(loop->base, loop->mail_fd, EV_READ | EV_PERSIST | EV_ET, woken, loop);
     return loop->timer != NULL && loop->mail != NULL && event_add(loop->timer, NULL) == 0 &&
            event_add(loop->mail, NULL) == 0;
 }
@@ -275,6 +272,7 @@ void stele_loop_free(struct stele_loop *loop)
         close(loop->timer_fd);
     if (loop->mail_fd >= 0)
         close(loop->mail_fd);
+    stele_mem_cache_clear(loop->env.mem, &loop->cache);
     pthread_mutex_destroy(&loop->lock);
     stele_mem_free(loop->env.mem, loop);
 }
@@ -287,6 +285,16 @@ struct stele_env *stele_loop_env(struct stele_loop *loop)
 struct event_base *stele_loop_base(struct stele_loop *loop)
 {
     return loop->base;
+}
+
+struct stele_mem_cache *stele_loop_thread_cache(struct stele_mem *mem)
+{
+    return running != NULL && running->env.mem == mem ? &running->cache : NULL;
+}
+
+void stele_loop_trim_cache(struct stele_loop *loop, int loop_count)
+{
+    stele_mem_cache_trim(loop->env.mem, &loop->cache, loop_count);
 }
 
 void stele_loop_set_core(struct stele_loop *loop, const struct stele_loop_core *core)
@@ -366,8 +374,10 @@ void stele_loop_run_once(struct stele_loop *loop, int64_t wait_ms)
 
 void stele_loop_run(struct stele_loop *loop)
 {
+    loop->skips_reads = (event_base_get_features(loop->base) & EV_FEATURE_ET) != 0;
     while (!loop->is_stopping)
         iterate(loop, -1);
+    loop->skips_reads = false;
     loop->is_stopping = false;
 }
 

@@ -47,6 +47,10 @@ struct event_base *stele_loop_base(struct stele_loop *loop);
 /** To be called by whatever the loop's base calls, first of all: the time from there to the end of the iteration is
  * that for which others wait (metric loop_stall). */
 void stele_loop_woke(struct stele_loop *loop);
+/** For `thread_cache` of struct stele_mem: the cache of the loop whose iteration this thread is in. */
+struct stele_mem_cache *stele_loop_thread_cache(struct stele_mem *mem);
+/** Calls stele_mem_cache_trim. The loop caches nothing before the first call. */
+void stele_loop_trim_cache(struct stele_loop *loop, int loop_count);
 void stele_loop_set_core(struct stele_loop *loop, const struct stele_loop_core *core);
 void stele_loop_add_hook(struct stele_loop *loop, struct stele_loop_hook *hook);
 

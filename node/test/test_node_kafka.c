@@ -1,4 +1,5 @@
 /* Kafka's data APIs on one node with two data shards. */
+#include "base/mem_cache.h"
 #include "node/core/context.h"
 #include "node/test/node_world_kafka.h"
 
@@ -422,9 +423,40 @@ static void test_batches_behind_a_refused_one_get_its_error(void **state)
     end();
 }
 
+static struct stele_mem_cache caches[NODE_WORLD_SHARDS_MAX];
+
+static struct stele_mem_cache *shard_cache(struct stele_mem *mem)
+{
+    (void)mem;
+    return world->poster < world->shard_count ? &caches[world->poster] : NULL;
+}
+
+/* On the connection's shard and on the other one. Once warm, every call of the allocator would fail. */
+static void test_a_produce_allocates_nothing_once_warm(void **state)
+{
+    (void)state;
+    enum { WARM = 3, ROUNDS = 30 };
+    begin(1);
+    world->mem.mem.thread_cache = shard_cache;
+    for (int i = 0; i < world->shard_count; i++)
+        stele_mem_cache_trim(&world->mem.mem, &caches[i], world->shard_count);
+    for (int32_t round = 0; round < ROUNDS; round++) {
+        if (round == WARM)
+            stele_test_mem_fail(&world->mem, 1, true);
+        for (int32_t partition = 0; partition < PARTITIONS; partition++)
+            assert_ok(produce_sequence(partition, round));
+    }
+    assert_false(world->mem.has_failed);
+    stele_test_mem_fail(&world->mem, 0, false);
+    for (int i = 0; i < world->shard_count; i++)
+        stele_mem_cache_clear(&world->mem.mem, &caches[i]);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_produce_allocates_nothing_once_warm),
         cmocka_unit_test(test_a_newer_api_versions_gets_the_range_in_version_0),
         cmocka_unit_test(test_every_version_produces_and_fetches),
         cmocka_unit_test(test_errors_are_per_partition),
