@@ -1,5 +1,5 @@
-/* The limits of a replica fetch: batches that do not fit them, and the window of a stream. With guards that can be
- * switched off, the argument is the number of the one that is off. */
+/* The limits of a replica fetch: batches that do not fit them, and the window of a stream; and the shard that serves a
+ * consumer. With guards that can be switched off, the argument is the number of the one that is off. */
 #include "base/guard.h"
 #include "base/test/support.h"
 #include "cluster-tests/test/one_partition.h"
@@ -275,6 +275,44 @@ static void test_lone_writes_and_idleness_cost_one_exchange(void **unused)
     end();
 }
 
+/* Consumers. */
+
+static void test_consumers_move_to_their_partition_while_shards_stay_balanced(void **unused)
+{
+    (void)unused;
+    enum { CONSUMERS = 12, SEEDS = 3 };
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct cluster_ask *asked[CONSUMERS];
+        begin_nodes(seed, NULL, NULL);
+        for (int i = 0; i < CLUSTER_NODES; i++)
+            cluster.nodes[i].shard_count = STELE_SHARD_DATA + 2;
+        begin_topic((const int[]){0}, 1, NULL);
+        assert_ok(put(-1, 1));
+        const struct stele_shard *owner = replica(controller)->shard;
+        const struct stele_shard *other = owner->index == STELE_SHARD_DATA ? owner + 1 : owner - 1;
+        const struct stele_fetch_partition part = {STELE_FETCH_PARTITION_OF_CONSUMER, .topic_id = topic_id,
+                                                   .max_bytes = 1000};
+        const struct stele_request request = {
+            .header.api = STELE_API_FETCH,
+            .body.fetch = {STELE_FETCH_OF_CONSUMER, .max_bytes = 1000, .partitions = &part, .partition_count = 1}};
+        for (int i = 0; i < CONSUMERS; i++) {
+            const int owner_before = owner->consumer_count, other_before = other->consumer_count;
+            asked[i] = cluster_nodes_send(&cluster, controller, &request);
+            cluster_nodes_until(&cluster, all_answered, "the fetch is answered");
+            assert_true(asked[i]->response.body.fetch.results[0].records_bytes > 0);
+            assert_int_equal(owner->consumer_count + other->consumer_count, i + 1);
+            if (owner_before < other_before + 2)
+                assert_int_equal(other->consumer_count, other_before);
+        }
+        assert_true(other->consumer_count > 0);
+        for (int i = 0; i < CONSUMERS; i++)
+            cluster_ask_end(asked[i]);
+        cluster_nodes_run(&cluster, SECOND_US / 10);
+        assert_true(owner->consumer_count == 0 && other->consumer_count == 0);
+        end();
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +325,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_window_bounds_what_paused_followers_get),
         cmocka_unit_test(test_catching_up_needs_no_rewind),
         cmocka_unit_test(test_lone_writes_and_idleness_cost_one_exchange),
+        cmocka_unit_test(test_consumers_move_to_their_partition_while_shards_stay_balanced),
     };
 #ifdef STELE_MUTATIONS
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;

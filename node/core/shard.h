@@ -119,6 +119,7 @@ struct stele_shard {
 
     struct stele_list sessions;
     int session_count;
+    _Atomic int consumer_count; /* connections that fetch, here or on their way; other shards use it (departure.c) */
     struct stele_shard_logins logins;
     struct stele_shard_requests requests;
     struct stele_shard_connections connections;

@@ -246,8 +246,35 @@ static bool make_plan(struct kafka_call *kafka, struct stele_fetch_plan *plan)
     return stele_consumer_session_list(plan, kafka->arena);
 }
 
+/* The shard of all requested partitions; NULL: there is none, or a topic is unknown. */
+static struct stele_shard *common_shard(const struct kafka_call *kafka)
+{
+    const struct kafka_fetch_request *request = &kafka->request.fetch;
+    const struct stele_metadata_view *view = stele_shard_view(kafka->call->shard);
+    struct stele_shard *common = NULL;
+    for (size_t i = 0; i < request->topics_count; i++) {
+        const struct kafka_fetch_request_topics *in = &request->topics[i];
+        const struct stele_metadata_topic *topic = is_by_id(kafka) ? stele_metadata_view_topic_of(view, &in->topic_id)
+                                                                   : stele_metadata_view_topic(view, in->topic);
+        if (topic == NULL)
+            return NULL;
+        for (size_t k = 0; k < in->partitions_count; k++) {
+            struct stele_shard *shard =
+                stele_shard_of(kafka->call->shard->node, &topic->topic_id, in->partitions[k].partition);
+            if (common != NULL && shard != common)
+                return NULL;
+            common = shard;
+        }
+    }
+    return common;
+}
+
 void stele_kafka_fetch(struct kafka_call *kafka)
 {
+    /* Before the request opens a fetch session, which would keep the connection here. */
+    if (!kafka->call->session->is_settled && kafka->call->session->protocol_state == NULL &&
+        stele_session_depart_consumer(kafka->call, common_shard(kafka)))
+        return;
     struct stele_fetch_plan *plan = stele_arena_alloc(kafka->arena, sizeof(*plan));
     kafka->state = plan;
     if (plan == NULL || !make_plan(kafka, plan) || (plan->error_code == 0 && !add_native(kafka, plan))) {

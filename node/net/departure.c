@@ -12,6 +12,7 @@ struct departure {
     struct stele_service *service;
     const struct stele_listener *listener;
     bool is_of_node, is_kafka;
+    bool is_consumer; /* it is in the consumer_count of `to` until the new session takes that over */
     int64_t order;
     struct stele_identity *identity; /* owned until the new session takes it */
     struct stele_frame_header header;
@@ -23,6 +24,7 @@ struct departure {
 static void departure_free(struct departure *departure)
 {
     stele_list_remove(&departure->link);
+    departure->to->consumer_count -= departure->is_consumer;
     stele_buf_unref(departure->frame);
     stele_mem_free(departure->from->env->mem, departure->identity);
     stele_mem_free(departure->from->env->mem, departure);
@@ -63,6 +65,8 @@ static enum stele_err taken(void *arg, struct stele_conn *conn, const struct ste
         session->is_greeted = session->is_settled = true;
         session->is_of_node = departure->is_of_node;
         session->is_kafka = departure->is_kafka;
+        session->is_consumer = departure->is_consumer;
+        departure->is_consumer = false;
         session->order = departure->order;
         session->identity = departure->identity;
         departure->identity = NULL;
@@ -75,13 +79,12 @@ static enum stele_err taken(void *arg, struct stele_conn *conn, const struct ste
     return err;
 }
 
-/* Where a connection is used for partitions. Fetches of consumers do not count: many read the same partition, and the
- * sending is better shared. */
 static bool is_of_partitions(const struct stele_server_call *call, const struct stele_request *request)
 {
     if (request->header.api == STELE_API_PRODUCE)
         return request->body.produce.partition_count > 0;
-    return request->header.api == STELE_API_FETCH && call->session->is_of_node && request->body.fetch.replica_id >= 0 &&
+    return request->header.api == STELE_API_FETCH &&
+           call->session->is_of_node == (request->body.fetch.replica_id >= 0) &&
            request->body.fetch.partition_count > 0 && !stele_is_metadata_fetch(&request->body.fetch);
 }
 
@@ -116,14 +119,11 @@ static bool may_leave(const struct stele_session *session)
            shard->net->ops->move != NULL && !shard->is_stopping && shard->node->is_ready;
 }
 
-bool stele_session_depart(struct stele_server_call *call, const struct stele_request *request)
+static bool depart(struct stele_server_call *call, struct stele_shard *to)
 {
     struct stele_session *session = call->session;
     struct stele_shard *from = call->shard;
-    if (!may_leave(session) || !is_of_partitions(call, request))
-        return false;
     session->is_settled = true;
-    struct stele_shard *to = shard_of(call, request);
     if (to == NULL || to == from)
         return false;
     struct departure *departure = stele_mem_alloc(from->env->mem, STELE_MEM_CONNECTION, sizeof(*departure));
@@ -135,6 +135,8 @@ bool stele_session_depart(struct stele_server_call *call, const struct stele_req
     departure->listener = session->listener;
     departure->is_of_node = session->is_of_node;
     departure->is_kafka = session->is_kafka;
+    departure->is_consumer = session->is_consumer;
+    to->consumer_count += session->is_consumer;
     departure->order = session->order;
     departure->identity = session->identity;
     session->identity = NULL;
@@ -146,6 +148,24 @@ bool stele_session_depart(struct stele_server_call *call, const struct stele_req
     stele_session_leave(session);
     from->net->ops->move(conn, to->net, &taker);
     return true;
+}
+
+bool stele_session_depart_consumer(struct stele_server_call *call, struct stele_shard *to)
+{
+    if (!may_leave(call->session))
+        return false;
+    call->session->is_consumer = true;
+    const int here = ++call->shard->consumer_count; /* with this one */
+    return depart(call, to != NULL && to->consumer_count <= here ? to : NULL);
+}
+
+bool stele_session_depart(struct stele_server_call *call, const struct stele_request *request)
+{
+    if (!may_leave(call->session) || !is_of_partitions(call, request))
+        return false;
+    if (request->header.api == STELE_API_FETCH && !call->session->is_of_node)
+        return stele_session_depart_consumer(call, shard_of(call, request));
+    return depart(call, shard_of(call, request));
 }
 
 void stele_departures_free(struct stele_shard *shard)

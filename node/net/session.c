@@ -67,6 +67,7 @@ void stele_session_unref(struct stele_session *session)
     stele_mem_free(shard->env->mem, session->identity);
     stele_list_remove(&session->link);
     shard->session_count--;
+    shard->consumer_count -= session->is_consumer;
     stele_mem_free(shard->env->mem, session);
     stele_shard_check_stopped(shard);
 }

@@ -85,6 +85,7 @@ struct stele_session {
     bool is_flushing; /* answers are being sent: no second round inside */
     bool is_cut;      /* nothing is read any more; closed when the answers are out */
     bool is_settled;  /* it stays on this shard (departure.c) */
+    bool is_consumer; /* it is in its shard's consumer_count */
     const char *close_why;
     struct stele_replica_session *replica; /* of another node that follows partitions; NULL: none */
     /* The life of another node whose heartbeats come here (handle_nodes.c); STELE_NO_NODE: none do. */
@@ -127,10 +128,13 @@ void stele_session_leave(struct stele_session *session);
 /** On the shard that it came to: the frame is the first that it has. */
 void stele_session_arrive(struct stele_session *session, const struct stele_frame_header *header,
                           struct stele_buf *frame);
-/** A connection whose first produce, or first fetch of another node, concerns partitions of another shard alone goes
+/** A connection whose first produce or fetch concerns partitions of another shard alone goes
  * there with that request: all that follow save two messages between threads each. Later ones do not move it: requests
  * of its own would be under way. `request` is the call's, in native form. True: the call is gone. */
 bool stele_session_depart(struct stele_server_call *call, const struct stele_request *request);
+/** The same for a consumer's fetch whose partitions are all on `to`; NULL: they are not on one shard. Many consumers
+ * may read one partition, so the connection stays if that shard has two consumers more than its own. */
+bool stele_session_depart_consumer(struct stele_server_call *call, struct stele_shard *to);
 /** At the end of the node: what was on its way. */
 void stele_departures_free(struct stele_shard *shard);
 /** Reads nothing any more, answers what is under way, then closes. */
