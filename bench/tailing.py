@@ -36,7 +36,7 @@ def new_cluster(system: type[Cluster], options: argparse.Namespace) -> Iterator[
         cleanup.callback(cluster.kill_all)
         cluster.start()
         probe = [BIN / "stele", "-b", cluster.servers, "topic", "create", "probe", "-p", "1", "-r", "3", "--if-missing"]
-        wait_for("three nodes", lambda: run(*probe))
+        wait_for("three nodes", lambda: run(*probe) is not None)
         yield cluster
 
 
