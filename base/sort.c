@@ -15,13 +15,18 @@ static char *item(const struct heap *heap, size_t at)
 
 static void swap(const struct heap *heap, size_t a, size_t b)
 {
-    char kept[64];
-    for (size_t done = 0; done < heap->item_bytes;) {
-        size_t bytes = stele_min_size(sizeof(kept), heap->item_bytes - done);
-        memcpy(kept, item(heap, a) + done, bytes);
-        memcpy(item(heap, a) + done, item(heap, b) + done, bytes);
-        memcpy(item(heap, b) + done, kept, bytes);
-        done += bytes;
+    char *left = item(heap, a), *right = item(heap, b);
+    size_t bytes = heap->item_bytes;
+    /* By words, because a copy of unknown size costs more to start than these items take. */
+    for (uint64_t word; bytes >= sizeof(word); bytes -= sizeof(word), left += sizeof(word), right += sizeof(word)) {
+        memcpy(&word, left, sizeof(word));
+        memcpy(left, right, sizeof(word));
+        memcpy(right, &word, sizeof(word));
+    }
+    for (size_t i = 0; i < bytes; i++) {
+        const char byte = left[i];
+        left[i] = right[i];
+        right[i] = byte;
     }
 }
 
