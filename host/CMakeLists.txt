@@ -5,6 +5,7 @@ add_library(stele_host_client OBJECT
     disk/io_watch.c
     net/conn_limits.c
     net/lookup.c
+    net/little_reads.c
     net/tcp.c
     net/tcp_dial.c
     net/tcp_listen.c

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "host/disk/io_watch.h"
+#include "host/net/little_reads.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -15,7 +16,6 @@
 
 enum {
     IOV_MAX_HERE = 256,
-    LITTLE_BYTES = 8192,        /* file ranges up to here go along with buffers, together */
     SEND_BYTES_ROUND = 4 << 20, /* of one connection before others have their turn */
     LINGER_S = 10,              /* a closed connection whose peer does not read is dropped then */
     /* A peer that has vanished is noticed after two minutes, and NAT gateways keep an idle connection. */
@@ -199,26 +199,18 @@ static bool tcp_has_hung_up(struct stele_conn *conn)
     return conn->is_dead || poll(&watched, 1, 0) > 0;
 }
 
-/* Reads a little range into `room`. False: it is to be sent from the file, which also says what is wrong with it. */
-static bool read_little(const struct stele_piece *piece, uint8_t *room, size_t room_bytes)
-{
-    struct stele_file *file = piece->file->file;
-    size_t got = 0;
-    return piece->bytes <= room_bytes && !piece->file->is_revoked &&
-           file->vfs->ops->pread(file, room, piece->bytes, piece->pos, &got) == STELE_OK && got == piece->bytes;
-}
-
 /* The leading buffer pieces in one call, little file ranges between and behind them along: a call and a segment of TCP
  * for each would cost more than the copy. Returns what sendmsg does. */
 static ssize_t send_buffers(struct stele_conn *conn)
 {
     struct iovec iov[IOV_MAX_HERE];
-    uint8_t little[LITTLE_BYTES];
+    uint8_t little[STELE_LITTLE_BYTES];
     size_t read = 0;
     int used = 0;
     for (; used < conn->count && used < IOV_MAX_HERE; used++) {
         const struct stele_piece *piece = piece_at(conn, used);
-        if (piece->buf == NULL && !read_little(piece, little + read, sizeof(little) - read))
+        if (piece->buf == NULL &&
+            (piece->bytes > sizeof(little) - read || !stele_little_read(conn->tcp->little_reads, piece, little + read)))
             break;
         iov[used].iov_base = piece->buf != NULL ? (void *)(uintptr_t)piece->at : little + read;
         iov[used].iov_len = piece->bytes;
@@ -343,6 +335,10 @@ static void write_ready(evutil_socket_t fd, short what, void *arg)
 static void run_dirty(struct stele_loop_hook *hook)
 {
     struct stele_tcp *tcp = STELE_CONTAINER_OF(hook, struct stele_tcp, hook);
+    struct stele_little_reads reads;
+    stele_little_reads_begin(&reads);
+    tcp->little_reads =
+        tcp->dirty.next != tcp->dirty.prev ? &reads : NULL; /* one connection has nobody to share with */
     while (!stele_list_is_empty(&tcp->dirty)) {
         struct stele_conn *conn = STELE_CONTAINER_OF(tcp->dirty.next, struct stele_conn, dirty_link);
         stele_list_remove(&conn->dirty_link);
@@ -354,6 +350,8 @@ static void run_dirty(struct stele_loop_hook *hook)
         else if (!conn->is_connecting && !event_pending(&conn->write_event, EV_WRITE, NULL))
             stele_tcp__flush(conn);
     }
+    tcp->little_reads = NULL;
+    stele_little_reads_end(&reads);
 }
 
 static void set_option(int fd, int level, int name, int value)

@@ -310,6 +310,52 @@ static void test_ranges(void **state)
     world.vfs->ops->close(file);
 }
 
+static int pread_count;
+
+static enum stele_err counted_pread(struct stele_file *file, void *out, size_t bytes, int64_t pos, size_t *out_count)
+{
+    pread_count++;
+    return world.vfs->ops->pread(file, out, bytes, pos, out_count);
+}
+
+/* Three connections get one range and the fourth another. The next turn reads the file again. */
+static void test_one_flush_reads_a_small_range_once(void **state)
+{
+    enum { CONNS = 4, BYTES = 100 };
+    struct stele_vfs_ops ops = *world.vfs->ops;
+    struct stele_vfs counted = {.ops = &ops};
+    struct end *ends[CONNS];
+    struct range ranges[CONNS];
+    int fds[CONNS];
+    uint8_t got[BYTES + 6];
+    (void)state;
+    ops.pread = counted_pread;
+    struct stele_file *file = make_file();
+    for (int i = 0; i < CONNS; i++)
+        ends[i] = dial_end(&fds[i]);
+    for (uint8_t round = 0; round < 2; round++) {
+        assert_ok(stele_file_write(file, &round, 1, 0));
+        file->vfs = &counted;
+        pread_count = 0;
+        for (int i = 0; i < CONNS; i++) {
+            ranges[i] = (struct range){.send = {.file = file, .ref = range_ref, .unref = range_unref}};
+            send_range(ends[i], &ranges[i], i == 1, BYTES);
+        }
+        turn();
+        file->vfs = world.vfs;
+        assert_int_equal(pread_count, 2);
+        for (int i = 0; i < CONNS; i++) {
+            assert_int_equal(ranges[i].refs, 0);
+            assert_int_equal(recv(fds[i], got, sizeof(got), MSG_WAITALL), sizeof(got));
+            for (size_t k = 0, pos = i == 1; k < BYTES; k++, pos++)
+                assert_int_equal(got[3 + k], pos == 0 ? round : byte_at(pos));
+        }
+    }
+    for (int i = 0; i < CONNS; i++)
+        close(fds[i]);
+    world.vfs->ops->close(file);
+}
+
 /* A disk that errs under a range ends its connection there and marks the range, so that its owner looks at the disk;
  * what fails otherwise, as the socket may, marks nothing. */
 static void test_unreadable_ranges(void **state)
@@ -812,6 +858,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_ranges, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_one_flush_reads_a_small_range_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unreadable_ranges, setup, teardown),
         cmocka_unit_test_setup_teardown(test_doors, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bind, setup, teardown),
