@@ -313,6 +313,29 @@ static void test_consumers_move_to_their_partition_while_shards_stay_balanced(vo
     }
 }
 
+/* A follower hears of the high watermark at once only while it has readers, and a session does not read it again. */
+static void test_an_idle_session_remains_a_reader_of_its_follower(void **unused)
+{
+    (void)unused;
+    begin(1, (const int[]){0, 1}, 2, NULL);
+    const struct stele_fetch_partition part = {STELE_FETCH_PARTITION_OF_CONSUMER, .topic_id = topic_id,
+                                               .max_bytes = 1000};
+    const struct stele_request request = {
+        .header.api = STELE_API_FETCH,
+        .body.fetch = {.replica_id = -1, .max_bytes = 1000, .partitions = &part, .partition_count = 1, .rack = "r"}};
+    struct cluster_ask *asked = cluster_nodes_send(&cluster, others[0], &request);
+    cluster_nodes_until(&cluster, all_answered, "the session is open");
+    assert_ok(asked->response.body.fetch.results[0].err);
+    cluster_nodes_run(&cluster, 31 * (int64_t)SECOND_US);
+    assert_ok(put(-1, 1));
+    cluster_nodes_run(&cluster, SECOND_US / 10);
+    assert_true(replica(others[0])->replica.follower.is_read_from);
+    assert_int_equal(stele_log_high_watermark(replica(others[0])->log), 1);
+    assert_true(stele_list_is_empty(&replica(others[0])->waiters.watches.armed));
+    cluster_ask_end(asked);
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -326,6 +349,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_catching_up_needs_no_rewind),
         cmocka_unit_test(test_lone_writes_and_idleness_cost_one_exchange),
         cmocka_unit_test(test_consumers_move_to_their_partition_while_shards_stay_balanced),
+        cmocka_unit_test(test_an_idle_session_remains_a_reader_of_its_follower),
     };
 #ifdef STELE_MUTATIONS
     stele_mutation = argc > 1 ? (int)strtol(argv[1], NULL, 10) : 0;

@@ -368,6 +368,43 @@ static void test_reading_a_compacted_topic(void **state)
     run(1, read_compacted);
 }
 
+/* Reads and produces that the nodes' partitions have begun. */
+static int64_t operations(void)
+{
+    int64_t count = 0;
+    for (int i = 0; i < CLUSTER_NODES; i++) {
+        const struct stele_node_context *node = &cluster.nodes[i].node->context;
+        for (int shard = STELE_SHARD_DATA; shard < node->shard_count; shard++) {
+            for (int k = 0; k < STELE_METRIC_BUCKETS; k++)
+                count += node->shards[shard].env->metrics->request_queue.buckets[k];
+        }
+    }
+    return count;
+}
+
+static void tail_many_partitions(void)
+{
+    enum { MANY = 48, TAILED = 10 };
+    create("b", MANY, NULL);
+    produce("b", MANY, 1, INT32_MAX);
+    join(&members[0], "b", SETTINGS({"enable.auto.commit", "false"}));
+    RUN_UNTIL(read_count == MANY, 5000);
+    run_for(100);
+    const int64_t before = operations();
+    for (int i = 1; i <= TAILED; i++) {
+        produce("b", 1, 1, INT32_MAX);
+        RUN_UNTIL(read_count == MANY + i, 100);
+    }
+    run_for(600);
+    assert_in_range(operations() - before, 2 * TAILED, MANY - 1);
+}
+
+static void test_a_tailing_consumer_has_only_changed_partitions_read(void **state)
+{
+    (void)state;
+    run(1, tail_many_partitions);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -377,6 +414,7 @@ int main(void)
         cmocka_unit_test(test_a_static_member_restarts_without_a_rebalance),
         cmocka_unit_test(test_administration),
         cmocka_unit_test(test_reading_a_compacted_topic),
+        cmocka_unit_test(test_a_tailing_consumer_has_only_changed_partitions_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
