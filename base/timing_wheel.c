@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 
-enum { LEVELS_MAX = 64, WORD_BITS = 64 };
+enum { LEVELS_MAX = 64, WORD_BITS = 64, SEARCHED_MAX = 8 };
 
 struct level {
     int64_t slot_ticks;        /* of one slot */
@@ -243,14 +243,17 @@ static int64_t slot_in_use(const struct stele_timing_wheel *wheel, struct level 
     return wheel->slots;
 }
 
-/* The tick at which the first slot in use begins; INT64_MAX when none is. */
-static int64_t next_tick(const struct stele_timing_wheel *wheel)
+/* The tick at which the first slot in use begins; INT64_MAX when none is. `out_slot` may be NULL. */
+static int64_t next_tick(const struct stele_timing_wheel *wheel, struct stele_list **out_slot)
 {
     for (int k = 0; k < wheel->level_count; k++) {
         struct level *level = wheel->levels[k];
         int64_t slot = slot_in_use(wheel, level, level->present_slot + 1);
-        if (slot < wheel->slots)
-            return level->first_tick + slot * level->slot_ticks;
+        if (slot == wheel->slots)
+            continue;
+        if (out_slot != NULL)
+            *out_slot = &level->slots[slot];
+        return level->first_tick + slot * level->slot_ticks;
     }
     return INT64_MAX;
 }
@@ -270,10 +273,28 @@ void stele_timing_wheel_advance(struct stele_timing_wheel *wheel, int64_t now_ms
 {
     int64_t to_tick = now_ms / wheel->tick_ms;
     fire_all(wheel, &wheel->due);
-    for (int64_t tick = next_tick(wheel); tick <= to_tick; tick = next_tick(wheel))
+    for (int64_t tick = next_tick(wheel, NULL); tick <= to_tick; tick = next_tick(wheel, NULL))
         step_to(wheel, tick);
     if (to_tick > wheel->now_tick)
         move_present(wheel, to_tick);
+}
+
+/* The earliest deadline in the first slot in use, so that a loop does not wake up once for each level only to bring a
+ * timer down. For a slot with many timers, its start. */
+static int64_t wake_tick(const struct stele_timing_wheel *wheel)
+{
+    struct stele_list *slot = NULL;
+    const int64_t start_tick = next_tick(wheel, &slot);
+    if (slot == NULL)
+        return start_tick;
+    int64_t earliest_ms = INT64_MAX;
+    int searched = 0;
+    for (struct stele_list *at = slot->next; at != slot; at = at->next) {
+        if (++searched > SEARCHED_MAX)
+            return start_tick;
+        earliest_ms = stele_min_i64(earliest_ms, STELE_CONTAINER_OF(at, struct stele_timer, link)->deadline_ms);
+    }
+    return deadline_tick(wheel, earliest_ms);
 }
 
 int64_t stele_timing_wheel_next(const struct stele_timing_wheel *wheel)
@@ -281,7 +302,7 @@ int64_t stele_timing_wheel_next(const struct stele_timing_wheel *wheel)
     int64_t next_ms;
     if (!stele_list_is_empty(&wheel->due))
         return wheel->now_tick * wheel->tick_ms;
-    int64_t tick = next_tick(wheel);
+    int64_t tick = wake_tick(wheel);
     return __builtin_mul_overflow(tick, wheel->tick_ms, &next_ms) ? INT64_MAX : next_ms;
 }
 

@@ -147,6 +147,21 @@ static void count_fire(struct stele_timer *timer)
     world.fired++;
 }
 
+static void test_a_lone_timer_costs_one_wake_up(void **state)
+{
+    (void)state;
+    struct stele_timer timer;
+    memset(&world, 0, sizeof(world));
+    stele_test_mem_init(&world.mem);
+    struct stele_timing_wheel *wheel = stele_timing_wheel_new(&world.mem.mem, 1, 20, 0);
+    stele_timer_init(&timer, count_fire);
+    assert_ok(stele_timer_arm(wheel, &timer, 12345));
+    assert_int_equal(stele_timing_wheel_next(wheel), 12345);
+    stele_timing_wheel_advance(wheel, 12345);
+    assert_int_equal(world.fired, 1);
+    stele_timing_wheel_free(wheel);
+}
+
 /* A level that cannot be made leaves the timer idle and the wheel sound. */
 static void test_wheel_without_memory(void **state)
 {
@@ -212,6 +227,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_wheel_equals_sorted_list),
+        cmocka_unit_test(test_a_lone_timer_costs_one_wake_up),
         cmocka_unit_test(test_wheel_without_memory),
         cmocka_unit_test(test_wheel_reserved),
     };
