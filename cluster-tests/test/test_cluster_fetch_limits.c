@@ -78,6 +78,15 @@ static struct write {
 } writes[CLUSTER_ASKS_MAX];
 static int64_t write_count, total_us;
 
+static void set_round_trip(int64_t us)
+{
+    for (int from = 0; from < CLUSTER_NODES; from++) {
+        for (int to = 0; to < CLUSTER_NODES; to++)
+            sim_net_delay(&cluster.world, sim_net_host(&cluster.world, cluster.nodes[from].process.name),
+                          sim_net_host(&cluster.world, cluster.nodes[to].process.name), us / 2);
+    }
+}
+
 /* Three replicas, a round trip between any two, and a topic without flush.messages. */
 static void begin_distant(const char *window)
 {
@@ -88,11 +97,7 @@ static void begin_distant(const char *window)
     begin_topic((const int[]){1, 0, 2}, 3, NULL);
     leader = others[0];
     assert_ok(alter(STELE_SUBJECT_TOPIC, "t", "flush.messages", NULL));
-    for (int from = 0; from < CLUSTER_NODES; from++) {
-        for (int to = 0; to < CLUSTER_NODES; to++)
-            sim_net_delay(&cluster.world, sim_net_host(&cluster.world, cluster.nodes[from].process.name),
-                          sim_net_host(&cluster.world, cluster.nodes[to].process.name), ROUND_TRIP_US / 2);
-    }
+    set_round_trip(ROUND_TRIP_US);
     cluster_nodes_run(&cluster, SECOND_US / 5);
     assert_ok(put(-1, 1));
     write_count = total_us = 0;
@@ -232,6 +237,7 @@ static void test_catching_up_needs_no_rewind(void **unused)
     cluster_nodes_until(&cluster, lacks_second_other, "the follower has left the ISR");
     for (int i = 0; i < 60; i++)
         assert_ok(put_sized(-1, 1 + i % 3, i % 20 == 10 ? 20000 : 1500));
+    set_round_trip(ROUND_TRIP_US);
     cluster_nodes_start(&cluster);
     cluster_nodes_until(&cluster, is_whole, "the follower is back in the ISR");
     assert_true(metric(others[0], "stele_replica_sent_ahead_bytes_total") > 100000);
@@ -336,6 +342,22 @@ static void test_an_idle_session_remains_a_reader_of_its_follower(void **unused)
     end();
 }
 
+/* Each of two followers gets about one response in a round trip, in which there are six writes. */
+static void test_writes_share_responses_on_a_fast_network(void **unused)
+{
+    enum { WRITES = 120 };
+    (void)unused;
+    begin_distant(NULL);
+    set_round_trip(600);
+    request_count = response_count = 0;
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = count_message});
+    (void)write_steadily(WRITES, 100);
+    assert_in_range(response_count, 2, 2 * (WRITES / 6 + 2));
+    assert_in_range(request_count, 2, response_count);
+    sim_net_set_tap(&cluster.world, &(struct sim_net_tap){.sent = NULL});
+    end();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -348,6 +370,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_window_bounds_what_paused_followers_get),
         cmocka_unit_test(test_catching_up_needs_no_rewind),
         cmocka_unit_test(test_lone_writes_and_idleness_cost_one_exchange),
+        cmocka_unit_test(test_writes_share_responses_on_a_fast_network),
         cmocka_unit_test(test_consumers_move_to_their_partition_while_shards_stay_balanced),
         cmocka_unit_test(test_an_idle_session_remains_a_reader_of_its_follower),
     };

@@ -10,10 +10,10 @@
 #include <string.h>
 
 enum {
-    /* After a response with fewer record bytes, the next waits for the follower's acknowledgement, but only for 1 to 2
-     * ms. On a fast network small writes then share responses, as they do without a stream. */
+    /* After a response with fewer record bytes, more records wait until everything is acknowledged or the pause is
+     * over. Small writes then share responses: on a fast network as without a stream, on a slow one by the ms. */
     SMALL_RESPONSE_BYTES = 64 << 10,
-    PAUSE_MS = 2,
+    PAUSE_US = 750,
     STREAM_ARENA_BYTES_MAX = 4 << 20, /* a request whose responses have taken more gets its last one */
 };
 
@@ -148,7 +148,7 @@ static void send_and_go_on(struct stele_replica_fetch *fetch)
         question->line_count = question->forgotten_count = 0;
         question->haste = STELE_HASTE_NONE;
         question->is_window_full = false;
-        question->not_before_ms = call->piece_bytes < SMALL_RESPONSE_BYTES ? now_ms + PAUSE_MS : 0;
+        question->paused_until_us = session->paused_until_us;
     }
     drop_results(fetch);
     call->response.body.fetch = (struct stele_fetch_response){.err = STELE_OK};
@@ -171,6 +171,9 @@ static void answer_in_stream(struct stele_replica_fetch *fetch)
         fetch->out[i].stream_next_offset = place->next_offset;
     }
     stele_stream_window_use(&session->window, fetch->result_count, call->piece_bytes);
+    if (call->piece_count > 0)
+        session->paused_until_us =
+            call->piece_bytes < SMALL_RESPONSE_BYTES ? stele_env_mono_us(call->shard->env) + PAUSE_US : 0;
     const bool is_open = stele_stream_window_is_open(&session->window, window_of(fetch));
     STELE_METRIC_ADD(call->shard->env->metrics, replica_window_full, !is_open && call->piece_count > 0);
     response->is_streamed = true;
@@ -387,6 +390,8 @@ static void ask(struct stele_replica_fetch *fetch, enum stele_fetch_session_kind
     if (is_full)
         session->window = (struct stele_stream_window){.sent_bytes = 0};
     stele_stream_window_ack(&session->window, request->stream_acked_bytes);
+    if (session->window.acked_bytes == session->window.sent_bytes)
+        session->paused_until_us = 0;
     if (session->respond_by_ms == 0) /* otherwise it replaces a request, and must not put the response off */
         session->respond_by_ms = stele_env_mono_ms(call->shard->env) + stele_max_i64(request->max_wait_ms, 0);
     enum stele_replica_haste haste = call->is_hurried ? haste_of(fetch) : STELE_HASTE_NONE;
@@ -401,6 +406,7 @@ static void ask(struct stele_replica_fetch *fetch, enum stele_fetch_session_kind
             .haste = haste,
             .bytes_max = stele_min_i64(request->max_bytes, call->shard->node->limits.fetch_bytes_max),
             .window_bytes = window_of(fetch),
+            .paused_until_us = session->paused_until_us,
             .is_window_full = window_of(fetch) > 0 && !stele_stream_window_is_open(&session->window, window_of(fetch))};
     }
     if (!share_out(fetch)) {

@@ -235,6 +235,17 @@ static bool is_held_back(struct stele_replica_part *part, const struct stele_par
     return true;
 }
 
+/* True while the stream pauses. The part then makes a round when the pause is over. */
+static bool await_pause(struct stele_replica_part *part)
+{
+    const int64_t until_us = part->question.paused_until_us;
+    if (until_us == 0 || stele_env_mono_us(part->shard->env) >= until_us)
+        return false;
+    if (!stele_timer_is_armed(&part->timer))
+        stele_shard_arm(part->shard, &part->timer, (until_us + 999) / 1000);
+    return true;
+}
+
 static void may_send_again(struct stele_throttle_wait *wait)
 {
     stele_replica_part_wake(STELE_CONTAINER_OF(wait, struct stele_replica_part, throttle_wait));
@@ -282,8 +293,8 @@ static void read(struct stele_replica_part *part, struct look *look, int64_t byt
     if (line->fetch_offset >= in.bound || !stele_stream_may_send(&entry->stream, part->question.window_bytes) ||
         entry->is_loading)
         return;
-    look->is_put_off =
-        part->question.is_window_full || (in.max_bytes == 0 && !is_first) || is_held_back(part, partition);
+    look->is_put_off = part->question.is_window_full || await_pause(part) || (in.max_bytes == 0 && !is_first) ||
+                       is_held_back(part, partition);
     if (look->is_put_off || is_cold(entry, in.max_bytes))
         return;
     struct stele_fetch_hold *hold = stele_fetch_hold_new_for(part->shard, part->session->home);
@@ -447,9 +458,7 @@ static void wake_arrived(struct stele_task *task)
 {
     struct stele_replica_part *part = STELE_CONTAINER_OF(task, struct stele_replica_part, wake_task);
     part->is_woken = false;
-    if (part->state == STELE_PART_PARKED && stele_env_mono_ms(part->shard->env) < part->question.not_before_ms)
-        stele_shard_arm(part->shard, &part->timer, part->question.not_before_ms);
-    else if (part->state == STELE_PART_PARKED)
+    if (part->state == STELE_PART_PARKED && !await_pause(part))
         go_round(part, STELE_HASTE_NONE);
     check_ended(part);
 }

@@ -64,9 +64,9 @@ struct stele_replica_question {
     bool is_full;   /* everything asked for is answered, at once */
     enum stele_replica_haste haste;
     int64_t bytes_max;
-    int64_t window_bytes;  /* 0: no stream */
-    bool is_window_full;   /* no records */
-    int64_t not_before_ms; /* monotonic; a part that is woken earlier waits until then */
+    int64_t window_bytes;    /* 0: no stream */
+    bool is_window_full;     /* no records */
+    int64_t paused_until_us; /* monotonic; no records before. 0: no pause */
     const struct stele_fetch_partition **lines;
     size_t line_count;
     const struct stele_forgotten_partition **forgotten;
@@ -84,7 +84,7 @@ struct stele_replica_part {
     struct stele_list homeless; /* watchers of partitions that went, until that is answered */
     uint64_t round;
     struct stele_throttle_wait throttle_wait;
-    struct stele_timer timer;  /* for not_before_ms; armed only while it is PARKED */
+    struct stele_timer timer;  /* ends a pause; the reply cancels it */
     bool is_woken;             /* wake_task is under way */
     struct stele_list loading; /* entries whose range a job loads, dropped ones too */
 
@@ -111,6 +111,7 @@ struct stele_replica_session {
     struct stele_fetch_session words; /* id and epochs alone */
     int32_t last_id;
     struct stele_stream_window window;
+    int64_t paused_until_us;   /* as in the question */
     int64_t respond_by_ms;     /* monotonic; set by the first request since the last response. 0: there is none */
     struct stele_list waiting; /* requests behind the one with the parts */
     struct stele_replica_fetch *current;
