@@ -326,7 +326,9 @@ static void set_lasting(struct cluster *run, const struct cluster_fault *fault, 
         set_memory(node, is_on ? (uint32_t)fault->arg : 0);
         break;
     case CLUSTER_DELAY:
-        sim_net_delay(&run->world, fault->a, fault->b, is_on ? fault->arg : 0);
+        sim_net_delay(&run->world, fault->a, fault->b,
+                      (is_on ? fault->arg : 0) +
+                          (fault->a < run->node_count && fault->b < run->node_count ? run->distance_us : 0));
         break;
     case CLUSTER_DIR_FAIL:
     case CLUSTER_DIR_FULL:

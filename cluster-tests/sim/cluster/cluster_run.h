@@ -324,6 +324,7 @@ struct cluster {
     struct sim_world world;
     struct stele_mem mem; /* the checker's */
     int node_count, client_count;
+    int64_t distance_us; /* the one-way delay between any two nodes, beside the net's latency */
     char peers[128], bootstrap[128];
     struct cluster_node nodes[CLUSTER_NODES_MAX];
     struct cluster_client clients[CLUSTER_CLIENTS_MAX];

@@ -17,6 +17,7 @@ enum {
     STREAM_FETCH_LIMITS,
     STREAM_SCRUBBER,
     STREAM_LAST_CLIENT,
+    STREAM_DISTANCE = 899,
     STREAM_WINDOW = 900 /* plus the number of the node */
 };
 
@@ -75,6 +76,11 @@ static void draw_net(struct cluster *run, struct stele_prng *setup)
     run->world.job_us_max = 100 + sim_draw_log(setup, 5000);
     run->world.timer_us_max = 1000;
     sim_net_set_rates(&run->world, &rates);
+    /* Between distant nodes, a leader often sends records before the earlier ones are acknowledged. */
+    struct stele_prng prng;
+    stele_prng_init(&prng, run->plan.seed, STREAM_DISTANCE);
+    if (run->plan.frame.topic_count == 0 && rates.pipe_bytes_min >= 65536 && sim_chance(&prng, 1, 3))
+        run->distance_us = stele_prng_range(&prng, 2000, 10000);
 }
 
 /* Nodes. */
@@ -270,6 +276,10 @@ static void init_node(struct cluster *run, int number, struct stele_prng *setup)
     node->number = number;
     node->host = sim_net_host(&run->world, name);
     STELE_ASSERT(node->host == number);
+    for (int other = 0; other < number; other++) {
+        sim_net_delay(&run->world, number, other, run->distance_us);
+        sim_net_delay(&run->world, other, number, run->distance_us);
+    }
     sim_server_init(&node->server, &run->world, name);
     node->server.arg = node;
     node->server.dead = dead;
