@@ -26,22 +26,30 @@ struct appending {
     int64_t max_timestamp;
 };
 
-static enum stele_err reserve_headers(struct stele_log *log, int count)
+/* A follower may need a large scratch for every fetch, so it takes new blocks of a tag that its shard caches. */
+static enum stele_err reserve_headers(const struct appending *a, int count)
 {
+    struct stele_log *log = a->log;
     if (count <= log->header_capacity)
         return STELE_OK;
-    int capacity = log->header_capacity == 0 ? 4 : log->header_capacity * 2;
-    struct stele_batch_header *headers =
-        stele_mem_resize(log->env->mem, STELE_MEM_LOG, log->headers, (size_t)capacity * sizeof(*headers));
-    if (headers == NULL)
+    struct stele_mem *mem = log->env->mem;
+    const enum stele_mem_tag tag = a->in->origin == STELE_ORIGIN_REPLICATION ? STELE_MEM_REPLICATION : STELE_MEM_LOG;
+    const size_t kept = (size_t)log->header_capacity, capacity = kept == 0 ? 4 : kept * 2;
+    struct stele_batch_header *headers = stele_mem_raw(mem, tag, capacity * sizeof(*headers));
+    struct stele_control *controls = headers != NULL ? stele_mem_raw(mem, tag, capacity * sizeof(*controls)) : NULL;
+    if (controls == NULL) {
+        stele_mem_free(mem, headers);
         return STELE_NO_MEMORY;
+    }
+    if (kept > 0) {
+        memcpy(headers, log->headers, kept * sizeof(*headers));
+        memcpy(controls, log->controls, kept * sizeof(*controls));
+    }
+    stele_mem_free(mem, log->headers);
+    stele_mem_free(mem, log->controls);
     log->headers = headers;
-    struct stele_control *controls =
-        stele_mem_resize(log->env->mem, STELE_MEM_LOG, log->controls, (size_t)capacity * sizeof(*controls));
-    if (controls == NULL)
-        return STELE_NO_MEMORY;
     log->controls = controls;
-    log->header_capacity = capacity;
+    log->header_capacity = (int)capacity;
     return STELE_OK;
 }
 
@@ -88,7 +96,7 @@ static enum stele_err take_batch(struct appending *a, uint8_t *at, size_t left, 
             err = check_given(a, &header);
     }
     if (err == STELE_OK)
-        err = reserve_headers(a->log, a->batches + 1);
+        err = reserve_headers(a, a->batches + 1);
     if (err != STELE_OK)
         return err;
     if (a->in->origin == STELE_ORIGIN_REPLICATION && header.partition_leader_epoch > a->in->leader_epoch) {

@@ -1,4 +1,6 @@
 /* The append and the read path need no memory of their own, whatever a batch holds. */
+#include "base/cursor.h"
+#include "base/mem_cache.h"
 #include "base/test/support.h"
 #include "storage/log/log.h"
 #include "storage/log/validate.h"
@@ -96,6 +98,44 @@ static void test_append(void **state)
     assert_in_range(world.test.mem.mem.calls - before, 0, 2 * doublings);
 }
 
+static struct stele_mem_cache cache;
+
+static struct stele_mem_cache *thread_cache(struct stele_mem *mem)
+{
+    (void)mem;
+    return &cache;
+}
+
+/* On a shard, the same holds for a follower that gets more batches in each fetch than a log keeps room for. */
+static void test_replicate(void **state)
+{
+    (void)state;
+    enum { BATCHES = 100, FETCHES = 40 };
+    struct stele_mem *mem = &world.test.mem.mem;
+    struct stele_batch_header header;
+    const size_t bytes = world.batch->count;
+    uint8_t *fetched = stele_mem_raw(mem, STELE_MEM_TOOL, BATCHES * bytes);
+    assert_ok(stele_batch_header_read(world.batch->bytes, bytes, &header));
+    mem->thread_cache = thread_cache;
+    stele_mem_cache_trim(mem, &cache, 1);
+    int allocating = 0;
+    for (int64_t offset = 0, fetch = 0; fetch < FETCHES; fetch++) {
+        for (size_t i = 0; i < BATCHES; i++, offset += header.last_offset_delta + 1) {
+            memcpy(fetched + i * bytes, world.batch->bytes, bytes);
+            stele_put_i64(fetched + i * bytes, offset);
+        }
+        const int64_t before = mem->calls;
+        const struct stele_append in = {.bytes = fetched, .count = BATCHES * bytes, .origin = STELE_ORIGIN_REPLICATION};
+        struct stele_appended appended;
+        assert_ok(stele_log_append(world.log, &in, &appended));
+        assert_int_equal(stele_log_end_offset(world.log), offset);
+        allocating += mem->calls != before;
+    }
+    assert_in_range(allocating, 1, FETCHES / 4); /* the first one, and the doublings of the indexes */
+    stele_mem_cache_clear(mem, &cache);
+    stele_mem_free(mem, fetched);
+}
+
 /* A read of any place asks for none at all. */
 static void test_read(void **state)
 {
@@ -129,6 +169,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_append, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_replicate, setup, teardown),
         cmocka_unit_test_setup_teardown(test_read, setup, teardown),
         cmocka_unit_test_setup_teardown(test_recovery, setup, teardown),
     };
