@@ -2,6 +2,7 @@
 """Measures what one record costs three nodes when a franz-go consumer tails it, and prints Markdown tables.
 
 CPU time comes from /proc. System calls are counted with perf, which needs the right to use tracepoints.
+Use an idle machine. If the median latency exceeds the time between two records, the nodes batch, and look cheaper.
 """
 
 import argparse
@@ -22,8 +23,9 @@ from harness import BIN, ROOT, BenchError, Result, log, number, run, wait_for  #
 from security import Before, Plain  # noqa: E402
 
 CPU_RATE, CALLS_RATE = 200, 100  # records per second
-CALLS = "epoll_wait epoll_ctl read write readv recvfrom sendmsg sendfile64 pread64 preadv2 pwrite64 statx futex".split()
+CALLS = "epoll_wait read write recvmsg sendmsg pread64 pwritev statx newfstatat openat close timerfd_settime".split()
 ALL_CALLS = "raw_syscalls:sys_enter"
+LATENCY = "median latency, ms"
 
 
 @contextmanager
@@ -51,11 +53,11 @@ def count_calls(cluster: Cluster, go: Callable[[], Result]) -> Result:
         assert perf.stdout
         if not perf.stdout.readline():
             raise BenchError("perf cannot count system calls; run as root, or pass --calls without a value")
-        records = go()["records"]
+        result = go()
         perf.communicate("\n")
     rows = [line.split(",") for line in report.read_text().splitlines()]
-    counts = {events[row[2]]: float(row[0]) / records for row in rows if len(row) > 2 and row[2] in events}
-    return counts | {"other": counts["all"] - sum(counts[name] for name in CALLS)}
+    counts = {events[row[2]]: float(row[0]) / result["records"] for row in rows if len(row) > 2 and row[2] in events}
+    return counts | {"other": counts["all"] - sum(counts[name] for name in CALLS), LATENCY: result["p50_ms"]}
 
 
 def measure(system: type[Cluster], partitions: int, counts_calls: bool, options: argparse.Namespace) -> Result:
@@ -99,9 +101,10 @@ def main() -> None:
         rows = {label: [1e6 * r["server_cpu"] / r["records"] for r in results] for label, results in cpu.items()}
         first, last = list(rows.values())[0], list(rows.values())[-1]
         rows["Ratio"] = [many / few for few, many in zip(first, last, strict=True)]
+        rows |= {f"{label}: {LATENCY}": [r["p50_ms"] for r in results] for label, results in cpu.items()}
         print_table(f"CPU µs per record at {CPU_RATE} records/s", [system.name for system in systems], rows)
     if calls:
-        rows = {name: [result[name] for result in calls.values()] for name in ["all", *CALLS, "other"]}
+        rows = {name: [result[name] for result in calls.values()] for name in ["all", *CALLS, "other", LATENCY]}
         print_table(f"System calls per record at {CALLS_RATE} records/s, by partitions", list(calls), rows)
 
 
