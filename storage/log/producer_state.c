@@ -139,10 +139,14 @@ enum stele_err stele_producers_reserve(struct stele_producers *producers, int64_
         return STELE_OK;
     if (producers->done_capacity - producers->done_count < batches) {
         int capacity = 2 * producers->done_capacity + batches;
+        /* A follower may do this for every fetch, so it takes a new block of a tag that its shard caches. */
         struct stele_completed_txn *done =
-            stele_mem_resize(producers->mem, STELE_MEM_LOG, producers->done, (size_t)capacity * sizeof(*done));
+            stele_mem_raw(producers->mem, STELE_MEM_REPLICATION, (size_t)capacity * sizeof(*done));
         if (done == NULL)
             return STELE_NO_MEMORY;
+        for (int i = 0; i < producers->done_count; i++)
+            done[i] = producers->done[i];
+        stele_mem_free(producers->mem, producers->done);
         producers->done = done;
         producers->done_capacity = capacity;
     }

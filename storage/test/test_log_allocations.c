@@ -122,6 +122,7 @@ static void test_replicate(void **state)
     for (int64_t offset = 0, fetch = 0; fetch < FETCHES; fetch++) {
         for (size_t i = 0; i < BATCHES; i++, offset += header.last_offset_delta + 1) {
             memcpy(fetched + i * bytes, world.batch->bytes, bytes);
+            stele_batch_restamp_producer(fetched + i * bytes, bytes, 7, 0, (int32_t)offset);
             stele_put_i64(fetched + i * bytes, offset);
         }
         const int64_t before = mem->calls;
@@ -129,6 +130,7 @@ static void test_replicate(void **state)
         struct stele_appended appended;
         assert_ok(stele_log_append(world.log, &in, &appended));
         assert_int_equal(stele_log_end_offset(world.log), offset);
+        stele_log_set_high_watermark(world.log, offset);
         allocating += mem->calls != before;
     }
     assert_in_range(allocating, 1, FETCHES / 4); /* the first one, and the doublings of the indexes */
