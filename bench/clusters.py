@@ -118,6 +118,9 @@ class Cluster(ABC):
         topic = f"{prefix}{self.topic_count}"
         self.create(topic, partitions)
         yield topic
+        self.delete(topic, partitions)
+
+    def delete(self, topic: str, partitions: int) -> None:
         self.load(topic, "delete", f"--partitions={partitions}")
         wait_for(f"{self.name} to remove the files of {topic}", lambda: self.directories(topic) == 0)
         run("sync", "-f", self.dir)
@@ -188,6 +191,9 @@ class Cluster(ABC):
         else:
             with self.temporary_topic(workload.topic, workload.partitions) as topic:
                 result = self.measure(topic, workload)
+        return self.logged(workload, phase, result)
+
+    def logged(self, workload: Workload, phase: str, result: Result) -> Result:
         figures = "; ".join(f"{label} {number(value(result))}" for label, value in workload.rows.items())
         log(f"{phase}, {self.title}, {workload.topic}: {figures}; JIT {jit_share([result]):.0%}")
         return result

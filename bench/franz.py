@@ -10,6 +10,7 @@ from pathlib import Path
 
 from clusters import Cluster
 from harness import ROOT, TIMEOUT_S, BenchError, Result, run
+from workloads import Workload
 
 FRANZ_GO = "github.com/twmb/franz-go/pkg/kgo@v1.22.3"
 LOAD = ROOT / "build/bench-go/bench_franz"
@@ -63,3 +64,12 @@ def connected_load(cluster: Cluster, **flags: str | float) -> Iterator[Callable[
             yield go
         finally:
             client.terminate()
+
+
+def run_round(cluster: Cluster, workload: Workload, phase: str) -> Result:
+    flags = dict(argument.split("=") for argument in workload.arguments)
+    configs = ",".join([*cluster.topic_settings, *workload.topic_settings])
+    with connected_load(cluster, partitions=workload.partitions, configs=configs, **flags) as go:
+        result = go()
+    cluster.delete(f"franz{cluster.topic_count}", workload.partitions)
+    return cluster.logged(workload, phase, result)

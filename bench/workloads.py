@@ -16,6 +16,8 @@ JIT_SHARE = 0.05
 NOISY_ROUNDS = 6
 
 LATENCY_RATE = 500
+TAILED_RATE = 200  # Kafka sustains it with a consumer on two CPUs
+FRANZ = "franz"  # in place of a command of bench_load: the arguments are flags of bench_franz
 BATCH_BYTES = 1_000_000
 PRODUCER = ["acks=all", "compression.type=none"]
 IN_FLIGHT = "max.in.flight.requests.per.connection"
@@ -35,6 +37,8 @@ REQUEST_RATE = "requests/s"
 REQUEST_CPU = "server CPU, µs per request"
 P99 = "p99, ms"
 
+Rows = dict[str, Callable[[Result], float]]
+
 
 @dataclass(frozen=True)
 class Workload:
@@ -43,23 +47,48 @@ class Workload:
     command: str
     partitions: int
     arguments: list[str]
-    rows: dict[str, Callable[[Result], float]]
+    rows: Rows
+    topic_settings: tuple[str, ...] = ()
+
+
+def end_to_end_workloads(seconds: int) -> dict[str, Workload]:
+    """One franz-go producer writes 100-byte records to all partitions in turn, and consumers tail them."""
+    cpu: Rows = {"server CPU, µs per record": lambda r: r["server_cpu"] / r["records"] * 1e6}
+    throughput: Rows = {"records/s": lambda r: r["records"] / r["seconds"], **cpu}
+    latency: Rows = {"p50, ms": lambda r: r["p50_ms"], P99: lambda r: r["p99_ms"], **cpu}
+
+    def workload(topic: str, title: str, partitions: int, *flags: str, settings: tuple[str, ...] = ()) -> Workload:
+        is_paced = any(flag.startswith("rate=") for flag in flags)
+        shape = f"{partitions:,} partition{'s' * (partitions > 1)}"
+        arguments = [f"duration={seconds}s", *flags, *([] if is_paced else ["linger=5ms"])]
+        rows = latency if is_paced else throughput
+        return Workload(topic, f"End to end, {shape}{title}", FRANZ, partitions, arguments, rows, settings)
+
+    paced = f", {TAILED_RATE} records/s", f"rate={TAILED_RATE}"
+    workloads = [
+        *(workload(f"spread{count}", "", count) for count in (1, 100, 1000)),
+        workload("consumers", ", 8 consumers", 100, "consumers=8"),
+        *(workload(codec, f", {codec}", 100, f"compression={codec}") for codec in ("lz4", "zstd")),
+        workload("synced", ", synced writes", 1, settings=("flush.messages=1",)),
+        *(workload(f"tailed{count}", paced[0], count, paced[1]) for count in (1, 1000)),
+    ]
+    return {each.topic: each for each in workloads}
 
 
 def define_workloads(nodes: int, mb: float, seconds: int) -> dict[str, Workload]:
     """A produce round writes mb megabytes, and a round of single records lasts that many seconds."""
     records = int(mb * 10**6) // 1024
-    bulk: dict[str, Callable[[Result], float]] = {
+    bulk: Rows = {
         BULK_RATE: lambda r: r["records"] * 1024 / 1e6 / r["seconds"],
         BULK_CPU: lambda r: r["server_cpu"] / (r["records"] * 1024 / 1e9),
         "client CPU, s per GB": lambda r: r["client_cpu"] / (r["records"] * 1024 / 1e9),
     }
-    requests: dict[str, Callable[[Result], float]] = {
+    requests: Rows = {
         REQUEST_RATE: lambda r: r["records"] / r["seconds"],
         REQUEST_CPU: lambda r: r["server_cpu"] / r["records"] * 1e6,
         "client CPU, µs per request": lambda r: r["client_cpu"] / r["records"] * 1e6,
     }
-    latency: dict[str, Callable[[Result], float]] = {
+    latency: Rows = {
         "p50, ms": lambda r: r["p50_ms"],
         P99: lambda r: r["p99_ms"],
         "achieved records/s": lambda r: r["records"] / r["seconds"],
@@ -78,6 +107,11 @@ def define_workloads(nodes: int, mb: float, seconds: int) -> dict[str, Workload]
         Workload("many", "Single records, 16 producers", "produce", 1, [*small, "--producers=16"], requests),
     ]
     return {workload.topic: workload for workload in workloads}
+
+
+def select_workloads(options: argparse.Namespace, mb: float, seconds: int) -> dict[str, Workload]:
+    workloads = define_workloads(options.nodes, mb, seconds) | end_to_end_workloads(seconds)
+    return {topic: workload for topic, workload in workloads.items() if not options.only or topic in options.only}
 
 
 def bare_program(directory: Path, options: argparse.Namespace) -> float:
