@@ -15,7 +15,7 @@ struct fixture {
 
 static struct stele_replica_key key_of(int32_t node_id)
 {
-    return (struct stele_replica_key){.node_id = node_id, .directory_id = {{(uint8_t)(node_id + 1)}}};
+    return (struct stele_replica_key){.node_id = node_id, .directory_id = {{(uint8_t)((uint32_t)node_id + 1)}}};
 }
 
 static const struct stele_uuid cluster = {{9}};

@@ -403,9 +403,10 @@ static void fill_with_long_batch(struct log_world *w)
 static void test_cleaned_batch_without_a_compaction_state(void **state)
 {
     struct log_world *w = *state;
-    uint8_t bytes[200];
+    uint8_t bytes[512];
     fill_with_long_batch(w);
     const size_t count = (size_t)world_pos(w, 3, 0);
+    assert_true(count <= sizeof bytes);
     assert_int_equal(sim_disk_peek(w->disk, world_file(0, ".log").text, bytes, count, 0), count);
     stele_put_i32(bytes + STELE_BATCH_HEADER_BYTES - 4, 2); /* the record count */
     stele_batch_restamp_time(bytes, count, 0, WORLD_TIME);
