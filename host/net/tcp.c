@@ -245,7 +245,8 @@ void stele_tcp__dequeue(struct stele_conn *conn, size_t count)
     while (count > 0) {
         struct stele_piece *piece = piece_at(conn, 0);
         size_t part = stele_min_size(count, piece->bytes);
-        piece->at += piece->buf != NULL ? part : 0;
+        if (piece->buf != NULL)
+            piece->at += part;
         piece->pos += (int64_t)part;
         piece->bytes -= part;
         count -= part;
