@@ -1,5 +1,6 @@
 #include "proto/codec.h"
 
+#include "base/check.h"
 #include "proto/codec_fields.h"
 #include "proto/frame.h"
 #include "proto/wire_strings.h"
@@ -41,6 +42,86 @@ enum stele_err stele_codec_unpack(struct stele_arena *arena, const ProtobufCMess
 }
 
 /* Requests and responses: the header, then the body that api.def names. */
+
+enum { FIRST_BODY_FIELD = 100, HEADER_FIELDS_MAX = 16, API_KEY = 1 << 3 };
+
+/* protobuf-c visits every field of a descriptor, and an envelope has one for each API. This describes the same struct
+ * with the header fields and one body. */
+struct narrow_envelope {
+    ProtobufCMessageDescriptor descriptor;
+    ProtobufCFieldDescriptor fields[HEADER_FIELDS_MAX + 1];
+    ProtobufCIntRange ranges[HEADER_FIELDS_MAX + 2];
+};
+
+/* 0: the API is unknown. */
+static unsigned body_field_of(const ProtobufCMessageDescriptor *envelope, int32_t api)
+{
+    const bool is_request = envelope == &stele__wire__request__descriptor;
+    switch (api) {
+#define STELE_API(key, name, stem, ...)                                                                                \
+    case (key): {                                                                                                      \
+        static const unsigned numbers[] = {RESPONSE_FIELD_##stem, REQUEST_FIELD_##stem};                               \
+        return numbers[is_request];                                                                                    \
+    }
+#include "proto/api.def"
+#undef STELE_API
+    default:
+        return 0;
+    }
+}
+
+/* Returns a descriptor in `out`, or the envelope's own for an unknown API. */
+static const ProtobufCMessageDescriptor *narrow(const ProtobufCMessageDescriptor *envelope, int32_t api,
+                                                struct narrow_envelope *out)
+{
+    const ProtobufCFieldDescriptor *body =
+        protobuf_c_message_descriptor_get_field(envelope, body_field_of(envelope, api));
+    if (body == NULL)
+        return envelope;
+    unsigned ranges = 0;
+    while (envelope->field_ranges[ranges].start_value < FIRST_BODY_FIELD)
+        ranges++;
+    const unsigned fields = envelope->field_ranges[ranges].orig_index;
+    STELE_ASSERT(fields <= HEADER_FIELDS_MAX && body->id >= FIRST_BODY_FIELD);
+    memcpy(out->fields, envelope->fields, fields * sizeof(*out->fields));
+    memcpy(out->ranges, envelope->field_ranges, ranges * sizeof(*out->ranges));
+    out->fields[fields] = *body;
+    out->ranges[ranges] = (ProtobufCIntRange){.start_value = (int)body->id, .orig_index = fields};
+    out->ranges[ranges + 1] = (ProtobufCIntRange){.orig_index = fields + 1};
+    out->descriptor = *envelope;
+    out->descriptor.n_fields = fields + 1;
+    out->descriptor.fields = out->fields;
+    out->descriptor.fields_sorted_by_name = NULL;
+    out->descriptor.n_field_ranges = ranges + 1;
+    out->descriptor.field_ranges = out->ranges;
+    return &out->descriptor;
+}
+
+/* The API that a message starts with, as encoders write it: a zigzag varint of one or two bytes. Otherwise -1. */
+static int32_t leading_api(const uint8_t *bytes, size_t count)
+{
+    if (count < 3 || bytes[0] != API_KEY || (bytes[1] & 1) != 0)
+        return -1;
+    if (bytes[1] < 0x80)
+        return bytes[1] >> 1;
+    return bytes[2] < 0x80 ? ((bytes[1] & 0x7f) | bytes[2] << 7) >> 1 : -1;
+}
+
+static enum stele_err unpack_envelope(struct stele_arena *arena, const ProtobufCMessageDescriptor *envelope,
+                                      const uint8_t *bytes, size_t count, ProtobufCMessage **out_message)
+{
+    struct narrow_envelope narrowed;
+    const ProtobufCMessageDescriptor *descriptor = narrow(envelope, leading_api(bytes, count), &narrowed);
+    const enum stele_err err = stele_codec_unpack(arena, descriptor, bytes, count, out_message);
+    if (err != STELE_OK || descriptor == envelope)
+        return err;
+    (*out_message)->descriptor = envelope;
+    for (unsigned i = 0; i < (*out_message)->n_unknown_fields; i++) {
+        if ((*out_message)->unknown_fields[i].tag >= FIRST_BODY_FIELD) /* a later `api` field may name that body */
+            return stele_codec_unpack(arena, envelope, bytes, count, out_message);
+    }
+    return STELE_OK;
+}
 
 static enum stele_err check_version(int32_t api, int32_t version)
 {
@@ -86,7 +167,7 @@ static enum stele_err decode_request(struct stele_arena *arena, const uint8_t *b
 {
     ProtobufCMessage *base;
     memset(out, 0, sizeof(*out));
-    enum stele_err err = stele_codec_unpack(arena, &stele__wire__request__descriptor, bytes, count, &base);
+    enum stele_err err = unpack_envelope(arena, &stele__wire__request__descriptor, bytes, count, &base);
     if (err != STELE_OK)
         return err;
     const Stele__Wire__Request *message = (const Stele__Wire__Request *)base;
@@ -123,7 +204,7 @@ enum stele_err stele_response_decode(struct stele_arena *arena, const uint8_t *b
 {
     ProtobufCMessage *base;
     memset(out, 0, sizeof(*out));
-    enum stele_err err = stele_codec_unpack(arena, &stele__wire__response__descriptor, bytes, count, &base);
+    enum stele_err err = unpack_envelope(arena, &stele__wire__response__descriptor, bytes, count, &base);
     if (err != STELE_OK)
         return err;
     const Stele__Wire__Response *message = (const Stele__Wire__Response *)base;
@@ -198,6 +279,8 @@ enum stele_err stele_request_encode(struct stele_arena *arena, const struct stel
     message.forwarded_principal = stele_codec_borrow(request->header.forwarded_principal);
     message.forwarded_host = stele_codec_borrow(request->header.forwarded_host);
     message.forwarded_kafka_principal = stele_codec_borrow(request->header.forwarded_kafka_principal);
+    struct narrow_envelope narrowed;
+    message.base.descriptor = narrow(message.base.descriptor, message.api, &narrowed);
     enum stele_err err = request_body_put(arena, request, &message);
     return err == STELE_OK ? frame_of(arena, &message.base, records_bytes, out_frame) : err;
 }
@@ -215,6 +298,8 @@ enum stele_err stele_response_encode(struct stele_arena *arena, const struct ste
     message.has_metadata_offset = response->header.metadata_offset != 0;
     message.metadata_offset = response->header.metadata_offset;
     message.has_is_refused = message.is_refused = response->header.is_refused;
+    struct narrow_envelope narrowed;
+    message.base.descriptor = narrow(message.base.descriptor, message.api, &narrowed);
     enum stele_err err = response_body_put(arena, response, &message);
     return err == STELE_OK ? frame_of(arena, &message.base, records_bytes, out_frame) : err;
 }

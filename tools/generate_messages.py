@@ -12,6 +12,7 @@ import re
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
 
 # Field numbers and enum values of google/protobuf/descriptor.proto.
@@ -19,7 +20,7 @@ SET_FILE = 1
 NAME = 1
 FILE_MESSAGE, FILE_ENUM, FILE_SOURCE_INFO = 4, 5, 9
 MESSAGE_FIELD = 2
-FIELD_LABEL, FIELD_TYPE, FIELD_TYPE_NAME, FIELD_DEFAULT, FIELD_ONEOF = 4, 5, 6, 7, 9
+FIELD_NUMBER, FIELD_LABEL, FIELD_TYPE, FIELD_TYPE_NAME, FIELD_DEFAULT, FIELD_ONEOF = 3, 4, 5, 6, 7, 9
 ENUM_VALUE, VALUE_NUMBER = 2, 2
 INFO_LOCATION = 1
 LOCATION_PATH, LOCATION_SPAN, LOCATION_LEADING, LOCATION_TRAILING, LOCATION_DETACHED = 1, 2, 3, 4, 6
@@ -270,6 +271,15 @@ def codec_text(messages: dict[str, Message]) -> Iterator[str]:
     yield from definitions
 
 
+def envelopes_text(file: Descriptor, messages: dict[str, Message]) -> Iterator[str]:
+    """The field numbers of the messages that have no struct, such as REQUEST_FIELD_produce."""
+    for message in file.children(FILE_MESSAGE):
+        if message.text(NAME) not in messages:
+            prefix = snake_case(message.text(NAME)).upper()
+            for field in message.children(MESSAGE_FIELD):
+                yield f"enum {{ {prefix}_FIELD_{field.text(NAME)} = {field.numbers[FIELD_NUMBER]} }};"
+
+
 def write_header(path: Path, parts: Iterator[str]) -> None:
     guard = "STELE_GENERATED_" + path.stem.upper() + "_H"
     notice = "/* Generated from proto/stele.proto, which documents the fields, by tools/generate_messages.py. */"
@@ -281,12 +291,13 @@ def main() -> None:
     if len(sys.argv) != 4:
         sys.exit(__doc__)
     descriptor_set, structs_header, codec_header = map(Path, sys.argv[1:])
+    file = Descriptor(descriptor_set.read_bytes()).children(SET_FILE)[0]
     try:
-        enums, messages = read_schema(Descriptor(descriptor_set.read_bytes()).children(SET_FILE)[0])
+        enums, messages = read_schema(file)
     except SchemaError as error:
         sys.exit(str(error))
     write_header(structs_header, structs_text(enums, messages))
-    write_header(codec_header, codec_text(messages))
+    write_header(codec_header, chain(codec_text(messages), envelopes_text(file, messages)))
 
 
 if __name__ == "__main__":

@@ -382,6 +382,22 @@ static void test_unknown_fields_are_skipped(void **state)
     assert_int_equal(request.body.produce.partition_count, 2);
 }
 
+/* Fields may come in any order, and the last value of a field counts. */
+static void test_api_need_not_lead(void **state)
+{
+    static const char *const prefixes[] = {"1001", "0802", "0880fa01"}; /* version; the API Fetch; an unknown API */
+    struct world *world = *state;
+    for (size_t i = 0; i < STELE_ARRAY_LEN(prefixes); i++) {
+        uint8_t bytes[2 * MESSAGE_BYTES_MAX];
+        struct stele_request request;
+        size_t count = stele_test_hex(prefixes[i], bytes, 8);
+        count += golden_read("produce_request", bytes + count);
+        assert_ok(stele_request_decode(&world->arena, bytes, count, &request));
+        assert_int_equal(request.header.api, STELE_API_PRODUCE);
+        assert_int_equal(request.body.produce.partition_count, 2);
+    }
+}
+
 /* A small message can claim many elements: what it unpacks to stays below the arena's limit. */
 static void test_absurd_counts_are_bounded(void **state)
 {
@@ -527,6 +543,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(test_nul_in_strings, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_bad_records, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unknown_fields_are_skipped, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_api_need_not_lead, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_absurd_counts_are_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_memory_failures, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_arena_failures, set_up, tear_down),
