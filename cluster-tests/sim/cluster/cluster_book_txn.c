@@ -132,15 +132,16 @@ bool cluster_book_is_hidden(struct cluster *run, const struct cluster_partition 
         return true;
     if (run->outcomes == NULL)
         return false;
+    /* The consumer may have fetched a marker, or an aborted record, that was lost since. */
+    if (cluster_excuse(run, CLUSTER_EXCUSE_SKIPPED, cluster_book_was_lost(partition, offset)))
+        return true;
     if (is_read_committed && kind == CLUSTER_KIND_OPEN && /* its marker may be written, but not committed */
         cluster_outcomes_of(run->outcomes, txn_at(run, partition, offset)) != CLUSTER_COMMITTED) {
         cluster_outcomes_settle(run->outcomes, txn_at(run, partition, offset), CLUSTER_ABORTED,
                                 "read_committed skips its record");
         return true;
     }
-    /* The consumer may have fetched a marker, or an aborted record, that was lost since. */
-    return cluster_excuse(run, CLUSTER_EXCUSE_SKIPPED, cluster_book_was_lost(partition, offset)) ||
-           cluster_excuse(run, CLUSTER_EXCUSE_TXN,
+    return cluster_excuse(run, CLUSTER_EXCUSE_TXN,
                           is_read_committed && kind != CLUSTER_KIND_PLAIN &&
                               cluster_outcomes_is_excused(run->outcomes, txn_at(run, partition, offset)));
 }
