@@ -30,6 +30,17 @@ static int64_t list_offset(struct cluster_peer *peer, int topic, int32_t partiti
     return got->error_code == 0 ? got->offset : -1;
 }
 
+/* A replica that began after the deleted records of an open transaction cannot know it. So its last stable offset
+ * passes the log start offset, at which the transaction holds that of every other replica. */
+static bool is_held_by_deleted_txn(const struct cluster_partition *partition, int64_t offset, int64_t earlier)
+{
+    for (int64_t i = 0; i < partition->span_count && offset <= partition->start_offset; i++) {
+        if (partition->spans[i].first_offset < offset && partition->spans[i].marker_offset >= earlier)
+            return true;
+    }
+    return false;
+}
+
 /* ST9. It starts again after a loss of committed records. */
 static void check_stable(struct cluster_auditor *self, const struct cluster_topic *life, int32_t number,
                          struct cluster_stable seen)
@@ -44,6 +55,8 @@ static void check_stable(struct cluster_auditor *self, const struct cluster_topi
     if (run->strict == NULL && losses != *known_losses)
         *known = (struct cluster_stable){.leader_epoch = partition->state.leader_epoch};
     *known_losses = losses;
+    if (seen.leader_epoch > known->leader_epoch && is_held_by_deleted_txn(partition, seen.offset, known->offset))
+        *known = seen;
     cluster_outcomes_stable(run->outcomes, name, known, seen);
 }
 
