@@ -70,7 +70,10 @@ static bool is_cleanable(struct survey *survey, struct stele_segment *seg, int64
     if (config->max_compaction_lag_ms < INT64_MAX) {
         if (stele_segment_first_timestamp(seg, &timestamp) != STELE_OK)
             return stop_at(survey, STELE_CLEAN_OFFLINE);
-        int64_t due_ms = add_saturated(timestamp >= 0 ? timestamp : seg->mtime_ms, config->max_compaction_lag_ms);
+        /* A time in the future comes from a wrong clock and says nothing. To clean early is safe. */
+        const int64_t now_ms = survey->input->wall_ms;
+        const int64_t written_ms = timestamp >= 0 && timestamp <= now_ms ? timestamp : seg->mtime_ms;
+        const int64_t due_ms = written_ms > now_ms ? now_ms : add_saturated(written_ms, config->max_compaction_lag_ms);
         survey->max_lag_due_ms = stele_min_i64(survey->max_lag_due_ms, due_ms);
     }
     return true;

@@ -365,7 +365,8 @@ enum stele_err stele_log_roll_if_old(struct stele_log *log, bool *out_rolled)
     /* Both the records' time and the segment's own age must say so: an old record just written is no idle segment. */
     int64_t now = stele_env_wall_ms(log->env), limit = stele_log_config_roll_ms(&log->config) - seg->jitter_ms;
     seg->created_ms = stele_min_i64(seg->created_ms, now); /* the clock was ahead then */
-    int64_t since = stele_max_i64(first >= 0 ? first : seg->created_ms, seg->created_ms);
+    /* A timestamp from a wrong clock must not keep the segment from compaction until that time comes. */
+    int64_t since = first > now ? seg->created_ms : stele_max_i64(first, seg->created_ms);
     if (now - since <= limit)
         return STELE_OK;
     err = stele_log_roll(log, STELE_REASON_TIME);

@@ -379,6 +379,19 @@ static void obeys_the_compaction_lags(void **state)
     expect_choice(c, false, STELE_CLEAN_MIN_LAG);
 }
 
+static void a_timestamp_in_the_future_delays_no_cleaning(void **state)
+{
+    struct clean_world *c = *state;
+    c->w.open.config.max_compaction_lag_ms = 5000;
+    c->w.open.config.min_cleanable_dirty_percent = 100;
+    clean_configure(c);
+    assert_ok(keyed_append(&c->model, c->w.log, &(struct keyed_spec){.records = "aa", .is_log_append_time = true}));
+    clean_seal(c);
+    expect_choice(c, false, STELE_CLEAN_BELOW_RATIO);
+    c->w.test.wall_ms = WORLD_TIME - 86400000; /* the clock is corrected */
+    expect_choice(c, true, STELE_CLEAN_MAX_LAG);
+}
+
 /* --- random logs --- */
 
 /* Appends, flushes, reads and retention go on between the jobs. */
@@ -491,6 +504,7 @@ int main(void)
         TEST(indexes_aborts_beyond_a_full_map),
         TEST(says_why_a_log_is_not_cleaned),
         TEST(obeys_the_compaction_lags),
+        TEST(a_timestamp_in_the_future_delays_no_cleaning),
         cmocka_unit_test_prestate(random_logs_satisfy_the_model, &seed),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -530,6 +530,20 @@ static void test_the_maximum_lag_rolls_an_idle_log(void **state)
     }
 }
 
+static void test_a_timestamp_in_the_future_delays_no_roll(void **state)
+{
+    struct log_world *w = *state;
+    bool has_rolled = false;
+    w->test.wall_ms = WORLD_TIME - 86400000;
+    w->open.config.max_compaction_lag_ms = 500;
+    w->open.config.cleanup_compact = true;
+    world_fill(w, 1);
+    for (int round = 0; round < 2; round++, w->test.wall_ms += 501) {
+        assert_ok(stele_log_roll_if_old(w->log, &has_rolled));
+        assert_int_equal(has_rolled, round == 1);
+    }
+}
+
 static void test_a_failed_write_leaves_the_old_or_the_new_state(void **state)
 {
     for (int i = 0; i < WORLD_FAULTS; i++) {
@@ -587,6 +601,7 @@ int main(void)
         cmocka_unit_test(test_crash_at_every_call_of_a_truncation),
         TEST(test_retention_of_cleaned_segments),
         TEST(test_the_maximum_lag_rolls_an_idle_log),
+        TEST(test_a_timestamp_in_the_future_delays_no_roll),
         TEST(test_a_failed_write_leaves_the_old_or_the_new_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

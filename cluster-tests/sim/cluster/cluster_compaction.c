@@ -340,23 +340,12 @@ static bool has_suspended_node(const struct cluster *run)
     return false;
 }
 
-/* A step that no majority of clocks contradicts also goes into markers, and their segment is then not old yet. */
-static bool has_future_marker(const struct cluster *run, const struct cluster_partition *partition)
-{
-    for (int64_t i = 0; i < partition->count && run->faults[CLUSTER_CLASS_CLOCK] > 0; i++) {
-        if (cluster_book_kind(partition, partition->batches[i].base_offset) == CLUSTER_KIND_MARKER &&
-            partition->batches[i].max_timestamp > sim_wall_ms(&run->world, 0))
-            return true;
-    }
-    return false;
-}
-
 bool cluster_compaction_is_done(struct cluster *run, char *out_why, size_t bytes)
 {
     for (int i = 0; i < run->book.life_count; i++) {
         const struct cluster_topic *topic = &run->book.topics[i];
         for (int k = 0; k < topic->partition_count && topic->must_get_clean && !topic->is_gone; k++) {
-            if (!has_future_marker(run, &topic->partitions[k]) && !is_clean(run, topic, k, out_why, bytes))
+            if (!is_clean(run, topic, k, out_why, bytes))
                 return run->node_count < 3 && has_suspended_node(run);
         }
     }
