@@ -15,6 +15,7 @@
 
 enum {
     ATTEMPT_MS = 3000,
+    ISR_MAX = 16,
     YOUNG_MS = 1000, /* a younger transaction is not worth a request of its own */
 };
 
@@ -265,20 +266,58 @@ static void ask_coordinators(struct search *search)
 
 /* Step 3 */
 
-/* A deposed leader does not learn of later markers. */
+struct leadership {
+    const struct blocker *blocker;
+    int32_t isr[ISR_MAX]; /* as the blocker's node has it */
+    size_t isr_count;
+};
+
+static void take_leadership(struct stele_waited *waited, const struct stele_response *response)
+{
+    struct leadership *leadership = waited->arg;
+    const struct blocker *blocker = leadership->blocker;
+    const struct stele_metadata_response *metadata = &response->body.metadata;
+    waited->err = STELE_NOT_LEADER_OR_FOLLOWER;
+    for (size_t i = 0; metadata->topic_count == 1 && i < metadata->topics[0].partition_count; i++) {
+        const struct stele_metadata_partition *partition = &metadata->topics[0].partitions[i];
+        if (partition->partition != blocker->shown.partition || partition->leader_id != blocker->node_id)
+            continue;
+        waited->err = STELE_OK;
+        if (leadership->isr_count > 0)
+            return;
+        for (size_t k = 0; k < partition->isr_count && k < ISR_MAX; k++)
+            leadership->isr[leadership->isr_count++] = partition->isr[k];
+    }
+}
+
+static bool confirms_leader(struct stele_client *client, int32_t node_id, struct leadership *leadership)
+{
+    struct stele_error error;
+    struct stele_request request = {.header.api = STELE_API_METADATA,
+                                    .body.metadata = {.topics = &leadership->blocker->shown.topic, .topic_count = 1}};
+    for (struct stele_list *at = client->nodes.next; at != &client->nodes; at = at->next) {
+        struct stele_client_node *node = STELE_CONTAINER_OF(at, struct stele_client_node, link);
+        struct stele_waited waited = {.node = node, .take = take_leadership, .error = &error, .arg = leadership};
+        if (node->node_id == node_id)
+            return stele_client__wait_once(client, &waited, &request, stele_client__now_ms(client) + ATTEMPT_MS) ==
+                   STELE_OK;
+    }
+    return false;
+}
+
+/* A deposed leader does not learn of later markers, and any other node's metadata may be as old as its own. But its
+ * successor comes from its ISR, so every member must confirm that it still leads. */
 static void check_leader(struct search *search, struct blocker *blocker)
 {
-    struct stele_error error = {.text = ""};
-    struct stele_leaders leaders = {.client = search->client};
-    struct stele_txn_blocker *shown = &blocker->shown;
+    struct leadership leadership = {.blocker = blocker};
     if (!search->client->is_cluster)
         return;
-    if (stele_client__topic(search->client, shown->topic, &leaders, &error) != STELE_OK)
-        set_status(search, shown, STELE_BLOCKER_UNVERIFIED, error.text);
-    else if (shown->partition < 0 || shown->partition >= leaders.count ||
-             leaders.at[shown->partition].node_id != blocker->node_id)
-        set_status(search, shown, STELE_BLOCKER_UNVERIFIED, "the partition's leader is changing");
-    stele_leaders__free(&leaders);
+    bool leads = confirms_leader(search->client, blocker->node_id, &leadership);
+    for (size_t i = 0; leads && i < leadership.isr_count; i++)
+        leads =
+            leadership.isr[i] == blocker->node_id || confirms_leader(search->client, leadership.isr[i], &leadership);
+    if (!leads)
+        set_status(search, &blocker->shown, STELE_BLOCKER_UNVERIFIED, "the partition's leader or ISR is changing");
 }
 
 static enum stele_err confirm_suspects(struct search *search, struct stele_error *error)

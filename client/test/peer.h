@@ -67,6 +67,8 @@ struct peer {
     struct stele_list conns;
     struct peer_log logs[PEER_PARTITIONS];
     int32_t partition_count;
+    int32_t isr[PEER_NODES]; /* of every partition, in Metadata */
+    size_t isr_count;
     int32_t listed_count; /* if not 0, Metadata lists this many partitions; those without a log share leaders in turn */
     const char *topic;
     const char *address; /* at which it is; elsewhere is nobody */

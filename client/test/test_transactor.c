@@ -792,8 +792,12 @@ static void test_only_a_transaction_that_nobody_will_end_hangs(void **state)
     expect_blocker(2, STELE_BLOCKER_HANGING, "finished");
     world.is_listed = false;
     expect_blocker(2, STELE_BLOCKER_HANGING, "no coordinator knows");
+    world.peer->isr[0] = 1, world.peer->isr[1] = 3, world.peer->isr_count = 2;
+    expect_blocker(2, STELE_BLOCKER_HANGING, "no coordinator knows");
+    world.peer->nodes[2].leaders[0].node_id = 3; /* only the successor knows that node 1 is deposed */
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "ISR is changing");
     world.blocker_node = 2;
-    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "leader is changing");
+    expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "ISR is changing");
     world.has_hidden = true;
     expect_blocker(2, STELE_BLOCKER_UNVERIFIED, "may not describe");
     world.has_gap = true;
