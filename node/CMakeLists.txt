@@ -28,6 +28,9 @@ stele_module(node
         api/handle_log.c
         api/handle_log_dirs.c
         api/handle_metadata.c
+        api/handle_mirror_progress.c
+        api/handle_mirror_source.c
+        api/handle_mirrors.c
         api/handle_nodes.c
         api/handle_offset_lag.c
         api/handle_produce.c

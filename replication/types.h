@@ -45,6 +45,8 @@ struct stele_partition_state {
     int32_t unclean_epoch;  /* no unclean election began a later leader epoch than this one */
     int32_t last_leader_id; /* while there is no leader: the node that led last; NO_NODE: not recorded */
     int64_t start_offset;   /* records below are known to be deleted: a leader raises its log start offset to it */
+    int32_t mirror_state;   /* the protocol's MirrorState; 0: producers write it. It changes with the leader epoch */
+    int64_t mirror_offset;  /* while the mirror truncates it: the first offset that is given up */
 };
 
 /** A replica of the metadata quorum: a node with a disk. Another disk is another replica (KIP-853). */

@@ -35,10 +35,9 @@ static bool has_too_many_entries(const struct stele_server_call *call)
     return call->parent == NULL && count > FREE_ENTRIES + call->frame->count / sizeof(struct stele_uuid);
 }
 
-static void refuse_below_level(struct stele_server_call *call)
+static void refuse_below_level(struct stele_server_call *call, const char *message)
 {
-    stele_response_set_error(&call->response, call->request.header.api, STELE_UNSUPPORTED_VERSION,
-                             "this needs feature level 5; upgrade every node, then run: stele cluster level 5");
+    stele_response_set_error(&call->response, call->request.header.api, STELE_UNSUPPORTED_VERSION, message);
     stele_server_call_done(call);
 }
 
@@ -46,7 +45,9 @@ static void pass_on(struct stele_server_call *call, const struct stele_route *ro
 {
     const struct stele_node_context *node = call->shard->node;
     if ((route->flags & STELE_ROUTE_LEVEL_5) != 0 && node->feature_level < STELE_FEATURE_SECURITY)
-        refuse_below_level(call);
+        refuse_below_level(call, "this needs feature level 5; upgrade every node, then run: stele cluster level 5");
+    else if ((route->flags & STELE_ROUTE_LEVEL_6) != 0 && node->feature_level < STELE_FEATURE_MIRRORS)
+        refuse_below_level(call, "this needs feature level 6; upgrade every node, then run: stele cluster level 6");
     else if (is_ready && route->is_for_controller && node->is_clustered)
         stele_forward_call(call, handle);
     else if (call->request.header.api == STELE_API_METADATA)

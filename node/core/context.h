@@ -17,6 +17,7 @@ struct stele_quota_buckets;
 
 /** From this feature level on, logs are compacted and consumer groups are served. */
 enum { STELE_FEATURE_COMPACTION = 4, STELE_FEATURE_GROUPS = 4, STELE_FEATURE_TRANSACTIONS = 6 };
+enum { STELE_FEATURE_MIRRORS = 6 };
 
 /** NEW -> STARTING -> SERVING | FAILED, and SERVING -> STOPPING -> STOPPED. */
 enum stele_phase {

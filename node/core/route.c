@@ -22,6 +22,7 @@ enum {
     HAS_RECORDS = STELE_ROUTE_HAS_RECORDS,
     CHANGES = STELE_ROUTE_CHANGES,
     LEVEL_5 = STELE_ROUTE_LEVEL_5,
+    LEVEL_6 = STELE_ROUTE_LEVEL_6,
     UNORDERED = STELE_ROUTE_UNORDERED,
 };
 #define UNLESS(field, flags) (body->field ? 0 : (flags))

@@ -12,6 +12,7 @@ enum {
     STELE_ROUTE_CHANGES = 8,
     STELE_ROUTE_LEVEL_5 = 16,
     STELE_ROUTE_UNORDERED = 32,
+    STELE_ROUTE_LEVEL_6 = 64,
 };
 
 struct stele_route {
