@@ -146,6 +146,21 @@ def repeated_field(field: Descriptor, notes: Annotations, structs: dict[str, str
     )
 
 
+def nested_field(field: Descriptor, notes: Annotations, earlier: dict[str, Message]) -> Field:
+    """A message inside a message. The struct holds it by value, and an absent one is read as an empty one."""
+    name, nested = field.text(NAME), field.text(FIELD_TYPE_NAME).rpartition(".")[2]
+    if nested not in earlier:
+        raise notes.error(f"{nested} must have a generated struct and be declared before this message")
+    stem, ours, theirs = snake_case(nested), f"&plain->{name}", f"message->{name}"
+    empty = f"&(Stele__Wire__{nested})STELE__WIRE__{stem.upper()}__INIT"
+    return Field(
+        [f"{earlier[nested].struct} {name}"],
+        f"{theirs} = stele_arena_alloc(arena, sizeof *{theirs});\n    "
+        + unless_failed(f"{theirs} == NULL ? STELE_NO_MEMORY : {stem}_put(arena, {ours}, {theirs})"),
+        unless_failed(f"{stem}_get(arena, {theirs} != NULL ? {theirs} : {empty}, {ours})"),
+    )
+
+
 def optional_field(field: Descriptor, notes: Annotations, enums: dict[str, list[str]]) -> Field:
     name, kind = field.text(NAME), field.numbers[FIELD_TYPE]
     ours, theirs, has = f"plain->{name}", f"message->{name}", f"message->has_{name}"
@@ -228,10 +243,12 @@ def read_schema(file: Descriptor) -> tuple[dict[str, list[str]], dict[str, Messa
             notes = annotations(f"{name}.{field.text(NAME)}", FILE_MESSAGE, index, MESSAGE_FIELD, position)
             if field.numbers[FIELD_LABEL] == REPEATED:
                 messages[name].fields.append(repeated_field(field, notes, structs))
-            elif field.numbers[FIELD_LABEL] == OPTIONAL and FIELD_ONEOF not in field.numbers:
-                messages[name].fields.append(optional_field(field, notes, enums))
-            else:
+            elif field.numbers[FIELD_LABEL] != OPTIONAL or FIELD_ONEOF in field.numbers:
                 raise notes.error("a field must be optional or repeated, and not in a oneof")
+            elif field.numbers[FIELD_TYPE] == MESSAGE:
+                messages[name].fields.append(nested_field(field, notes, messages))
+            else:
+                messages[name].fields.append(optional_field(field, notes, enums))
             notes.reject_rest()
     return enums, messages
 
