@@ -20,6 +20,7 @@
 
 struct stele_group_service;
 struct stele_metadata_view;
+struct stele_mirror_fetchers;
 struct stele_node_context;
 struct stele_partition;
 struct stele_scrubber;
@@ -143,6 +144,8 @@ struct stele_shard {
     void (*admit_transaction)(struct stele_txn_admission *admission);
     /** This node began or ceased to lead a partition of an internal topic. It must not call back into the partition. */
     void (*leadership_changed)(struct stele_shard *shard, const struct stele_partition_key *key);
+    /** A mirrored partition began or ceased to be led here, or may fetch again. It must not call back into it. */
+    void (*mirror_changed)(struct stele_shard *shard, const struct stele_partition_key *key);
 
     /* the data plane of a cluster */
     struct stele_nodes *nodes; /* NULL: none are known */
@@ -151,6 +154,9 @@ struct stele_shard {
     struct stele_replica_fetchers fetchers;
     struct stele_throttled throttled;
     struct stele_list replica_sessions; /* of its connections (node/partition/replica_session.h) */
+
+    struct stele_mirror_fetchers *mirror_fetchers; /* of a data shard (node/mirror/mirror_fetcher.h) */
+    struct stele_list mirror_progress;             /* collections that began here (node/mirror/mirror_progress.h) */
 
     struct stele_shard_producers producers;
     struct stele_clean_queue clean_queue;
