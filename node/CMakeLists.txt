@@ -144,6 +144,7 @@ stele_module(node
         metadata/metadata_image.c
         metadata/metadata_image_cluster.c
         metadata/metadata_image_settings.c
+        metadata/metadata_mirrors.c
         metadata/metadata_replay.c
         metadata/metadata_security.c
         metadata/metadata_snapshot.c

@@ -20,7 +20,9 @@
     K(LOST_RANGE, lost_range)                                                                                          \
     K(ACL, acl)                                                                                                        \
     K(SCRAM, scram)                                                                                                    \
-    K(QUOTA, quota)
+    K(QUOTA, quota)                                                                                                    \
+    K(MIRROR, mirror)                                                                                                  \
+    K(MIRRORED_TOPIC, mirrored_topic)
 
 enum stele_err stele_metadata_record_decode(struct stele_arena *arena, const uint8_t *bytes, size_t count,
                                             struct stele_metadata_record *out_record)

@@ -25,6 +25,9 @@ enum stele_metadata_kind {
     STELE_METADATA_ACL = 13,
     STELE_METADATA_SCRAM = 14,
     STELE_METADATA_QUOTA = 15,
+    /* of level 6 */
+    STELE_METADATA_MIRROR = 16,
+    STELE_METADATA_MIRRORED_TOPIC = 17,
 };
 
 struct stele_metadata_record {
@@ -45,6 +48,8 @@ struct stele_metadata_record {
         struct stele_acl_record acl;
         struct stele_scram_record scram;
         struct stele_quota_record quota;
+        struct stele_mirror_record mirror;
+        struct stele_mirrored_topic_record mirrored_topic;
     } u;
 };
 

@@ -192,6 +192,7 @@ static void topic_free(struct stele_image *image, struct stele_image_topic *topi
     stele_list_remove(&topic->touched);
     stele_image__settings_drop(image, &topic->settings);
     stele_view_topic_drop(mem, topic);
+    stele_mem_free(mem, topic->binding);
     stele_mem_free(mem, topic->partitions);
     stele_mem_free(mem, topic->name);
     stele_mem_free(mem, topic);
@@ -217,6 +218,7 @@ void stele_image_deinit(struct stele_image *image)
     stele_image__settings_drop(image, &image->cluster);
     stele_image__cluster_drop(image);
     stele_image_security_deinit(&image->security, image->mem);
+    stele_mirrors_deinit(&image->mirrors);
     stele_mem_free(image->mem, image->cluster_id);
     stele_image_init(image, image->mem);
 }
@@ -307,7 +309,9 @@ struct stele_metadata_record stele_partition_record(int32_t level, const struct 
                                                            .offline = state->offline.ids,
                                                            .offline_count = (size_t)state->offline.count,
                                                            .is_recovering = state->is_recovering,
-                                                           .is_unsynced = state->is_unsynced}};
+                                                           .is_unsynced = state->is_unsynced,
+                                                           .mirror_state = state->mirror_state,
+                                                           .mirror_offset = state->mirror_offset}};
     if (level >= STELE_FEATURE_REPLICA_EVIDENCE) {
         record.u.partition.clean_from_epoch = state->unclean_epoch + 1;
         record.u.partition.start_offset = state->start_offset;
@@ -331,13 +335,18 @@ static bool state_from(struct stele_partition_state *state, const struct stele_m
 {
     if (record->u.partition.last_leader < 0 || record->u.partition.last_leader - 1 > INT32_MAX)
         return false;
+    if (record->u.partition.mirror_state < STELE_MIRROR_NONE ||
+        record->u.partition.mirror_state > STELE_MIRROR_PROMOTING)
+        return false;
     *state = (struct stele_partition_state){.leader_id = record->u.partition.leader_id,
                                             .last_leader_id = (int32_t)(record->u.partition.last_leader - 1),
                                             .leader_epoch = record->u.partition.leader_epoch,
                                             .partition_epoch = record->u.partition.partition_epoch,
                                             .is_recovering = record->u.partition.is_recovering,
                                             .is_unsynced = record->u.partition.is_unsynced,
-                                            .start_offset = record->u.partition.start_offset};
+                                            .start_offset = record->u.partition.start_offset,
+                                            .mirror_state = record->u.partition.mirror_state,
+                                            .mirror_offset = record->u.partition.mirror_offset};
     return set_from(&state->replicas, record->u.partition.replicas, record->u.partition.replica_count) &&
            set_from(&state->isr, record->u.partition.isr, record->u.partition.isr_count) &&
            set_from(&state->elr, record->u.partition.elr, record->u.partition.elr_count) &&
@@ -457,6 +466,9 @@ enum stele_err stele_image_apply(struct stele_image *image, const struct stele_m
     case STELE_METADATA_SCRAM:
     case STELE_METADATA_QUOTA:
         return stele_image_security_apply(&image->security, image->mem, record);
+    case STELE_METADATA_MIRROR:
+    case STELE_METADATA_MIRRORED_TOPIC:
+        return stele_image__apply_mirror(image, record);
     }
     return STELE_UNSUPPORTED_VERSION;
 }

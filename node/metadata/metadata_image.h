@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "node/core/table.h"
+#include "node/metadata/metadata_mirrors.h"
 #include "node/metadata/metadata_security.h"
 #include "proto/metadata_record.h"
 #include "replication/types.h"
@@ -55,6 +56,7 @@ struct stele_image_topic {
     struct stele_image_partition *partitions;
     int32_t partition_count, partition_capacity;
     struct stele_image_settings settings;
+    struct stele_mirror_binding *binding; /* NULL: it is not bound to a mirror */
     struct stele_view_topic *copy; /* shared with views (metadata_view.h); NULL: it has changed since the last one */
 
     struct stele_list touched;           /* while something of it was not looked at */
@@ -150,6 +152,7 @@ struct stele_image {
     size_t lost_count;
     struct stele_image_tally tally;
     struct stele_image_security security;
+    struct stele_mirrors mirrors;
 
     /* What was not looked at. */
     bool is_new; /* nothing was: the lists are not kept */

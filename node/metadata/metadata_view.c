@@ -22,19 +22,21 @@ static const int32_t *copy_ids(int32_t **at, const struct stele_node_set *set)
     return ids;
 }
 
-/* One block: the header, the partitions, their node ids, the name. */
+/* One block: the header, the partitions, the binding, the node ids, the name, the mirror states. */
 static struct stele_view_topic *copy_topic(struct stele_mem *mem, const struct stele_image_topic *topic)
 {
     size_t count = (size_t)topic->partition_count, id_count = 0, name_bytes = strlen(topic->name) + 1;
     for (size_t i = 0; i < count; i++)
         id_count += (size_t)topic->partitions[i].state.replicas.count + (size_t)topic->partitions[i].state.isr.count;
+    size_t mirror_bytes = topic->binding != NULL ? sizeof(*topic->binding) + count : 0;
     struct stele_view_topic *copy = stele_mem_alloc(mem, STELE_MEM_METADATA,
                                                     sizeof(*copy) + count * sizeof(struct stele_metadata_partition) +
-                                                        id_count * sizeof(int32_t) + name_bytes);
+                                                        id_count * sizeof(int32_t) + name_bytes + mirror_bytes);
     if (copy == NULL)
         return NULL;
     struct stele_metadata_partition *partitions = (void *)(copy + 1);
-    int32_t *ids = (void *)(partitions + count);
+    struct stele_mirror_binding *binding = (void *)(partitions + count);
+    int32_t *ids = (void *)(topic->binding != NULL ? binding + 1 : binding);
     for (size_t i = 0; i < count; i++) {
         const struct stele_partition_state *state = &topic->partitions[i].state;
         partitions[i] = (struct stele_metadata_partition){.partition = (int32_t)i,
@@ -52,6 +54,14 @@ static struct stele_view_topic *copy_topic(struct stele_mem *mem, const struct s
                                                 .is_internal = topic->is_internal,
                                                 .partitions = partitions,
                                                 .partition_count = count};
+    if (topic->binding != NULL) {
+        uint8_t *states = (uint8_t *)ids + name_bytes;
+        for (size_t i = 0; i < count; i++)
+            states[i] = (uint8_t)topic->partitions[i].state.mirror_state;
+        *binding = *topic->binding;
+        copy->binding = binding;
+        copy->mirror_states = states;
+    }
     return copy;
 }
 
@@ -99,6 +109,7 @@ struct stele_metadata_view *stele_metadata_view_new(struct stele_image *image, s
     view->index = (void *)&view->topics[count];
     view->id_index = view->index + slots;
     view->index_mask = slots - 1;
+    stele_mirrors_copy(&image->mirrors, &view->mirrors);
     view->security = stele_image_security_share(&image->security, image->mem);
     if (view->security == NULL) {
         stele_metadata_view_unref(view);
@@ -129,6 +140,7 @@ void stele_metadata_view_unref(struct stele_metadata_view *view)
     for (size_t i = 0; i < view->topic_count; i++)
         topic_unref(view->mem, view->topics[i]);
     stele_nodes_unref(view->nodes);
+    stele_mirrors_deinit(&view->mirrors);
     stele_security_unref(view->security);
     stele_mem_free(view->mem, view);
 }
@@ -145,16 +157,39 @@ const struct stele_metadata_topic *stele_metadata_view_topic(const struct stele_
     return NULL;
 }
 
-const struct stele_metadata_topic *stele_metadata_view_topic_of(const struct stele_metadata_view *view,
-                                                                const struct stele_uuid *topic_id)
+static const struct stele_view_topic *find_by_id(const struct stele_metadata_view *view,
+                                                 const struct stele_uuid *topic_id)
 {
     for (size_t slot = id_hash(topic_id) & view->index_mask; view->id_index[slot] != 0;
          slot = (slot + 1) & view->index_mask) {
-        const struct stele_metadata_topic *topic = &view->topics[view->id_index[slot] - 1]->topic;
-        if (stele_uuid_equal(&topic->topic_id, topic_id))
-            return topic;
+        const struct stele_view_topic *copy = view->topics[view->id_index[slot] - 1];
+        if (stele_uuid_equal(&copy->topic.topic_id, topic_id))
+            return copy;
     }
     return NULL;
+}
+
+const struct stele_metadata_topic *stele_metadata_view_topic_of(const struct stele_metadata_view *view,
+                                                                const struct stele_uuid *topic_id)
+{
+    const struct stele_view_topic *copy = find_by_id(view, topic_id);
+    return copy != NULL ? &copy->topic : NULL;
+}
+
+const struct stele_mirror_binding *stele_metadata_view_binding(const struct stele_metadata_view *view,
+                                                               const struct stele_uuid *topic_id)
+{
+    const struct stele_view_topic *copy = find_by_id(view, topic_id);
+    return copy != NULL ? copy->binding : NULL;
+}
+
+enum stele_mirror_state stele_metadata_view_mirror_state(const struct stele_metadata_view *view,
+                                                         const struct stele_uuid *topic_id, int32_t partition)
+{
+    const struct stele_view_topic *copy = find_by_id(view, topic_id);
+    if (copy == NULL || copy->binding == NULL || partition < 0 || (size_t)partition >= copy->topic.partition_count)
+        return STELE_MIRROR_NONE;
+    return (enum stele_mirror_state)copy->mirror_states[partition];
 }
 
 /* `next_view` owns a reference, and whoever takes the pointer out owns that reference. */

@@ -15,7 +15,9 @@
 struct stele_view_topic {
     _Atomic int32_t refs;
     unsigned name_hash;
-    struct stele_metadata_topic topic; /* as a Metadata response has it; it points into this block */
+    struct stele_metadata_topic topic;          /* as a Metadata response has it; it points into this block */
+    const struct stele_mirror_binding *binding; /* in this block; NULL: it is not bound to a mirror */
+    const uint8_t *mirror_states;               /* with a binding: the MirrorState of each partition */
 };
 
 struct stele_metadata_view {
@@ -25,8 +27,9 @@ struct stele_metadata_view {
     int32_t controller_id; /* STELE_NO_NODE: not known */
     struct stele_nodes *nodes;
     struct stele_security *security; /* ACLs, SCRAM verifiers and quotas; never NULL */
-    uint32_t *index;                 /* open addressing by name: a position in `topics` plus one, or 0 */
-    uint32_t *id_index;              /* the same by topic id */
+    struct stele_mirrors mirrors;
+    uint32_t *index;    /* open addressing by name: a position in `topics` plus one, or 0 */
+    uint32_t *id_index; /* the same by topic id */
     size_t index_mask;
     uint64_t topics_hash; /* of the topics' ids and partition counts */
     size_t topic_count;
@@ -45,6 +48,12 @@ void stele_metadata_view_unref(struct stele_metadata_view *view);
 const struct stele_metadata_topic *stele_metadata_view_topic(const struct stele_metadata_view *view, const char *name);
 const struct stele_metadata_topic *stele_metadata_view_topic_of(const struct stele_metadata_view *view,
                                                                 const struct stele_uuid *topic_id);
+/** Borrowed from the view; takes O(1). NULL: there is no such topic, or it is not bound. */
+const struct stele_mirror_binding *stele_metadata_view_binding(const struct stele_metadata_view *view,
+                                                               const struct stele_uuid *topic_id);
+/** MIRROR_NONE also if there is no such partition. */
+enum stele_mirror_state stele_metadata_view_mirror_state(const struct stele_metadata_view *view,
+                                                         const struct stele_uuid *topic_id, int32_t partition);
 
 /** On the control shard: makes `view` the one that every shard reads from now on. Takes references of its own. */
 void stele_metadata_view_publish(struct stele_node_context *node, struct stele_metadata_view *view);
