@@ -7,6 +7,8 @@
 #include "base/settings.h"
 #include "base/uuid.h"
 
+struct stele_source_host;
+
 enum { STELE_SHARD_CONTROL = 0, STELE_SHARD_DATA = 1 }; /* data shards are 1..n */
 
 /** What only the host can know of the process and the machine; -1 where it does not. */
@@ -29,6 +31,8 @@ struct stele_node_options {
     int shard_count;                 /* at least 2 */
     struct stele_settings *settings; /* of node/core/settings.h; borrowed */
     struct stele_uuid boot_id;       /* changes when the page cache of a log directory may be lost; zero: unknown */
+    /* For the sources of mirrors (node/mirror/source_host.h); borrowed. May be NULL. */
+    const struct stele_source_host *sources;
     /* All are called on the control shard's loop. */
     /* Other nodes are needed and come: connections are taken from now on; clients are served after `ready`. Not called
      * for a node that is alone. NULL: nobody listens before `ready`. */

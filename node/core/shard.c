@@ -17,6 +17,7 @@ enum stele_err stele_shard_init(struct stele_shard *shard, struct stele_node_con
     shard->net = node->options.nets != NULL ? node->options.nets[index] : NULL;
     stele_list_init(&shard->sessions);
     stele_list_init(&shard->departures);
+    stele_list_init(&shard->sources);
     stele_list_init(&shard->mirror_progress);
     stele_list_init(&shard->requests.waiting);
     stele_list_init(&shard->connections.probation);

@@ -1,0 +1,32 @@
+/* Adds the ACLs of a mirror's source that this cluster lacks. It removes none. It runs on the control shard of the
+ * active controller. */
+#ifndef STELE_NODE_MIRROR_ACL_COPIER_H
+#define STELE_NODE_MIRROR_ACL_COPIER_H
+
+#include "node/controller/active.h"
+#include "node/mirror/source.h"
+
+/** Lives in the caller's memory until `done`, or until it is cancelled. */
+struct stele_acl_copy {
+    /* Set by the caller; the rest is zero at first. */
+    struct stele_active *active;
+    struct stele_source *source;               /* the caller keeps its reference */
+    void (*done)(struct stele_acl_copy *copy); /* never from inside begin */
+
+    struct stele_error error; /* OK: this cluster has all of the source's ACLs */
+    int32_t added;
+
+    /* Private. */
+    struct stele_source_call call;
+    struct stele_active_turn turn;
+    struct stele_arena arena;
+    struct kafka_describe_acls_response response;
+    bool is_running;
+};
+
+/** Errors, after which `done` is not called: NO_MEMORY. */
+STELE_MUST_CHECK enum stele_err stele_acl_copy_begin(struct stele_acl_copy *copy);
+/** `done` is not called. Also safe on a copy that has ended or never began, and while the node is freed. */
+void stele_acl_copy_cancel(struct stele_acl_copy *copy);
+
+#endif
