@@ -150,6 +150,11 @@ stele_module(node
         metadata/metadata_snapshot.c
         metadata/metadata_tail.c
         metadata/metadata_view.c
+        mirror/source.c
+        mirror/source_brokers.c
+        mirror/source_connection.c
+        mirror/source_errors.c
+        mirror/source_setup.c
         net/connection_budget.c
         net/departure.c
         net/gate.c

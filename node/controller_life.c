@@ -6,6 +6,7 @@
 #include "node/controller.h"
 #include "node/coordinator/group_service.h"
 #include "node/coordinator/txn_service.h"
+#include "node/mirror/source.h"
 #include "node/node_struct.h"
 #include "node/partition/partitions.h"
 #include "node/quorum/quorum_recovery.h"
@@ -559,6 +560,7 @@ static void stop_shard(struct stele_task *task)
     shard->is_stopping = true;
     stele_partitions_stop(shard);
     stele_peer_client_stop(shard);
+    stele_sources_stop(shard);
     struct stele_list *at = shard->sessions.next;
     while (at != &shard->sessions) {
         struct stele_session *session = STELE_CONTAINER_OF(at, struct stele_session, link);
@@ -620,6 +622,7 @@ void stele_controller_left(struct stele_broker *broker)
     stele_timer_cancel(control->shard->wheel, &control->broker.checkpoint_timer);
     stele_disk_monitor_stop(&control->broker.disks);
     stele_forward_stop(&control->forward);
+    stele_sources_stop(control->shard);
     stele_timer_cancel(control->shard->wheel, &control->broker.settings_timer);
     control->stopping_shards = node->shard_count - 1;
     for (int i = STELE_SHARD_DATA; i < node->shard_count; i++) {

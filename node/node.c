@@ -4,6 +4,7 @@
 #include "node/coordinator/group_service.h"
 #include "node/coordinator/txn_service.h"
 #include "node/metadata/metadata_view.h"
+#include "node/mirror/source.h"
 #include "node/net/connection_budget.h"
 #include "node/net/login.h"
 #include "node/node_struct.h"
@@ -147,6 +148,7 @@ void stele_node_free(struct stele_node *node)
     stele_controller_deinit(&node->control);
     for (int i = 0; i < node->context.shard_count; i++) {
         stele_partitions_deinit(&node->context.shards[i]);
+        stele_sources_free(&node->context.shards[i]);
         stele_shard_view_deinit(&node->context.shards[i]);
         stele_shard_deinit(&node->context.shards[i]);
     }

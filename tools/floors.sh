@@ -88,7 +88,7 @@ check_order() {
 check_order storage files segment log recovery cleaner dirs inspect
 check_order host system disk tls net client http config .
 check_order cli common records admin cluster inspect .
-check_order node core metadata quorum partition controller broker coordinator net observe access api kafka .
+check_order node core metadata quorum partition controller broker coordinator mirror net observe access api kafka .
 
 # check_cycles FOLDER SUB-FOLDER LIMIT: the strongly connected components of its objects, by the symbols that they use.
 check_cycles() {

@@ -13,12 +13,13 @@ struct stele_source_config {
 };
 
 struct stele_source_host {
-    /** In a job, perhaps in several at once: reads the file `name` in mirror.config.dir. It is called again before
-     * connections are opened, so that a changed file takes effect. `name` is a plain file name.
+    /** In a job, perhaps in several at once: reads the file `name` in mirror.config.dir. `name` is a plain file name.
+     * It is called for each new connection, and every few seconds for one in use. While the file is unchanged and its
+     * config is in use, it must return that config again; a connection is replaced when it returns another.
      * Errors: INVALID_CONFIG, NO_MEMORY; `error` says why, and quotes nothing from the file that could be a secret. */
     enum stele_err (*load)(const struct stele_source_host *host, const char *name,
                            struct stele_source_config **out_config, struct stele_error *error);
-    /** On a shard, or while the node is freed. Connections that were opened with it must continue to work. */
+    /** Once for each successful load, after its connection is closed. On a shard, or while the node is freed. */
     void (*unload)(const struct stele_source_host *host, struct stele_source_config *config);
     /** Like the `connect` of `net`, which is the calling shard's and serves the connection, but with the TLS of
      * `config`. A NULL `config` means plaintext. NULL: the net's own `connect` is used. */
