@@ -55,6 +55,11 @@ stele_module(cli
         inspect/cmd_stats.c
         inspect/doctor_text.c
         line.c
+        mirror/cmd_mirror.c
+        mirror/cmd_mirror_promote.c
+        mirror/cmd_mirror_status.c
+        mirror/cmd_mirror_truncate.c
+        mirror/mirror_line.c
         records/bench.c
         records/cmd_bench.c
         records/cmd_bench_consume.c

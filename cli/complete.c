@@ -101,6 +101,21 @@ static void offer_transactions(const struct stele_cli *cli, const char *begun)
     stele_client_free(client);
 }
 
+static void offer_mirrors(const struct stele_cli *cli, const char *begun)
+{
+    struct stele_client *client = client_of(cli);
+    struct stele_mirror_descriptions *mirrors = NULL;
+    if (client != NULL)
+        (void)stele_mirror_describe(client, NULL, 0, &mirrors);
+    for (size_t i = 0; mirrors != NULL && i < mirrors->mirror_count; i++) {
+        const char *name = mirrors->mirrors[i]->name;
+        if (strncmp(name, begun, strlen(begun)) == 0 && is_plain_word(name))
+            printf("%s\tmirror\n", name);
+    }
+    stele_mirror_descriptions_free(mirrors);
+    stele_client_free(client);
+}
+
 static void offer_settings(const char *begun, bool is_of_node)
 {
     int count = 0;
@@ -139,7 +154,8 @@ void stele_complete(int count, char **words)
             cli.property_texts.items[cli.property_texts.count++] = words[i];
     }
     stele_help_complete(stdout, count, words, &completion);
-    if ((completion.wants_topic || completion.wants_group || completion.wants_node || completion.wants_transaction) &&
+    if ((completion.wants_topic || completion.wants_group || completion.wants_node || completion.wants_transaction ||
+         completion.wants_mirror) &&
         stele_cli_take_properties(&cli) != STELE_CLI_DONE)
         return;
     if (completion.wants_topic)
@@ -148,6 +164,8 @@ void stele_complete(int count, char **words)
         offer_groups(&cli, begun);
     if (completion.wants_transaction)
         offer_transactions(&cli, begun);
+    if (completion.wants_mirror)
+        offer_mirrors(&cli, begun);
     if (completion.wants_node)
         offer_nodes(&cli, begun);
     if (completion.wants_setting)

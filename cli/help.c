@@ -297,6 +297,7 @@ static void offer_kind(FILE *out, const char *begun, const char *kind, struct st
     completion->wants_node = strcmp(kind, "NODE") == 0 || strcmp(kind, "[NODE]") == 0;
     completion->wants_property = strncmp(kind, "PROPERTY", 8) == 0;
     completion->wants_group = strncmp(kind, "GROUP", 5) == 0;
+    completion->wants_mirror = strncmp(kind, "MIRROR", 6) == 0;
     completion->wants_transaction = strncmp(kind, "TRANSACTIONAL_ID", 16) == 0;
     completion->wants_file = strncmp(kind, "FILE", 4) == 0 || strncmp(kind, "DIR", 3) == 0;
     for (const char *at = kind; strchr(kind, '|') != NULL && *at >= 'a' && *at <= 'z'; at += *at == '|') {

@@ -20,6 +20,7 @@ void stele_help_manual(FILE *out);
 struct stele_completion {
     bool wants_property; /* of the client, for -X */
     bool wants_topic, wants_partition, wants_setting, wants_file, wants_node, wants_group, wants_transaction;
+    bool wants_mirror;
 };
 /** Prints a candidate a line: the word, a tab, what it is. `words` are those behind "stele", the last one begun. */
 void stele_help_complete(FILE *out, int count, char **words, struct stele_completion *out_completion);

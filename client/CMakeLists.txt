@@ -9,6 +9,8 @@ stele_module(client
         admin_groups.c
         admin_listing.c
         admin_logs.c
+        admin_mirror_status.c
+        admin_mirrors.c
         admin_moves.c
         admin_node.c
         admin_offsets.c

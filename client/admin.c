@@ -11,6 +11,7 @@ static void waited_done(struct stele_call *call, enum stele_err err, const struc
     struct stele_waited *waited = STELE_CONTAINER_OF(call, struct stele_waited, call);
     waited->is_done = waited->client->has_news = true;
     waited->err = err;
+    waited->answer = answer;
     if (err == STELE_OK)
         waited->take(waited, answer->response);
     else if (stele_sasl_is_refusal(err))

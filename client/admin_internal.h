@@ -17,6 +17,7 @@ struct stele_waited {
     bool is_sent_once; /* no try follows one whose outcome is unknown: a late copy could undo a later change */
     enum stele_err err;
     void (*take)(struct stele_waited *waited, const struct stele_response *response);
+    const struct stele_answer *answer; /* during `take`: the response with its records */
     struct stele_error *error;
     void *arg;
 };

@@ -107,6 +107,7 @@ static void make_topic(struct stele_answer_memory *memory, const struct stele_de
         .partition_count = from->partition_count,
         .setting_count = from->setting_count,
         .settings = settings,
+        .mirror = stele_answer_text(memory, from->mirror),
     };
     STELE_ANSWER_LIST(memory, to->partitions, from->partition_count, from->partitions,
                       struct stele_partition_description, make_partition);

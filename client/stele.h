@@ -109,6 +109,7 @@ struct stele_topic_description {
     const struct stele_partition_description *const *partitions;
     size_t setting_count;
     const struct stele_setting *settings; /* the topic's own; a row of NULLs ends them too */
+    const char *mirror;                   /* that copies it; NULL: producers write it */
 };
 
 struct stele_topic_descriptions {
@@ -1239,6 +1240,152 @@ STELE_EXPORT void stele_txn_blockers_free(struct stele_txn_blockers *blockers);
  * would tear a live one apart. Code 1003: no open transaction starts there. */
 STELE_EXPORT struct stele_result stele_txn_abort_hanging(struct stele_client *client, const char *topic,
                                                          int32_t partition, int64_t start_offset);
+
+/* Mirrors copy topics and group offsets from another cluster, with the same offsets (docs/migrate.md). They need
+ * feature level 6 (otherwise code 35). These calls follow the rules of the other admin calls. Code 91: there is no such
+ * mirror.
+ */
+
+struct stele_mirror_open_txn {
+    int64_t producer_id, first_offset;
+};
+
+struct stele_mirror_partition_status {
+    const char *topic;
+    int32_t partition;
+    int32_t leader_id, leader_epoch;
+    /* "copying", "paused", "retrying", "truncating", "promoting", "promoted"; "no-leader" or "no-report" if nothing is
+     * known; or one of the stops: "diverged", "source-deleted", "source-recreated", "tombstones-missed", "bad-batch".
+     */
+    const char *state;
+    bool is_stopped;  /* it copies nothing until an operator acts */
+    const char *text; /* the cause of the state and the way out; may be "" */
+    int64_t high_watermark, end_offset;
+    int64_t source_end_offset, contact_age_ms; /* from the source's last response, and its age */
+    int64_t lag_records, lag_bytes, lag_ms;    /* lag_bytes is an estimate */
+    int64_t diverged_offset;                   /* a truncation gives up the offsets from here to before end_offset */
+    int64_t skipped_records;                   /* the source deleted them before this leader could copy them */
+    size_t transaction_count;
+    const struct stele_mirror_open_txn *const *transactions; /* the source's open ones, which a promotion aborts */
+};
+
+struct stele_mirror_topic_status {
+    const char *name;
+    /* "copying", "truncating", "promoting" or "promoted"; "pending" if it will be copied; "refused" if it will not. */
+    const char *state;
+    int code; /* 0, or why it is not copied, or why an action was refused for it */
+    const char *text;
+    int32_t partition_count;
+    size_t ignored_config_count;
+    const char *const *ignored_configs; /* set at the source and not copied */
+};
+
+struct stele_mirror_description {
+    const char *name;
+    const char *bootstrap, *topic_pattern, *group_pattern, *client_config; /* as in stele_mirror_create */
+    bool copies_acls, is_paused;
+    int64_t bytes_per_s;
+    int32_t replication_factor;
+    const char *source_cluster_id;
+    int poll_code; /* of the last read of the source's topics, configs, group offsets and ACLs */
+    const char *poll_text;
+    int64_t poll_age_ms;                   /* since the last one without an error */
+    int32_t groups_copied, groups_skipped; /* a skipped group has moved to this cluster */
+    size_t topic_count, partition_count;
+    const struct stele_mirror_topic_status *const *topics;         /* sorted */
+    const struct stele_mirror_partition_status *const *partitions; /* sorted; only with STELE_MIRROR_WITH_PARTITIONS */
+};
+
+struct stele_mirror_descriptions {
+    size_t mirror_count;
+    const struct stele_mirror_description *const *mirrors; /* sorted */
+};
+
+enum { STELE_MIRROR_WITH_PARTITIONS = 1 };
+
+/** Describes the mirror `name`, or with NULL every mirror. STELE_MIRROR_WITH_PARTITIONS asks every node, and lists
+ * every partition of every mirrored topic, also those for which no leader reports. */
+STELE_EXPORT struct stele_result stele_mirror_describe(struct stele_client *client, const char *name, unsigned with,
+                                                       struct stele_mirror_descriptions **out_mirrors);
+STELE_EXPORT void stele_mirror_descriptions_free(struct stele_mirror_descriptions *mirrors);
+
+/** What a change concerns. Unlike other objects it is also set after a refusal, to show the cause. It is NULL if no
+ * node responded. */
+struct stele_mirror_outcome {
+    const char *source_cluster_id;
+    size_t topic_count, partition_count, warning_count;
+    const struct stele_mirror_topic_status *const *topics;         /* sorted */
+    const struct stele_mirror_partition_status *const *partitions; /* sorted; as they were before the change */
+    const char *const *warnings;
+};
+
+enum {
+    STELE_MIRROR_DRY_RUN = 1, /* check and report, but change nothing */
+    /* For create: also mirror the existing topics that share their origin with the source's. That closes them for
+     * writes and truncates nothing: partitions with more than the source stop as "diverged". A dry run lists those. The
+     * call can be repeated: it continues with an existing mirror of that name and those addresses. */
+    STELE_MIRROR_FAIL_BACK = 2
+};
+
+/** Settings: bootstrap.servers (required: the source's Kafka listeners), topics (required: a regular expression for
+ * whole names), groups (.*; "": none), client.config ("": none; the name of a properties file in every node's
+ * mirror.config.dir), copy.acls (false), throttle.bytes (0: no limit; per second and node), paused (false),
+ * replication.factor (0: the source's, but at most the number of nodes). `flags`: STELE_MIRROR_ values added up.
+ * `out_outcome` may be NULL. Code 92: the mirror exists. */
+STELE_EXPORT struct stele_result stele_mirror_create(struct stele_client *client, const char *name,
+                                                     const struct stele_setting *settings, unsigned flags,
+                                                     struct stele_mirror_outcome **out_outcome);
+/** Replaces the given settings, and keeps the others. */
+STELE_EXPORT struct stele_result stele_mirror_alter(struct stele_client *client, const char *name,
+                                                    const struct stele_setting *settings, unsigned flags,
+                                                    struct stele_mirror_outcome **out_outcome);
+/** Refused while the mirror has topics that are not promoted. It deletes no topic. */
+STELE_EXPORT struct stele_result stele_mirror_delete(struct stele_client *client, const char *name);
+
+enum {
+    STELE_MIRROR_DO_PROMOTE = 1,    /* opens topics for writes; refused while the source grows or the copy lags */
+    STELE_MIRROR_DO_FAILOVER = 2,   /* the same without the source; what was not copied is missing */
+    STELE_MIRROR_DO_TRUNCATE = 3,   /* diverged partitions give up the records that the source lacks */
+    STELE_MIRROR_DO_ACCEPT_GAPS = 4 /* partitions that may have missed tombstones continue */
+};
+
+/** Starts an action for all of `topics`, or for none. `topics` ends with NULL; NULL itself: all to which it applies.
+ * stele_mirror_describe shows when it has finished. */
+STELE_EXPORT struct stele_result stele_mirror_act(struct stele_client *client, const char *name, int action,
+                                                  const char *const *topics, unsigned flags,
+                                                  struct stele_mirror_outcome **out_outcome);
+STELE_EXPORT void stele_mirror_outcome_free(struct stele_mirror_outcome *outcome);
+
+struct stele_mirror_difference {
+    /* "records", "behind" (the copy has not reached the source's end), "topic", "group", or "unchecked" (a side could
+     * not be read). */
+    const char *kind;
+    const char *topic;
+    int32_t partition;
+    int64_t offset;
+    const char *group_id; /* NULL, unless it concerns a group */
+    const char *text;
+};
+
+struct stele_mirror_verdict {
+    int64_t topic_count, partition_count, batch_count, bytes, group_offset_count; /* that were compared */
+    int64_t compacted_records; /* only one side has them, and compaction explains it */
+    int64_t expired_offsets;   /* not compared, because they are below one side's log start */
+    int64_t newer_offsets;     /* not compared, because the source got them during the call */
+    int64_t moved_offsets;     /* group offsets that are ahead, because the group continues in this cluster */
+    size_t difference_count;   /* 0: the two sides agree */
+    const struct stele_mirror_difference *const *differences; /* of a partition's records only the first */
+};
+
+/** Compares `topics` (as in stele_mirror_act) and their group offsets with the source, as it was at the start of the
+ * call. It waits at most wait_ms for the mirror to catch up with that, and again for the group offsets. It reads every
+ * batch of both sides, and keeps at most about 100 MiB. Each request has its own request.timeout.ms. `on_progress` may
+ * be NULL; it sees the counts so far, and must not use the client. Differences are no error of the call. */
+STELE_EXPORT struct stele_result
+stele_mirror_verify(struct stele_client *client, const char *name, const char *const *topics, int wait_ms,
+                    void (*on_progress)(void *arg, const struct stele_mirror_verdict *so_far), void *arg,
+                    struct stele_mirror_verdict **out_verdict);
+STELE_EXPORT void stele_mirror_verdict_free(struct stele_mirror_verdict *verdict);
 
 /* SASL users. Changes need feature level 5 (otherwise code 35). The library computes a salted hash of the password and
  * sends only that. A connection of a user is closed at its next request after its password is replaced or deleted. */

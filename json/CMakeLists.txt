@@ -4,6 +4,7 @@ stele_module(json
         cluster.c
         groups.c
         logs.c
+        mirrors.c
         record.c
         settings.c
         topics.c

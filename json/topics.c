@@ -68,6 +68,7 @@ cJSON *stele_json_topic(struct stele_document *document, cJSON *list, const stru
     stele_document_text(document, row, "name", topic->name);
     stele_document_text(document, row, "id", topic->topic_id);
     stele_document_flag(document, row, "internal", topic->is_internal);
+    stele_document_text(document, row, "mirror", topic->mirror);
     cJSON *settings = stele_document_list(document, row, "settings");
     for (size_t i = 0; i < topic->setting_count; i++) {
         cJSON *setting = stele_document_row(document, settings);

@@ -19,7 +19,7 @@ declare -A below=(
     [json]="base proto client json" [console]="base client json console"
     [node]="base proto storage replication coordinator node"
     [host]="base proto storage replication coordinator client doctor console node host"
-    [cli]="base proto storage client doctor json node host cli")
+    [cli]="base proto storage coordinator client doctor json node host cli")
 for folder in "${!below[@]}"; do
     while IFS=: read -r file _ include; do
         [[ $file == */test/* ]] && continue # tests may look at the simulated disk and the test support
@@ -87,7 +87,7 @@ check_order() {
 }
 check_order storage files segment log recovery cleaner dirs inspect
 check_order host system disk tls net client http config .
-check_order cli common records admin cluster inspect .
+check_order cli common records admin cluster inspect mirror .
 check_order node core metadata quorum partition controller broker coordinator mirror net observe access api kafka .
 
 # check_cycles FOLDER SUB-FOLDER LIMIT: the strongly connected components of its objects, by the symbols that they use.

@@ -107,8 +107,10 @@ static int add_topics(const struct stele_cli *cli, struct stele_client *client, 
 
 static void view_topics(const struct stele_cli *cli, const cJSON *list)
 {
-    static const struct stele_view_column fields[] = {
-        {"name", "topic", STELE_VIEW_TEXT}, {"id", "id", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
+    static const struct stele_view_column fields[] = {{"name", "topic", STELE_VIEW_TEXT},
+                                                      {"id", "id", STELE_VIEW_TEXT},
+                                                      {"mirror", "read-only copy by mirror", STELE_VIEW_TEXT},
+                                                      {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column setting_columns[] = {
         {"name", "SETTING", STELE_VIEW_TEXT}, {"value", "VALUE", STELE_VIEW_TEXT}, {NULL, NULL, STELE_VIEW_TEXT}};
     static const struct stele_view_column columns[] = {{"partition", "PARTITION", STELE_VIEW_COUNT},

@@ -1,0 +1,200 @@
+/* The commands that give up records: mirror truncate, and mirror create --fail-back. */
+#include "cli/mirror/mirror_line.h"
+
+#include <string.h>
+
+static bool gives_up(const struct stele_mirror_partition_status *partition)
+{
+    return partition->diverged_offset >= 0 && partition->diverged_offset < partition->end_offset;
+}
+
+static int64_t count_losses(const struct stele_mirror_outcome *outcome)
+{
+    int64_t count = 0;
+    for (size_t i = 0; i < outcome->partition_count; i++)
+        count += gives_up(outcome->partitions[i]);
+    return count;
+}
+
+static void say_losses(const struct mirror_command *command, const struct stele_mirror_outcome *outcome)
+{
+    const struct stele_mirror_partition_status *first = NULL;
+    for (size_t i = 0; i < outcome->partition_count; i++) {
+        const struct stele_mirror_partition_status *partition = outcome->partitions[i];
+        if (!gives_up(partition))
+            continue;
+        if (first == NULL)
+            stele_mirror_command_say(command, "The source lacks these offsets, so they are given up:");
+        first = first != NULL ? first : partition;
+        stele_mirror_command_say(command, "  %s/%d: %lld to %lld (%lld)", partition->topic, (int)partition->partition,
+                                 (long long)partition->diverged_offset, (long long)partition->end_offset - 1,
+                                 (long long)(partition->end_offset - partition->diverged_offset));
+    }
+    if (first == NULL)
+        stele_mirror_command_say(command, "No offset is given up.");
+    else if (!command->line->is_confirmed || command->line->is_dry_run)
+        stele_mirror_command_say(command, "To save them first: stele consume %s -p %d --from %lld --to end -o json",
+                                 first->topic, (int)first->partition, (long long)first->diverged_offset);
+}
+
+/* Whether `reviewed` lists every offset that `now` would give up. Both are sorted. */
+static bool covers(const struct stele_mirror_outcome *reviewed, const struct stele_mirror_outcome *now)
+{
+    for (size_t i = 0, at = 0; i < now->partition_count; i++) {
+        const struct stele_mirror_partition_status *loss = now->partitions[i];
+        if (!gives_up(loss))
+            continue;
+        while (at < reviewed->partition_count && (reviewed->partitions[at]->partition != loss->partition ||
+                                                  strcmp(reviewed->partitions[at]->topic, loss->topic) != 0))
+            at++;
+        if (at == reviewed->partition_count || !gives_up(reviewed->partitions[at]) ||
+            reviewed->partitions[at]->diverged_offset > loss->diverged_offset ||
+            reviewed->partitions[at]->end_offset < loss->end_offset)
+            return false;
+    }
+    return true;
+}
+
+static bool is_truncating(const struct stele_mirror_topic_status *topic,
+                          const struct stele_mirror_partition_status *partition)
+{
+    return strcmp(topic->state, "truncating") == 0 || strcmp(partition->state, "truncating") == 0;
+}
+
+/* `reviewed` is what the user has agreed to give up, or NULL. The list is read again after each confirmation, because
+ * more may have diverged while the user thought about it. */
+static int review(struct mirror_command *command, const struct stele_mirror_outcome *reviewed, bool *out_has_losses)
+{
+    const struct mirror_line *line = command->line;
+    struct stele_mirror_outcome *confirmed = NULL;
+    int status = STELE_CLI_DONE;
+    for (bool is_settled = false; !is_settled && status == STELE_CLI_DONE;) {
+        struct stele_mirror_outcome *now = NULL;
+        const struct stele_result result = stele_mirror_act(command->client, command->name, STELE_MIRROR_DO_TRUNCATE,
+                                                            command->topics, STELE_MIRROR_DRY_RUN, &now);
+        status = stele_mirror_command_report(command, &result, now);
+        if (status == STELE_CLI_DONE) {
+            const bool is_reviewed = reviewed != NULL && covers(reviewed, now);
+            *out_has_losses = count_losses(now) > 0;
+            is_settled = is_reviewed || !*out_has_losses || line->is_confirmed || line->is_dry_run;
+            if (!is_reviewed)
+                say_losses(command, now);
+        }
+        if (status == STELE_CLI_DONE && !is_settled)
+            status = stele_cli_confirm(command->cli, "truncate");
+        stele_mirror_outcome_free(confirmed);
+        reviewed = confirmed = now;
+    }
+    stele_mirror_outcome_free(confirmed);
+    return status;
+}
+
+static int truncate_reviewed(struct mirror_command *command, const struct stele_mirror_outcome *reviewed)
+{
+    struct stele_mirror_outcome *outcome = NULL;
+    bool has_losses = false;
+    int status = review(command, reviewed, &has_losses);
+    if (status == STELE_CLI_DONE && command->line->is_dry_run)
+        stele_mirror_command_say(command, "Dry run: nothing was changed.");
+    if (status != STELE_CLI_DONE || !has_losses || command->line->is_dry_run)
+        return status;
+    const struct stele_result result =
+        stele_mirror_act(command->client, command->name, STELE_MIRROR_DO_TRUNCATE, command->topics, 0, &outcome);
+    status = stele_mirror_command_report(command, &result, outcome);
+    if (status == STELE_CLI_DONE)
+        status = stele_mirror_command_await(command, outcome, is_truncating, "the truncation");
+    if (status == STELE_CLI_DONE)
+        stele_mirror_command_say(command, "Truncated %lld partition%s.", (long long)count_losses(outcome),
+                                 stele_mirror_plural(count_losses(outcome)));
+    stele_mirror_outcome_free(outcome);
+    return status;
+}
+
+static int truncate_diverged(struct mirror_command *command)
+{
+    return truncate_reviewed(command, NULL);
+}
+
+static int run_truncate(const struct stele_cli *cli, void *line)
+{
+    return stele_mirror_command_run(cli, line, MIRROR_SELECTS_TOPICS | MIRROR_ASKS, truncate_diverged);
+}
+
+static const struct stele_cli_option truncate_options[] = {
+    MIRROR_TOPICS_OPTION, MIRROR_FLAG("--dry-run", is_dry_run, "list the offsets, and change nothing"),
+    MIRROR_YES_OPTION,    MIRROR_WAIT_OPTION("how long to wait until the replicas have truncated (30)"),
+    {.name = NULL},
+};
+
+const struct stele_cli_command stele_cmd_mirror_truncate = {
+    .name = "mirror truncate",
+    .arguments = "MIRROR",
+    .words_min = 1,
+    .summary = "give up the records that a diverged source has lost, and continue to copy",
+    .details = "A partition stops as diverged if it has records that its source lacks, for example after an unclean "
+               "leader election there. They may be the only copy. The command lists their offsets and asks first. To "
+               "keep the records and leave the source instead, use 'stele mirror failover'.",
+    .options = truncate_options,
+    MIRROR_COMMAND_FIELDS,
+    .run = run_truncate,
+};
+
+/* Fail-back */
+
+/* A leader knows whether it has diverged only after the source's first response. */
+static bool is_undecided(const struct stele_mirror_topic_status *topic,
+                         const struct stele_mirror_partition_status *partition)
+{
+    if (strcmp(topic->state, "promoted") == 0 || partition->is_stopped)
+        return false;
+    return strcmp(partition->state, "copying") != 0 || partition->source_end_offset < partition->end_offset;
+}
+
+static int adopt(struct mirror_command *command, const struct stele_setting *settings,
+                 const struct stele_mirror_outcome *reviewed)
+{
+    struct stele_mirror_outcome *outcome = NULL;
+    const struct stele_result result =
+        stele_mirror_create(command->client, command->name, settings, STELE_MIRROR_FAIL_BACK, &outcome);
+    int status = stele_mirror_command_report(command, &result, outcome);
+    if (status == STELE_CLI_DONE)
+        status = stele_mirror_command_await(command, reviewed, is_undecided, "the comparison with the source");
+    if (status == STELE_CLI_DONE)
+        status = truncate_reviewed(command, reviewed);
+    if (status != STELE_CLI_DONE && result.code == 0)
+        (void)stele_cli_fail(command->cli, status,
+                             "the topics are closed for writes; run this command again to finish");
+    if (status == STELE_CLI_DONE)
+        stele_mirror_command_say(command, "The mirror copies back. Follow it with: stele mirror status %s --watch",
+                                 command->name);
+    stele_mirror_outcome_free(outcome);
+    return status;
+}
+
+int stele_mirror_fail_back(struct mirror_command *command, const struct stele_setting *settings)
+{
+    static const struct stele_view_column columns[] = {{"name", "TOPIC", STELE_VIEW_TEXT},
+                                                       {"partition_count", "PARTITIONS", STELE_VIEW_COUNT},
+                                                       {"state", "STATE", STELE_VIEW_TEXT},
+                                                       {"message", "REASON", STELE_VIEW_TEXT},
+                                                       {NULL, NULL, STELE_VIEW_TEXT}};
+    const struct mirror_line *line = command->line;
+    struct stele_mirror_outcome *plan = NULL;
+    const struct stele_result result = stele_mirror_create(command->client, command->name, settings,
+                                                           STELE_MIRROR_FAIL_BACK | STELE_MIRROR_DRY_RUN, &plan);
+    int status = stele_mirror_command_report(command, &result, plan);
+    if (status == STELE_CLI_DONE) {
+        stele_mirror_command_table(command, "topics", columns);
+        stele_mirror_command_say(command, "\nThe topics become read-only copies of cluster %s.",
+                                 plan->source_cluster_id);
+        say_losses(command, plan);
+    }
+    if (status == STELE_CLI_DONE && line->is_dry_run)
+        stele_mirror_command_say(command, "Dry run: nothing was changed.");
+    else if (status == STELE_CLI_DONE && !line->is_confirmed)
+        status = stele_cli_confirm(command->cli, "fail-back");
+    if (status == STELE_CLI_DONE && !line->is_dry_run)
+        status = adopt(command, settings, plan);
+    stele_mirror_outcome_free(plan);
+    return status;
+}

@@ -1,0 +1,230 @@
+/* Admin calls that change a mirror. */
+#include "client/admin_mirrors.h"
+
+#include "base/sort.h"
+
+#include <string.h>
+
+enum field_kind { FIELD_TEXT, FIELD_FLAG, FIELD_INT32, FIELD_INT64 };
+
+#define FIELD(setting, member, kind)                                                                                   \
+    {                                                                                                                  \
+        setting, #member, kind, offsetof(struct stele_mirror_definition, member)                                       \
+    }
+static const struct field {
+    const char *setting, *member;
+    enum field_kind kind;
+    size_t at;
+} fields[] = {
+    FIELD("bootstrap.servers", bootstrap, FIELD_TEXT),
+    FIELD("topics", topics, FIELD_TEXT),
+    FIELD("groups", groups, FIELD_TEXT),
+    FIELD("client.config", client_config, FIELD_TEXT),
+    FIELD("copy.acls", copies_acls, FIELD_FLAG),
+    FIELD("throttle.bytes", bytes_per_s, FIELD_INT64),
+    FIELD("paused", is_paused, FIELD_FLAG),
+    FIELD("replication.factor", replication_factor, FIELD_INT32),
+};
+
+/* False: the field cannot have that value. */
+static bool set_field(struct stele_mirror_definition *definition, const struct field *field, const char *value)
+{
+    void *at = (char *)definition + field->at;
+    if (field->kind == FIELD_TEXT) {
+        *(const char **)at = value;
+        return true;
+    }
+    if (field->kind == FIELD_FLAG) {
+        *(bool *)at = strcmp(value, "true") == 0;
+        return *(bool *)at || strcmp(value, "false") == 0;
+    }
+    const int64_t max = field->kind == FIELD_INT32 ? INT32_MAX : INT64_MAX;
+    int64_t number = 0;
+    for (const char *digit = value; *digit != 0; digit++) {
+        if (*digit < '0' || *digit > '9' || number > (max - (*digit - '0')) / 10)
+            return false;
+        number = number * 10 + (*digit - '0');
+    }
+    if (field->kind == FIELD_INT32)
+        *(int32_t *)at = (int32_t)number;
+    else
+        *(int64_t *)at = number;
+    return value[0] != 0;
+}
+
+/* Fills the request's definition and `changed`, for which `names` has room. */
+static struct stele_result take_settings(struct stele_alter_mirror_request *request, const char **names,
+                                         const struct stele_setting *settings)
+{
+    bool is_set[STELE_ARRAY_LEN(fields)] = {false};
+    request->changed = names;
+    for (; settings != NULL && settings->name != NULL; settings++) {
+        size_t i = 0;
+        while (i < STELE_ARRAY_LEN(fields) && strcmp(fields[i].setting, settings->name) != 0)
+            i++;
+        if (i == STELE_ARRAY_LEN(fields))
+            return stele_client__failure(STELE_INVALID_ARGUMENT, "a mirror has no setting '%.200s'", settings->name);
+        if (settings->value == NULL || !set_field(&request->definition, &fields[i], settings->value))
+            return stele_client__failure(STELE_INVALID_ARGUMENT, "%s must be %s", settings->name,
+                                         fields[i].kind == FIELD_TEXT   ? "a text"
+                                         : fields[i].kind == FIELD_FLAG ? "true or false"
+                                                                        : "a number that is not negative");
+        if (!is_set[i])
+            names[request->changed_count++] = fields[i].member;
+        is_set[i] = true;
+    }
+    return stele_client__result(STELE_OK, "");
+}
+
+static struct stele_alter_mirror_request new_request(enum stele_mirror_action action, const char *name, unsigned flags)
+{
+    return (struct stele_alter_mirror_request){
+        .action = action,
+        .definition = {.name = name, .bootstrap = "", .topics = "", .groups = "", .client_config = ""},
+        .validate_only = (flags & STELE_MIRROR_DRY_RUN) != 0};
+}
+
+void stele_client__end_mirror_call(struct stele_waited *waited, enum stele_err err, const char *message)
+{
+    stele_waited_end(waited, err, message);
+    waited->is_final = waited->is_final || (err != STELE_NOT_CONTROLLER && message != NULL && message[0] != 0);
+}
+
+static int compare_partitions(const void *a, const void *b)
+{
+    const struct stele_mirror_partition_status *left = *(void *const *)a, *right = *(void *const *)b;
+    const int order = strcmp(left->topic, right->topic);
+    return order != 0 ? order : (left->partition > right->partition) - (left->partition < right->partition);
+}
+
+static void take_outcome(struct stele_waited *waited, const struct stele_response *response)
+{
+    const struct stele_alter_mirror_response *from = &response->body.alter_mirror;
+    struct stele_mirror_outcome *to = waited->arg;
+    struct stele_answer_memory *memory = stele_answer_of(to);
+    stele_client__end_mirror_call(waited, from->err, from->message);
+    const char **warnings = stele_answer_list(memory, from->warning_count);
+    for (size_t i = 0; warnings != NULL && i < from->warning_count; i++)
+        warnings[i] = stele_answer_text(memory, from->warnings[i]);
+    *to = (struct stele_mirror_outcome){
+        .source_cluster_id = stele_answer_text(memory, from->source_cluster_id != NULL ? from->source_cluster_id : ""),
+        .topic_count = from->topic_count,
+        .partition_count = from->partition_count,
+        .warning_count = from->warning_count,
+        .topics = stele_client__mirror_topics(memory, from->topics, from->topic_count),
+        .warnings = warnings};
+    STELE_ANSWER_LIST(memory, to->partitions, from->partition_count, from->partitions,
+                      struct stele_mirror_partition_status, stele_client__mirror_partition);
+    if (!memory->is_out_of_memory)
+        stele_sort((void *)(uintptr_t)to->partitions, to->partition_count, sizeof(void *), compare_partitions);
+}
+
+static struct stele_result send_change(struct stele_client *client, const struct stele_alter_mirror_request *body,
+                                       struct stele_mirror_outcome **out_outcome)
+{
+    struct stele_error error = {.text = ""};
+    if (body->definition.name == NULL || body->definition.name[0] == 0)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the name of the mirror is empty");
+    struct stele_mirror_outcome *outcome = stele_answer_new(client, sizeof(*outcome));
+    if (outcome == NULL)
+        return stele_client__result(STELE_NO_MEMORY, "");
+    /* A late second truncation could give up records that nobody has reviewed. */
+    struct stele_waited waited = {.take = take_outcome,
+                                  .error = &error,
+                                  .arg = outcome,
+                                  .is_change = !body->validate_only,
+                                  .is_sent_once = !body->validate_only && body->action == STELE_MIRROR_TRUNCATE};
+    struct stele_request request = {.header.api = STELE_API_ALTER_MIRROR, .body.alter_mirror = *body};
+    request.body.alter_mirror.timeout_ms = stele_client__timeout_ms(client);
+    const enum stele_err err = stele_client__wait_for(client, &waited, &request);
+    const bool is_short = stele_answer_of(outcome)->is_out_of_memory;
+    if (out_outcome != NULL && !is_short && outcome->source_cluster_id != NULL)
+        *out_outcome = outcome;
+    else
+        stele_answer_free(outcome);
+    if (err == STELE_OK && is_short && out_outcome != NULL)
+        return stele_client__failure(STELE_NO_MEMORY, "the request succeeded, but there is no memory for its outcome");
+    return stele_client__result(err, error.text);
+}
+
+/* Succeeds if the mirror exists already with the same addresses. */
+static struct stele_result create_once(struct stele_client *client, const struct stele_alter_mirror_request *request)
+{
+    struct stele_mirror_descriptions *mirrors = NULL;
+    struct stele_result result = stele_mirror_describe(client, request->definition.name, 0, &mirrors);
+    if (result.code == STELE_RESOURCE_NOT_FOUND)
+        return request->validate_only ? stele_client__result(STELE_OK, "") : send_change(client, request, NULL);
+    if (mirrors != NULL && (strcmp(mirrors->mirrors[0]->bootstrap, request->definition.bootstrap) != 0 ||
+                            strcmp(mirrors->mirrors[0]->topic_pattern, request->definition.topics) != 0))
+        result = stele_client__failure(STELE_DUPLICATE_RESOURCE,
+                                       "the mirror '%.200s' exists with other addresses or topics; choose another "
+                                       "name, or change it with stele mirror alter",
+                                       request->definition.name);
+    stele_mirror_descriptions_free(mirrors);
+    return result;
+}
+
+struct stele_result stele_mirror_create(struct stele_client *client, const char *name,
+                                        const struct stele_setting *settings, unsigned flags,
+                                        struct stele_mirror_outcome **out_outcome)
+{
+    const char *changed[STELE_ARRAY_LEN(fields)];
+    struct stele_alter_mirror_request request = new_request(STELE_MIRROR_CREATE, name, flags);
+    if (out_outcome != NULL)
+        *out_outcome = NULL;
+    request.definition.groups = ".*";
+    struct stele_result result = take_settings(&request, changed, settings);
+    request.changed_count = 0;
+    if (result.code == 0 && (request.definition.bootstrap[0] == 0 || request.definition.topics[0] == 0))
+        return stele_client__failure(STELE_INVALID_ARGUMENT,
+                                     "a mirror needs the settings bootstrap.servers and topics");
+    if (result.code == 0 && (flags & STELE_MIRROR_FAIL_BACK) != 0 && name != NULL && name[0] != 0) {
+        result = create_once(client, &request);
+        request.action = STELE_MIRROR_ADOPT;
+    }
+    return result.code != 0 ? result : send_change(client, &request, out_outcome);
+}
+
+struct stele_result stele_mirror_alter(struct stele_client *client, const char *name,
+                                       const struct stele_setting *settings, unsigned flags,
+                                       struct stele_mirror_outcome **out_outcome)
+{
+    const char *changed[STELE_ARRAY_LEN(fields)];
+    struct stele_alter_mirror_request request = new_request(STELE_MIRROR_ALTER, name, flags);
+    if (out_outcome != NULL)
+        *out_outcome = NULL;
+    const struct stele_result result = take_settings(&request, changed, settings);
+    return result.code != 0 ? result : send_change(client, &request, out_outcome);
+}
+
+struct stele_result stele_mirror_delete(struct stele_client *client, const char *name)
+{
+    const struct stele_alter_mirror_request request = new_request(STELE_MIRROR_DELETE, name, 0);
+    return send_change(client, &request, NULL);
+}
+
+struct stele_result stele_mirror_act(struct stele_client *client, const char *name, int action,
+                                     const char *const *topics, unsigned flags,
+                                     struct stele_mirror_outcome **out_outcome)
+{
+    static const enum stele_mirror_action actions[] = {[STELE_MIRROR_DO_PROMOTE] = STELE_MIRROR_PROMOTE,
+                                                       [STELE_MIRROR_DO_FAILOVER] = STELE_MIRROR_FAILOVER,
+                                                       [STELE_MIRROR_DO_TRUNCATE] = STELE_MIRROR_TRUNCATE,
+                                                       [STELE_MIRROR_DO_ACCEPT_GAPS] = STELE_MIRROR_ACCEPT_GAPS};
+    if (out_outcome != NULL)
+        *out_outcome = NULL;
+    if (action < STELE_MIRROR_DO_PROMOTE || action > STELE_MIRROR_DO_ACCEPT_GAPS)
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "%d is not a STELE_MIRROR_DO_ value", action);
+    if (topics != NULL && topics[0] == NULL) /* on the wire, that would mean all */
+        return stele_client__failure(STELE_INVALID_ARGUMENT, "the list of topics is empty; pass NULL for all topics");
+    struct stele_alter_mirror_request request = new_request(actions[action], name, flags);
+    request.topics = topics;
+    while (topics != NULL && topics[request.topic_count] != NULL)
+        request.topic_count++;
+    return send_change(client, &request, out_outcome);
+}
+
+void stele_mirror_outcome_free(struct stele_mirror_outcome *outcome)
+{
+    stele_answer_free(outcome);
+}

@@ -1,0 +1,17 @@
+/* What the admin calls on mirrors share. */
+#ifndef STELE_CLIENT_ADMIN_MIRRORS_H
+#define STELE_CLIENT_ADMIN_MIRRORS_H
+
+#include "client/admin_internal.h"
+
+/** Like stele_waited_end. A refusal with a message is final unless another controller may accept the request: the
+ * error's class may describe the source, which a retry here would not help. */
+void stele_client__end_mirror_call(struct stele_waited *waited, enum stele_err err, const char *message);
+
+/** Makes a sorted list in `memory`. */
+const struct stele_mirror_topic_status *const *
+stele_client__mirror_topics(struct stele_answer_memory *memory, const struct stele_mirror_topic *topics, size_t count);
+void stele_client__mirror_partition(struct stele_answer_memory *memory, const struct stele_mirror_partition *from,
+                                    struct stele_mirror_partition_status *to);
+
+#endif
