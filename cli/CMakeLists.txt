@@ -59,6 +59,7 @@ stele_module(cli
         mirror/cmd_mirror_promote.c
         mirror/cmd_mirror_status.c
         mirror/cmd_mirror_truncate.c
+        mirror/cmd_mirror_verify.c
         mirror/mirror_line.c
         records/bench.c
         records/cmd_bench.c

@@ -22,6 +22,7 @@ const struct stele_cli_command *const stele_cli_commands[] = {
     &stele_cmd_mirror_create,
     &stele_cmd_mirror_list,
     &stele_cmd_mirror_status,
+    &stele_cmd_mirror_verify,
     &stele_cmd_mirror_promote,
     &stele_cmd_mirror_failover,
     &stele_cmd_mirror_pause,

@@ -35,6 +35,10 @@ stele_module(client
         group_rebalance.c
         group_requests.c
         leaders.c
+        mirror_compare.c
+        mirror_ledger.c
+        mirror_reader.c
+        mirror_verify.c
         nodes.c
         partition_set.c
         partitioner.c
@@ -88,3 +92,7 @@ stele_test(test/test_producer_once.c DEPS stele_client_peer)
 stele_test(test/test_transactor.c DEPS stele_client_peer)
 target_sources(client_transactor PRIVATE admin_blockers.c group_requests.c transactor_offsets.c transactor_steps.c)
 target_compile_definitions(client_transactor PRIVATE STELE_MUTATIONS)
+
+stele_test(test/test_mirror_compare.c DEPS stele::client)
+target_sources(client_mirror_compare PRIVATE mirror_compare.c mirror_ledger.c)
+target_compile_definitions(client_mirror_compare PRIVATE STELE_MUTATIONS)

@@ -147,29 +147,13 @@ static struct stele_result send_change(struct stele_client *client, const struct
     return stele_client__result(err, error.text);
 }
 
-/* Succeeds if the mirror exists already with the same addresses. */
-static struct stele_result create_once(struct stele_client *client, const struct stele_alter_mirror_request *request)
-{
-    struct stele_mirror_descriptions *mirrors = NULL;
-    struct stele_result result = stele_mirror_describe(client, request->definition.name, 0, &mirrors);
-    if (result.code == STELE_RESOURCE_NOT_FOUND)
-        return request->validate_only ? stele_client__result(STELE_OK, "") : send_change(client, request, NULL);
-    if (mirrors != NULL && (strcmp(mirrors->mirrors[0]->bootstrap, request->definition.bootstrap) != 0 ||
-                            strcmp(mirrors->mirrors[0]->topic_pattern, request->definition.topics) != 0))
-        result = stele_client__failure(STELE_DUPLICATE_RESOURCE,
-                                       "the mirror '%.200s' exists with other addresses or topics; choose another "
-                                       "name, or change it with stele mirror alter",
-                                       request->definition.name);
-    stele_mirror_descriptions_free(mirrors);
-    return result;
-}
-
 struct stele_result stele_mirror_create(struct stele_client *client, const char *name,
                                         const struct stele_setting *settings, unsigned flags,
                                         struct stele_mirror_outcome **out_outcome)
 {
     const char *changed[STELE_ARRAY_LEN(fields)];
-    struct stele_alter_mirror_request request = new_request(STELE_MIRROR_CREATE, name, flags);
+    struct stele_alter_mirror_request request =
+        new_request((flags & STELE_MIRROR_FAIL_BACK) != 0 ? STELE_MIRROR_ADOPT : STELE_MIRROR_CREATE, name, flags);
     if (out_outcome != NULL)
         *out_outcome = NULL;
     request.definition.groups = ".*";
@@ -178,10 +162,6 @@ struct stele_result stele_mirror_create(struct stele_client *client, const char 
     if (result.code == 0 && (request.definition.bootstrap[0] == 0 || request.definition.topics[0] == 0))
         return stele_client__failure(STELE_INVALID_ARGUMENT,
                                      "a mirror needs the settings bootstrap.servers and topics");
-    if (result.code == 0 && (flags & STELE_MIRROR_FAIL_BACK) != 0 && name != NULL && name[0] != 0) {
-        result = create_once(client, &request);
-        request.action = STELE_MIRROR_ADOPT;
-    }
     return result.code != 0 ? result : send_change(client, &request, out_outcome);
 }
 

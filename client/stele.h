@@ -1323,7 +1323,7 @@ enum {
     STELE_MIRROR_DRY_RUN = 1, /* check and report, but change nothing */
     /* For create: also mirror the existing topics that share their origin with the source's. That closes them for
      * writes and truncates nothing: partitions with more than the source stop as "diverged". A dry run lists those. The
-     * call can be repeated: it continues with an existing mirror of that name and those addresses. */
+     * call can be repeated: it replaces the settings of an existing mirror of that name. */
     STELE_MIRROR_FAIL_BACK = 2
 };
 
@@ -1379,7 +1379,7 @@ struct stele_mirror_verdict {
 
 /** Compares `topics` (as in stele_mirror_act) and their group offsets with the source, as it was at the start of the
  * call. It waits at most wait_ms for the mirror to catch up with that, and again for the group offsets. It reads every
- * batch of both sides, and keeps at most about 100 MiB. Each request has its own request.timeout.ms. `on_progress` may
+ * batch of both sides, and keeps at most about 200 MiB. Each request has its own request.timeout.ms. `on_progress` may
  * be NULL; it sees the counts so far, and must not use the client. Differences are no error of the call. */
 STELE_EXPORT struct stele_result
 stele_mirror_verify(struct stele_client *client, const char *name, const char *const *topics, int wait_ms,

@@ -92,7 +92,7 @@ static int run_create(const struct stele_cli *cli, void *arg)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "give the source's Kafka listeners with --from HOST:PORT");
     if (line->topics == NULL || line->topics[0] == 0)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "choose the topics with --topics REGEX; '.*' matches all");
-    return stele_mirror_command_run(cli, line, line->is_fail_back ? MIRROR_ASKS : 0, create);
+    return stele_mirror_command_run(cli, line, MIRROR_NEEDS_SOURCE | (line->is_fail_back ? MIRROR_ASKS : 0), create);
 }
 
 #define DEFINITION_OPTIONS                                                                                             \
@@ -173,7 +173,7 @@ static int run_alter(const struct stele_cli *cli, void *arg)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "give either --acls or --no-acls");
     if (definition.count == 0)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "give at least one option to change");
-    return stele_mirror_command_run(cli, line, 0, alter);
+    return stele_mirror_command_run(cli, line, MIRROR_NEEDS_SOURCE, alter);
 }
 
 static const struct stele_cli_option alter_options[] = {

@@ -149,12 +149,12 @@ static int failover(struct mirror_command *command)
 
 static int run_promote(const struct stele_cli *cli, void *line)
 {
-    return stele_mirror_command_run(cli, line, MIRROR_SELECTS_TOPICS | MIRROR_ASKS, promote);
+    return stele_mirror_command_run(cli, line, MIRROR_SELECTS_TOPICS | MIRROR_ASKS | MIRROR_NEEDS_SOURCE, promote);
 }
 
 static int run_failover(const struct stele_cli *cli, void *line)
 {
-    return stele_mirror_command_run(cli, line, MIRROR_SELECTS_TOPICS | MIRROR_ASKS, failover);
+    return stele_mirror_command_run(cli, line, MIRROR_SELECTS_TOPICS | MIRROR_ASKS | MIRROR_NEEDS_SOURCE, failover);
 }
 
 static const struct stele_cli_option options[] = {

@@ -117,7 +117,8 @@ static int truncate_diverged(struct mirror_command *command)
 
 static int run_truncate(const struct stele_cli *cli, void *line)
 {
-    return stele_mirror_command_run(cli, line, MIRROR_SELECTS_TOPICS | MIRROR_ASKS, truncate_diverged);
+    return stele_mirror_command_run(cli, line, MIRROR_SELECTS_TOPICS | MIRROR_ASKS | MIRROR_NEEDS_SOURCE,
+                                    truncate_diverged);
 }
 
 static const struct stele_cli_option truncate_options[] = {

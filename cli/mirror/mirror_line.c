@@ -1,5 +1,6 @@
 #include "cli/mirror/mirror_line.h"
 
+#include "cli/common/connection.h"
 #include "cli/common/format.h"
 #include "cli/common/progress.h"
 #include "coordinator/pattern.h"
@@ -94,7 +95,10 @@ int stele_mirror_command_run(const struct stele_cli *cli, const struct mirror_li
     int status = STELE_CLI_DONE;
     if ((flags & MIRROR_ASKS) != 0 && stele_cli_is_json(cli) && !line->is_confirmed && !line->is_dry_run)
         return stele_cli_fail(cli, STELE_CLI_USAGE, "-o json needs --yes or --dry-run");
-    command.client = stele_cli_client(cli, &status);
+    static const struct stele_setting patient[] = {
+        {"client.id", "stele"}, {"request.timeout.ms", "40000"}, {NULL, NULL}};
+    command.client =
+        (flags & MIRROR_NEEDS_SOURCE) != 0 ? stele_cli_connect(cli, patient, &status) : stele_cli_client(cli, &status);
     if (command.client == NULL)
         return status;
     stele_document_init(&command.document);

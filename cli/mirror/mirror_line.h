@@ -42,7 +42,11 @@ struct mirror_command {
     const char **topics; /* those of --topics, ending with NULL; NULL: all */
 };
 
-enum { MIRROR_SELECTS_TOPICS = 1, MIRROR_ASKS = 2 };
+enum {
+    MIRROR_SELECTS_TOPICS = 1,
+    MIRROR_ASKS = 2,        /* unless --yes or --dry-run is given */
+    MIRROR_NEEDS_SOURCE = 4 /* a node waits for the source, so requests get more time */
+};
 
 /** Connects, resolves --topics with MIRROR_SELECTS_TOPICS, and calls `run`. With -o json it then prints the document,
  * also after a failure, unless it is empty. Returns the exit code. */

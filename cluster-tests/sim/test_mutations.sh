@@ -199,6 +199,9 @@ table='
 277 transactor        1    quick
 278 transactor        1    quick
 279 transactor        1    quick
+355 mirror_compare    1    quick
+356 mirror_compare    1    quick
+357 mirror_compare    1    quick
 180 salvage           1    quick
 181 salvage           1    quick
 182 salvage           1    quick
@@ -302,7 +305,7 @@ off() {
     file_loss) "$bin/file_loss_guarded" "$guard" ;;
     disks) "$bin/disks_guarded" "$guard" ;;
     aborted | set_aside | rot | txn_service) "$bin/${program}_guarded" "$guard" ;;
-    transactor) "$bin/client_transactor" "$guard" ;;
+    transactor | mirror_compare) "$bin/client_$program" "$guard" ;;
     salvage) "$bin/storage_salvage" "$guard" ;;
     compaction_rules) "$bin/replication_compaction" "$guard" ;;
     compaction) "$bin/compaction_guarded" "$guard" ;;
@@ -338,7 +341,7 @@ on() {
     file_loss) [ -e "$work/file_loss" ] || { "$bin/file_loss_guarded" && touch "$work/file_loss"; } ;;
     aborted | set_aside | rot | txn_service) [ -e "$work/$program" ] || { "$bin/${program}_guarded" && touch "$work/$program"; } ;;
     disks) [ -e "$work/disks" ] || { "$bin/disks_guarded" && touch "$work/disks"; } ;;
-    transactor) "$bin/client_transactor" ;;
+    transactor | mirror_compare) "$bin/client_$program" ;;
     salvage) [ -e "$work/salvage" ] || { "$bin/storage_salvage" && touch "$work/salvage"; } ;;
     compaction_rules) "$bin/replication_compaction" ;;
     compaction) [ -e "$work/compaction" ] || { "$bin/compaction_guarded" && touch "$work/compaction"; } ;;

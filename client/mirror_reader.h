@@ -1,0 +1,41 @@
+/* Reads the two sides of a mirrored partition: the source through a node, and the copy at its leader. All calls poll,
+ * and retry for request.timeout.ms. */
+#ifndef STELE_CLIENT_MIRROR_READER_H
+#define STELE_CLIENT_MIRROR_READER_H
+
+#include "client/admin_internal.h"
+#include "client/mirror_compare.h"
+
+/** The source's offsets at one moment. Free it with stele_answer_free. */
+struct stele_source_view {
+    struct stele_source_partition *partitions; /* sorted by topic and partition */
+    struct stele_source_offset *offsets;       /* sorted by group, topic and partition */
+    size_t partition_count, offset_count;
+};
+
+/** With no topics it describes all of the mirror's. */
+struct stele_result stele_client__view_source(struct stele_client *client, const char *mirror,
+                                              const char *const *topics, size_t topic_count,
+                                              struct stele_source_view **out_view);
+/** The order of a view's offsets. */
+int stele_source_offset_compare(const void *a, const void *b);
+/** NULL: the view lacks it. */
+const struct stele_source_partition *stele_source_view_partition(const struct stele_source_view *view,
+                                                                 const char *topic, int32_t partition);
+
+/** Set the first four fields, and the others to zero. `partition` may change between reads. */
+struct stele_mirror_reader {
+    struct stele_client *client;
+    const char *mirror, *topic;
+    int32_t partition;
+    struct stele_leaders leaders;
+    struct stele_buf *frames[2]; /* that hold the last range of each side */
+    struct stele_error error;    /* of a failed read */
+};
+
+/** As `read` of struct stele_compared_logs. */
+STELE_MUST_CHECK enum stele_err stele_mirror_reader_read(struct stele_mirror_reader *reader, unsigned side,
+                                                         int64_t offset, struct stele_batch_range *out_range);
+void stele_mirror_reader_deinit(struct stele_mirror_reader *reader);
+
+#endif
